@@ -218,16 +218,16 @@ impl Listener {
         let deadline = (Instant::now() + HANDSHAKE_TIMEOUT).into();
         let timeout_error =
             |_| ReadError::Protocol(format!("the handshake did not finish within {HANDSHAKE_TIMEOUT:?}"));
-        let (stream, rights) =
+        let (stream, permission) =
             timeout_at(deadline, Stream::accept(stream, self.context.key.as_ref())).await.map_err(timeout_error)??;
         let mut channel = Channel::new(stream);
 
         let admit = |hello: &Hello| {
-            rights.check_role(hello)?;
+            permission.check_role(hello)?;
             self.admit(hello)
         };
         let handshake = async {
-            rights.check_may_connect()?;
+            permission.check_may_connect()?;
             channel.accept_handshake(&self.context, admit).await
         };
         let accepted = timeout_at(deadline, handshake).await.map_err(timeout_error)?;
@@ -277,10 +277,11 @@ impl Listener {
         let stats = &self.context.stats;
         info!(target: "paxos::link", %node, from = %peer, "a peer has connected");
 
-        let Channel { mut stream, mut inbound, authenticator: seal, .. } = channel;
+        let Channel { mut stream, mut inbound, authenticator, .. } = channel;
         let (mut reader, mut writer) = stream.split();
         let pinged = Notify::new();
-        let heartbeats = self.send_heartbeats(peer, reads_last_sync, &pinged, &mut writer, Outbound::new(seal));
+        let heartbeats =
+            self.send_heartbeats(peer, reads_last_sync, &pinged, &mut writer, Outbound::new(authenticator));
 
         let on_received = |MessageSummary { count, bytes, past }| {
             self.context.pasts.record_peer_past(peer, past);

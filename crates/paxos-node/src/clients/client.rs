@@ -120,14 +120,14 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         let mut inbound = Inbound::new();
 
         write_all(&mut stream, caller.hello_frame(), deadline)?;
-        let greeting = loop {
+        let reply = loop {
             if let Some(payload) = inbound.next_payload()? {
                 break caller.decode_reply(payload)?;
             }
             read_more(&mut stream, &mut inbound, deadline)?;
         };
 
-        let handshake = caller.verify_reply(greeting).map_err(ClientError::Refused)?;
+        let handshake = caller.verify_reply(reply).map_err(ClientError::Refused)?;
         if let Some(proof) = &handshake.proof_frame {
             write_all(&mut stream, proof, deadline)?;
             read_value::<Admission>(&mut stream, &mut inbound, deadline)?.map_err(ClientError::Refused)?;

@@ -327,9 +327,9 @@ impl<O: DeserializeOwned> ConnectionTask<O> {
     }
 
     async fn run_until_error(&mut self, channel: Channel<Stream>) -> Result<Infallible, ClientError> {
-        let Channel { mut stream, mut inbound, authenticator: seal, .. } = channel;
+        let Channel { mut stream, mut inbound, authenticator, .. } = channel;
         let (mut reader, mut writer) = stream.split();
-        let mut outbound = Outbound::new(seal);
+        let mut outbound = Outbound::new(authenticator);
         let mut batch = Vec::new();
         let mut heartbeat = interval_at(tokio::time::Instant::now() + HEARTBEAT_INTERVAL, HEARTBEAT_INTERVAL);
 

@@ -166,7 +166,8 @@ impl<P: Process, A: Answers<P>> Clone for Postbox<P, A> {
 }
 
 /// The part of a [`Postbox`] that client connections use. It depends only on the request type `Q` and the response type
-/// `R`. The stores on all protocols use the same two types, so they share the code that serves a client.
+/// `R`. The key-value store uses the same two types with every protocol, so all protocols share one copy of the code
+/// that serves a client.
 pub(crate) trait ClientPostbox<Q, R>: Sync {
     /// Reports a new client, whose responses should go to the `responses` channel.
     fn client_connected(&self, connection: u64, is_operator: bool, responses: mpsc::UnboundedSender<ResponseBatch<R>>);

@@ -147,7 +147,8 @@ impl<Q: DeserializeOwned, R: Serialize> ClientHandler<'_, Q, R> {
                         return Err(ReadError::Protocol(format!("the client has sent nothing for {idle:?}")));
                     }
                     if has_unwritten_bytes && last_write_progress_at.elapsed() > stalled {
-                        return Err(ReadError::Protocol(format!("the client has not read its responses for {stalled:?}")));
+                        let reason = format!("the client has not read its responses for {stalled:?}");
+                        return Err(ReadError::Protocol(reason));
                     }
                 }
             }
@@ -226,9 +227,9 @@ struct ResponseWriter<R> {
 }
 
 impl<R: Serialize> ResponseWriter<R> {
-    fn new(seal: Authenticator) -> Self {
+    fn new(authenticator: Authenticator) -> Self {
         Self {
-            outbound: Outbound::new(seal),
+            outbound: Outbound::new(authenticator),
             queued: vec::IntoIter::default(),
             permits: Vec::new(),
             outstanding_requests: 0,

@@ -47,8 +47,8 @@ impl<'d, D: Disk<R, Error: Into<E>>, R, E> SharedDisk<'d, D, R, E> {
 
     /// Runs the pending job and stores its result.
     pub(crate) fn run_pending_job(&self) {
-        let DiskState { disk, pending_job: job, result } = &mut *self.lock();
-        *result = job.take().map(|job| job.run(*disk).map_err(Into::into));
+        let DiskState { disk, pending_job, result } = &mut *self.lock();
+        *result = pending_job.take().map(|job| job.run(*disk).map_err(Into::into));
     }
 
     /// Locks the disk, blocking while the other thread is running a job.

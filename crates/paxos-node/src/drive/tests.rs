@@ -26,7 +26,7 @@ const FIRST_PERIODIC_TIMER: u8 = 20;
 
 /// An instruction for the scripted process. A request is a list of these.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
-enum Do {
+enum Instruction {
     Send(NodeSet, u8),
     Record(u8),
     Vote(NodeSet, u8),
@@ -47,7 +47,7 @@ impl Process for ScriptedProcess {
     type Message = u8;
     type Record = u8;
     type Timer = u8;
-    type Request = Vec<Do>;
+    type Request = Vec<Instruction>;
     type Output = u8;
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
@@ -64,15 +64,15 @@ impl Process for ScriptedProcess {
             Event::Request(instructions) => {
                 for instruction in instructions {
                     match instruction {
-                        Do::Send(to, message) => out.send(to, message),
-                        Do::Record(record) => {
+                        Instruction::Send(to, message) => out.send(to, message),
+                        Instruction::Record(record) => {
                             self.records.push(record);
                             out.persist(record);
                         }
-                        Do::Vote(to, message) => out.send_after_sync(to, message),
-                        Do::SetTimer(timer) => out.set_timer(timer),
-                        Do::CancelTimer(timer) => out.cancel_timer(timer),
-                        Do::Output(output) => out.emit(output),
+                        Instruction::Vote(to, message) => out.send_after_sync(to, message),
+                        Instruction::SetTimer(timer) => out.set_timer(timer),
+                        Instruction::CancelTimer(timer) => out.cancel_timer(timer),
+                        Instruction::Output(output) => out.emit(output),
                     }
                 }
             }
@@ -162,15 +162,15 @@ const MAILBOX_BYTES: usize = 1 << 20;
 struct MatchingWithSnapshots(Matching<ScriptedProcess>);
 
 impl Answers<ScriptedProcess> for MatchingWithSnapshots {
-    type Ask = Vec<Do>;
+    type Ask = Vec<Instruction>;
     type Reply = u8;
 
-    fn ask(&mut self, token: u64, ask: Vec<Do>) -> Vec<Do> {
+    fn ask(&mut self, token: u64, ask: Vec<Instruction>) -> Vec<Instruction> {
         self.0.ask(token, ask)
     }
 
-    fn snapshot(&self) -> Option<Vec<Do>> {
-        Some(vec![Do::Send(PEER, 99)])
+    fn snapshot(&self) -> Option<Vec<Instruction>> {
+        Some(vec![Instruction::Send(PEER, 99)])
     }
 
     fn answered(&mut self, output: u8, respond: &mut dyn FnMut(u64, u8)) {
@@ -204,7 +204,7 @@ struct Run {
 impl DiskConfig {
     /// Runs the event loop on this disk until it has handled `requests`. Odd outputs are responses to requests with an
     /// odd number of instructions, and even outputs are responses to the other requests.
-    fn run(self, batch_limit: usize, requests: &[&[Do]]) -> Run {
+    fn run(self, batch_limit: usize, requests: &[&[Instruction]]) -> Run {
         let (postbox, inbox) = mailbox(MAILBOX_BYTES);
         let receivers: Vec<_> = requests.iter().map(|request| postbox.ask(request.to_vec(), 0).unwrap()).collect();
         postbox.stop();
@@ -227,7 +227,8 @@ impl DiskConfig {
 
 #[test]
 fn proposals_are_sent_before_the_write_and_votes_after_the_sync() {
-    let run = HEALTHY_DISK.run(10, &[&[Do::Vote(PEER, 7), Do::Record(1), Do::Send(PEER, 8)]]);
+    let run =
+        HEALTHY_DISK.run(10, &[&[Instruction::Vote(PEER, 7), Instruction::Record(1), Instruction::Send(PEER, 8)]]);
     assert_eq!(run.result, Ok(()));
     assert_eq!(run.calls, ["send 8 to {n2}", "append 1", "sync", "send 7 to {n2}"]);
 }
@@ -235,14 +236,22 @@ fn proposals_are_sent_before_the_write_and_votes_after_the_sync() {
 #[test]
 fn joined_messages_and_records_are_split_only_when_necessary() {
     let peers = PEER.with(NodeId(3));
-    let run = HEALTHY_DISK.run(10, &[&[Do::Vote(peers, 134), Do::Send(peers, 7), Do::Record(112), Do::Record(212)]]);
+    let run = HEALTHY_DISK.run(
+        10,
+        &[&[
+            Instruction::Vote(peers, 134),
+            Instruction::Send(peers, 7),
+            Instruction::Record(112),
+            Instruction::Record(212),
+        ]],
+    );
     let until_sync = ["send 7 to {n2,n3}", "append 112", "append 1", "append 2", "sync"];
     assert_eq!(run.calls, [&until_sync[..], &["send 3 to {n3}", "send 4 to {n3}", "send 134 to {n2}"]].concat());
 }
 
 #[test]
 fn one_sync_covers_a_whole_batch() {
-    let requests = [1, 2].map(|n| [Do::Record(n), Do::Vote(PEER, n)]);
+    let requests = [1, 2].map(|n| [Instruction::Record(n), Instruction::Vote(PEER, n)]);
     let requests = requests.each_ref().map(|request| &request[..]);
 
     assert_eq!(
@@ -257,17 +266,19 @@ fn one_sync_covers_a_whole_batch() {
 #[test]
 fn a_vote_waits_for_the_records_of_earlier_batches() {
     // The vote has no record of its own, but a record from an earlier batch is still unsynced.
-    let run = HEALTHY_DISK.run(1, &[&[Do::Record(1)], &[Do::Vote(PEER, 7)]]);
+    let run = HEALTHY_DISK.run(1, &[&[Instruction::Record(1)], &[Instruction::Vote(PEER, 7)]]);
     assert_eq!(run.calls, ["append 1", "sync", "send 7 to {n2}"]);
 
     // Once all records are durable, another vote doesn't need a sync.
-    let run = HEALTHY_DISK.run(1, &[&[Do::Record(1), Do::Vote(PEER, 7)], &[Do::Vote(PEER, 7)]]);
+    let run =
+        HEALTHY_DISK.run(1, &[&[Instruction::Record(1), Instruction::Vote(PEER, 7)], &[Instruction::Vote(PEER, 7)]]);
     assert_eq!(run.calls, ["append 1", "sync", "send 7 to {n2}", "send 7 to {n2}"]);
 }
 
 #[test]
 fn a_failed_sync_stops_the_loop_without_sending_the_vote() {
-    let requests: [&[Do]; 2] = [&[Do::Record(1), Do::Vote(PEER, 7)], &[Do::Record(2), Do::Vote(PEER, 8)]];
+    let requests: [&[Instruction]; 2] =
+        [&[Instruction::Record(1), Instruction::Vote(PEER, 7)], &[Instruction::Record(2), Instruction::Vote(PEER, 8)]];
     let run = FAILING_DISK.run(1, &requests);
 
     assert_eq!(run.result, Err("input/output error"));
@@ -276,10 +287,10 @@ fn a_failed_sync_stops_the_loop_without_sending_the_vote() {
 
 #[test]
 fn records_without_votes_are_synced_at_shutdown() {
-    let run = HEALTHY_DISK.run(10, &[&[Do::Record(1)]]);
+    let run = HEALTHY_DISK.run(10, &[&[Instruction::Record(1)]]);
     assert_eq!((run.result, run.calls), (Ok(()), vec!["append 1".into(), "sync".into()]));
 
-    let run = FAILING_DISK.run(10, &[&[Do::Record(1)]]);
+    let run = FAILING_DISK.run(10, &[&[Instruction::Record(1)]]);
     assert_eq!(run.result, Err("input/output error"), "also the last sync may fail");
 }
 
@@ -292,8 +303,12 @@ fn records_are_replayed_in_order_before_the_start_event() {
 
 #[test]
 fn messages_to_self_follow_the_same_durability_rules() {
-    let request = [Do::Vote(PEER.with(THIS_NODE), 7), Do::Record(1), Do::Send(NodeSet::only(THIS_NODE), 8)];
-    let requests: [&[Do]; 3] = [&request, &[], &[]];
+    let request = [
+        Instruction::Vote(PEER.with(THIS_NODE), 7),
+        Instruction::Record(1),
+        Instruction::Send(NodeSet::only(THIS_NODE), 8),
+    ];
+    let requests: [&[Instruction]; 3] = [&request, &[], &[]];
 
     let run = HEALTHY_DISK.run(1, &requests);
     assert_eq!(run.events, ["start", "8 from n1", "7 from n1"]);
@@ -305,7 +320,8 @@ fn messages_to_self_follow_the_same_durability_rules() {
 
 #[test]
 fn a_long_log_is_replaced_once_it_is_fully_synced() {
-    let requests: [&[Do]; 2] = [&[Do::Record(1), Do::Send(PEER, 5)], &[Do::Record(2), Do::Vote(PEER, 7)]];
+    let requests: [&[Instruction]; 2] =
+        [&[Instruction::Record(1), Instruction::Send(PEER, 5)], &[Instruction::Record(2), Instruction::Vote(PEER, 7)]];
 
     let run = DiskConfig { appends_until_long: 2, ..HEALTHY_DISK }.run(1, &requests);
     let expected = ["send 5 to {n2}", "append 1", "append 2", "sync", "send 7 to {n2}", "checkpoint [1, 2]"];
@@ -317,7 +333,7 @@ fn a_long_log_is_replaced_once_it_is_fully_synced() {
 
 #[test]
 fn a_nearly_full_disk_requests_a_snapshot_once() {
-    let run = DiskConfig { wants_snapshot: true, ..HEALTHY_DISK }.run(1, &[&[], &[Do::Record(1)]]);
+    let run = DiskConfig { wants_snapshot: true, ..HEALTHY_DISK }.run(1, &[&[], &[Instruction::Record(1)]]);
     assert_eq!(run.calls, ["send 99 to {n2}", "append 1", "sync"]);
 }
 
@@ -325,11 +341,13 @@ fn a_nearly_full_disk_requests_a_snapshot_once() {
 /// fire.
 #[test]
 fn a_timer_fires_once_unless_it_is_cancelled() {
-    let set_twice = [Do::SetTimer(1), Do::SetTimer(2), Do::CancelTimer(1), Do::SetTimer(2)];
+    let set_twice =
+        [Instruction::SetTimer(1), Instruction::SetTimer(2), Instruction::CancelTimer(1), Instruction::SetTimer(2)];
     assert_eq!(HEALTHY_DISK.run(1, &[&set_twice, &[], &[]]).events, ["start", "timeout 2"]);
 
     for batch_limit in [1, 2] {
-        let run = HEALTHY_DISK.run(batch_limit, &[&[Do::SetTimer(1), Do::SetTimer(2)], &[], &[], &[]]);
+        let run =
+            HEALTHY_DISK.run(batch_limit, &[&[Instruction::SetTimer(1), Instruction::SetTimer(2)], &[], &[], &[]]);
         assert_eq!(run.events, ["start", "timeout 1"], "the first timer cancels the second one");
     }
 }
@@ -337,7 +355,8 @@ fn a_timer_fires_once_unless_it_is_cancelled() {
 /// A leader must not serve a read after its lease has expired, so requests wait until all overdue timers have fired.
 #[test]
 fn requests_wait_for_all_overdue_timers() {
-    let run = HEALTHY_DISK.run(2, &[&[Do::SetTimer(1), Do::SetTimer(3)], &[], &[Do::CancelTimer(3)]]);
+    let run = HEALTHY_DISK
+        .run(2, &[&[Instruction::SetTimer(1), Instruction::SetTimer(3)], &[], &[Instruction::CancelTimer(3)]]);
     assert_eq!(run.events, ["start", "timeout 1", "timeout 3"], "the last request comes too late to cancel the timer");
 }
 
@@ -350,7 +369,8 @@ fn messages_wait_for_overdue_timers_except_those_awaiting_messages() {
         ([1, 3, 5], ["start", "timeout 1", "timeout 3", "timeout 5", "7 from n1", "8 from n2"]),
     ] {
         let (postbox, inbox) = mailbox(MAILBOX_BYTES);
-        let instructions = timers.map(Do::SetTimer).into_iter().chain([Do::Send(NodeSet::only(THIS_NODE), 7)]);
+        let instructions =
+            timers.map(Instruction::SetTimer).into_iter().chain([Instruction::Send(NodeSet::only(THIS_NODE), 7)]);
         let _response = postbox.ask(instructions.collect(), 0).unwrap();
 
         let mut local = Local::new(
@@ -381,8 +401,13 @@ fn messages_wait_for_overdue_timers_except_those_awaiting_messages() {
 /// that keep restarting themselves.
 #[test]
 fn periodic_timers_do_not_starve_queued_inputs() {
-    let run = HEALTHY_DISK
-        .run(1, &[&[Do::SetTimer(FIRST_PERIODIC_TIMER), Do::SetTimer(FIRST_PERIODIC_TIMER + 2)], &[Do::Output(1)]]);
+    let run = HEALTHY_DISK.run(
+        1,
+        &[
+            &[Instruction::SetTimer(FIRST_PERIODIC_TIMER), Instruction::SetTimer(FIRST_PERIODIC_TIMER + 2)],
+            &[Instruction::Output(1)],
+        ],
+    );
     assert!(run.responses[1].is_some() && run.events.len() < 20, "{:?}", run.events);
 }
 
@@ -402,10 +427,11 @@ impl Observer<ScriptedProcess> for PostMessageAndStop {
 
 #[test]
 fn outputs_reach_their_callers_without_waiting_for_the_disk() {
-    let run = HEALTHY_DISK.run(10, &[&[Do::Output(1)], &[Do::Output(2), Do::Send(PEER, 1)], &[]]);
+    let run =
+        HEALTHY_DISK.run(10, &[&[Instruction::Output(1)], &[Instruction::Output(2), Instruction::Send(PEER, 1)], &[]]);
     assert_eq!(run.responses, [Some(1), Some(2), Some(2)]);
 
-    let request = [Do::Output(5), Do::Record(1), Do::Vote(PEER, 1)];
+    let request = [Instruction::Output(5), Instruction::Record(1), Instruction::Vote(PEER, 1)];
     let run = FAILING_DISK.run(10, &[&request]);
     assert_eq!((run.result, run.responses), (Err("input/output error"), vec![Some(5)]));
 }
@@ -428,10 +454,10 @@ fn an_idle_loop_fires_its_timer_and_syncs_its_records() {
     // In the second case, the sync stops the loop long before the timer would fire.
     for (record, timeout, expected_calls, expected_events) in [
         (None, Duration::from_millis(1), &[][..], &["start", "timeout 1"][..]),
-        (Some(Do::Record(1)), Duration::from_secs(20), &["append 1", "sync"], &["start"]),
+        (Some(Instruction::Record(1)), Duration::from_secs(20), &["append 1", "sync"], &["start"]),
     ] {
         let (postbox, inbox) = mailbox(MAILBOX_BYTES);
-        let request = record.into_iter().chain([Do::SetTimer(1), Do::Output(5)]).collect();
+        let request = record.into_iter().chain([Instruction::SetTimer(1), Instruction::Output(5)]).collect();
         let response = postbox.ask(request, 0).unwrap();
 
         let clock = Clock::new(0, Box::new(move |_| timeout..=timeout));

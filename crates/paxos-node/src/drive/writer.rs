@@ -1,7 +1,7 @@
 //! Writes a process's records to disk and sends its votes once the records are durable.
 //!
-//! The state machine in [`paxos_host::writer`] decides when to append, sync and send. This file executes its
-//! instructions.
+//! The state machine in [`paxos_host::writer`] decides when to append, sync and send. This file executes the
+//! actions that it returns.
 
 use std::time::{Duration, Instant};
 
@@ -90,7 +90,7 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
             }
         }
 
-        self.execute_instructions(process, context)
+        self.execute_actions(process, context)
     }
 
     /// Raises the log's format version (see [`Disk::raise_version`]). If a round of disk jobs is in progress, the
@@ -101,17 +101,17 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
         context: &mut DriverContext<'_, P, impl Outbox<P::Message>, impl Answers<P>, impl Observer<P>>,
     ) -> Result<(), E> {
         self.scheduler.request_format_raise();
-        self.execute_instructions(process, context)
+        self.execute_actions(process, context)
     }
 
-    /// Executes the scheduler's instructions until it has none left.
-    fn execute_instructions(
+    /// Executes the scheduler's actions until it has none left.
+    fn execute_actions(
         &mut self,
         process: &P,
         context: &mut DriverContext<'_, P, impl Outbox<P::Message>, impl Answers<P>, impl Observer<P>>,
     ) -> Result<(), E> {
-        while let Some(instruction) = self.scheduler.next_action(self.now()) {
-            match instruction {
+        while let Some(action) = self.scheduler.next_action(self.now()) {
+            match action {
                 Action::SendVotes(count) => {
                     let mut still_waiting = self.pending_votes.split_off(count);
                     context.send_messages(&mut self.pending_votes);

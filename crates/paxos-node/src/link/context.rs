@@ -47,16 +47,16 @@ impl NodeContext {
     pub(crate) fn admit_caller(&self, hello: &Hello, initial_peers: NodeSet) -> Result<(), ReadError> {
         let Some((caller, to)) = hello.peer_identity() else { return hello.check_cluster(&self.identity).map(drop) };
 
-        let statement = Fields::decode_statement(hello.fields.as_ref())?;
-        self.update_state(|handshake| handshake.admit(caller, to, &statement, initial_peers))?;
+        let info = Fields::decode_info(hello.fields.as_ref())?;
+        self.update_state(|handshake| handshake.admit(caller, to, &info, initial_peers))?;
         self.versions.record_handshake(caller.node, hello.fields.is_some());
         Ok(())
     }
 
     /// Checks the reply of a peer that has proved that it holds the key and has admitted this node.
     pub(crate) fn check_peer_reply(&self, peer: NodeId, fields: Option<&Fields>) -> Result<(), ReadError> {
-        let statement = Fields::decode_statement(fields)?;
-        self.update_state(|handshake| handshake.on_admitted(peer, &statement))?;
+        let info = Fields::decode_info(fields)?;
+        self.update_state(|handshake| handshake.on_admitted(peer, &info))?;
         self.versions.record_handshake(peer, fields.is_some());
         Ok(())
     }
@@ -122,8 +122,8 @@ impl NodeContext {
 }
 
 impl From<HandshakeError> for ReadError {
-    fn from(unmet: HandshakeError) -> Self {
-        match unmet {
+    fn from(error: HandshakeError) -> Self {
+        match error {
             HandshakeError::Rejected(reason) => Self::Protocol(reason),
             // This is normal while a cluster is starting, so avoid a rejection, which the caller would log as a
             // warning.

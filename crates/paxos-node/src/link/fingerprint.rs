@@ -13,6 +13,7 @@ use crate::store::cluster_file;
 pub struct Fingerprint {
     /// `None` if the node's version doesn't support cluster IDs.
     pub(super) cluster_id: Option<ClusterId>,
+    /// The node's [incarnation number](Self::run).
     pub(super) run: Option<u64>,
 }
 

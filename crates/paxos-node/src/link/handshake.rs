@@ -84,7 +84,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
     ///
     /// If this node has a key, `admit` is called only after the caller has proved that it holds the key too. A caller
     /// without the key learns only this node's ID and, if it claims to be a peer, some random IDs and the numbers in a
-    /// testimony.
+    /// testimony (field 5 in `hello.rs`).
     ///
     /// This method doesn't tell a rejected caller the reason. Use [`reject`](Self::reject) for that.
     pub(crate) async fn accept_handshake<T>(

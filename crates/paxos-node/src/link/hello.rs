@@ -41,7 +41,7 @@
 //! | 2 | Empty. The sender supports *joined* messages, which combine several messages into one. |
 //! | 3 | The sender supports membership changes. In a `Hello`, it contains the caller's address as text (see `paxos_host::routes`). |
 //! | 4 | The [`ClusterId`], which may be empty. If both ends send it, the reply to a `Proof` ends with a 32-byte proof of its own. |
-//! | 5 | The [`Testimony`]. If the caller sends it, the node's heartbeats may contain the node's past. |
+//! | 5 | The [`Testimony`], which reports the *pasts* of both nodes: what each is known to have stored. If the caller sends it, the node's heartbeats may contain the node's past. |
 //! | 9 | The [`Presence`] of a node whose cluster supports membership changes. |
 //! | 12 | The testimony's entries, if the protocol has any. |
 //! | 13 | Empty. If the caller sends it, the node appends the duration of its last sync to every pong (see `ping.rs`). |
@@ -97,24 +97,18 @@ pub(crate) struct Hello {
 pub(crate) struct Fields(BTreeMap<u8, Vec<u8>>);
 
 impl Fields {
-    /// Encodes what a node states about itself.
-    pub(crate) fn new(statement: &HandshakeInfo<Address>) -> Self {
-        let HandshakeInfo {
-            introduction,
-            cluster_id: cluster,
-            testimony,
-            supports_membership_changes: knows_changes,
-            address,
-            presence,
-        } = statement;
+    /// Encodes the information that a node sends about itself.
+    pub(crate) fn new(info: &HandshakeInfo<Address>) -> Self {
+        let HandshakeInfo { introduction, cluster_id, testimony, supports_membership_changes, address, presence } =
+            info;
         let entries = testimony.map(|testimony| testimony.entries()).filter(|entries| *entries != [None; 2]);
         let address = address.as_ref().map(Address::to_string).unwrap_or_default();
 
         let fields = [
             (INTRODUCTION_FIELD, introduction.as_ref().map(encode_field)),
             (JOINED_MESSAGES_FIELD, Some(Vec::new())),
-            (MEMBERSHIP_CHANGES_FIELD, knows_changes.then(|| address.into_bytes())),
-            (CLUSTER_ID_FIELD, cluster.as_ref().map(encode_field)),
+            (MEMBERSHIP_CHANGES_FIELD, supports_membership_changes.then(|| address.into_bytes())),
+            (CLUSTER_ID_FIELD, cluster_id.as_ref().map(encode_field)),
             (TESTIMONY_FIELD, testimony.as_ref().map(encode_field)),
             (PRESENCE_FIELD, presence.as_ref().map(encode_field)),
             (ENTRIES_FIELD, entries.as_ref().map(encode_field)),
@@ -123,8 +117,8 @@ impl Fields {
         Self(fields.into_iter().filter_map(|(number, bytes)| Some((number, bytes?))).collect())
     }
 
-    /// Decodes what a peer states about itself. `fields` is `None` if the peer runs an older version.
-    pub(super) fn decode_statement(fields: Option<&Self>) -> Result<HandshakeInfo<Address>, ReadError> {
+    /// Decodes the information that a peer has sent about itself. `fields` is `None` if the peer runs an older version.
+    pub(super) fn decode_info(fields: Option<&Self>) -> Result<HandshakeInfo<Address>, ReadError> {
         let no_fields = Self::default();
         let fields = fields.unwrap_or(&no_fields);
         Ok(HandshakeInfo {

@@ -5,9 +5,9 @@
 //! clients from nodes. Certificates do both (see `tls.rs`).
 //!
 //! A [`Key`] can also carry certificates, so that a single value holds everything that a program needs to connect. For
-//! the same reason, a client's or tool's key can be bound to one cluster (see `belief` in `paxos-host`). Adding fields
-//! to a public configuration struct instead would break downstream code. With this design, any code that passes a key
-//! along also supports TLS and rejects other clusters.
+//! the same reason, a client's or tool's key can be bound to one cluster (see `paxos_host::trust`). Adding fields to a
+//! public configuration struct instead would break downstream code. With this design, any code that passes a key along
+//! also supports TLS and rejects other clusters.
 
 use std::{
     error::Error,
@@ -43,7 +43,7 @@ pub struct Key {
 /// Restricts a client's key to a single cluster.
 #[derive(Clone, PartialEq, Eq)]
 enum ClusterBinding {
-    /// The cluster that the belief describes.
+    /// A cluster that the client or tool has already decided to trust.
     Fixed(TrustedCluster),
     /// The cluster of the node that owns this data directory. The directory is read for every connection, because a new
     /// node gets its cluster ID only after it has started.
@@ -117,11 +117,11 @@ impl Key {
         self.tls.as_ref()
     }
 
-    /// Binds `key` to the cluster that `belief` describes, so that a client or tool rejects nodes of any other cluster.
+    /// Binds `key` to `cluster`, so that a client or tool rejects nodes of any other cluster.
     #[doc(hidden)]
     #[must_use]
-    pub fn bound(key: Option<Self>, belief: TrustedCluster) -> Self {
-        Self { binding: Some(ClusterBinding::Fixed(belief)), ..key.unwrap_or(Self::EMPTY) }
+    pub fn bound(key: Option<Self>, cluster: TrustedCluster) -> Self {
+        Self { binding: Some(ClusterBinding::Fixed(cluster)), ..key.unwrap_or(Self::EMPTY) }
     }
 
     /// Like [`bound`](Self::bound), for the cluster of the node that owns the given data directory.
@@ -152,16 +152,16 @@ impl Key {
         is_operator: bool,
         fingerprint: &Fingerprint,
     ) -> Result<(), ClientError> {
-        let belief = match key.and_then(|key| key.binding.as_ref()) {
+        let cluster = match key.and_then(|key| key.binding.as_ref()) {
             None => return Ok(()),
-            Some(ClusterBinding::Fixed(belief)) => belief,
+            Some(ClusterBinding::Fixed(cluster)) => cluster,
             Some(ClusterBinding::Directory(path)) => {
                 &TrustedCluster::from_claim(&Fingerprint::of_directory(path).claim())
             }
         };
 
         let check = if is_operator { TrustedCluster::check_for_operator } else { TrustedCluster::check_for_client };
-        check(belief, &fingerprint.claim()).map_err(ClientError::Refused)
+        check(cluster, &fingerprint.claim()).map_err(ClientError::Refused)
     }
 
     /// Returns this key if it has a secret, which the handshake must then prove.

@@ -72,7 +72,7 @@ pub(super) enum Entry<I, R> {
 /// The identity format of old versions. It doesn't include the protocol, so such a log could belong to any protocol.
 #[derive(Deserialize)]
 #[expect(dead_code, reason = "only used to recognize old logs")]
-pub(super) struct Nameless {
+pub(super) struct LegacyIdentity {
     node: NodeId,
     cluster: String,
     membership: String,

@@ -13,7 +13,7 @@ use tracing::warn;
 use super::{
     compaction::{CHUNK_BYTES, CompactionPolicy, Decision},
     error::StoreError,
-    identity::{Entry, Identity, Nameless},
+    identity::{Entry, Identity, LegacyIdentity},
 };
 use crate::Disk;
 
@@ -113,7 +113,7 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
             (Ok(Entry::Record(_) | Entry::Changed), _) => {
                 Err(StoreError::Unreadable { file, position: 0, error: misplaced_error() })
             }
-            (Err(_), _) if matches!(decode(&first_entry), Ok(Entry::<Nameless, R>::Identity(_))) => {
+            (Err(_), _) if matches!(decode(&first_entry), Ok(Entry::<LegacyIdentity, R>::Identity(_))) => {
                 Err(StoreError::Nameless { file })
             }
             (Err(error), _) => Err(StoreError::Unreadable { file, position: 0, error }),

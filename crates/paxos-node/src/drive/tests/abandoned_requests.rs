@@ -7,14 +7,14 @@ use super::*;
 struct CancellableAnswers;
 
 impl Answers<ScriptedProcess> for CancellableAnswers {
-    type Ask = Vec<Do>;
+    type Ask = Vec<Instruction>;
     type Reply = u8;
 
-    fn ends_with_caller(&self, request: &Vec<Do>) -> bool {
+    fn ends_with_caller(&self, request: &Vec<Instruction>) -> bool {
         request.len() == 1
     }
 
-    fn ask(&mut self, _: u64, request: Vec<Do>) -> Vec<Do> {
+    fn ask(&mut self, _: u64, request: Vec<Instruction>) -> Vec<Instruction> {
         request
     }
 
@@ -26,9 +26,9 @@ fn only_cancellable_requests_are_dropped_when_their_caller_leaves() {
     let (postbox, inbox) = mailbox(MAILBOX_BYTES);
 
     // Requests 1 and 2 are abandoned, but only request 1 is cancellable. The caller of request 3 keeps waiting.
-    drop(postbox.ask(vec![Do::Send(PEER, 1)], 0));
-    drop(postbox.ask(vec![Do::Send(PEER, 2), Do::Output(0)], 0));
-    let _awaited_response = postbox.ask(vec![Do::Send(PEER, 3)], 0);
+    drop(postbox.ask(vec![Instruction::Send(PEER, 1)], 0));
+    drop(postbox.ask(vec![Instruction::Send(PEER, 2), Instruction::Output(0)], 0));
+    let _awaited_response = postbox.ask(vec![Instruction::Send(PEER, 3)], 0);
     postbox.stop();
 
     let mut local =

@@ -12,9 +12,9 @@ use super::*;
 use crate::clients::Input;
 
 /// Starts a sync on the disk thread. As with a leader's own vote, no other node is waiting for this vote.
-const START_SYNC: &[Do] = &[Do::Record(1), Do::Vote(NodeSet::only(THIS_NODE), 1)];
+const START_SYNC: &[Instruction] = &[Instruction::Record(1), Instruction::Vote(NodeSet::only(THIS_NODE), 1)];
 /// Allows the running sync to finish.
-const FINISH_SYNC: Do = Do::Send(PEER, 8);
+const FINISH_SYNC: Instruction = Instruction::Send(PEER, 8);
 /// A record whose size is half of [`Syncs::MANY`].
 const LARGE_RECORD: u8 = 50;
 /// A record that makes the observer request a newer log format.
@@ -51,7 +51,7 @@ impl MockIo {
 
     /// Runs the event loop until it has handled `requests`, and returns its result and the recorded calls. The run is
     /// retried if the machine was so slow that the disk appeared to hang.
-    fn run(new_mock: impl Fn() -> Self, requests: &[&[Do]]) -> (Result<(), &'static str>, Vec<String>) {
+    fn run(new_mock: impl Fn() -> Self, requests: &[&[Instruction]]) -> (Result<(), &'static str>, Vec<String>) {
         let attempt = |_| {
             let (postbox, inbox) = mailbox(MAILBOX_BYTES);
             let mock = new_mock();
@@ -174,19 +174,19 @@ impl Observer<ScriptedProcess> for FormatRaiser {
 struct PassThroughAnswers;
 
 impl Answers<ScriptedProcess> for PassThroughAnswers {
-    type Ask = Vec<Do>;
+    type Ask = Vec<Instruction>;
     type Reply = u8;
 
-    fn ask(&mut self, _: u64, request: Vec<Do>) -> Vec<Do> {
+    fn ask(&mut self, _: u64, request: Vec<Instruction>) -> Vec<Instruction> {
         request
     }
 
-    fn hand_over(&mut self) -> Option<Vec<Do>> {
-        Some(vec![Do::Send(PEER, 77)])
+    fn hand_over(&mut self) -> Option<Vec<Instruction>> {
+        Some(vec![Instruction::Send(PEER, 77)])
     }
 
-    fn snapshot(&self) -> Option<Vec<Do>> {
-        Some(vec![Do::Send(PEER, 99)])
+    fn snapshot(&self) -> Option<Vec<Instruction>> {
+        Some(vec![Instruction::Send(PEER, 99)])
     }
 
     fn answered(&mut self, _: u8, _: &mut dyn FnMut(u64, u8)) {}
@@ -194,8 +194,12 @@ impl Answers<ScriptedProcess> for PassThroughAnswers {
 
 /// Requests that cast votes while a sync is running. That sync covers everything that vote 2 needs. Vote 3 needs a
 /// newer record, and vote 4 is queued behind it.
-const VOTES_DURING_SYNC: &[&[Do]] =
-    &[START_SYNC, &[Do::Vote(PEER, 2)], &[Do::Record(3), Do::Vote(PEER, 3)], &[Do::Vote(PEER, 4), FINISH_SYNC]];
+const VOTES_DURING_SYNC: &[&[Instruction]] = &[
+    START_SYNC,
+    &[Instruction::Vote(PEER, 2)],
+    &[Instruction::Record(3), Instruction::Vote(PEER, 3)],
+    &[Instruction::Vote(PEER, 4), FINISH_SYNC],
+];
 
 #[test]
 fn the_process_keeps_running_and_each_sync_releases_only_the_votes_it_covers() {
@@ -240,7 +244,7 @@ fn abandoning_a_new_log_triggers_a_snapshot_and_no_more_chunks() {
         || MockIo { is_long: true.into(), remaining_chunks: Some(9.into()), is_full: true, ..MockIo::default() };
     // These records force the process to wait for the first round of disk jobs, and then start the second round
     // immediately.
-    let large_records = [vec![Do::Record(LARGE_RECORD); 4], vec![FINISH_SYNC]].concat();
+    let large_records = [vec![Instruction::Record(LARGE_RECORD); 4], vec![FINISH_SYNC]].concat();
     let (_, calls) = MockIo::run(new_mock, &[START_SYNC, &large_records, &[], &[]]);
 
     let count = |call| calls.iter().filter(|recorded| *recorded == call).count();
@@ -249,28 +253,30 @@ fn abandoning_a_new_log_triggers_a_snapshot_and_no_more_chunks() {
 
 #[test]
 fn the_format_is_raised_after_the_running_sync_and_before_the_next_record() {
-    let (_, calls) =
-        MockIo::run(MockIo::default, &[START_SYNC, &[Do::Record(NEW_FORMAT_RECORD)], &[Do::Record(2), FINISH_SYNC]]);
+    let (_, calls) = MockIo::run(
+        MockIo::default,
+        &[START_SYNC, &[Instruction::Record(NEW_FORMAT_RECORD)], &[Instruction::Record(2), FINISH_SYNC]],
+    );
     assert_eq!(calls[..5], ["append 1", "send 8 to {n2}", "sync", "raise", "append 60"]);
 }
 
 #[test]
 fn a_finished_sync_wakes_an_idle_loop() {
     let new_mock = || MockIo { stops_after_vote: true, ..MockIo::default() };
-    let (_, calls) = MockIo::run(new_mock, &[START_SYNC, &[Do::Vote(PEER, 2), FINISH_SYNC]]);
+    let (_, calls) = MockIo::run(new_mock, &[START_SYNC, &[Instruction::Vote(PEER, 2), FINISH_SYNC]]);
     assert_eq!(calls, ["append 1", "send 8 to {n2}", "sync", "send 2 to {n2}"]);
 }
 
 #[test]
 fn too_much_unsynced_data_triggers_a_leadership_transfer_and_then_blocks() {
-    let large_record: &[Do] = &[Do::Record(LARGE_RECORD)];
+    let large_record: &[Instruction] = &[Instruction::Record(LARGE_RECORD)];
     let requests = [
         START_SYNC,
         large_record,
         large_record,
         large_record,
-        &[Do::Record(LARGE_RECORD), FINISH_SYNC],
-        &[Do::Send(PEER, 9)],
+        &[Instruction::Record(LARGE_RECORD), FINISH_SYNC],
+        &[Instruction::Send(PEER, 9)],
     ];
     let (_, mut calls) = MockIo::run(MockIo::default, &requests);
 

@@ -20,7 +20,8 @@ fn a_quarantined_process_responds_and_stops_but_its_own_vote_is_withheld() {
     for (duration, stops_early) in [(Duration::from_secs(3600), true), (Duration::from_millis(50), false)] {
         let (postbox, inbox) = mailbox(MAILBOX_BYTES);
         let quarantine_end = Instant::now() + duration;
-        let response = postbox.ask(vec![Do::Vote(NodeSet::only(THIS_NODE), 7), Do::Output(5)], 0).unwrap();
+        let response =
+            postbox.ask(vec![Instruction::Vote(NodeSet::only(THIS_NODE), 7), Instruction::Output(5)], 0).unwrap();
         if stops_early {
             postbox.stop();
         }

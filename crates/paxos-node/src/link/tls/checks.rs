@@ -178,7 +178,7 @@ impl Credentials {
     /// doesn't.
     fn lost_trust(&self, old: &Self, role: TlsRole) -> Option<String> {
         let error = self.verify(role).err()?;
-        let is_lost = old.verify(role).is_ok() || old.best_chain().is_trusted && !self.best_chain().is_trusted;
+        let is_lost = old.verify(role).is_ok() || (old.best_chain().is_trusted && !self.best_chain().is_trusted);
         is_lost.then(|| describe_error(&error, &self.ca_file))
     }
 

@@ -47,8 +47,8 @@ async fn replayed_bytes_are_rejected_on_any_connection() {
     let mut client = Channel::new(TcpStream::connect(spawn_listener(&listener).await).await.unwrap());
     let caller = CallerHandshake::new("test", Some(&key), Role::Client, None).unwrap();
     client.stream.write_all(caller.hello_frame()).await.unwrap();
-    let greeting = paxos_codec::decode(&client.read_payload().await.unwrap()).unwrap();
-    let handshake = caller.verify_reply(greeting).unwrap();
+    let reply = paxos_codec::decode(&client.read_payload().await.unwrap()).unwrap();
+    let handshake = caller.verify_reply(reply).unwrap();
     let proof = handshake.proof_frame.unwrap();
     let mut outbound = Outbound::new(handshake.outgoing);
 

@@ -22,8 +22,8 @@ async fn a_peer_learns_a_nodes_past_from_heartbeats_and_stops_an_old_copy() {
     // The witness (n2) knows about command 5 once its testimony would stop an n1 that has no records.
     original.pasts.record_proved(Past::proposed(5));
     let witness_knows_past = || {
-        let statement = witness.read_state(|handshake| handshake.reply(Some(NodeId(1))));
-        node_with_empty_log(1, &key).update_state(|handshake| handshake.on_admitted(NodeId(2), &statement)).is_err()
+        let info = witness.read_state(|handshake| handshake.reply(Some(NodeId(1))));
+        node_with_empty_log(1, &key).update_state(|handshake| handshake.on_admitted(NodeId(2), &info)).is_err()
     };
     wait_until("n2 knows the past of n1", witness_knows_past).await;
 

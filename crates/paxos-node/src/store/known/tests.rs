@@ -107,10 +107,10 @@ fn new_node(id: u8, origin: Origin) -> (KnownNodes, TempDir) {
 /// Runs the handshake for a connection from `caller` to `receiver`.
 fn connect(caller: &KnownNodes, receiver: &KnownNodes) -> Result<(), HandshakeError> {
     let mut nodes =
-        [caller, receiver].map(KnownNodes::lock).map(|known| (PastTracker::new(known.directory().node, 0), known));
-    let [mut caller, mut receiver] = nodes.each_mut().map(|(pasts, known)| Handshake::<String, _> {
-        identity: Identity { node: known.directory().node, cluster: "", membership: "", protocol: "" },
-        known_ids: Some(known),
+        [caller, receiver].map(KnownNodes::lock).map(|ids| (PastTracker::new(ids.directory().node, 0), ids));
+    let [mut caller, mut receiver] = nodes.each_mut().map(|(pasts, ids)| Handshake::<String, _> {
+        identity: Identity { node: ids.directory().node, cluster: "", membership: "", protocol: "" },
+        known_ids: Some(ids),
         roster: None,
         pasts,
         uptime: Duration::ZERO,
