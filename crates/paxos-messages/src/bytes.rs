@@ -31,7 +31,7 @@ impl Bytes {
     pub fn as_slice(&self) -> &[u8] {
         match &self.0 {
             Storage::Whole(bytes) => bytes,
-            Storage::Part { buffer: of, start, end } => &of[*start as usize..*end as usize],
+            Storage::Part { buffer, start, end } => &buffer[*start as usize..*end as usize],
         }
     }
 
@@ -46,9 +46,9 @@ impl Bytes {
         let part = &self.as_slice()[range.clone()];
         match &self.0 {
             Storage::Whole(_) => part.into(),
-            Storage::Part { buffer: of, start, .. } => {
+            Storage::Part { buffer, start, .. } => {
                 let [start, end] = [range.start, range.end].map(|offset| start + offset as u32);
-                Self(Storage::Part { buffer: of.clone(), start, end })
+                Self(Storage::Part { buffer: buffer.clone(), start, end })
             }
         }
     }

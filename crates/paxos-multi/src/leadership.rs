@@ -30,8 +30,8 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Replies to a probe with `Willing`, unless this node is still receiving heartbeats or is recovering from a lost
-    /// disk.
+    /// Replies to a probe with `Willing` if this node has no working leader either. A leader doesn't reply, nor does a
+    /// node that is still receiving heartbeats, is recovering from a lost disk or, with leases, has only just started.
     pub(crate) fn on_probe(&self, from: NodeId, round: u64, out: &mut Effects<V>) {
         if !self.abstains() && self.detector.is_willing() {
             out.send(NodeSet::only(from), Message::Willing { round, promised: self.acceptor.promised() });
@@ -109,7 +109,8 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Handles a regular heartbeat. If this node follows the sender, it replies with `Alive`.
+    /// Handles a regular heartbeat. If this node follows the sender, it replies with `Alive`, unless it is recovering
+    /// from a lost disk.
     pub(crate) fn on_heartbeat(
         &mut self,
         from: NodeId,

@@ -97,12 +97,14 @@ impl<V: Value> Proposer<V> {
         let Some(ballot) = Ballot::above(self.opened.max(self.outbid), self.id) else {
             return; // there is no higher round
         };
+
         self.opened = Some(ballot);
         self.outbid = None;
         if let PendingRequest::Learn { again } = &mut self.pending {
             *again = false;
         }
         self.stage = Stage::Electing { promised_by: NodeSet::EMPTY, highest: None };
+
         out.persist(Record::Round(ballot));
         out.send_after_sync(self.quorums.members(), Message::Prepare { ballot });
         out.set_timer(Timer::Retry);
@@ -119,10 +121,12 @@ impl<V: Value> Proposer<V> {
         if !promised_by.insert(from) {
             return; // a duplicate message
         }
+
         // Votes are compared by their ballots. It does not matter how many acceptors report a value.
         if reported.as_ref().map(|vote| vote.ballot) > highest.as_ref().map(|vote| vote.ballot) {
             *highest = reported;
         }
+
         if self.quorums.is_phase1(*promised_by) {
             let (elected_by, highest) = (*promised_by, highest.take());
             self.propose(elected_by, highest, out);
@@ -149,6 +153,7 @@ impl<V: Value> Proposer<V> {
                 return self.stop(out);
             }
         };
+
         self.stage = Stage::Proposing { elected_by };
         out.send(self.quorums.members(), Message::Accept { ballot, value });
         self.check_invariants();

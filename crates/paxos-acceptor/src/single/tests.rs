@@ -33,7 +33,7 @@ fn prepare_follows_the_rules_in_every_state() {
 
             let promise = vec![Message::Promise { ballot, accepted: before.accepted.clone() }];
             let has_voted = before.accepted.as_ref().is_some_and(|vote| vote.ballot == ballot);
-            let (case, expected_reply, expected_promise) = match before.promised {
+            let (case, expected_reply, expected_ballot) = match before.promised {
                 Some(promised) if ballot < promised => {
                     let refused = Message::Refused { ballot, promised, phase: Phase::Elect };
                     (0, (vec![], vec![], vec![refused]), promised)
@@ -45,7 +45,7 @@ fn prepare_follows_the_rules_in_every_state() {
 
             case_counts[case] += 1;
             assert_eq!(reply, expected_reply, "{before:?} {ballot}");
-            assert_eq!(after, Acceptor { promised: Some(expected_promise), ..before.clone() });
+            assert_eq!(after, Acceptor { promised: Some(expected_ballot), ..before.clone() });
         }
     }
 

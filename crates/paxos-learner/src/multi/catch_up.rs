@@ -35,7 +35,7 @@ impl<V: Value> Learner<V> {
     /// If this node is behind, asks the nodes in `targets` for the next missing values.
     ///
     /// The node may already know some later values, for example from proposals that it has received since it
-    /// reconnected. It therefore asks only for the values before the first one that it knows.
+    /// restarted or reconnected. It therefore asks only for the values before the first one that it knows.
     ///
     /// With [loss detection](Self::with_loss_detection), a learner that is already waiting for one of these nodes
     /// treats this call like [`fetch_again`](Self::fetch_again), so don't repeat it more often than that.

@@ -70,8 +70,8 @@ fn redelivered_outputs(learner: &Learner<u64>) -> Vec<Output<u64>> {
     out.outputs
 }
 
-fn snapshot_part(upto: Slot, total: u64, offset: u64, snapshot_part: &[u8]) -> SnapshotPart {
-    SnapshotPart { upto, total, offset, part: snapshot_part.into() }
+fn snapshot_part(upto: Slot, total: u64, offset: u64, bytes: &[u8]) -> SnapshotPart {
+    SnapshotPart { upto, total, offset, part: bytes.into() }
 }
 
 const fn heartbeat(ballot: Ballot, chosen: Slot) -> Message<u64> {

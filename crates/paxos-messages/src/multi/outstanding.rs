@@ -44,8 +44,9 @@ pub struct Outstanding {
 struct Item {
     /// The number of ticks since the latest copy was sent.
     age: u32,
-    /// The first item that was sent after the latest copy of this one. An earlier item doesn't count as overtaking it,
-    /// because a reply doesn't say which copy of a retried item it belongs to (Karn's algorithm, RFC 6298).
+    /// The lowest item whose *first* copy is sent after the latest copy of this one. Lower items can't overtake this
+    /// one, even if they are retried later, because a reply doesn't say which copy of a retried item it belongs to
+    /// (Karn's algorithm, RFC 6298).
     successor: u64,
     is_retried: bool,
 }

@@ -137,7 +137,7 @@ impl<V: Value> Replica<V> {
 
         let detects_loss = self.detects_loss();
         let election = &mut self.long_election;
-        // The election turns out to be long when the first acceptor has more pages to send.
+        // The election turns out to be long as soon as any acceptor has to be asked for more pages.
         if election.received_pages.is_empty() {
             if !has_more_pages {
                 return;

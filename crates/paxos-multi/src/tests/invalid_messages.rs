@@ -55,7 +55,7 @@ fn node_survives_invalid_messages_from_a_member() {
     let mut cluster = Cluster::led_by(majority(3), NodeId(1));
     cluster.request(NodeId(1), Request::Propose(1)).deliver_all();
     let follower = Replica::new(NodeId(1), majority(3), OPTIONS);
-    // The node isn't started, so its incarnation is 7.
+    // This node is never started, so its incarnation stays at 8 - 1 = 7, which matches the `Remind` messages.
     let recovering = Replica::without_memory(NodeId(1), majority(3), OPTIONS, 8);
 
     let messages = invalid_messages();
