@@ -3,7 +3,7 @@
 //! This crate has no code of its own. It re-exports the crates below, which are listed in reading order. All of them
 //! are *pure*: they don't read a clock, generate random numbers, or access the network or the disk.
 //!
-//! 1. [`process`] defines the interface: a protocol is a state machine, and a *driver* carries out its effects.
+//! 1. [`process`] defines the interface: a protocol is a state machine, and a *driver* executes its effects.
 //! 2. [`messages`] defines ballots, phases, messages and records.
 //! 3. [`quorums`] defines how many acceptors are enough, and explains why every phase-1 quorum intersects every phase-2
 //!    quorum.
@@ -13,7 +13,7 @@
 //! 6. [`learner`] counts the votes in each ballot and reports the chosen value.
 //! 7. [`basic`] is Basic (single-decree) Paxos, in which every node plays all three roles.
 //! 8. [`fast`] is Fast Paxos, which saves one message delay but needs larger quorums.
-//! 9. [`instances`] builds a leaderless log out of such single decisions.
+//! 9. [`instances`] builds a leaderless log by running one of these single-decree protocols in each slot.
 //! 10. [`leader`] provides failure detection and reads for any leader-based log.
 //! 11. [`members`] defines the commands that change the membership of such a log.
 //! 12. [`multi`] is Multi-Paxos, a leader-based log built from the same roles. [`small`] presents its rules in one

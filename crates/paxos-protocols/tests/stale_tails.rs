@@ -1,4 +1,5 @@
-//! An old copy whose log is long enough, because it ends with entries of an earlier leader.
+//! Tests the detection of an outdated copy of a node's data when its log has a *stale tail*: entries from an earlier
+//! leader that make the log look long enough. `past.rs` covers the simpler cases.
 
 use paxos_messages::{
     Ballot, Slot,
@@ -9,52 +10,68 @@ use paxos_quorums::Quorums;
 use paxos_raft::{self as raft, Position, Term};
 
 #[test]
-fn votes_of_a_lower_ballot_do_not_hide_a_missing_vote() {
-    let mut node = multi_follower();
-    (0..5).for_each(|slot| node.receive(accept(1, slot)));
-    node.receive(multi::Message::Prepare { ballot: ballot(2), from: Slot(0) });
-    for slot in 0..2 {
-        assert_eq!(node.missed(accept(2, slot)), format!("its vote for slot {slot} in ballot b2.1"));
+fn votes_from_a_lower_ballot_do_not_hide_a_missing_vote() {
+    let mut follower = multi_follower();
+    for slot in 0..5 {
+        follower.receive(accept(1, slot));
     }
-    assert_eq!(node.missed(accept(3, 0)), "its vote for slot 0 in ballot b3.1");
+    follower.receive(multi::Message::Prepare { ballot: ballot(2), from: Slot(0) });
+
+    for slot in 0..2 {
+        assert_eq!(follower.missing_after(accept(2, slot)), format!("its vote for slot {slot} in ballot b2.1"));
+    }
+    assert_eq!(follower.missing_after(accept(3, 0)), "its vote for slot 0 in ballot b3.1");
 }
 
-/// This is a limit that the manual names: a vote says nothing about the slots before it.
+/// The manual documents this limitation: a vote proves nothing about earlier slots.
 #[test]
-fn a_missing_vote_that_fills_a_hole_is_not_noticed() {
-    let mut node = multi_follower();
-    node.receive(accept(1, 1));
-    assert_eq!(node.missed(accept(1, 0)), "");
-}
-
-#[test]
-fn entries_of_a_lower_term_do_not_hide_that_they_were_replaced() {
-    let mut node = raft_follower();
-    node.receive(append(1, (0, 0), Some(1)));
-    (1..5).for_each(|end| node.receive(append(1, (1, end), Some(1))));
-    // The next leader has only the first two entries. Its follower can confirm them without a change of its disk.
-    node.receive(append(2, (1, 1), None));
-    assert_eq!(node.missed(append(2, (1, 2), None)), "");
-    assert_eq!(node.missed(append(2, (1, 2), Some(2))), "its entry for slot 2 in term 2");
-    assert_eq!(node.missed(append(2, (2, 3), Some(2))), "its entry for slot 3 in term 2");
+fn a_missing_vote_that_fills_a_hole_goes_undetected() {
+    let mut follower = multi_follower();
+    follower.receive(accept(1, 1));
+    assert_eq!(follower.missing_after(accept(1, 0)), "");
 }
 
 #[test]
-fn a_follower_that_has_not_reached_the_entries_of_its_leader_lacks_nothing() {
-    let mut node = raft_follower();
-    node.receive(append(2, (1, 2), Some(2)));
-    node.receive(append(2, (0, 0), Some(1)));
-    node.receive(append(2, (1, 1), Some(1)));
-    assert_eq!(node.known.known_entry(), Some((2, 2)));
+fn entries_from_a_lower_term_do_not_hide_their_missing_replacements() {
+    let mut follower = raft_follower();
+    follower.receive(append(1, (0, 0), Some(1)));
+    for end in 1..5 {
+        follower.receive(append(1, (1, end), Some(1)));
+    }
+
+    // The next leader has only the first two entries, which the follower can confirm without changing its log.
+    follower.receive(append(2, (1, 1), None));
+    assert_eq!(follower.missing_after(append(2, (1, 2), None)), "");
+
+    // The new leader then overwrites the stale tail.
+    assert_eq!(follower.missing_after(append(2, (1, 2), Some(2))), "its entry for slot 2 in term 2");
+    assert_eq!(follower.missing_after(append(2, (2, 3), Some(2))), "its entry for slot 3 in term 2");
+}
+
+#[test]
+fn a_follower_that_is_still_catching_up_is_not_considered_outdated() {
+    let mut follower = raft_follower();
+
+    // The leader's own entry arrives first, and the follower then catches up only on the entries from term 1.
+    follower.receive(append(2, (1, 2), Some(2)));
+    follower.receive(append(2, (0, 0), Some(1)));
+    follower.receive(append(2, (1, 1), Some(1)));
+
+    assert_eq!(follower.known_past.known_entry(), Some((2, 2)));
 }
 
 #[test]
 #[should_panic(expected = "Agreement: s1 is chosen")]
 fn a_follower_does_not_confirm_an_entry_that_contradicts_its_snapshot() {
-    let mut node = raft_follower();
-    (0..3).for_each(|end| node.receive(append(1, (end.min(1), end), Some(1))));
-    let (before, chosen) = (Position { term: Term(1), end: Slot(3) }, Slot(3));
-    node.receive(raft::Message::AppendEntries {
+    let mut follower = raft_follower();
+    for end in 0..3 {
+        follower.receive(append(1, (end.min(1), end), Some(1)));
+    }
+
+    // The follower learns that all three entries are chosen, and replaces them with a snapshot.
+    let before = Position { term: Term(1), end: Slot(3) };
+    let chosen = Slot(3);
+    follower.receive(raft::Message::AppendEntries {
         term: Term(1),
         before,
         entry: None,
@@ -63,100 +80,128 @@ fn a_follower_does_not_confirm_an_entry_that_contradicts_its_snapshot() {
         round: 0,
     });
     let compact = Request::Compact { upto: chosen, state: [0].as_slice().into() };
-    node.process.step(Event::Request(compact), &mut Effects::new());
-    assert_eq!(node.process.log().entry(Slot(1)), None);
-    // The next leader has started with a copy that has only the first entry.
-    node.receive(append(2, (1, 1), Some(2)));
+    follower.process.step(Event::Request(compact), &mut Effects::new());
+    assert_eq!(follower.process.log().entry(Slot(1)), None);
+
+    // The next leader has restarted from an outdated copy that contains only the first entry.
+    follower.receive(append(2, (1, 1), Some(2)));
 }
 
 #[test]
-fn no_node_with_its_own_data_is_taken_for_an_old_copy() {
+fn a_node_with_current_data_is_never_mistaken_for_an_outdated_copy() {
     let options = paxos_multi::Options { retain: 1, ..Default::default() };
     for seed in 1..=20 {
-        with_random_faults(|id| paxos_multi::Replica::new(id, majority(), options), seed);
-        with_random_faults(|id| raft::Replica::new(id, majority(), options), seed);
+        run_with_random_faults(|id| paxos_multi::Replica::new(id, majority(), options), seed);
+        run_with_random_faults(|id| raft::Replica::new(id, majority(), options), seed);
     }
 }
 
-/// Runs three nodes with many elections, snapshots, and lost and late messages. Each node must have what all messages
-/// prove.
-fn with_random_faults<P>(new: impl Fn(NodeId) -> P, mut seed: u64)
+/// Runs three nodes through a random mix of elections, snapshots, and lost and delayed messages. After each step,
+/// checks that the node's records and its checkpoint both contain everything that the messages prove it has stored.
+fn run_with_random_faults<P>(new_process: impl Fn(NodeId) -> P, mut rng_state: u64)
 where
     P: Process<Timer = Timer, Request = Request<char>, Output = Output<char>>,
 {
-    let mut below = |limit: usize| {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        (seed >> 33) as usize % limit
+    let mut random_below = |limit: usize| {
+        rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        (rng_state >> 33) as usize % limit
     };
-    let mut nodes = [1, 2, 3].map(|id| (new(NodeId(id)), Vec::new(), Past::NONE, Slot(0)));
-    let (mut flying, mut entry) = (Vec::new(), Past::NONE);
+
+    // Each node has its process, its records, the past that its messages prove, and its first unapplied slot.
+    let mut nodes = [1, 2, 3].map(|id| (new_process(NodeId(id)), Vec::new(), Past::NONE, Slot(0)));
+    let mut in_flight = Vec::new();
+    let mut leader_entry = Past::NONE;
+
     for _ in 0..600 {
-        let (id, event) = match (NodeId(1 + below(3) as u8), below(40)) {
+        // Pick a request, a timeout or an in-flight message. Some of the picked messages are lost.
+        let (id, event) = match (NodeId(1 + random_below(3) as u8), random_below(40)) {
             (id, 0) => (id, Event::Request(Request::Campaign)),
             (id, 1) => {
-                let upto = nodes[usize::from(id.0) - 1].3;
+                let (.., upto) = nodes[usize::from(id.0) - 1];
                 (id, Event::Request(Request::Compact { upto, state: [0].as_slice().into() }))
             }
             (id, 2..5) => (id, Event::Timeout(Timer::Heartbeat)),
-            (id, choice) if choice < 12 || flying.is_empty() => (id, Event::Request(Request::Propose('a'))),
-            (_, choice) => match flying.swap_remove(below(flying.len())) {
+            (id, choice) if choice < 12 || in_flight.is_empty() => (id, Event::Request(Request::Propose('a'))),
+            (_, choice) => match in_flight.swap_remove(random_below(in_flight.len())) {
                 _ if choice < 16 => continue,
                 delivery => delivery,
             },
         };
-        let ((process, log, known, applied), mut out) = (&mut nodes[usize::from(id.0) - 1], Effects::new());
+
+        let (process, records, proven_past, first_unapplied) = &mut nodes[usize::from(id.0) - 1];
+        let mut out = Effects::new();
         process.step(event, &mut out);
-        log.extend(out.records);
+        records.extend(out.records);
         if let Some(Output::Chosen { slot, .. }) = out.outputs.last() {
-            *applied = slot.next();
+            *first_unapplied = slot.next();
         }
+
         for sent in out.sends.into_iter().chain(out.sends_after_sync) {
-            *known = known.merge(P::past_in(&sent.message));
-            flying.extend(sent.to.iter().map(|to| (to, Event::Receive { from: id, message: sent.message.clone() })));
+            *proven_past = proven_past.merge(P::past_in(&sent.message));
+            in_flight.extend(sent.to.iter().map(|to| (to, Event::Receive { from: id, message: sent.message.clone() })));
         }
-        entry = known.known_entry().map_or(entry, |(term, slot)| entry.merge(Past::entry(term, slot)));
-        for records in [log.clone(), process.checkpoint()] {
-            let mut restarted = new(id);
-            records.into_iter().for_each(|record| restarted.replay(record));
-            assert_eq!(restarted.past(id).lacks(known.merge(entry)), None, "{id}");
+
+        // Collect what the messages of all nodes show about where the latest leader's entries start.
+        if let Some((term, slot)) = proven_past.known_entry() {
+            leader_entry = leader_entry.merge(Past::entry(term, slot));
+        }
+        for disk_contents in [records.clone(), process.checkpoint()] {
+            let mut restarted = new_process(id);
+            for record in disk_contents {
+                restarted.replay(record);
+            }
+            assert_eq!(restarted.past(id).lacks(proven_past.merge(leader_entry)), None, "{id}");
         }
     }
 }
 
-/// The node n2, and what its leader n1 knows about it.
+/// Node n2, together with what its leader n1 knows about it.
 struct Follower<P: Process> {
-    new: P,
+    /// The process in its initial state, from which restarts begin.
+    initial_process: P,
     process: P,
-    log: Vec<P::Record>,
-    known: Past,
+    records: Vec<P::Record>,
+    known_past: Past,
 }
 
 impl<P: Process + Clone> Follower<P> {
-    fn new(new: P) -> Self {
-        Self { process: new.clone(), new, log: Vec::new(), known: Past::NONE }
+    fn new(initial_process: P) -> Self {
+        Self { process: initial_process.clone(), initial_process, records: Vec::new(), known_past: Past::NONE }
     }
 
-    /// Also checks that the node could restart with its own data.
+    /// Delivers a message from n1, then checks that the follower could restart from its records or from a checkpoint
+    /// without looking outdated.
     fn receive(&mut self, message: P::Message) {
-        let (entry, mut out) = (P::past_in(&message).known_entry(), Effects::new());
+        let leader_entry = P::past_in(&message).known_entry();
+        let mut out = Effects::new();
         self.process.step(Event::Receive { from: N1, message }, &mut out);
-        self.log.extend(out.records);
-        let answers = out.sends.iter().chain(&out.sends_after_sync).map(|sent| P::past_in(&sent.message));
-        self.known = answers.chain(entry.map(|(term, slot)| Past::entry(term, slot))).fold(self.known, Past::merge);
-        assert_eq!([self.missing(&self.log), self.missing(&self.process.checkpoint())], ["", ""]);
+        self.records.extend(out.records);
+
+        for sent in out.sends.iter().chain(&out.sends_after_sync) {
+            self.known_past = self.known_past.merge(P::past_in(&sent.message));
+        }
+        if let Some((term, slot)) = leader_entry {
+            self.known_past = self.known_past.merge(Past::entry(term, slot));
+        }
+
+        assert_eq!([self.describe_missing(&self.records), self.describe_missing(&self.process.checkpoint())], ["", ""]);
     }
 
-    /// What a copy from before this message lacks.
-    fn missed(&mut self, message: P::Message) -> String {
-        let copy = self.log.clone();
+    /// Delivers `message` and describes what a copy of the records from just before it is missing.
+    fn missing_after(&mut self, message: P::Message) -> String {
+        let outdated_copy = self.records.clone();
         self.receive(message);
-        self.missing(&copy)
+        self.describe_missing(&outdated_copy)
     }
 
-    fn missing(&self, records: &[P::Record]) -> String {
-        let mut restarted = self.new.clone();
-        records.iter().for_each(|record| restarted.replay(record.clone()));
-        restarted.past(N2).lacks(self.known).map(|missing| missing.to_string()).unwrap_or_default()
+    /// Describes what the follower would be missing if it restarted from `records`. Returns an empty string if nothing
+    /// would be missing.
+    fn describe_missing(&self, records: &[P::Record]) -> String {
+        let mut restarted = self.initial_process.clone();
+        for record in records {
+            restarted.replay(record.clone());
+        }
+        restarted.past(N2).lacks(self.known_past).map(|missing| missing.to_string()).unwrap_or_default()
     }
 }
 
@@ -180,10 +225,11 @@ const fn accept(round: u64, slot: u64) -> multi::Message<char> {
     multi::Message::Accept { ballot: ballot(round), slot: Slot(slot), value: Entry::Noop, chosen: Slot(0) }
 }
 
-/// `before` has a term and a slot, and `entry` is the term of the entry.
-fn append(term: u64, before: (u64, u64), entry: Option<u64>) -> raft::Message<char> {
-    let (before, entry) =
-        (Position { term: Term(before.0), end: Slot(before.1) }, entry.map(|term| (Term(term), Entry::Noop)));
+/// Builds an `AppendEntries` from the leader of `term`. `before` is the `(term, end)` of the preceding log position,
+/// and `entry_term` is the term of the new entry, if the message carries one.
+fn append(term: u64, before: (u64, u64), entry_term: Option<u64>) -> raft::Message<char> {
+    let before = Position { term: Term(before.0), end: Slot(before.1) };
+    let entry = entry_term.map(|term| (Term(term), Entry::Noop));
     raft::Message::AppendEntries { term: Term(term), before, entry, chosen: Slot(0), everywhere: Slot(0), round: 0 }
 }
 

@@ -1,5 +1,5 @@
-//! A simulated cluster of bare replicas, on links that can lose, reorder and queue messages. All times are simulated
-//! milliseconds.
+//! A simulated cluster of replicas, each run by a [`Driver`], on links that can lose, reorder and queue messages. All
+//! times are in simulated milliseconds.
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
@@ -18,22 +18,25 @@ use paxos_protocols::{
 pub(crate) const N1: NodeId = NodeId(1);
 pub(crate) const N2: NodeId = NodeId(2);
 pub(crate) const N3: NodeId = NodeId(3);
-/// The time that a message takes.
-pub(crate) const DELAY: u64 = 20;
+/// The default time that a message takes to cross a link.
+pub(crate) const ONE_WAY_DELAY: u64 = 20;
 
-pub(crate) type Multi = multi::Replica<u64>;
+pub(crate) type MultiPaxos = multi::Replica<u64>;
 pub(crate) type Raft = raft::Replica<u64>;
 
-pub(crate) trait Log: Process<Timer = Timer, Request = Request<u64>, Output = Output<u64>> + Sized {
+/// A replica of any log protocol that the cluster can run.
+pub(crate) trait LogReplica:
+    Process<Timer = Timer, Request = Request<u64>, Output = Output<u64>> + Sized
+{
     fn create(id: NodeId, quorums: Quorums, window: u64, tuning: Tuning) -> Self;
 
-    /// Whether the message carries a command or a part of a snapshot.
+    /// Whether the message carries a command or part of a snapshot.
     fn is_large(message: &Self::Message) -> bool {
         Self::bulk(message).is_some()
     }
 }
 
-impl Log for Multi {
+impl LogReplica for MultiPaxos {
     fn create(id: NodeId, quorums: Quorums, window: u64, tuning: Tuning) -> Self {
         Self::new(id, quorums, Options { window, ..Options::default() }).tuned(tuning)
     }
@@ -44,51 +47,52 @@ impl Log for Multi {
     }
 }
 
-impl Log for Raft {
+impl LogReplica for Raft {
     fn create(id: NodeId, quorums: Quorums, window: u64, tuning: Tuning) -> Self {
         Self::new(id, quorums, Options { window, ..Options::default() }).tuned(tuning)
     }
 }
 
-impl Log for paxos_small::Replica<u64> {
+impl LogReplica for paxos_small::Replica<u64> {
     fn create(id: NodeId, quorums: Quorums, _: u64, _: Tuning) -> Self {
         Self::new(id, quorums)
     }
 }
 
-/// The properties that all links share.
+/// The network conditions, which are the same on every link.
 #[derive(Clone, Copy)]
 pub(crate) struct Link {
     pub(crate) delay: u64,
     pub(crate) loss_percent: u64,
-    /// Each message takes up to this much longer, so messages can overtake each other.
+    /// The maximum random delay added to each message. It lets messages overtake each other.
     pub(crate) jitter: u64,
     /// How long a large message occupies its link.
-    pub(crate) per_large: u64,
-    /// Whether small messages overtake the large ones that are queued.
-    pub(crate) small_first: bool,
+    pub(crate) transmit_time: u64,
+    /// Whether small messages skip the queue of large ones.
+    pub(crate) prioritises_small: bool,
 }
 
 impl Link {
     pub(crate) const PERFECT: Self =
-        Self { delay: DELAY, loss_percent: 0, jitter: 0, per_large: 0, small_first: false };
+        Self { delay: ONE_WAY_DELAY, loss_percent: 0, jitter: 0, transmit_time: 0, prioritises_small: false };
 }
 
-pub(crate) struct Machine<P: Log> {
+/// A node's disk and outgoing messages, and a summary of its outputs so far.
+pub(crate) struct Machine<P: LogReplica> {
     pub(crate) tuning: Tuning,
     records: Vec<P::Record>,
     outbox: Vec<(NodeId, P::Message)>,
-    /// The command that the node has delivered most recently, or `u64::MAX` after a snapshot.
-    pub(crate) delivered: u64,
+    /// The most recently delivered command, or `u64::MAX` if a snapshot was installed after it.
+    pub(crate) last_command: u64,
     /// The first slot that the node hasn't delivered.
-    pub(crate) end: Slot,
-    /// The snapshot that the node has installed.
-    pub(crate) state: Option<Bytes>,
-    /// The number of commands that the node has refused.
-    pub(crate) refused: u64,
+    pub(crate) next_slot: Slot,
+    /// The most recently installed snapshot.
+    pub(crate) snapshot: Option<Bytes>,
+    /// The number of commands that the node has rejected.
+    pub(crate) rejection_count: u64,
 }
 
-impl<P: Log> Io<P> for Machine<P> {
+impl<P: LogReplica> Io<P> for Machine<P> {
     type Error = Infallible;
 
     fn send(&mut self, to: NodeId, message: &P::Message) {
@@ -105,72 +109,78 @@ impl<P: Log> Io<P> for Machine<P> {
     }
 }
 
-pub(crate) struct Cluster<P: Log> {
+/// The nodes, the network between them and the simulated clock.
+pub(crate) struct Cluster<P: LogReplica> {
     pub(crate) now: u64,
     pub(crate) quorums: Quorums,
+    /// The nodes that are up. Removing a node crashes it, but its disk survives in `machines`.
     pub(crate) running: BTreeMap<NodeId, Driver<P>>,
     pub(crate) machines: BTreeMap<NodeId, Machine<P>>,
     pub(crate) link: Link,
-    /// The messages of n3 that contain this text never arrive.
-    pub(crate) loses: Option<&'static str>,
-    /// If present, counts how often each page with a command was sent, by its sender and its text.
-    pub(crate) pages: Option<BTreeMap<(NodeId, String), u32>>,
-    /// The number of large messages that were sent to running nodes, including the lost ones.
-    pub(crate) large_sent: u64,
+    /// If set, n3's messages are dropped when their `Debug` output contains this text.
+    pub(crate) drop_pattern: Option<&'static str>,
+    /// If set, counts how often each promise page that reports a command was sent. The key is the sender and the page's
+    /// `Debug` output.
+    pub(crate) page_counts: Option<BTreeMap<(NodeId, String), u32>>,
+    /// The number of large messages sent to running nodes, including those that were lost.
+    pub(crate) large_message_count: u64,
+    /// The maximum number of slots that a leader may have open.
     window: u64,
-    random: u64,
-    sent: u64,
+    rng_state: u64,
+    sequence_number: u64,
     /// When the last large message leaves each link's queue.
     busy_until: BTreeMap<(NodeId, NodeId), u64>,
-    /// The messages with their senders and receivers, by the time of arrival and the order of sending.
+    /// Maps `(arrival time, sequence number)` to `(from, to, message)`.
     in_flight: BTreeMap<(u64, u64), (NodeId, NodeId, P::Message)>,
 }
 
-impl<P: Log> Cluster<P> {
-    /// Three nodes on perfect links, led by n1.
+impl<P: LogReplica> Cluster<P> {
+    /// Creates a cluster of three nodes on perfect links, with n1 as the leader.
     pub(crate) fn new(window: u64, seed: u64) -> Self {
-        Self::tuned(&[Tuning::SHIPPED; 3], window, seed)
+        Self::with_tunings(&[Tuning::SHIPPED; 3], window, seed)
     }
 
-    /// One node for each of `tunings`, on perfect links and led by n1.
-    pub(crate) fn tuned(tunings: &[Tuning], window: u64, seed: u64) -> Self {
+    /// Like `new`, but with one node for each of `tunings`.
+    pub(crate) fn with_tunings(tunings: &[Tuning], window: u64, seed: u64) -> Self {
         let nodes = NodeSet::first(u8::try_from(tunings.len()).unwrap());
-        let machine = |&tuning| Machine {
+        let new_machine = |&tuning| Machine {
             tuning,
             records: Vec::new(),
             outbox: Vec::new(),
-            delivered: 0,
-            end: Slot(0),
-            state: None,
-            refused: 0,
+            last_command: 0,
+            next_slot: Slot(0),
+            snapshot: None,
+            rejection_count: 0,
         };
         let mut cluster = Self {
             now: 0,
             quorums: Quorums::majority(nodes).unwrap(),
             running: BTreeMap::new(),
-            machines: nodes.iter().zip(tunings.iter().map(machine)).collect(),
+            machines: nodes.iter().zip(tunings.iter().map(new_machine)).collect(),
             link: Link::PERFECT,
-            loses: None,
-            pages: None,
-            large_sent: 0,
+            drop_pattern: None,
+            page_counts: None,
+            large_message_count: 0,
             window,
-            random: seed,
-            sent: 0,
+            rng_state: seed,
+            sequence_number: 0,
             busy_until: BTreeMap::new(),
             in_flight: BTreeMap::new(),
         };
 
-        nodes.iter().for_each(|id| cluster.start(id));
+        for id in nodes.iter() {
+            cluster.start(id);
+        }
         cluster.request(N1, Request::Campaign);
-        cluster.run(500 + 37 * seed);
+        cluster.run_for(500 + 37 * seed); // the seed also varies the time at which the test starts
         cluster
     }
 
     /// Starts or restarts a node from its records.
     pub(crate) fn start(&mut self, id: NodeId) {
         let machine = self.machines.get_mut(&id).unwrap();
-        machine.delivered = 0;
-        machine.end = Slot(0);
+        machine.last_command = 0;
+        machine.next_slot = Slot(0);
 
         let replica = P::create(id, self.quorums, self.window, machine.tuning);
         self.running.insert(id, Driver::new(id, replica, machine.records.clone()));
@@ -180,63 +190,75 @@ impl<P: Log> Cluster<P> {
         self.running.get_mut(&id).expect("the node runs").request(request);
     }
 
-    /// n1 proposes the commands from 1 to `count`.
+    /// Asks n1 to propose the commands 1 to `count`.
     pub(crate) fn propose(&mut self, count: u64) {
-        (1..=count).for_each(|command| self.request(N1, Request::Propose(command)));
-    }
-
-    /// n1 fails after the others have voted for `count` commands, and before anyone knows that they are chosen.
-    pub(crate) fn leave_open(&mut self, count: u64) {
-        self.propose(count);
-        self.run(1);
-        self.running.remove(&N1);
-        self.run(DELAY);
-    }
-
-    /// n3 goes down, and the others choose at least `count` commands without it.
-    pub(crate) fn leave_behind(&mut self, count: u64) {
-        self.running.remove(&N3);
-        while self.machines[&N1].end < Slot(count) {
-            self.propose(self.window.min(count - self.machines[&N1].end.0));
-            self.run(2 * DELAY + 2);
+        for command in 1..=count {
+            self.request(N1, Request::Propose(command));
         }
-        self.run(300);
     }
 
-    /// Node `id` replaces its whole log with a snapshot.
+    /// Crashes n1 so that the other nodes vote for `count` of its commands, but no node learns that they are chosen.
+    pub(crate) fn crash_leader_with_open_slots(&mut self, count: u64) {
+        self.propose(count);
+        self.run_for(1);
+        self.running.remove(&N1);
+        self.run_for(ONE_WAY_DELAY);
+    }
+
+    /// Crashes n3 and lets the other nodes choose at least `count` commands without it.
+    pub(crate) fn leave_n3_behind(&mut self, count: u64) {
+        self.running.remove(&N3);
+        while self.machines[&N1].next_slot < Slot(count) {
+            self.propose(self.window.min(count - self.machines[&N1].next_slot.0));
+            self.run_for(2 * ONE_WAY_DELAY + 2);
+        }
+        self.run_for(300);
+    }
+
+    /// Makes node `id` replace its whole log with a snapshot of `state`.
     pub(crate) fn compact(&mut self, id: NodeId, state: &Bytes) {
-        // The log keeps the slots of the last two snapshots.
-        let end = self.machines[&id].end.0;
+        // The log retains the slots covered by the last two snapshots, so it takes three to empty it.
+        let end = self.machines[&id].next_slot.0;
         for upto in [end - 2, end - 1, end].map(Slot) {
             self.request(id, Request::Compact { upto, state: state.clone() });
         }
     }
 
-    pub(crate) fn run(&mut self, time: u64) {
-        for _ in 0..time {
+    /// Advances the clock one millisecond at a time, delivering messages and ticking the nodes.
+    pub(crate) fn run_for(&mut self, duration: u64) {
+        for _ in 0..duration {
             self.now += 1;
-            while let Some(first) = self.in_flight.first_entry().filter(|first| first.key().0 <= self.now) {
-                let (from, to, message) = first.remove();
-                self.running.entry(to).and_modify(|node| node.receive(from, message));
+
+            while let Some(earliest) = self.in_flight.first_entry()
+                && earliest.key().0 <= self.now
+            {
+                let (from, to, message) = earliest.remove();
+                if let Some(node) = self.running.get_mut(&to) {
+                    node.receive(from, message);
+                }
             }
-            self.quorums.members().iter().for_each(|id| self.tick(id));
+
+            for id in self.quorums.members().iter() {
+                self.tick(id);
+            }
         }
     }
 
-    /// Panics unless `is_done` holds within `limit`.
-    pub(crate) fn await_within(&mut self, limit: u64, what: &str, is_done: impl Fn(&Self) -> bool) {
+    /// Runs the cluster until `is_done` returns true, and panics if that takes longer than `timeout`.
+    pub(crate) fn run_until(&mut self, timeout: u64, description: &str, is_done: impl Fn(&Self) -> bool) {
         let start = self.now;
         while !is_done(self) {
-            assert!(self.now - start < limit, "{what}: not done after {limit} ms");
-            self.run(1);
+            assert!(self.now - start < timeout, "{description}: not done after {timeout} ms");
+            self.run_for(1);
         }
-        println!("{what}: {} ms", self.now - start);
+        println!("{description}: {} ms", self.now - start);
     }
 
+    /// Ticks node `id` if it is running and its tick is due, then handles its outputs and sends its messages.
     fn tick(&mut self, id: NodeId) {
         let now = Duration::from_millis(self.now);
         let Some(node) = self.running.get_mut(&id) else { return };
-        if node.next_tick().is_none_or(|next| now < next) {
+        if node.next_tick().is_none_or(|due| now < due) {
             return;
         }
 
@@ -245,17 +267,17 @@ impl<P: Log> Cluster<P> {
         for output in outputs {
             match output {
                 Output::Chosen { slot, value } => {
-                    machine.end = slot.next();
+                    machine.next_slot = slot.next();
                     if let Entry::Command(command) = value {
-                        machine.delivered = command;
+                        machine.last_command = command;
                     }
                 }
                 Output::Installed { upto, state } => {
-                    machine.end = upto;
-                    machine.delivered = u64::MAX;
-                    machine.state = Some(state);
+                    machine.next_slot = upto;
+                    machine.last_command = u64::MAX;
+                    machine.snapshot = Some(state);
                 }
-                Output::Refused { .. } => machine.refused += 1,
+                Output::Refused { .. } => machine.rejection_count += 1,
                 _ => {}
             }
         }
@@ -265,35 +287,39 @@ impl<P: Log> Cluster<P> {
         }
     }
 
+    /// Drops the message or schedules its arrival, depending on the network conditions.
     fn send(&mut self, from: NodeId, to: NodeId, message: P::Message) {
-        let Link { delay, loss_percent, jitter, per_large, small_first } = self.link;
+        let Link { delay, loss_percent, jitter, transmit_time, prioritises_small } = self.link;
         let is_large = P::is_large(&message);
-        self.large_sent += u64::from(is_large && self.running.contains_key(&to));
+        self.large_message_count += u64::from(is_large && self.running.contains_key(&to));
 
         if self.random_below(100) < loss_percent {
             return;
         }
-        if self.loses.is_some_and(|text| from == N3 && format!("{message:?}").contains(text)) {
+        if self.drop_pattern.is_some_and(|pattern| from == N3 && format!("{message:?}").contains(pattern)) {
             return;
         }
-        if let Some(pages) = &mut self.pages {
+
+        if let Some(page_counts) = &mut self.page_counts {
             let text = format!("{message:?}");
             if text.starts_with("Promise") && text.contains("Command") {
-                *pages.entry((from, text)).or_default() += 1;
+                *page_counts.entry((from, text)).or_default() += 1;
             }
         }
 
+        // Only large messages occupy the link, but small ones wait behind them unless they have priority.
         let busy_until = self.busy_until.entry((from, to)).or_default();
-        *busy_until = self.now.max(*busy_until) + if is_large { per_large } else { 0 };
-        let departure = if small_first && !is_large { self.now } else { *busy_until };
+        *busy_until = self.now.max(*busy_until) + if is_large { transmit_time } else { 0 };
+        let departure = if prioritises_small && !is_large { self.now } else { *busy_until };
         let arrival = departure + delay + self.random_below(jitter + 1);
 
-        self.sent += 1;
-        self.in_flight.insert((arrival, self.sent), (from, to, message));
+        self.sequence_number += 1;
+        self.in_flight.insert((arrival, self.sequence_number), (from, to, message));
     }
 
-    fn random_below(&mut self, end: u64) -> u64 {
-        self.random = self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        (self.random >> 33) % end
+    /// Returns a pseudorandom number in `0..limit`, using a linear congruential generator.
+    fn random_below(&mut self, limit: u64) -> u64 {
+        self.rng_state = self.rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        (self.rng_state >> 33) % limit
     }
 }

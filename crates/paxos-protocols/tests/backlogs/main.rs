@@ -1,6 +1,11 @@
-//! Work that takes many round trips must survive the timers that fire meanwhile: an election with many open slots,
-//! catching up, a snapshot transfer and the recovery of a lost disk. The round trip is 40 ms and a fifth of the
-//! messages are lost, unless a test says otherwise. `recovery.rs` bounds the time and traffic on many kinds of link.
+//! Tests of work that takes many round trips: an election with many open slots, log catch-up, a snapshot transfer and
+//! recovery from a lost disk. Each must finish even though timers fire while it is in progress.
+//!
+//! In a long election, each acceptor splits its promise into *pages*, which report at most one vote each. Meanwhile,
+//! the candidate sends *keep-alives* to stop the other nodes from starting their own elections.
+//!
+//! A round trip takes 40 ms unless a test says otherwise, and the tests with random loss drop a fifth of the messages.
+//! `recovery.rs` checks limits on the time and traffic for many kinds of link.
 
 mod cluster;
 mod recovery;
@@ -20,156 +25,183 @@ use paxos_protocols::{
     raft,
 };
 
-use self::cluster::{Cluster, DELAY, Log, N1, N2, N3};
+use self::cluster::{Cluster, LogReplica, N1, N2, N3, ONE_WAY_DELAY};
 
-const SEEDS: u64 = 5;
+const SEED_COUNT: u64 = 5;
 
 fn quorums() -> Quorums {
     Quorums::majority(NodeSet::first(3)).unwrap()
 }
 
-/// Time for a few failed elections, and one round trip for each slot or snapshot part.
-const fn limit(items: u64) -> u64 {
-    10_000 + 2 * DELAY * items
+/// Returns a timeout that allows for a few failed elections, plus one round trip for each slot or snapshot part.
+const fn timeout_for(item_count: u64) -> u64 {
+    10_000 + 2 * ONE_WAY_DELAY * item_count
 }
 
 fn has_leader(cluster: &Cluster<multi::Replica<u64>>) -> bool {
     cluster.running.values().any(|node| node.process().leads().is_some())
 }
 
-/// With every other seed, the two remaining nodes restart too.
-fn completes_open_slots<P: Log>(count: u64) {
-    for seed in 0..SEEDS {
-        let mut cluster = Cluster::<P>::new(count, seed);
-        cluster.leave_open(count);
+/// Checks that a new leader completes the slots that the crashed leader left open. With odd seeds, the two surviving
+/// nodes also restart.
+fn assert_completes_open_slots<P: LogReplica>(slot_count: u64) {
+    for seed in 0..SEED_COUNT {
+        let mut cluster = Cluster::<P>::new(slot_count, seed);
+        cluster.crash_leader_with_open_slots(slot_count);
         if seed % 2 == 1 {
-            [N2, N3].into_iter().for_each(|id| cluster.start(id));
+            cluster.start(N2);
+            cluster.start(N3);
         }
+
         cluster.link.loss_percent = 20;
-        let what = format!("{count} open slots, seed {seed}");
-        cluster.await_within(limit(count), &what, |cluster| cluster.machines[&N2].delivered == count);
+        let description = format!("{slot_count} open slots, seed {seed}");
+        cluster.run_until(timeout_for(slot_count), &description, |cluster| {
+            cluster.machines[&N2].last_command == slot_count
+        });
     }
 }
 
-/// n3 has missed everything, and runs for leader as soon as it is back. n1 has failed, so n3 is part of each quorum.
-/// Nothing is lost, but the transfer outlasts several election timeouts.
-fn catches_up<P: Log>(has_snapshot: bool) {
-    let (count, parts) = (5_000, 500);
-    for seed in 0..SEEDS {
-        let mut cluster = Cluster::<P>::new(count, seed);
+/// Checks that n3 catches up after missing the whole log, even though it campaigns as soon as it restarts. n1 has
+/// crashed, so every quorum needs n3. No messages are lost, but the transfer lasts for several election timeouts.
+fn assert_catches_up<P: LogReplica>(needs_snapshot: bool) {
+    let command_count = 5_000;
+    let part_count = 500;
+
+    for seed in 0..SEED_COUNT {
+        let mut cluster = Cluster::<P>::new(command_count, seed);
         cluster.running.remove(&N3);
-        cluster.propose(count);
-        cluster.run(500);
-        if has_snapshot {
-            // The log keeps the slots of the last two snapshots.
-            for upto in [count - 2, count - 1, count].map(Slot) {
-                cluster.request(N2, Request::Compact { upto, state: vec![0; parts * PART].into() });
+        cluster.propose(command_count);
+        cluster.run_for(500);
+
+        if needs_snapshot {
+            // The log retains the slots covered by the last two snapshots, so it takes three to empty it.
+            for upto in [command_count - 2, command_count - 1, command_count].map(Slot) {
+                cluster.request(N2, Request::Compact { upto, state: vec![0; part_count * PART].into() });
             }
         }
+
         cluster.running.remove(&N1);
         cluster.start(N3);
         cluster.request(N3, Request::Campaign);
-        let (items, what) = if has_snapshot { (parts as u64, "snapshot") } else { (count, "log") };
-        let what = format!("{what}, seed {seed}");
-        cluster.await_within(limit(items), &what, |cluster| count <= cluster.machines[&N3].delivered);
+
+        let (item_count, transfer_kind) =
+            if needs_snapshot { (part_count as u64, "snapshot") } else { (command_count, "log") };
+        let description = format!("{transfer_kind}, seed {seed}");
+        cluster.run_until(timeout_for(item_count), &description, |cluster| {
+            cluster.machines[&N3].last_command >= command_count
+        });
     }
 }
 
 #[test]
 fn multi_paxos_completes_a_full_default_window() {
-    completes_open_slots::<multi::Replica<u64>>(Options::default().window);
+    assert_completes_open_slots::<multi::Replica<u64>>(Options::default().window);
 }
 
 #[test]
 fn multi_paxos_elects_a_leader_with_many_open_slots() {
-    let count = 1_000;
-    for seed in 0..SEEDS {
-        let mut cluster = Cluster::new(count, seed);
-        cluster.leave_open(count);
+    let slot_count = 1_000;
+    for seed in 0..SEED_COUNT {
+        let mut cluster = Cluster::new(slot_count, seed);
+        cluster.crash_leader_with_open_slots(slot_count);
+
         cluster.link.loss_percent = 20;
-        cluster.await_within(limit(count), &format!("election, seed {seed}"), has_leader);
+        cluster.run_until(timeout_for(slot_count), &format!("election, seed {seed}"), has_leader);
     }
 }
 
 #[test]
 fn raft_completes_many_open_slots() {
-    completes_open_slots::<raft::Replica<u64>>(5_000);
+    assert_completes_open_slots::<raft::Replica<u64>>(5_000);
 }
 
 #[test]
 fn paxos_small_completes_many_open_slots() {
-    completes_open_slots::<paxos_small::Replica<u64>>(5_000);
+    assert_completes_open_slots::<paxos_small::Replica<u64>>(5_000);
 }
 
 #[test]
-fn multi_paxos_catches_up() {
-    catches_up::<multi::Replica<u64>>(false);
-    catches_up::<multi::Replica<u64>>(true);
+fn multi_paxos_catches_up_from_the_log_or_a_snapshot() {
+    assert_catches_up::<multi::Replica<u64>>(false);
+    assert_catches_up::<multi::Replica<u64>>(true);
 }
 
 #[test]
-fn raft_catches_up() {
-    catches_up::<raft::Replica<u64>>(false);
-    catches_up::<raft::Replica<u64>>(true);
+fn raft_catches_up_from_the_log_or_a_snapshot() {
+    assert_catches_up::<raft::Replica<u64>>(false);
+    assert_catches_up::<raft::Replica<u64>>(true);
 }
 
 #[test]
-fn paxos_small_catches_up() {
-    catches_up::<paxos_small::Replica<u64>>(false);
+fn paxos_small_catches_up_from_the_log() {
+    assert_catches_up::<paxos_small::Replica<u64>>(false);
 }
 
-/// Nothing is lost here, but each vote takes longer than a heartbeat interval to cross its link.
+/// No messages are lost, but each reported vote takes longer than a heartbeat interval to cross its link.
 #[test]
 fn a_candidate_does_not_flood_a_slow_link() {
-    let (count, per_command) = (64, 100);
-    for seed in 0..SEEDS {
-        let mut cluster = Cluster::<multi::Replica<u64>>::new(count, seed);
-        cluster.leave_open(count);
-        cluster.link.per_large = per_command;
-        cluster.await_within(10_000 + 2 * count * per_command, &format!("slow link, seed {seed}"), has_leader);
+    let slot_count = 64;
+    let transmit_time = 100;
+
+    for seed in 0..SEED_COUNT {
+        let mut cluster = Cluster::<multi::Replica<u64>>::new(slot_count, seed);
+        cluster.crash_leader_with_open_slots(slot_count);
+
+        cluster.link.transmit_time = transmit_time;
+        cluster.run_until(10_000 + 2 * slot_count * transmit_time, &format!("slow link, seed {seed}"), has_leader);
     }
 }
 
-/// The round trip of 200 ms spans five heartbeat intervals, so several keep-alives are always in flight. Nothing is
-/// lost.
+/// A round trip of 200 ms spans five heartbeat intervals, so several of the candidate's keep-alives are always in
+/// flight. No messages are lost.
 #[test]
-fn a_candidate_asks_for_each_page_once_on_a_long_link() {
-    let count = 200;
-    for seed in 0..SEEDS {
-        let mut cluster = Cluster::<multi::Replica<u64>>::new(count, seed);
-        cluster.leave_open(count);
+fn a_candidate_requests_each_page_once_on_a_high_latency_link() {
+    let slot_count = 200;
+    for seed in 0..SEED_COUNT {
+        let mut cluster = Cluster::<multi::Replica<u64>>::new(slot_count, seed);
+        cluster.crash_leader_with_open_slots(slot_count);
+
         cluster.link.delay = 100;
-        cluster.pages = Some(BTreeMap::new());
-        cluster.await_within(limit(count), &format!("long link, seed {seed}"), has_leader);
-        assert_eq!(cluster.pages.unwrap().into_values().max(), Some(1), "seed {seed}");
+        cluster.page_counts = Some(BTreeMap::new());
+        cluster.run_until(timeout_for(slot_count), &format!("long link, seed {seed}"), has_leader);
+
+        assert_eq!(cluster.page_counts.unwrap().into_values().max(), Some(1), "seed {seed}");
     }
 }
 
-/// The retransmissions of one lost page must not make later requests look overdue.
+/// Retransmitting the request for one lost page must not make later requests look overdue.
 #[test]
-fn one_lost_page_causes_no_further_duplicates_on_a_long_link() {
-    let count = 400;
-    let mut cluster = Cluster::<multi::Replica<u64>>::new(count, 0);
-    cluster.leave_open(count);
+fn a_lost_page_does_not_cause_duplicates_of_later_pages() {
+    let slot_count = 400;
+    let mut cluster = Cluster::<multi::Replica<u64>>::new(slot_count, 0);
+    cluster.crash_leader_with_open_slots(slot_count);
     cluster.link.delay = 100;
-    cluster.pages = Some(BTreeMap::new());
-    cluster.loses = Some("from: Slot(23), until");
+    cluster.page_counts = Some(BTreeMap::new());
+
+    // Drop n3's page for slot 23.
+    cluster.drop_pattern = Some("from: Slot(23), until");
     cluster.request(N2, Request::Campaign);
-    let copies = |cluster: &Cluster<_>, slot: u64| -> u32 {
-        let text = format!("from: Slot({slot}), until");
-        let pages = cluster.pages.iter().flatten();
-        pages.filter(|((from, page), _)| *from == N3 && page.contains(&text)).map(|(_, copies)| copies).sum()
+
+    // Counts the copies of n3's page for `slot` that were sent and not dropped.
+    let count_copies = |cluster: &Cluster<_>, slot: u64| -> u32 {
+        let pattern = format!("from: Slot({slot}), until");
+        let pages = cluster.page_counts.iter().flatten();
+        pages.filter(|((from, page), _)| *from == N3 && page.contains(&pattern)).map(|(_, count)| count).sum()
     };
-    cluster.await_within(limit(count), "the loss", |cluster| 0 < copies(cluster, 22));
-    cluster.loses = None;
-    cluster.await_within(limit(count), "the election", has_leader);
-    assert_eq!((100..count).map(|slot| copies(&cluster, slot)).max(), Some(1));
+
+    cluster.run_until(timeout_for(slot_count), "the loss", |cluster| count_copies(cluster, 22) > 0);
+
+    // The page for slot 23 was sent along with the one for slot 22, so it has been dropped by now.
+    cluster.drop_pattern = None;
+    cluster.run_until(timeout_for(slot_count), "the election", has_leader);
+
+    assert_eq!((100..slot_count).map(|slot| count_copies(&cluster, slot)).max(), Some(1));
 }
 
-/// A driver may send a node's own messages over the network, and lose them there. The other nodes' votes then form a
-/// quorum, but the leader's learner doesn't know the value.
+/// A driver may send a node's messages to itself over the network, where they can be lost. If the leader misses its own
+/// proposal, the other nodes' votes still form a quorum, but the leader's learner doesn't know the value.
 #[test]
-fn a_leader_retransmits_a_proposal_that_only_it_has_missed() {
+fn a_leader_retransmits_a_lost_proposal_to_itself() {
     let mut cluster = Cluster::<multi::Replica<u64>>::new(64, 0);
     let mut leader = cluster.running.remove(&N1).unwrap().process().clone();
     let ballot = leader.leads().unwrap();
@@ -186,19 +218,21 @@ fn a_leader_retransmits_a_proposal_that_only_it_has_missed() {
         let message = Message::Alive { ballot, round, learned: Slot(0) };
         leader.step(Event::Receive { from: N2, message }, &mut out);
     }
+
     let retransmission = out.sends.iter().find(|sent| matches!(sent.message, Message::Accept { .. }));
     assert_eq!(retransmission.map(|sent| sent.to), Some(NodeSet::only(N1)));
 }
 
-/// n1 as a candidate in its first ballot, driven by hand.
+/// Node n1 campaigning in its first ballot, with the test supplying every event.
 struct Candidate(multi::Replica<u64>);
 
 impl Candidate {
-    /// The first page from n2 has arrived, and shows that the election is long.
+    /// Creates a candidate that has received n2's first promise page, which shows that the election will need several
+    /// round trips.
     fn new() -> Self {
-        let mut candidate = Self(Log::create(N1, quorums(), 64, Tuning::SHIPPED));
+        let mut candidate = Self(LogReplica::create(N1, quorums(), 64, Tuning::SHIPPED));
         candidate.step(Event::Request(Request::Campaign));
-        candidate.page(N2, Slot(0), Until::Ask(Slot(1)));
+        candidate.receive_page(N2, Slot(0), Until::Ask(Slot(1)));
         candidate
     }
 
@@ -208,7 +242,8 @@ impl Candidate {
         out
     }
 
-    fn page(&mut self, from: NodeId, slot: Slot, until: Until) -> Effects<u64> {
+    /// Delivers a promise page that starts at `slot` and reports no vote.
+    fn receive_page(&mut self, from: NodeId, slot: Slot, until: Until) -> Effects<u64> {
         let ballot = self.0.proposer().opened().unwrap();
         let message = Message::Promise { ballot, from: slot, until, chosen: Slot(0), accepted: None };
         self.step(Event::Receive { from, message })
@@ -216,59 +251,73 @@ impl Candidate {
 }
 
 #[test]
-fn a_candidate_asks_again_only_the_acceptor_whose_page_is_overdue() {
+fn a_candidate_retransmits_only_to_the_acceptor_whose_page_is_overdue() {
     let mut candidate = Candidate::new();
+
+    // An empty page from `Slot::END` is an acceptor's reply to a keep-alive.
     candidate.step(Event::Timeout(Timer::Heartbeat));
-    assert_eq!(candidate.page(N2, Slot::END, Until::End).sends_after_sync, [], "n2's last page arrived only just now");
+    assert_eq!(
+        candidate.receive_page(N2, Slot::END, Until::End).sends_after_sync,
+        [],
+        "n2's last page arrived only just now"
+    );
 
     candidate.step(Event::Timeout(Timer::Heartbeat));
-    let out = candidate.page(N2, Slot::END, Until::End);
-    let asked: Vec<_> = out.sends_after_sync.iter().map(|request| request.to).collect();
-    assert_eq!(asked, [NodeSet::only(N2)]);
+    let out = candidate.receive_page(N2, Slot::END, Until::End);
+    let recipients: Vec<_> = out.sends_after_sync.iter().map(|request| request.to).collect();
+    assert_eq!(recipients, [NodeSet::only(N2)]);
 }
 
 #[test]
 fn a_late_page_revives_a_stalled_election() {
-    let sets_timer = |out: Effects<u64>| out.timers.contains(&TimerOp::Set(Timer::Heartbeat));
+    let sets_heartbeat_timer = |out: Effects<u64>| out.timers.contains(&TimerOp::Set(Timer::Heartbeat));
     let mut candidate = Candidate::new();
-    assert!((0..1_000).any(|_| !sets_timer(candidate.step(Event::Timeout(Timer::Heartbeat)))));
-    assert!(sets_timer(candidate.page(N2, Slot(1), Until::Ask(Slot(2)))));
-    assert!(sets_timer(candidate.step(Event::Timeout(Timer::Heartbeat))));
+
+    // Without new pages, the candidate eventually stops sending keep-alives.
+    assert!((0..1_000).any(|_| !sets_heartbeat_timer(candidate.step(Event::Timeout(Timer::Heartbeat)))));
+
+    assert!(sets_heartbeat_timer(candidate.receive_page(N2, Slot(1), Until::Ask(Slot(2)))));
+    assert!(sets_heartbeat_timer(candidate.step(Event::Timeout(Timer::Heartbeat))));
 }
 
-/// Otherwise a run's counts and its trace would show an election at every heartbeat.
+/// If a keep-alive counted, a run's statistics and trace would show a new election at every heartbeat.
 #[test]
 fn a_keep_alive_does_not_count_as_opening_a_ballot() {
     let mut candidate = Candidate::new();
+
     let keep_alive = candidate.step(Event::Timeout(Timer::Heartbeat));
     assert_eq!(candidate.0.said(&keep_alive.sends_after_sync[0].message), None);
-    let request = candidate.page(N2, Slot(1), Until::Ask(Slot(2)));
-    assert!(matches!(candidate.0.said(&request.sends[0].message), Some(Fact::Opened { .. })));
+
+    let page_request = candidate.receive_page(N2, Slot(1), Until::Ask(Slot(2)));
+    assert!(matches!(candidate.0.said(&page_request.sends[0].message), Some(Fact::Opened { .. })));
 }
 
-/// One of n3's votes never reaches n2, so only n3 can be elected.
+/// The page that reports one of n3's votes never reaches n2, so only n3 can be elected.
 #[test]
-fn an_election_that_cannot_finish_makes_way_for_another() {
+fn a_stalled_candidate_lets_another_node_win() {
     let mut cluster = Cluster::<multi::Replica<u64>>::new(64, 0);
-    cluster.leave_open(64);
-    cluster.loses = Some("from: Slot(20), until");
+    cluster.crash_leader_with_open_slots(64);
+    cluster.drop_pattern = Some("from: Slot(20), until");
+
     cluster.request(N2, Request::Campaign);
-    cluster.await_within(60_000, "stalled election", |cluster| cluster.machines[&N3].delivered == 64);
+    cluster.run_until(60_000, "stalled election", |cluster| cluster.machines[&N3].last_command == 64);
 }
 
-/// n1 loses its disk while its commands are open.
+/// n1 loses its disk while the slots that it proposed are still open.
 #[test]
 fn multi_paxos_recovers_a_lost_disk_with_many_open_slots() {
-    let count = 64;
-    for seed in 0..SEEDS {
-        let mut cluster = Cluster::<multi::Replica<u64>>::new(count, seed);
-        cluster.leave_open(count);
-        let options = Options { window: count, ..Options::default() };
-        let empty = multi::Replica::without_memory(N1, quorums(), options, 7).tuned(Tuning::SHIPPED);
-        cluster.running.insert(N1, Driver::new(N1, empty, []));
+    let slot_count = 64;
+    for seed in 0..SEED_COUNT {
+        let mut cluster = Cluster::<multi::Replica<u64>>::new(slot_count, seed);
+        cluster.crash_leader_with_open_slots(slot_count);
+
+        let options = Options { window: slot_count, ..Options::default() };
+        let empty_replica = multi::Replica::without_memory(N1, quorums(), options, 7).tuned(Tuning::SHIPPED);
+        cluster.running.insert(N1, Driver::new(N1, empty_replica, []));
+
         cluster.link.loss_percent = 20;
-        let votes_again =
+        let has_recovered =
             |cluster: &Cluster<multi::Replica<u64>>| !cluster.running[&N1].process().acceptor().is_recovering();
-        cluster.await_within(limit(count), &format!("lost disk, seed {seed}"), votes_again);
+        cluster.run_until(timeout_for(slot_count), &format!("lost disk, seed {seed}"), has_recovered);
     }
 }

@@ -1,7 +1,8 @@
-//! Recovery time as a property: each kind of work runs on each kind of link, with three and with five nodes. Its time
-//! and its traffic must stay within a multiple of those on a perfect link.
+//! Measures recovery time and traffic. Each workload runs on each kind of link, with three nodes and with five, and
+//! must stay within a given multiple of its time and traffic on a perfect link.
 //!
-//! The book prints the results. `UPDATE_GOLDEN=1 cargo test -p paxos-protocols --test backlogs` rewrites its table.
+//! The book shows the results in a table. To update it, run
+//! `UPDATE_GOLDEN=1 cargo test -p paxos-protocols --test backlogs`.
 
 use std::{env, fmt::Write, fs, path::Path};
 
@@ -10,233 +11,287 @@ use paxos_protocols::{
     multi::Options,
 };
 
-use crate::cluster::{Cluster, Link, Log, Multi, N1, N3, Raft};
+use crate::cluster::{Cluster, Link, LogReplica, MultiPaxos, N1, N3, Raft};
 
-/// A link, and how much worse than a perfect link it may make things.
-struct Row {
+/// A kind of link and the limits on how much worse it may perform than a perfect link. Each is a row of the book's
+/// table.
+struct LinkProfile {
     name: &'static str,
     link: Link,
-    /// The time may be this multiple of the ideal time, plus `slack`.
+    /// The time limit is the ideal time multiplied by this factor, plus `slack_ms`.
     time_factor: f64,
-    /// In milliseconds. Lost messages can cost a few timeouts, however short the work is.
-    slack: u64,
+    /// A fixed allowance, because lost messages can cost a few timeouts however short the workload is.
+    slack_ms: u64,
+    /// The traffic limit, as a multiple of the traffic on a perfect link.
     traffic_factor: f64,
 }
 
-const fn row(name: &'static str, link: Link, time_factor: f64, slack: u64, traffic_factor: f64) -> Row {
-    Row { name, link, time_factor, slack, traffic_factor }
+const fn profile(name: &'static str, link: Link, time_factor: f64, slack_ms: u64, traffic_factor: f64) -> LinkProfile {
+    LinkProfile { name, link, time_factor, slack_ms, traffic_factor }
 }
 
 const PERFECT: Link = Link::PERFECT;
-const SLOW: Link = Link { per_large: 10, ..PERFECT };
-const VERY_SLOW: Link = Link { per_large: 50, ..PERFECT };
+const SLOW: Link = Link { transmit_time: 10, ..PERFECT };
+const VERY_SLOW: Link = Link { transmit_time: 50, ..PERFECT };
 
-const ROWS: [Row; 11] = [
-    row("perfect", PERFECT, 1.0, 0, 1.0),
-    row("1% loss", Link { loss_percent: 1, ..PERFECT }, 1.2, 1_500, 1.5),
-    row("5% loss", Link { loss_percent: 5, ..PERFECT }, 1.5, 2_000, 2.0),
-    row("20% loss", Link { loss_percent: 20, ..PERFECT }, 2.5, 6_000, 3.0),
-    row("reordering", Link { jitter: 20, ..PERFECT }, 1.5, 500, 1.5),
-    row("reordering, 5% loss", Link { jitter: 20, loss_percent: 5, ..PERFECT }, 1.5, 2_000, 2.0),
-    row("slow", SLOW, 1.2, 500, 1.5),
-    row("slow, 5% loss", Link { loss_percent: 5, ..SLOW }, 1.5, 2_000, 2.0),
-    row("slow, small messages first", Link { small_first: true, ..SLOW }, 1.2, 500, 1.5),
-    row("very slow", VERY_SLOW, 1.3, 500, 1.5),
-    row("very slow, small messages first", Link { small_first: true, ..VERY_SLOW }, 1.2, 500, 1.5),
+const LINK_PROFILES: [LinkProfile; 11] = [
+    profile("perfect", PERFECT, 1.0, 0, 1.0),
+    profile("1% loss", Link { loss_percent: 1, ..PERFECT }, 1.2, 1_500, 1.5),
+    profile("5% loss", Link { loss_percent: 5, ..PERFECT }, 1.5, 2_000, 2.0),
+    profile("20% loss", Link { loss_percent: 20, ..PERFECT }, 2.5, 6_000, 3.0),
+    profile("reordering", Link { jitter: 20, ..PERFECT }, 1.5, 500, 1.5),
+    profile("reordering, 5% loss", Link { jitter: 20, loss_percent: 5, ..PERFECT }, 1.5, 2_000, 2.0),
+    profile("slow", SLOW, 1.2, 500, 1.5),
+    profile("slow, 5% loss", Link { loss_percent: 5, ..SLOW }, 1.5, 2_000, 2.0),
+    profile("slow, small messages first", Link { prioritises_small: true, ..SLOW }, 1.2, 500, 1.5),
+    profile("very slow", VERY_SLOW, 1.3, 500, 1.5),
+    profile("very slow, small messages first", Link { prioritises_small: true, ..VERY_SLOW }, 1.2, 500, 1.5),
 ];
 
-/// A kind of work.
-struct Column {
+/// A scenario to measure. Each is a column of the book's table.
+struct Workload {
     name: &'static str,
-    /// The number of large messages that have to cross one link after another.
-    in_sequence: u64,
-    /// How many more there may be if messages are lost.
-    after_loss: u64,
+    /// The number of large messages that have to cross a link one after another.
+    sequential_messages: u64,
+    /// The number of additional sequential messages allowed on a lossy link.
+    extra_messages_if_lossy: u64,
     run: fn(&Trial) -> Cost,
 }
 
-const COLUMNS: [Column; 6] = [
-    Column { name: "catch-up", in_sequence: BACKLOG, after_loss: 0, run: catch_up },
-    Column { name: "snapshot", in_sequence: PARTS, after_loss: 0, run: snapshot::<Multi> },
-    Column { name: "Raft snapshot", in_sequence: PARTS, after_loss: 0, run: snapshot::<Raft> },
-    Column { name: "election", in_sequence: 2 * WINDOW, after_loss: 0, run: election },
-    Column { name: "load", in_sequence: COMMANDS, after_loss: 0, run: load },
-    // The old leader's queue, the promises, and the new leader's proposals. The load saturates a slow link, so a
-    // follower with a gap falls several windows behind. The election must report and re-propose all of those slots.
-    Column { name: "failover", in_sequence: 3 * WINDOW, after_loss: 8 * WINDOW, run: failover },
+const WORKLOADS: [Workload; 6] = [
+    Workload {
+        name: "catch-up",
+        sequential_messages: MISSED_COMMANDS,
+        extra_messages_if_lossy: 0,
+        run: measure_catch_up,
+    },
+    Workload {
+        name: "snapshot",
+        sequential_messages: SNAPSHOT_PARTS,
+        extra_messages_if_lossy: 0,
+        run: measure_snapshot::<MultiPaxos>,
+    },
+    Workload {
+        name: "Raft snapshot",
+        sequential_messages: SNAPSHOT_PARTS,
+        extra_messages_if_lossy: 0,
+        run: measure_snapshot::<Raft>,
+    },
+    Workload { name: "election", sequential_messages: 2 * WINDOW, extra_messages_if_lossy: 0, run: measure_election },
+    Workload { name: "load", sequential_messages: LOAD_COMMANDS, extra_messages_if_lossy: 0, run: measure_load },
+    // The three windows are the old leader's queue, the promises and the new leader's proposals. The load saturates a
+    // slow link, so a follower that misses a message falls several more windows behind. The election must report and
+    // re-propose all of those slots.
+    Workload {
+        name: "failover",
+        sequential_messages: 3 * WINDOW,
+        extra_messages_if_lossy: 8 * WINDOW,
+        run: measure_failover,
+    },
 ];
 
-const SEEDS: u64 = 3;
-const BACKLOG: u64 = 5_000;
-/// 10 MiB.
-const PARTS: u64 = 160;
+const SEED_COUNT: u64 = 3;
+const MISSED_COMMANDS: u64 = 5_000;
+/// The size of the snapshot, which comes to 10 MiB.
+const SNAPSHOT_PARTS: u64 = 160;
 const WINDOW: u64 = 64;
-const COMMANDS: u64 = 1_000;
+const LOAD_COMMANDS: u64 = 1_000;
 
+/// The parameters for one run of a workload.
 struct Trial {
-    nodes: usize,
+    node_count: usize,
     link: Link,
     seed: u64,
-    /// The trial gives up after this time.
-    limit: u64,
+    /// The trial gives up after this many milliseconds.
+    timeout: u64,
 }
 
+/// The result of a trial.
 #[derive(Clone, Copy, Default)]
 struct Cost {
-    time: u64,
-    /// The number of large messages.
+    time_ms: u64,
+    /// The number of large messages sent.
     traffic: u64,
 }
 
 impl Trial {
-    fn cluster<P: Log>(&self) -> Cluster<P> {
+    fn new_cluster<P: LogReplica>(&self) -> Cluster<P> {
         assert_eq!(WINDOW, Options::default().window);
-        Cluster::tuned(&vec![Tuning::SHIPPED; self.nodes], WINDOW, self.seed)
+        Cluster::with_tunings(&vec![Tuning::SHIPPED; self.node_count], WINDOW, self.seed)
     }
 
-    /// Runs the cluster on this trial's link, and calls `is_done` every millisecond until it returns true.
-    fn measure<P: Log>(&self, cluster: &mut Cluster<P>, mut is_done: impl FnMut(&mut Cluster<P>) -> bool) -> Cost {
+    /// Runs the cluster on this trial's link until `is_done` returns true or the trial times out. Calls `is_done` once
+    /// per millisecond.
+    fn measure<P: LogReplica>(
+        &self,
+        cluster: &mut Cluster<P>,
+        mut is_done: impl FnMut(&mut Cluster<P>) -> bool,
+    ) -> Cost {
         let start = cluster.now;
         cluster.link = self.link;
-        cluster.large_sent = 0;
-        while cluster.now - start <= self.limit && !is_done(cluster) {
-            cluster.run(1);
+        cluster.large_message_count = 0;
+
+        while cluster.now - start <= self.timeout && !is_done(cluster) {
+            cluster.run_for(1);
         }
-        Cost { time: cluster.now - start, traffic: cluster.large_sent }
+
+        Cost { time_ms: cluster.now - start, traffic: cluster.large_message_count }
     }
 }
 
-fn has_caught_up<P: Log>(cluster: &mut Cluster<P>) -> bool {
-    cluster.machines[&N1].end <= cluster.machines[&N3].end
+fn has_n3_caught_up<P: LogReplica>(cluster: &mut Cluster<P>) -> bool {
+    cluster.machines[&N3].next_slot >= cluster.machines[&N1].next_slot
 }
 
-/// A follower has missed many commands.
-fn catch_up(trial: &Trial) -> Cost {
-    let mut cluster = trial.cluster::<Multi>();
-    cluster.leave_behind(BACKLOG);
+/// Measures a follower fetching the many commands that it missed.
+fn measure_catch_up(trial: &Trial) -> Cost {
+    let mut cluster = trial.new_cluster::<MultiPaxos>();
+    cluster.leave_n3_behind(MISSED_COMMANDS);
     cluster.start(N3);
-    trial.measure(&mut cluster, has_caught_up)
+    trial.measure(&mut cluster, has_n3_caught_up)
 }
 
-/// A follower needs a snapshot.
-fn snapshot<P: Log>(trial: &Trial) -> Cost {
-    let mut cluster = trial.cluster::<P>();
-    cluster.leave_behind(100);
-    let state = Bytes::from(vec![0; PARTS as usize * PART]);
+/// Measures a follower fetching a snapshot.
+fn measure_snapshot<P: LogReplica>(trial: &Trial) -> Cost {
+    let mut cluster = trial.new_cluster::<P>();
+    cluster.leave_n3_behind(100);
+    let state = Bytes::from(vec![0; SNAPSHOT_PARTS as usize * PART]);
     for id in cluster.quorums.members().without(N3).iter() {
         cluster.compact(id, &state);
     }
 
     cluster.start(N3);
-    trial.measure(&mut cluster, has_caught_up)
+    trial.measure(&mut cluster, has_n3_caught_up)
 }
 
-/// The leader fails with a full window of open slots, which its successor must complete.
-fn election(trial: &Trial) -> Cost {
-    let mut cluster = trial.cluster::<Multi>();
-    cluster.leave_open(WINDOW);
-    trial.measure(&mut cluster, |cluster| cluster.machines.values().any(|machine| Slot(WINDOW) <= machine.end))
+/// Measures a new leader being elected and completing the full window of slots that the crashed leader left open.
+fn measure_election(trial: &Trial) -> Cost {
+    let mut cluster = trial.new_cluster::<MultiPaxos>();
+    cluster.crash_leader_with_open_slots(WINDOW);
+    trial.measure(&mut cluster, |cluster| cluster.machines.values().any(|machine| machine.next_slot >= Slot(WINDOW)))
 }
 
-/// Clients offer 100 commands a second and retry those that are refused, until all nodes have delivered all of them.
-fn load(trial: &Trial) -> Cost {
-    let mut cluster = trial.cluster::<Multi>();
+/// Measures normal operation. Clients submit 100 commands per second and retry rejected ones, until every node has
+/// delivered them all.
+fn measure_load(trial: &Trial) -> Cost {
+    let mut cluster = trial.new_cluster::<MultiPaxos>();
     let start = cluster.now;
     let mut attempts = 0;
+
     trial.measure(&mut cluster, |cluster| {
-        let offered = COMMANDS.min((cluster.now - start) / 10);
-        let refused: u64 = cluster.machines.values().map(|machine| machine.refused).sum();
-        if attempts - refused < offered && cluster.now % 2 == 0 {
-            attempts += u64::from(offer(cluster, 1));
+        let commands_due = LOAD_COMMANDS.min((cluster.now - start) / 10);
+        let rejections: u64 = cluster.machines.values().map(|machine| machine.rejection_count).sum();
+        if attempts - rejections < commands_due && cluster.now % 2 == 0 {
+            attempts += u64::from(submit_to_leader(cluster, 1));
         }
-        cluster.machines.values().all(|machine| Slot(COMMANDS) <= machine.end)
+        cluster.machines.values().all(|machine| machine.next_slot >= Slot(LOAD_COMMANDS))
     })
 }
 
-/// The leader fails after 10 s in which clients have offered it 500 commands a second. The time runs from its failure
-/// until a new command is delivered, and the traffic is that of the whole run, per 1,000 commands.
-fn failover(trial: &Trial) -> Cost {
-    let mut cluster = trial.cluster::<Multi>();
+/// Measures a failover after 10 s in which clients submit 500 commands per second. The time runs from the leader's
+/// crash until a new command is delivered. The traffic covers the whole run and is given per 1,000 commands.
+fn measure_failover(trial: &Trial) -> Cost {
+    let mut cluster = trial.new_cluster::<MultiPaxos>();
     cluster.link = trial.link;
     for _ in 0..5_000 {
-        offer(&mut cluster, 1);
-        cluster.run(2);
+        submit_to_leader(&mut cluster, 1);
+        cluster.run_for(2);
     }
 
-    let load_traffic = cluster.large_sent;
+    // Crash the leader. Commands submitted from here on have the value 2, to distinguish them from the earlier ones.
+    let load_traffic = cluster.large_message_count;
     cluster.running.retain(|_, node| node.process().leads().is_none());
     let cost = trial.measure(&mut cluster, |cluster| {
         if cluster.now % 10 == 0 {
-            offer(cluster, 2);
+            submit_to_leader(cluster, 2);
         }
-        cluster.machines.values().any(|machine| machine.delivered == 2)
+        cluster.machines.values().any(|machine| machine.last_command == 2)
     });
 
-    let commands = cluster.machines.values().map(|machine| machine.end.0).max().unwrap();
-    Cost { traffic: 1_000 * (load_traffic + cost.traffic) / commands.max(1), ..cost }
+    let command_count = cluster.machines.values().map(|machine| machine.next_slot.0).max().unwrap();
+    Cost { traffic: 1_000 * (load_traffic + cost.traffic) / command_count.max(1), ..cost }
 }
 
-/// Sends a command to the leader. Returns false if there is none.
-fn offer(cluster: &mut Cluster<Multi>, command: u64) -> bool {
+/// Submits a command to the leader. Returns false if no leader is ready to serve.
+fn submit_to_leader(cluster: &mut Cluster<MultiPaxos>, command: u64) -> bool {
     let Some(leader) = cluster.running.values_mut().find(|node| node.process().serves()) else { return false };
     leader.request(Request::Propose(command));
     true
 }
 
-/// The highest time and the highest traffic of all seeds.
-fn worst(column: &Column, nodes: usize, link: Link, limit: u64) -> Cost {
+/// Runs the workload with every seed and returns the maximum time and the maximum traffic.
+fn worst_cost(workload: &Workload, node_count: usize, link: Link, timeout: u64) -> Cost {
     let mut worst = Cost::default();
-    for seed in 0..SEEDS {
-        let cost = (column.run)(&Trial { nodes, link, seed, limit });
-        worst.time = worst.time.max(cost.time);
+    for seed in 0..SEED_COUNT {
+        let cost = (workload.run)(&Trial { node_count, link, seed, timeout });
+        worst.time_ms = worst.time_ms.max(cost.time_ms);
         worst.traffic = worst.traffic.max(cost.traffic);
     }
     worst
 }
 
-/// Returns a cell of the book's table, and adds any bound that is exceeded to `failures`.
-fn cell(row: &Row, column: &Column, perfect: &[(usize, Cost)], failures: &mut Vec<String>) -> String {
-    let mut longest = 0;
-    let mut highest_ratio = 0.0_f64;
-    for &(nodes, perfect) in perfect {
-        // Even without loss, the messages have to wait for each other on a slow link.
-        let in_sequence = column.in_sequence + if 0 < row.link.loss_percent { column.after_loss } else { 0 };
-        let ideal = perfect.time + in_sequence * row.link.per_large;
-        let limit = (row.time_factor * ideal as f64) as u64 + row.slack;
-        let Cost { time, traffic } = worst(column, nodes, row.link, limit);
-        let ratio = traffic as f64 / perfect.traffic as f64;
+/// Measures a workload on one kind of link and returns its cell in the book's table. `baselines` holds the cost on a
+/// perfect link for each cluster size. Any exceeded limit is added to `failures`.
+fn measure_cell(
+    profile: &LinkProfile,
+    workload: &Workload,
+    baselines: &[(usize, Cost)],
+    failures: &mut Vec<String>,
+) -> String {
+    let mut max_time_ms = 0;
+    let mut max_traffic_ratio = 0.0_f64;
 
-        let what = format!("{}, {}, {nodes} nodes", column.name, row.name);
-        if limit < time {
-            failures.push(format!("{what}: not done after {limit} ms"));
+    for &(node_count, baseline) in baselines {
+        // Even without loss, the messages have to wait for each other on a slow link.
+        let extra_messages = if profile.link.loss_percent > 0 { workload.extra_messages_if_lossy } else { 0 };
+        let queueing_time = (workload.sequential_messages + extra_messages) * profile.link.transmit_time;
+        let ideal_time = baseline.time_ms + queueing_time;
+        let time_limit = (profile.time_factor * ideal_time as f64) as u64 + profile.slack_ms;
+
+        let Cost { time_ms, traffic } = worst_cost(workload, node_count, profile.link, time_limit);
+        let traffic_ratio = traffic as f64 / baseline.traffic as f64;
+
+        let description = format!("{}, {}, {node_count} nodes", workload.name, profile.name);
+        if time_ms > time_limit {
+            failures.push(format!("{description}: not done after {time_limit} ms"));
         }
-        if row.traffic_factor < ratio {
-            failures
-                .push(format!("{what}: {ratio:.2} times the traffic, but at most {} is allowed", row.traffic_factor));
+        if traffic_ratio > profile.traffic_factor {
+            failures.push(format!(
+                "{description}: {traffic_ratio:.2} times the traffic, but at most {} is allowed",
+                profile.traffic_factor
+            ));
         }
-        longest = longest.max(time);
-        highest_ratio = highest_ratio.max(ratio);
+
+        max_time_ms = max_time_ms.max(time_ms);
+        max_traffic_ratio = max_traffic_ratio.max(traffic_ratio);
     }
-    format!("{:.1} s, {highest_ratio:.1}×", longest as f64 / 1000.0)
+
+    format!("{:.1} s, {max_traffic_ratio:.1}×", max_time_ms as f64 / 1000.0)
 }
 
 #[test]
-fn time_and_traffic_stay_close_to_those_on_a_perfect_link() {
-    let perfect = COLUMNS.each_ref().map(|column| [3, 5].map(|nodes| (nodes, worst(column, nodes, PERFECT, 15_000))));
-    assert!(perfect.as_flattened().iter().all(|(_, cost)| cost.time < 15_000 && 0 < cost.traffic));
+fn time_and_traffic_stay_within_limits_on_every_link() {
+    let baselines = WORKLOADS
+        .each_ref()
+        .map(|workload| [3, 5].map(|node_count| (node_count, worst_cost(workload, node_count, PERFECT, 15_000))));
+    assert!(baselines.as_flattened().iter().all(|(_, cost)| cost.time_ms < 15_000 && cost.traffic > 0));
 
     let mut failures = Vec::new();
-    let names = COLUMNS.each_ref().map(|column| column.name).join(" | ");
-    let mut table = format!("| link | {names} |\n|---|{}\n", "--:|".repeat(COLUMNS.len()));
-    for row in &ROWS {
-        let cells = COLUMNS.iter().zip(&perfect).map(|(column, perfect)| cell(row, column, perfect, &mut failures));
-        writeln!(table, "| {} | {} |", row.name, cells.collect::<Vec<_>>().join(" | ")).unwrap();
+    let headings = WORKLOADS.each_ref().map(|workload| workload.name).join(" | ");
+    let mut table = format!("| link | {headings} |\n|---|{}\n", "--:|".repeat(WORKLOADS.len()));
+    for profile in &LINK_PROFILES {
+        let cells = WORKLOADS
+            .iter()
+            .zip(&baselines)
+            .map(|(workload, baselines)| measure_cell(profile, workload, baselines, &mut failures));
+        writeln!(table, "| {} | {} |", profile.name, cells.collect::<Vec<_>>().join(" | ")).unwrap();
     }
 
     assert!(failures.is_empty(), "{failures:#?}\n{table}");
     compare_with_book(&table);
 }
 
+/// Checks that the book contains `table`, or updates the book if `UPDATE_GOLDEN` is set.
 fn compare_with_book(table: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/src/what-it-costs.md");
     let page = fs::read_to_string(&path).expect("the book's page");

@@ -1,45 +1,49 @@
-//! Transfers that are interrupted: by a restart, by a new leader, or by a link that drops everything for a moment.
+//! Tests that snapshot and log transfers finish after being interrupted by a restart, a leader change or a brief
+//! network outage.
 
 use paxos_protocols::{
     messages::{Bytes, Tuning, multi::PART},
     process::NodeId,
 };
 
-use crate::cluster::{Cluster, Link, Log, Multi, N1, N2, N3, Raft};
+use crate::cluster::{Cluster, Link, LogReplica, MultiPaxos, N1, N2, N3, Raft};
 
-const PARTS: usize = 60;
+const SNAPSHOT_PARTS: usize = 60;
 
-/// Each node encodes its snapshot differently, and no two parts are alike.
-fn state_of(node: NodeId) -> Bytes {
-    let parts: Vec<_> = (0..PARTS as u8).map(|number| vec![number + PARTS as u8 * node.0; PART]).collect();
+/// Returns a node's snapshot. Every part differs from all other parts on every node, so a mixture of two snapshots can
+/// be detected.
+fn snapshot_of(node: NodeId) -> Bytes {
+    let parts: Vec<_> =
+        (0..SNAPSHOT_PARTS as u8).map(|index| vec![index + SNAPSHOT_PARTS as u8 * node.0; PART]).collect();
     parts.concat().into()
 }
 
-/// n3 has just returned, and needs a snapshot.
-fn transferring<P: Log>(tunings: [Tuning; 3], seed: u64) -> Cluster<P> {
-    let mut cluster = Cluster::tuned(&tunings, 64, seed);
-    cluster.leave_behind(100);
+/// Returns a cluster in which n3 has just restarted and needs a snapshot.
+fn start_snapshot_transfer<P: LogReplica>(tunings: [Tuning; 3], seed: u64) -> Cluster<P> {
+    let mut cluster = Cluster::with_tunings(&tunings, 64, seed);
+    cluster.leave_n3_behind(100);
     for node in [N1, N2] {
-        cluster.compact(node, &state_of(node));
+        cluster.compact(node, &snapshot_of(node));
     }
     cluster.start(N3);
     cluster
 }
 
-/// Waits for n3's snapshot, which must be exactly that of one node.
-fn await_snapshot<P: Log>(cluster: &mut Cluster<P>, limit: u64, what: &str) {
-    cluster.await_within(limit, what, |cluster| cluster.machines[&N3].state.is_some());
-    let state = cluster.machines[&N3].state.clone().unwrap();
-    assert!([N1, N2].map(state_of).contains(&state), "{what}: n3 has installed a mixture");
+/// Waits for n3 to install a snapshot and checks that all of its parts came from the same node.
+fn await_snapshot<P: LogReplica>(cluster: &mut Cluster<P>, timeout: u64, description: &str) {
+    cluster.run_until(timeout, description, |cluster| cluster.machines[&N3].snapshot.is_some());
+    let snapshot = cluster.machines[&N3].snapshot.clone().unwrap();
+    assert!([N1, N2].map(snapshot_of).contains(&snapshot), "{description}: n3 has installed a mixture");
 }
 
-/// The parts that n3 has kept beyond a gap must not become part of the next sender's snapshot.
-fn survives_a_crash<P: Log>() {
+/// Crashes the sender (even seeds) or restarts the receiver (odd seeds) during a transfer. Any parts that n3 has
+/// buffered beyond a gap must not end up in the next sender's snapshot.
+fn assert_transfer_survives_a_crash<P: LogReplica>() {
     for seed in 0..20 {
-        let mut cluster = transferring::<P>([Tuning::SHIPPED; 3], seed);
-        cluster.link = Link { loss_percent: 10, jitter: 10, per_large: 5, ..Link::PERFECT };
-        cluster.run(200 + 5 * seed);
-        assert!(cluster.machines[&N3].state.is_none(), "seed {seed}: the transfer has ended too early");
+        let mut cluster = start_snapshot_transfer::<P>([Tuning::SHIPPED; 3], seed);
+        cluster.link = Link { loss_percent: 10, jitter: 10, transmit_time: 5, ..Link::PERFECT };
+        cluster.run_for(200 + 5 * seed);
+        assert!(cluster.machines[&N3].snapshot.is_none(), "seed {seed}: the transfer has ended too early");
 
         if seed % 2 == 0 {
             cluster.running.remove(&N1);
@@ -51,51 +55,55 @@ fn survives_a_crash<P: Log>() {
 }
 
 #[test]
-fn a_multi_paxos_snapshot_survives_a_crash_of_either_node() {
-    survives_a_crash::<Multi>();
+fn a_multi_paxos_snapshot_transfer_survives_either_node_crashing() {
+    assert_transfer_survives_a_crash::<MultiPaxos>();
 }
 
 #[test]
-fn a_raft_snapshot_survives_a_crash_of_either_node() {
-    survives_a_crash::<Raft>();
+fn a_raft_snapshot_transfer_survives_either_node_crashing() {
+    assert_transfer_survives_a_crash::<Raft>();
 }
 
-/// The clusters of a rolling upgrade, in which either only the leader or only its followers detect loss.
-fn partly_upgraded() -> [[Tuning; 3]; 2] {
+/// Returns the tunings of two clusters in the middle of a rolling upgrade. Only the leader detects loss in the first,
+/// and only the followers do in the second.
+fn rolling_upgrade_tunings() -> [[Tuning; 3]; 2] {
     let new = Tuning::SHIPPED;
     let mut old = new;
     old.detects_loss = false;
     [[new, old, old], [old, new, new]]
 }
 
-/// Loses everything that is sent for a short time, as a connection does when it breaks.
-fn break_connections<P: Log>(cluster: &mut Cluster<P>, after: u64) {
-    cluster.link.per_large = 2;
-    cluster.run(after);
+/// Runs the cluster for `outage_delay` and then drops every message for 100 ms, as a broken connection would.
+fn break_connections<P: LogReplica>(cluster: &mut Cluster<P>, outage_delay: u64) {
+    cluster.link.transmit_time = 2;
+    cluster.run_for(outage_delay);
+
     cluster.link.loss_percent = 100;
-    cluster.run(100);
+    cluster.run_for(100);
     cluster.link.loss_percent = 0;
 }
 
 #[test]
 fn nodes_with_and_without_loss_detection_resume_each_others_transfers() {
-    for tunings in partly_upgraded() {
+    for tunings in rolling_upgrade_tunings() {
         for seed in 0..5 {
-            let after = 30 + 20 * seed;
+            let outage_delay = 30 + 20 * seed;
 
-            let mut multi = transferring::<Multi>(tunings, seed);
-            break_connections(&mut multi, after);
-            await_snapshot(&mut multi, 3_000, &format!("Multi-Paxos, seed {seed}"));
+            let mut multi_cluster = start_snapshot_transfer::<MultiPaxos>(tunings, seed);
+            break_connections(&mut multi_cluster, outage_delay);
+            await_snapshot(&mut multi_cluster, 3_000, &format!("Multi-Paxos, seed {seed}"));
 
-            let mut raft = transferring::<Raft>(tunings, seed);
-            break_connections(&mut raft, after);
-            await_snapshot(&mut raft, 3_000, &format!("Raft, seed {seed}"));
+            let mut raft_cluster = start_snapshot_transfer::<Raft>(tunings, seed);
+            break_connections(&mut raft_cluster, outage_delay);
+            await_snapshot(&mut raft_cluster, 3_000, &format!("Raft, seed {seed}"));
 
-            let mut log = Cluster::<Multi>::tuned(&tunings, 64, seed);
-            log.leave_behind(500);
-            log.start(N3);
-            break_connections(&mut log, after);
-            log.await_within(3_000, &format!("log, seed {seed}"), |log| log.machines[&N1].end <= log.machines[&N3].end);
+            let mut log_cluster = Cluster::<MultiPaxos>::with_tunings(&tunings, 64, seed);
+            log_cluster.leave_n3_behind(500);
+            log_cluster.start(N3);
+            break_connections(&mut log_cluster, outage_delay);
+            log_cluster.run_until(3_000, &format!("log, seed {seed}"), |cluster| {
+                cluster.machines[&N3].next_slot >= cluster.machines[&N1].next_slot
+            });
         }
     }
 }
