@@ -1,6 +1,6 @@
-//! Stores the commit in a program that users install: `paxos`, or `paxos-etcd`, which shares this script.
+//! Embeds the current git commit in the installed binaries. `paxos` and `paxos-etcd` share this build script.
 //!
-//! `PAXOS_COMMIT` is the commit, if it is known. `PAXOS_VERSION` is the text for `--version`.
+//! It sets `PAXOS_COMMIT` to the commit, if known, and `PAXOS_VERSION` to the text that `--version` prints.
 
 use std::{env, path::Path};
 
@@ -10,16 +10,17 @@ mod git;
 use git::{SOURCES, commit, git};
 
 fn main() {
-    let variable = |name| env::var(name).expect("cargo sets it");
-    let version = variable("CARGO_PKG_VERSION");
-    // `cargo paxos` sets this, so that its users need not wait for a new build after each commit.
+    let cargo_variable = |name| env::var(name).expect("cargo sets it");
+    let version = cargo_variable("CARGO_PKG_VERSION");
+
+    // `cargo paxos` sets this variable so that its users don't have to wait for a rebuild after every commit.
     println!("cargo::rerun-if-env-changed=PAXOS_WITHOUT_COMMIT");
     if env::var_os("PAXOS_WITHOUT_COMMIT").is_some() {
         return println!("cargo::rustc-env=PAXOS_VERSION={version}");
     }
 
-    let root = Path::new(&variable("CARGO_MANIFEST_DIR")).join("../..");
-    let has_laboratory = variable("CARGO_PKG_NAME") == "paxos-cli";
+    let root = Path::new(&cargo_variable("CARGO_MANIFEST_DIR")).join("../..");
+    let has_laboratory = cargo_variable("CARGO_PKG_NAME") == "paxos-cli";
     let sources: Vec<&str> = SOURCES.into_iter().filter(|path| has_laboratory || *path != "laboratory").collect();
 
     if let Some(commit) = commit(&root, &sources) {
@@ -29,18 +30,20 @@ fn main() {
         println!("cargo::rustc-env=PAXOS_VERSION={version}");
     }
 
-    let files = git(&root, &[&["ls-files", "--"], &sources[..]].concat()).unwrap_or_default();
-    for path in files.lines().map(str::to_owned).chain(references(&root)).chain(["Cargo.lock".to_owned()]) {
-        // With a whole path, a copy of the workspace would watch the files of the original.
+    let tracked_files = git(&root, &[&["ls-files", "--"], &sources[..]].concat()).unwrap_or_default();
+    for path in tracked_files.lines().map(str::to_owned).chain(git_ref_files(&root)).chain(["Cargo.lock".to_owned()]) {
+        // The path must be relative, or a copy of the workspace would watch the original's files.
         println!("cargo::rerun-if-changed={}", Path::new("../..").join(path).display());
     }
 }
 
-/// The files of git that change when the checkout gets another commit.
-fn references(root: &Path) -> Vec<String> {
-    // For a missing file, cargo would run this script in each build.
-    let find = |name: &str| git(root, &["rev-parse", "--git-path", name]).filter(|path| root.join(path).exists());
-    // A branch that git has packed gets a file again with its next commit.
-    let branch = git(root, &["symbolic-ref", "HEAD"]).and_then(|name| find(&name).or_else(|| find("refs")));
-    [find("HEAD"), find("reftable"), branch].into_iter().flatten().collect()
+/// Returns the paths of git's own files that change when the checkout moves to another commit.
+fn git_ref_files(root: &Path) -> Vec<String> {
+    // Skip missing files, which would make cargo rerun this script on every build.
+    let existing_path =
+        |name: &str| git(root, &["rev-parse", "--git-path", name]).filter(|path| root.join(path).exists());
+    // A packed branch has no file of its own until its next commit, so watch the `refs` directory instead.
+    let branch =
+        git(root, &["symbolic-ref", "HEAD"]).and_then(|name| existing_path(&name).or_else(|| existing_path("refs")));
+    [existing_path("HEAD"), existing_path("reftable"), branch].into_iter().flatten().collect()
 }

@@ -3,7 +3,8 @@
 
 use std::process::ExitCode;
 
-/// A busy node allocates dozens of times for each call, and one thread frees what another one has allocated.
+/// Replaces the system allocator, because a busy node makes dozens of allocations per call and frees memory on a
+/// different thread from the one that allocated it.
 #[cfg(feature = "mimalloc")]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -12,6 +13,7 @@ fn main() -> ExitCode {
     if let Some(commit) = option_env!("PAXOS_COMMIT") {
         paxos_quick::version::set_commit(commit);
     }
+
     #[cfg(feature = "etcd")]
     let etcd = paxos_quick::EtcdLocation::Linked(paxos_etcd::run);
     #[cfg(not(feature = "etcd"))]

@@ -1,4 +1,5 @@
-//! Measures three nodes of this program and three of etcd in turns, with the same client. Each turn has new nodes.
+//! Compares the performance of `paxos-etcd` and etcd. The programs take turns, each on a fresh three-node cluster, and
+//! are measured with the same client.
 
 mod nodes;
 
@@ -18,7 +19,7 @@ use paxos_process::NodeSet;
 use prost::bytes::Bytes;
 use tokio::{runtime::Builder, task::JoinSet, time};
 
-use crate::nodes::{Client, Node, leader, node_command};
+use crate::nodes::{Client, Node, find_leader, node_subcommand};
 
 /// Compare the performance of paxos-etcd and etcd on this machine
 #[derive(Parser)]
@@ -46,131 +47,159 @@ fn main() -> Result<()> {
     if !options.bench {
         return Ok(()); // `cargo test --benches` also starts this program
     }
+
+    // Indexed by round, then by program (etcd first), then by table row.
     let mut rounds = Vec::new();
     for round in 1..=options.rounds {
         eprintln!("round {round} of {}", options.rounds);
         let programs: Vec<_> = [&options.etcd].into_iter().chain(&options.program).collect();
         let mut results = vec![Vec::new(); programs.len()];
-        // A turn can slow down the next one, so the order is reversed in each second round, and each program begins in
-        // turn.
+
+        // One measurement can slow down the next, so reverse the order in every second round and rotate which program
+        // goes first.
         let mut order: Vec<_> = (0..programs.len()).collect();
         order.rotate_left(usize::from(round / 2) % programs.len());
         if round % 2 == 0 {
             order.reverse();
         }
+
         for column in order {
-            results[column] = turn(programs[column], column == 0, options.slow_syncs)?;
+            results[column] = benchmark_program(programs[column], column == 0, options.slow_syncs)?;
         }
         rounds.push(results);
     }
+
     for (column, program) in (1..).zip(&options.program) {
         let (unit, digits) = if options.slow_syncs.is_some() { ("mean, ms", 1) } else { ("per second", 0) };
         println!("\n{}\n\n| {unit} | etcd | these nodes | ratio: median (range) |", program.display());
         println!("|---|---:|---:|---:|");
+
         for (row, (name, _)) in rounds[0][0].iter().enumerate() {
-            let [etcd, own] = [0, column].map(|column| spread(rounds.iter().map(|round| round[column][row].1))[1]);
-            let [least, median, most] = spread(rounds.iter().map(|round| round[column][row].1 / round[0][row].1));
-            println!("| {name} | {etcd:.digits$} | {own:.digits$} | {median:.2} ({least:.2} to {most:.2}) |");
+            let [etcd, paxos] =
+                [0, column].map(|column| min_median_max(rounds.iter().map(|round| round[column][row].1))[1]);
+            let [min, median, max] = min_median_max(rounds.iter().map(|round| round[column][row].1 / round[0][row].1));
+            println!("| {name} | {etcd:.digits$} | {paxos:.digits$} | {median:.2} ({min:.2} to {max:.2}) |");
         }
     }
     Ok(())
 }
 
-/// The least value, the median and the greatest value.
-fn spread(values: impl Iterator<Item = f64>) -> [f64; 3] {
+fn min_median_max(values: impl Iterator<Item = f64>) -> [f64; 3] {
     let mut values: Vec<_> = values.collect();
     values.sort_by(f64::total_cmp);
     [0, (values.len() - 1) / 2, values.len() - 1].map(|index| values[index])
 }
 
-/// Starts three nodes, and returns the name and the result of each row.
-fn turn(program: &Path, is_etcd: bool, slow_syncs: Option<u16>) -> Result<Vec<(String, f64)>> {
-    // The temporary directory of the system can be in memory, where a sync costs nothing.
+/// Starts a three-node cluster of `program`, measures it, and returns the name and result of each table row.
+fn benchmark_program(program: &Path, is_etcd: bool, sync_delay_ms: Option<u16>) -> Result<Vec<(String, f64)>> {
+    // Avoid the system's temporary directory, which may be in memory, where syncs cost nothing.
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let addresses: Vec<_> = free_addresses(NodeSet::first(6))?.into_values().collect();
-    let ((clients, peers), mut nodes) = (addresses.split_at(3), Vec::new());
+    let (client_addresses, peer_addresses) = addresses.split_at(3);
     fs::write(directory.path().join("key"), "5a".repeat(32))?;
+
     let scheme = if is_etcd { "http://" } else { "" };
-    let all = (1..).zip(peers).map(|(id, at)| format!("{id}={scheme}{at}")).collect::<Vec<_>>().join(",");
-    for (id, (client, peer)) in (1..).zip(clients.iter().zip(peers)) {
+    let members =
+        (1..).zip(peer_addresses).map(|(id, address)| format!("{id}={scheme}{address}")).collect::<Vec<_>>().join(",");
+
+    let mut nodes = Vec::new();
+    for (id, (client, peer)) in (1..).zip(client_addresses.iter().zip(peer_addresses)) {
         let arguments = if is_etcd {
             format!(
-                "--name {id} --initial-cluster {all} --listen-client-urls http://{client} --advertise-client-urls \
+                "--name {id} --initial-cluster {members} --listen-client-urls http://{client} --advertise-client-urls \
                  http://{client} --listen-peer-urls http://{peer} --initial-advertise-peer-urls http://{peer}"
             )
         } else {
-            let subcommand = node_command(program);
-            format!("{subcommand} --new-cluster --id {id} --peers {all} --data n{id} --key key --clients {client}")
+            let subcommand = node_subcommand(program);
+            format!("{subcommand} --new-cluster --id {id} --peers {members} --data n{id} --key key --clients {client}")
         };
-        let mut node = command(program.canonicalize().as_deref().unwrap_or(program), slow_syncs);
+
+        let mut node = command_with_sync_delay(program.canonicalize().as_deref().unwrap_or(program), sync_delay_ms);
         node.args(arguments.split(' ')).current_dir(&directory).stdout(Stdio::null()).stderr(Stdio::null());
         let name = node.get_program().display().to_string();
-        let advice = || format!("cannot start {name} (install it, or pass its path with --etcd or --program)");
-        nodes.push(Node(node.spawn().with_context(advice)?));
+        let error_message = || format!("cannot start {name} (install it, or pass its path with --etcd or --program)");
+        nodes.push(Node(node.spawn().with_context(error_message)?));
     }
+
     let runtime = Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(async { time::timeout(Duration::from_secs(600), measure(clients, slow_syncs.is_some())).await })?
+    runtime.block_on(async {
+        time::timeout(Duration::from_secs(600), measure(client_addresses, sync_delay_ms.is_some())).await
+    })?
 }
 
-/// With `-D`, strace does not become the parent of the program, so killing the child ends both.
-fn command(program: &Path, slow_syncs: Option<u16>) -> Command {
-    let Some(milliseconds) = slow_syncs else { return Command::new(program) };
+/// Builds the command for `program`, wrapped in strace if its syncs are to be delayed. `-D` keeps strace from becoming
+/// the program's parent, so killing the child process stops both.
+fn command_with_sync_delay(program: &Path, sync_delay_ms: Option<u16>) -> Command {
+    let Some(milliseconds) = sync_delay_ms else { return Command::new(program) };
     let mut strace = Command::new("strace");
     strace.args("-D -f --seccomp-bpf -o /dev/null -e trace=fsync,fdatasync -e".split(' '));
     strace.arg(format!("inject=fsync,fdatasync:delay_exit={milliseconds}ms")).arg(program);
     strace
 }
 
+/// Fills the store and then measures throughput, or latency if syncs are slow.
 async fn measure(addresses: &[SocketAddr], has_slow_syncs: bool) -> Result<Vec<(String, f64)>> {
-    let (mut all, mut rows) = (Vec::new(), Vec::new());
-    for address in addresses.iter().cycle().take(CONNECTIONS) {
-        all.push(Client::when_ready(*address).await?);
+    let mut connections = Vec::new();
+    for address in addresses.iter().cycle().take(CONNECTION_COUNT) {
+        connections.push(Client::connect_when_ready(*address).await?);
     }
-    work(&all, 500, true, |number, _| number < KEYS).await?;
-    let leader = leader(&all[..3]).await?;
-    all.rotate_left(leader);
+
+    // Write every key once, then move a connection to the leader to the front.
+    run_load(&connections, 500, true, |number, _| number < KEY_COUNT).await?;
+    let leader_index = find_leader(&connections[..3]).await?;
+    connections.rotate_left(leader_index);
     if has_slow_syncs {
-        return latencies(&all).await;
+        return measure_latencies(&connections).await;
     }
-    rows.push(("listed keys, in pages of 500".into(), list(&all[0]).await?));
-    for (what, writes) in [("writes", true), ("linearizable reads", false)] {
-        for (who, connections, clients) in [
-            ("1 client at the leader", &all[..1], 1),
-            ("1 client at a follower", &all[1..2], 1),
-            ("64 clients", &all[..], 64),
-            ("1,024 clients", &all[..], 1_024),
+
+    let mut rows = vec![("listed keys, in pages of 500".into(), measure_listing(&connections[0]).await?)];
+    for (operation, is_write) in [("writes", true), ("linearizable reads", false)] {
+        for (scenario, targets, client_count) in [
+            ("1 client at the leader", &connections[..1], 1),
+            ("1 client at a follower", &connections[1..2], 1),
+            ("64 clients", &connections[..], 64),
+            ("1,024 clients", &connections[..], 1_024),
         ] {
-            rows.push((format!("{what}, {who}"), work(connections, clients, writes, |_, time| time < LENGTH).await?));
+            let rate = run_load(targets, client_count, is_write, |_, elapsed| elapsed < MEASUREMENT_PERIOD).await?;
+            rows.push((format!("{operation}, {scenario}"), rate));
         }
     }
     Ok(rows)
 }
 
-/// Each client waits for its answer, so the mean latency follows from the rate (Little's law).
-async fn latencies(all: &[Client]) -> Result<Vec<(String, f64)>> {
-    let mean = async |clients: u8, writes| {
-        let rate = work(all, clients.into(), writes, |_, time| time < 2 * LENGTH).await?;
-        anyhow::Ok(1_000.0 * f64::from(clients) / rate)
+/// Measures mean latencies in milliseconds. Each client waits for its response before it sends another request, so the
+/// mean latency follows from the request rate (Little's law).
+async fn measure_latencies(connections: &[Client]) -> Result<Vec<(String, f64)>> {
+    let mean_latency = async |client_count: u8, is_write| {
+        let rate =
+            run_load(connections, client_count.into(), is_write, |_, elapsed| elapsed < 2 * MEASUREMENT_PERIOD).await?;
+        anyhow::Ok(1_000.0 * f64::from(client_count) / rate)
     };
-    let (alone, (writes, reads)) = (mean(1, true).await?, tokio::try_join!(mean(16, true), mean(3, false))?);
+
+    let single_writer = mean_latency(1, true).await?;
+    let (writers, readers) = tokio::try_join!(mean_latency(16, true), mean_latency(3, false))?;
     let names = ["1 writer at the leader", "16 writers at all nodes", "3 readers beside them"].map(String::from);
-    Ok(names.into_iter().zip([alone, writes, reads]).collect())
+    Ok(names.into_iter().zip([single_writer, writers, readers]).collect())
 }
 
-/// Returns the requests per second. Each client sends its next request when it has the answer, while it `goes_on`.
-async fn work(
+/// Runs `client_count` concurrent clients and returns their combined requests per second. Each client sends one request
+/// at a time for as long as `should_continue` returns true for the request's number and the elapsed time.
+async fn run_load(
     connections: &[Client],
-    clients: usize,
-    writes: bool,
-    goes_on: fn(usize, Duration) -> bool,
+    client_count: usize,
+    is_write: bool,
+    should_continue: fn(usize, Duration) -> bool,
 ) -> Result<f64> {
-    let (start, mut tasks) = (Instant::now(), JoinSet::new());
-    for (first, client) in (0..clients).zip(connections.iter().cycle().cloned()) {
+    let start = Instant::now();
+    let mut tasks = JoinSet::new();
+    for (first_number, client) in (0..client_count).zip(connections.iter().cycle().cloned()) {
         tasks.spawn(async move {
-            let mut answers = 0.0;
-            for number in (first..).step_by(clients).take_while(|number| goes_on(*number, start.elapsed())) {
-                let key = format!("key/{:06}", number * 7_919 % KEYS).into(); // a prime, so that each key gets its turn
-                if writes {
+            let mut response_count = 0.0;
+            for number in
+                (first_number..).step_by(client_count).take_while(|number| should_continue(*number, start.elapsed()))
+            {
+                let key = format!("key/{:06}", number * 7_919 % KEY_COUNT).into(); // a prime, so all keys are used
+                if is_write {
                     let value = Bytes::from_static(&[b'x'; 256]);
                     client.call::<Done>("KV/Put", PutRequest { key, value, ..Default::default() }).await?;
                 } else {
@@ -179,29 +208,36 @@ async fn work(
                         "a key is missing"
                     );
                 }
-                answers += 1.0;
+                response_count += 1.0;
             }
-            Ok(answers)
+            Ok(response_count)
         });
     }
+
     Ok(tasks.join_all().await.into_iter().sum::<Result<f64>>()? / start.elapsed().as_secs_f64())
 }
 
-/// Reads all keys at one revision, as Kubernetes does. Returns the keys per second.
-async fn list(client: &Client) -> Result<f64> {
+/// Lists all keys page by page at a single revision, as Kubernetes does. Returns the number of keys listed per second.
+async fn measure_listing(client: &Client) -> Result<f64> {
     let start = Instant::now();
     let mut request = RangeRequest { key: "key/".into(), range_end: "key0".into(), limit: 500, ..Default::default() };
-    for listed in (0..KEYS).step_by(500) {
+
+    for listed_keys in (0..KEY_COUNT).step_by(500) {
         let page = client.range(request.clone()).await?;
-        ensure!((page.kvs.len(), page.count as usize) == (500, KEYS - listed), "the page after {listed} keys is wrong");
+        ensure!(
+            (page.kvs.len(), page.count as usize) == (500, KEY_COUNT - listed_keys),
+            "the page after {listed_keys} keys is wrong"
+        );
+
+        // The next page starts just after this page's last key.
         request.key = [&page.kvs[499].key[..], &[0]].concat().into();
         request.revision = page.header.context("a page has no header")?.revision;
     }
-    Ok(KEYS as f64 / start.elapsed().as_secs_f64())
+
+    Ok(KEY_COUNT as f64 / start.elapsed().as_secs_f64())
 }
 
-const KEYS: usize = 100_000;
-/// The clients share these connections, a third of them to each node.
-const CONNECTIONS: usize = 63;
-/// The time of one measurement.
-const LENGTH: Duration = Duration::from_millis(1_500);
+const KEY_COUNT: usize = 100_000;
+/// The number of connections that the clients share. A third of them go to each node.
+const CONNECTION_COUNT: usize = 63;
+const MEASUREMENT_PERIOD: Duration = Duration::from_millis(1_500);

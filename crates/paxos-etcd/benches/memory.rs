@@ -1,4 +1,5 @@
-//! Measures the peak memory of three nodes while clients rewrite the store and a follower rejoins. Needs Linux.
+//! Measures the peak memory use of three nodes while clients overwrite the store and a follower rejoins. Requires
+//! Linux.
 
 mod nodes;
 
@@ -18,7 +19,7 @@ use paxos_process::NodeSet;
 use prost::bytes::Bytes;
 use tokio::{runtime::Builder, select, task::JoinSet, time};
 
-use crate::nodes::{Client, Node, leader, node_command};
+use crate::nodes::{Client, Node, find_leader, node_subcommand};
 
 /// Measure the peak memory of three paxos-etcd nodes while a follower rejoins under write load
 #[derive(Parser)]
@@ -47,103 +48,123 @@ fn main() -> Result<()> {
         return Ok(()); // `cargo test --benches` also starts this program
     }
     ensure!(cfg!(target_os = "linux"), "this benchmark needs Linux, which reports the peak memory of a process");
+
     let runtime = Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async { time::timeout(Duration::from_secs(900), measure(&options)).await })?
 }
 
+/// Runs the three phases and prints each node's peak memory after each one.
 async fn measure(options: &Options) -> Result<()> {
-    // The temporary directory of the system can be in memory.
+    // Avoid the system's temporary directory, which may be in memory.
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     fs::write(directory.path().join("key"), "5a".repeat(32))?;
     let addresses: Vec<_> = free_addresses(NodeSet::first(6))?.into_values().collect();
     let program =
         options.program.canonicalize().with_context(|| format!("cannot find {}", options.program.display()))?;
-    let start = |index, flags| start(&program, directory.path(), &addresses, index, flags);
+
+    let start = |index, flags| start_node(&program, directory.path(), &addresses, index, flags);
     let mut nodes = (0..3).map(|index| start(index, "--new-cluster")).collect::<Result<Vec<_>>>()?;
     let mut clients = Vec::new();
     for address in &addresses[..3] {
-        clients.push(Client::when_ready(*address).await?);
+        clients.push(Client::connect_when_ready(*address).await?);
     }
-    let first = leader(&clients).await?;
-    let follower = (first + 1) % 3;
-    let data = Data::new(options);
-    let report = |phase: &str, nodes: &[Node]| {
-        let peaks = [first, (first + 2) % 3, follower].map(|index| peak(&nodes[index]).unwrap_or("down".into()));
+
+    let leader = find_leader(&clients).await?;
+    let follower = (leader + 1) % 3;
+    let dataset = Dataset::new(options);
+    let print_peaks = |phase: &str, nodes: &[Node]| {
+        let peaks =
+            [leader, (leader + 2) % 3, follower].map(|index| peak_memory_mib(&nodes[index]).unwrap_or("down".into()));
         println!("| {phase} | {} |", peaks.join(" | "));
     };
     println!("| peak so far, MiB | leader | follower | follower that rejoins |");
 
-    data.rewrite(&clients[first]).await?;
-    report("filled", &nodes);
+    dataset.rewrite(&clients[leader]).await?;
+    print_peaks("filled", &nodes);
+
     nodes[follower].0.kill()?;
     nodes[follower].0.wait()?;
-    data.rewrite(&clients[first]).await?;
-    report("rewritten without the follower", &nodes);
+    dataset.rewrite(&clients[leader]).await?;
+    print_peaks("rewritten without the follower", &nodes);
 
     nodes[follower] = start(follower, "")?;
-    let mut lists = JoinSet::new();
+    let mut listing_tasks = JoinSet::new();
     for _ in 0..options.lists {
-        lists.spawn(keep_listing(Client::when_ready(addresses[first]).await?, data.keys_in(LIST)));
+        listing_tasks
+            .spawn(keep_listing(Client::connect_when_ready(addresses[leader]).await?, dataset.keys_in(LIST_BYTES)));
     }
     select! {
-        rewritten = data.rewrite(&clients[first]) => rewritten?,
-        Some(failed) = lists.join_next() => failed??,
+        result = dataset.rewrite(&clients[leader]) => result?,
+        Some(failure) = listing_tasks.join_next() => failure??,
     }
-    lists.shutdown().await;
-    Client::when_ready(addresses[follower]).await?; // its linearizable read shows that the follower has caught up
-    report("rewritten while it rejoins", &nodes);
-    let status: StatusResponse = clients[first].call("Maintenance/Status", Empty {}).await?;
+
+    listing_tasks.shutdown().await;
+    // Connecting includes a linearizable read, so this waits until the follower has caught up.
+    Client::connect_when_ready(addresses[follower]).await?;
+    print_peaks("rewritten while it rejoins", &nodes);
+
+    let status: StatusResponse = clients[leader].call("Maintenance/Status", Empty {}).await?;
     println!("The store holds {} MiB, including its history.", status.db_size >> 20);
     Ok(())
 }
 
-/// `addresses` has the three addresses for clients, followed by those for peers.
-fn start(program: &Path, directory: &Path, addresses: &[SocketAddr], index: usize, flags: &str) -> Result<Node> {
-    let peers = (1..).zip(&addresses[3..]).map(|(id, at)| format!("{id}={at}")).collect::<Vec<_>>().join(",");
-    let (subcommand, id, client) = (node_command(program), index + 1, addresses[index]);
-    let arguments = format!("{subcommand} --id {id} --peers {peers} --data n{id} --key key --clients {client} {flags}");
+/// Starts the node at `index`. `addresses` holds the three client addresses followed by the three peer addresses.
+fn start_node(program: &Path, directory: &Path, addresses: &[SocketAddr], index: usize, flags: &str) -> Result<Node> {
+    let peers = (1..).zip(&addresses[3..]).map(|(id, address)| format!("{id}={address}")).collect::<Vec<_>>().join(",");
+    let subcommand = node_subcommand(program);
+    let id = index + 1;
+    let client_address = addresses[index];
+    let arguments =
+        format!("{subcommand} --id {id} --peers {peers} --data n{id} --key key --clients {client_address} {flags}");
+
     let mut node = Command::new(program);
     node.args(arguments.split_whitespace()).current_dir(directory).stdout(Stdio::null()).stderr(Stdio::null());
     Ok(Node(node.spawn()?))
 }
 
-/// The peak resident memory of a running node, in MiB.
-fn peak(node: &Node) -> Option<String> {
+/// Returns a node's peak resident memory in MiB, or `None` if it isn't running.
+fn peak_memory_mib(node: &Node) -> Option<String> {
     let status = fs::read_to_string(format!("/proc/{}/status", node.0.id())).ok()?;
     let line = status.lines().find(|line| line.starts_with("VmHWM"))?;
     let kib: u64 = line.split_whitespace().nth(1)?.parse().ok()?;
     Some((kib >> 10).to_string())
 }
 
-/// The keys of the store, which all have the same value.
+/// The data that the benchmark writes. All keys have the same value.
 #[derive(Clone)]
-struct Data {
-    bytes: usize,
+struct Dataset {
+    /// The total size of the keys, as the store counts it.
+    total_bytes: usize,
     value: Bytes,
 }
 
-impl Data {
+impl Dataset {
     fn new(options: &Options) -> Self {
-        Self { bytes: usize::from(options.store) << 20, value: vec![b'x'; options.value as usize].into() }
+        Self { total_bytes: usize::from(options.store) << 20, value: vec![b'x'; options.value as usize].into() }
     }
 
-    /// How many keys count as this many bytes in the store.
+    /// Returns how many keys fit in `bytes` of the store's space.
     fn keys_in(&self, bytes: usize) -> usize {
         bytes / (key(0).len() + self.value.len() + 256)
     }
 
-    /// Writes every key, and starts over until it has written as much as the store can hold.
+    /// Overwrites the keys in a cycle until the total written equals the store's capacity.
     async fn rewrite(&self, client: &Client) -> Result<()> {
-        let batch = self.keys_in(BATCH).clamp(1, 128);
+        let keys_per_batch = self.keys_in(MAX_BATCH_BYTES).clamp(1, 128);
         let mut tasks = JoinSet::new();
-        for writer in 0..WRITERS {
-            let (data, client) = (self.clone(), client.clone());
+        for writer in 0..WRITER_COUNT {
+            let dataset = self.clone();
+            let client = client.clone();
             tasks.spawn(async move {
-                let keys = data.keys_in(data.bytes);
-                for first in (writer * batch..data.keys_in(paxos_kv::MAX_STORE)).step_by(WRITERS * batch) {
-                    let put = |key| Operation::Put(PutRequest { key, value: data.value.clone(), ..Default::default() });
-                    let success = (first..first + batch).map(|number| put(key(number % keys)).into()).collect();
-                    insist(&client, "KV/Txn", TxnRequest { success, ..Default::default() }).await?;
+                let key_count = dataset.keys_in(dataset.total_bytes);
+                for first in (writer * keys_per_batch..dataset.keys_in(paxos_kv::MAX_STORE))
+                    .step_by(WRITER_COUNT * keys_per_batch)
+                {
+                    let put =
+                        |key| Operation::Put(PutRequest { key, value: dataset.value.clone(), ..Default::default() });
+                    let success =
+                        (first..first + keys_per_batch).map(|number| put(key(number % key_count)).into()).collect();
+                    call_with_retries(&client, "KV/Txn", TxnRequest { success, ..Default::default() }).await?;
                 }
                 Ok(())
             });
@@ -152,20 +173,20 @@ impl Data {
     }
 }
 
-/// Lists the first keys again and again. Returns only with an error.
-async fn keep_listing(client: Client, keys: usize) -> Result<()> {
+/// Lists the first `key_count` keys over and over. Returns only if a call fails.
+async fn keep_listing(client: Client, key_count: usize) -> Result<()> {
     loop {
-        let request = RangeRequest { key: key(0), range_end: key(keys), ..Default::default() };
-        insist(&client, "KV/Range", request).await?;
+        let request = RangeRequest { key: key(0), range_end: key(key_count), ..Default::default() };
+        call_with_retries(&client, "KV/Range", request).await?;
     }
 }
 
-/// Retries a call for a minute, because a full store rejects writes until its next compaction.
-async fn insist(client: &Client, path: &str, request: impl prost::Message + Clone) -> Result<Done> {
-    let begin = Instant::now();
+/// Makes a call and retries it for up to a minute, because a full store rejects writes until its next compaction.
+async fn call_with_retries(client: &Client, path: &str, request: impl prost::Message + Clone) -> Result<Done> {
+    let start = Instant::now();
     loop {
         match client.call(path, request.clone()).await {
-            Err(_) if begin.elapsed() < Duration::from_secs(60) => time::sleep(Duration::from_millis(20)).await,
+            Err(_) if start.elapsed() < Duration::from_secs(60) => time::sleep(Duration::from_millis(20)).await,
             result => return result,
         }
     }
@@ -175,8 +196,8 @@ fn key(number: usize) -> Bytes {
     format!("key/{number:07}").into()
 }
 
-const WRITERS: usize = 4;
-/// The most bytes in one transaction.
-const BATCH: usize = 512 << 10;
-/// The bytes in one list.
-const LIST: usize = 16 << 20;
+const WRITER_COUNT: usize = 4;
+/// The maximum size of one transaction.
+const MAX_BATCH_BYTES: usize = 512 << 10;
+/// The amount of data that one list request covers.
+const LIST_BYTES: usize = 16 << 20;

@@ -1,5 +1,5 @@
-//! Tests of the benchmark with real processes. Every run must be correct, even if the leader is killed, and must leave
-//! no process and no file.
+//! Tests the benchmark with real processes. Every run must be correct, even if the leader is killed, and must not leave
+//! any processes or files behind.
 
 use std::{fs, path::Path, thread};
 
@@ -9,39 +9,46 @@ use paxos_bench::{
 
 use crate::support::processes_of;
 
-fn run(place: &Path, name: &str, setting: &Setting) -> Outcome {
-    let processes = Processes { program: crate::PROGRAM.into(), place: place.to_owned(), optimised: true };
+/// Benchmarks the contender called `name`, and asserts that the run was correct and cleaned up after itself.
+fn run_and_verify(directory: &Path, name: &str, setting: &Setting) -> Outcome {
+    let processes = Processes { program: crate::PROGRAM.into(), place: directory.to_owned(), optimised: true };
     let outcome = processes.run(contender(name).expect("a contender"), setting, 1).expect("processes can do that");
     assert!(outcome.verdict.holds(), "{name}: {:?}", outcome.verdict);
-    // Nodes of Egalitarian Paxos report their digests only when they are at rest.
-    let (digests, has_log) = (outcome.verdict.digests, name != "cas");
+
+    // EPaxos nodes report their digests only when they are idle.
+    let digests = outcome.verdict.digests;
+    let has_log = name != "cas";
     assert!(name == "epaxos" || digests == has_log.then_some(true), "{name}: only logs have a common prefix");
-    assert_eq!(fs::read_dir(place).expect("it is there").count(), 0, "{name}: a file is left");
-    assert_eq!(processes_of(place), Vec::<String>::new(), "{name}");
+
+    assert_eq!(fs::read_dir(directory).expect("it is there").count(), 0, "{name}: a file is left");
+    assert_eq!(processes_of(directory), Vec::<String>::new(), "{name}");
     outcome
 }
 
 #[test]
-fn the_work_of_processes_is_counted() {
+fn traffic_is_counted_for_every_contender() {
     let workload = Workload { arrivals: Arrivals::Counted(200), clients: 20, reads: 50.0, ..Workload::default() };
-    // This run waits for its last answer. Its warm-up never ends, so all its work counts. Neither depends on the speed
-    // of the machine.
+    // The run waits for its last response, and its warm-up never ends, so all of its work is counted however slow the
+    // machine is.
     let setting = Setting { workload, warm_up: 3_600_000 * MILLISECOND, ..Setting::default() };
-    let check = |name: &str| {
-        let place = tempfile::tempdir().expect("a directory");
-        let outcome = run(place.path(), name, &setting);
-        let sum = |of: fn(&Traffic) -> u64| outcome.did.traffic.iter().map(of).sum::<u64>();
-        let counted: [fn(&Traffic) -> u64; 5] =
+
+    let check_contender = |name: &str| {
+        let directory = tempfile::tempdir().expect("a directory");
+        let outcome = run_and_verify(directory.path(), name, &setting);
+
+        let total = |counter: fn(&Traffic) -> u64| outcome.did.traffic.iter().map(counter).sum::<u64>();
+        let counters: [fn(&Traffic) -> u64; 5] =
             [Traffic::messages, Traffic::bytes, |node| node.syncs, |node| node.written, |node| node.answers];
-        assert!(counted.iter().all(|of| 0 < sum(*of)), "{name}: {:?}", outcome.did.traffic);
+        assert!(counters.iter().all(|counter| total(*counter) > 0), "{name}: {:?}", outcome.did.traffic);
         assert!(outcome.operations[..200].iter().all(|operation| operation.answered.is_some()), "{name}");
     };
-    // A cluster uses the processor only for a small part of the time, so four clusters run at the same time.
-    let names: Vec<_> = contenders().iter().filter(|it| it.cluster.is_some()).map(|it| it.name).collect();
-    for some in names.chunks(4) {
+
+    // A cluster uses the CPU for only a small part of the time, so run four clusters at once.
+    let names: Vec<_> = contenders().iter().filter(|entry| entry.cluster.is_some()).map(|entry| entry.name).collect();
+    for group in names.chunks(4) {
         thread::scope(|scope| {
-            for name in some {
-                scope.spawn(|| check(name));
+            for name in group {
+                scope.spawn(|| check_contender(name));
             }
         });
     }
@@ -49,28 +56,31 @@ fn the_work_of_processes_is_counted() {
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
-fn a_killed_leader_loses_no_write() {
-    let place = Processes::in_memory().unwrap_or_else(std::env::temp_dir);
-    let place = tempfile::tempdir_in(place).expect("a directory");
+fn killing_the_leader_loses_no_writes() {
+    let parent = Processes::in_memory().unwrap_or_else(std::env::temp_dir);
+    let directory = tempfile::tempdir_in(parent).expect("a directory");
     let workload = Workload { clients: 5, reads: 20.0, ..Workload::default() };
     let faults = vec![(300 * MILLISECOND, Fault::CrashLeader)];
-    let outcome = run(place.path(), "multi", &Setting { workload, faults, ..Setting::default() });
+
+    let outcome = run_and_verify(directory.path(), "multi", &Setting { workload, faults, ..Setting::default() });
     assert!(outcome.storage == Storage::Memory || Processes::in_memory().is_none());
-    let mut answers: Vec<_> = outcome.operations.iter().filter_map(|operation| operation.answered).collect();
-    answers.sort_unstable();
-    let longest = answers.windows(2).map(|pair| pair[1] - pair[0]).max().expect("answers");
-    assert!(Setting::default().timing.heartbeat < longest, "there is no leader until a timer fires: {longest}");
+
+    let mut response_times: Vec<_> = outcome.operations.iter().filter_map(|operation| operation.answered).collect();
+    response_times.sort_unstable();
+    let longest_gap = response_times.windows(2).map(|pair| pair[1] - pair[0]).max().expect("answers");
+    assert!(longest_gap > Setting::default().timing.heartbeat, "there is no leader until a timer fires: {longest_gap}");
 }
 
 #[test]
-fn impossible_settings_are_refused_before_a_process_starts() {
-    let nowhere = Processes { program: "no-program".into(), place: "no-place".into(), optimised: true };
-    let refused = |name: &str, setting: &Setting| {
-        nowhere.run(contender(name).expect("a contender"), setting, 1).expect_err("it cannot be done").to_string()
+fn impossible_settings_are_rejected_before_any_process_starts() {
+    let unstartable = Processes { program: "no-program".into(), place: "no-place".into(), optimised: true };
+    let error_for = |name: &str, setting: &Setting| {
+        unstartable.run(contender(name).expect("a contender"), setting, 1).expect_err("it cannot be done").to_string()
     };
-    let slow = Setting { faults: vec![(0, Fault::Slow(1, 10))], ..Setting::default() };
-    assert!(refused("multi", &slow).contains("`slow 1 10`"));
-    assert!(refused("raft", &Setting { batch: 1, ..Setting::default() }).contains("at most 4096 commands"));
-    assert!(refused("forgetful", &Setting::default()).contains("Multi-Paxos that loses its data can't run"));
-    assert!(refused("multi", &Setting::default()).contains("no-place"));
+
+    let with_slow_fault = Setting { faults: vec![(0, Fault::Slow(1, 10))], ..Setting::default() };
+    assert!(error_for("multi", &with_slow_fault).contains("`slow 1 10`"));
+    assert!(error_for("raft", &Setting { batch: 1, ..Setting::default() }).contains("at most 4096 commands"));
+    assert!(error_for("forgetful", &Setting::default()).contains("Multi-Paxos that loses its data can't run"));
+    assert!(error_for("multi", &Setting::default()).contains("no-place"));
 }

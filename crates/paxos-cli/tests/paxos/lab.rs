@@ -1,9 +1,10 @@
-//! The whole program has the command `lab` too. `paxos-course` has the tests that build the judge.
+//! Tests that the full `paxos` binary includes the `lab` command. The tests that build the grader are in
+//! `paxos-course`.
 
 use crate::local::transcript::follow;
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
-fn answers_stay_outside_cargo_workspaces() {
+fn lab_answers_are_kept_outside_cargo_workspaces() {
     follow("lab_folders");
 }

@@ -1,4 +1,5 @@
-//! Runs the commands of `three-machines.md`. `tests/machines` creates the machines and contains the checks.
+//! Runs the commands from the book's `three-machines.md` page. The scripts in `tests/machines` simulate the machines
+//! and check the result of each section.
 
 use paxos_testbed::needs;
 use std::{fs, process::Command};
@@ -8,43 +9,50 @@ use crate::support::run;
 #[needs("namespaces", "ip", "curl", "openssl", "nsenter", "setpriv", "systemd-analyze")]
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: namespaces")]
-fn the_page_works_with_certificates_and_multi_paxos() {
-    follow("multi", "Shared key");
+fn the_instructions_work_with_certificates_and_multi_paxos() {
+    run_page("multi", "Shared key");
 }
 
 #[needs("namespaces", "ip", "curl", "openssl", "nsenter", "setpriv", "systemd-analyze")]
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: namespaces")]
-fn the_page_works_with_a_key_and_raft() {
-    follow("raft", "Certificates");
+fn the_instructions_work_with_a_shared_key_and_raft() {
+    run_page("raft", "Certificates");
 }
 
-/// Runs all sections of the page, except the one with the title `skipped`.
-fn follow(protocol: &str, skipped: &str) {
+/// Runs the page's commands with the given protocol, leaving out the section titled `skipped_section`.
+fn run_page(protocol: &str, skipped_section: &str) {
     let mut script = format!("{}\nset -x\n", include_str!("../machines/machines.sh"));
-    let mut definitions = String::new();
-    for section in fs::read_to_string(PAGE).unwrap().split("\n##") {
+    let mut shell_setup = String::new();
+
+    for section in fs::read_to_string(PAGE_PATH).unwrap().split("\n##") {
         let title = section.lines().next().unwrap().trim_start_matches(['#', ' ']);
         if title == "Replacing a machine" {
-            script += &definitions; // as in a later shell
+            script += &shell_setup; // the reader would have opened a new shell by now
         }
-        if title != skipped {
+        if title != skipped_section {
             let blocks = section.split("```sh").skip(1).map(|block| block.split_once("```").unwrap().0);
-            definitions.extend(blocks.clone().filter(|block| block.contains("# each shell")));
+            shell_setup.extend(blocks.clone().filter(|block| block.contains("# each shell")));
             script.extend(blocks);
             script += &format!("after '{title}'\n");
         }
     }
     assert!(script.contains("PROTOCOL=multi"));
-    let place = tempfile::tempdir().unwrap();
-    let mut shell = in_namespaces(&script.replace("PROTOCOL=multi", &format!("PROTOCOL={protocol}")));
-    shell.env("PLACE", place.path()).envs([("PAGE", PAGE), ("PROGRAM", crate::PROGRAM), ("STAND_INS", STAND_INS)]);
-    let (code, out, err) = run(&mut shell);
-    assert_eq!((code, out.matches("checked: ").count()), (0, 6), "{out}{err}");
+
+    let directory = tempfile::tempdir().unwrap();
+    let mut shell = isolated_shell(&script.replace("PROTOCOL=multi", &format!("PROTOCOL={protocol}")));
+    shell.env("PLACE", directory.path()).envs([
+        ("PAGE", PAGE_PATH),
+        ("PROGRAM", crate::PROGRAM),
+        ("STAND_INS", STAND_INS_PATH),
+    ]);
+    let (code, stdout, stderr) = run(&mut shell);
+    assert_eq!((code, stdout.matches("checked: ").count()), (0, 6), "{stdout}{stderr}");
 }
 
-/// A shell that reaches no other machine. All its processes end with it, at the latest after ten minutes.
-pub(crate) fn in_namespaces(script: &str) -> Command {
+/// Builds a command that runs `script` in new network and PID namespaces, so that it can't reach any other machine. All
+/// of its processes are killed when the shell exits, or after ten minutes at the latest.
+pub(crate) fn isolated_shell(script: &str) -> Command {
     let is_root = run(Command::new("id").arg("-u")).1.trim() == "0";
     let mut shell = Command::new("timeout");
     shell.args("--signal KILL 600 unshare --net --pid --mount-proc --kill-child".split(' '));
@@ -53,5 +61,6 @@ pub(crate) fn in_namespaces(script: &str) -> Command {
     shell
 }
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/src/three-machines.md");
-const STAND_INS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/machines/bin");
+const PAGE_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/src/three-machines.md");
+/// The directory with stand-ins for `ssh`, `scp`, `systemctl` and `useradd`.
+const STAND_INS_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/machines/bin");

@@ -5,8 +5,9 @@ mod generated;
 #[cfg(feature = "etcd")]
 mod installed;
 mod lab;
-mod lenses;
+mod laboratory;
 // Only `paxos-cluster-tests` uses everything in `local.rs` and `support.rs`.
+mod file_encodings;
 #[allow(dead_code)]
 #[path = "../../../../laboratory/paxos-cluster-tests/tests/cluster/local.rs"]
 mod local;
@@ -14,9 +15,8 @@ mod machines;
 mod maelstrom;
 mod manual;
 mod options;
-mod recorded;
-mod saved;
-mod stored;
+mod recorded_runs;
+mod stored_data;
 #[allow(dead_code)]
 #[path = "../../../../laboratory/paxos-cluster-tests/tests/cluster/support.rs"]
 mod support;

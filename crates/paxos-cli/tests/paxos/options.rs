@@ -1,5 +1,5 @@
-//! Rules for the whole command line. The tests take the commands and options from their definitions, so they cover new
-//! ones too.
+//! Tests the conventions that apply to the whole command line. The commands and options are taken from the clap
+//! definitions, so new ones are covered automatically.
 
 use std::{collections::BTreeMap, ffi::OsString};
 
@@ -14,33 +14,37 @@ use crate::{
 mod values;
 
 #[test]
-fn an_option_has_one_name_and_one_kind_of_value() {
-    // These options keep their meaning: a command for several nodes needs a directory instead of a file, and so on.
-    let same = ["record DIR", "out DIR", "to ADDR,ADDR", "metrics ADDR", "leases BOOL", "thrifty BOOL"];
-    let synonyms =
+fn options_have_consistent_names_and_value_types() {
+    // These options mean the same everywhere but may take a different kind of value. For example, a command for several
+    // nodes needs a directory instead of a file.
+    let allowed_variants = ["record DIR", "out DIR", "to ADDR,ADDR", "metrics ADDR", "leases BOOL", "thrifty BOOL"];
+    let banned_synonyms =
         ["timeout", "patience", "script", "output", "figure", "jobs", "acceptors", "depth", "first", "memory"];
-    let mut kinds = BTreeMap::new();
-    for (path, command) in commands() {
+
+    let mut first_uses = BTreeMap::new();
+    for (path, command) in all_commands() {
         for option in command.get_arguments().filter(|option| !option.is_hide_set()) {
             let Some(name) = option.get_long() else { continue };
-            let kind = format!("{name} {}", kind(option));
-            let is_of_etcd = name == "watch-progress-notify-interval";
-            assert!(!synonyms.contains(&name), "{path} --{name}");
-            assert!(is_of_etcd || option.get_visible_aliases().unwrap_or_default().is_empty(), "{path} --{name}");
-            if !same.contains(&&*kind) {
-                let (first, other) = kinds.entry(name.to_owned()).or_insert((kind.clone(), path.clone()));
-                assert_eq!(*first, kind, "in `{other}` and in `{path}`");
+            let signature = format!("{name} {}", value_name(option));
+            let is_etcd_option = name == "watch-progress-notify-interval";
+            assert!(!banned_synonyms.contains(&name), "{path} --{name}");
+            assert!(is_etcd_option || option.get_visible_aliases().unwrap_or_default().is_empty(), "{path} --{name}");
+
+            if !allowed_variants.contains(&&*signature) {
+                let (first_signature, first_path) =
+                    first_uses.entry(name.to_owned()).or_insert((signature.clone(), path.clone()));
+                assert_eq!(*first_signature, signature, "in `{first_path}` and in `{path}`");
             }
         }
     }
 }
 
 #[test]
-fn released_spellings_are_accepted() {
-    let mut program = program();
+fn released_option_names_are_still_accepted() {
+    let mut program = cli_definition();
     for line in include_str!("options/released.txt").lines().skip(1) {
         let (paths, options) = line.split_once(": ").unwrap();
-        for (path, option) in paths.split(", ").flat_map(|path| options.split(' ').map(move |it| (path, it))) {
+        for (path, option) in paths.split(", ").flat_map(|path| options.split(' ').map(move |option| (path, option))) {
             let error = parse(&mut program, &format!("{path} --{option}")).err().map(|error| error.kind());
             assert!(
                 !matches!(error, Some(ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand)),
@@ -51,26 +55,30 @@ fn released_spellings_are_accepted() {
 }
 
 #[test]
-fn names_can_have_any_letter_case() {
-    let names = "majority n2 M2b Agreement lost away none leases true raft rate partial frames basic fsync:0.5";
-    let mut program = program();
-    for (path, command) in commands() {
+fn commands_and_values_are_case_insensitive() {
+    let sample_values = "majority n2 M2b Agreement lost away none leases true raft rate partial frames basic fsync:0.5";
+    let mut program = cli_definition();
+
+    for (path, command) in all_commands() {
         let mut help = |path: &str| parse(&mut program, &format!("{path} -h")).unwrap_err().to_string();
         assert_eq!(help(&path.to_uppercase()), help(&path));
+
         for option in command.get_arguments().filter(|option| option.get_action().takes_values()) {
-            let (listed, mut accepts) = (option.get_possible_values(), acceptor(option));
-            for name in listed.iter().map(|value| value.get_name()).chain(names.split(' ')) {
+            let possible_values = option.get_possible_values();
+            let mut accepts = value_validator(option);
+            for name in possible_values.iter().map(|value| value.get_name()).chain(sample_values.split(' ')) {
                 assert!(!accepts(name) || accepts(&name.to_uppercase()), "{path} {option} {name}");
             }
         }
     }
+
     succeeds(&mut paxos("Sweep --protocol Basic --seeds 0..1"));
 }
 
 #[test]
-fn the_protocol_is_an_option_or_the_first_word() {
-    let mut program = program();
-    for (one, other) in [
+fn the_protocol_can_be_given_as_an_option_or_as_the_first_word() {
+    let mut program = cli_definition();
+    for (line, equivalent_line) in [
         ("sim --seed 1 --protocol Raft", "sim raft --seed 1"),
         ("sim --protocol cas --seed 1", "sim kv --protocol cas --seed 1"),
         ("check --protocol=fast --nodes 4", "check fast --nodes 4"),
@@ -78,81 +86,97 @@ fn the_protocol_is_an_option_or_the_first_word() {
         ("sweep raft --seeds 0..1", "sweep --protocol raft --seeds 0..1"),
         ("torture raft", "torture --protocol raft"),
     ] {
-        assert_eq!(parse(&mut program, one).unwrap(), parse(&mut program, other).unwrap(), "{one}");
+        assert_eq!(parse(&mut program, line).unwrap(), parse(&mut program, equivalent_line).unwrap(), "{line}");
     }
+
     assert_eq!(parse(&mut program, "sim --seed 1 --protocol none").unwrap_err().kind(), ErrorKind::InvalidValue);
 }
 
 #[test]
-fn the_examples_are_valid_and_use_only_advertised_options() {
-    let (mut program, all, mut count) = (program(), commands(), 0);
-    for path in all.keys() {
+fn help_examples_parse_and_use_no_hidden_options() {
+    let mut program = cli_definition();
+    let commands = all_commands();
+    let mut example_count = 0;
+
+    for path in commands.keys() {
         let help = succeeds(paxos(&format!("{path} --help")).env_remove("CARGO_PKG_NAME"));
         assert!(!help.split_whitespace().collect::<String>().contains("cargopaxos"), "{help}");
-        let text = all[path].get_after_help().unwrap().to_string();
+
+        let text = commands[path].get_after_help().unwrap().to_string();
         let text = text.replace("$PEERS", "1=127.0.0.1:1").replace("`cargo paxos", "");
-        for example in text.lines().filter(|line| line.starts_with("  ")).flat_map(|it| it.split(" paxos ").skip(1)) {
+        for example in text.lines().filter(|line| line.starts_with("  ")).flat_map(|line| line.split(" paxos ").skip(1))
+        {
             let example = example.split("  ").next().unwrap().split(['|', '>', '<', '&', ';']).next().unwrap();
             if let Err(error) = parse(&mut program, example) {
                 assert_eq!(error.kind(), ErrorKind::DisplayHelp, "{example}: {error}");
             }
-            let (_, command) = all.iter().rfind(|(path, _)| example.starts_with(*path)).unwrap();
+
+            let (_, command) = commands.iter().rfind(|(path, _)| example.starts_with(*path)).unwrap();
             for name in example.split([' ', '=']).filter_map(|word| word.strip_prefix("--")) {
                 assert!(
-                    command.get_arguments().any(|it| it.get_long() == Some(name) && !it.is_hide_set()),
+                    command.get_arguments().any(|option| option.get_long() == Some(name) && !option.is_hide_set()),
                     "{example}"
                 );
             }
-            count += 1;
+            example_count += 1;
         }
     }
-    assert!(all.len() < count);
+
+    assert!(example_count > commands.len());
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn clients_find_a_cluster_without_options() {
-    let place = tempfile::tempdir().unwrap();
-    let mut cluster = Guard::spawn(paxos("cluster").current_dir(&place));
+    let directory = tempfile::tempdir().unwrap();
+    let mut cluster = Guard::spawn(paxos("cluster").current_dir(&directory));
     cluster.line().unwrap();
-    answered(paxos("kv put colour blue").current_dir(&place));
-    follow_in(place.path(), "default_cluster", &[]);
+
+    answered(paxos("kv put colour blue").current_dir(&directory));
+    follow_in(directory.path(), "default_cluster", &[]);
+
     cluster.signal("TERM");
     assert_eq!(cluster.exit_code(), Some(0));
 }
 
-fn program() -> Command {
+/// Returns the clap definition of the whole command line.
+fn cli_definition() -> Command {
     let mut program = paxos_quick::command(&Laboratory::NONE);
     program.build();
     program
 }
 
-/// All commands, by the words that select them.
-fn commands() -> BTreeMap<String, Command> {
-    let (mut all, mut open) = (BTreeMap::new(), vec![(String::new(), program())]);
-    while let Some((path, command)) = open.pop() {
-        let below = command.get_subcommands().filter(|it| it.get_name() != "help");
-        open.extend(below.map(|it| (format!("{path} {}", it.get_name()).trim().to_owned(), it.clone())));
-        all.insert(path, command);
+/// Returns every command, keyed by the words that select it, such as `kv put`.
+fn all_commands() -> BTreeMap<String, Command> {
+    let mut commands = BTreeMap::new();
+    let mut pending = vec![(String::new(), cli_definition())];
+    while let Some((path, command)) = pending.pop() {
+        let subcommands = command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help");
+        pending.extend(
+            subcommands
+                .map(|subcommand| (format!("{path} {}", subcommand.get_name()).trim().to_owned(), subcommand.clone())),
+        );
+        commands.insert(path, command);
     }
-    all
+    commands
 }
 
-/// Parses a line, in which single quotes keep words together.
+/// Parses a command line. Text in single quotes counts as one word.
 fn parse(program: &mut Command, line: &str) -> Result<ArgMatches, clap::Error> {
     let parts = line.split('\'').enumerate();
-    let words = parts.flat_map(|(at, part)| if at % 2 == 0 { part.split_whitespace().collect() } else { vec![part] });
+    let words =
+        parts.flat_map(|(index, part)| if index % 2 == 0 { part.split_whitespace().collect() } else { vec![part] });
     paxos_quick::parse(program, ["paxos"].into_iter().chain(words).map(OsString::from).collect())
 }
 
-/// The name of the value in the help, such as `FILE`. It is empty for a switch.
-fn kind(option: &Arg) -> &str {
+/// Returns the placeholder that the help shows for the option's value, such as `FILE`, or an empty string for a flag.
+fn value_name(option: &Arg) -> &str {
     option.get_value_names().filter(|_| option.get_action().takes_values()).map_or("", |names| &names[0])
 }
 
-/// A function that says whether the parser of this option accepts a value.
-fn acceptor(option: &Arg) -> impl FnMut(&str) -> bool {
-    let alone = Arg::new("value").value_parser(option.get_value_parser().clone());
-    let mut command = Command::new("test").arg(alone.ignore_case(option.is_ignore_case_set()));
+/// Returns a function that tells whether the option's parser accepts a value.
+fn value_validator(option: &Arg) -> impl FnMut(&str) -> bool {
+    let argument = Arg::new("value").value_parser(option.get_value_parser().clone());
+    let mut command = Command::new("test").arg(argument.ignore_case(option.is_ignore_case_set()));
     move |value| command.try_get_matches_from_mut(["test", "--", value]).is_ok()
 }

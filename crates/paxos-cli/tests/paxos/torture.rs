@@ -1,60 +1,68 @@
-//! Tests of `paxos torture`, which injects real faults into real processes. These are short runs with fixed seeds.
+//! Tests `paxos torture`, which injects real faults into real processes. The runs are short and use fixed seeds.
 
 use std::{fs, path::Path, process::Command};
 
 use crate::local::transcript::follow;
 use crate::support::{Guard, json_of, nothing_is_left, paxos, succeeds};
 
-/// A `paxos torture` command that creates its temporary directories in `place`.
-fn torture(place: &Path, arguments: &str) -> Command {
+/// Builds a `paxos torture` command that creates its temporary directories in `directory`.
+fn torture_command(directory: &Path, arguments: &str) -> Command {
     let mut command = paxos(&format!("torture {arguments}"));
-    command.env("TMPDIR", place).env("TMP", place);
+    command.env("TMPDIR", directory).env("TMP", directory);
     command
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
-fn a_store_under_all_faults_loses_nothing() {
-    let place = tempfile::tempdir().unwrap();
+fn the_store_loses_nothing_under_all_faults() {
+    let directory = tempfile::tempdir().unwrap();
     let faults = "delay,drop,cut,oneway,kill,pause,disk,members";
-    let command = format!("--nodes 3 --seconds 5 --seed 1 --json --faults {faults} --history");
-    let history = place.path().join("h.ndjson");
-    let verdict = json_of(torture(place.path(), &command).arg(&history));
-    assert_eq!(verdict["verdict"], "held");
-    assert!(verdict["acknowledged_writes"].as_u64().unwrap() > 0, "{verdict}");
+    let arguments = format!("--nodes 3 --seconds 5 --seed 1 --json --faults {faults} --history");
+    let history = directory.path().join("h.ndjson");
+
+    let report = json_of(torture_command(directory.path(), &arguments).arg(&history));
+    assert_eq!(report["verdict"], "held");
+    assert!(report["acknowledged_writes"].as_u64().unwrap() > 0, "{report}");
     assert!(
-        2 <= verdict["counts"]["changes of members"].as_u64().unwrap(),
-        "a new node learns, and then votes: {verdict}"
+        report["counts"]["changes of members"].as_u64().unwrap() >= 2,
+        "a new node learns, and then votes: {report}"
     );
-    assert!(4 <= verdict["events"].as_array().unwrap().len(), "{verdict}");
+    assert!(report["events"].as_array().unwrap().len() >= 4, "{report}");
+
     assert!(succeeds(paxos("kv judge").arg(&history)).starts_with("linearizable"));
     fs::remove_file(history).unwrap();
-    nothing_is_left(place.path());
+    nothing_is_left(directory.path());
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
-fn a_seed_selects_the_features_that_are_not_set() {
-    let place = tempfile::tempdir().unwrap();
-    let command = "--nodes 3 --seconds 4 --seed 2 --json --faults stall,wipe,copy --leases --snapshots=false";
-    let verdict = json_of(&mut torture(place.path(), command));
-    assert_eq!(verdict["verdict"], "held");
-    let selected = ["leases", "snapshots", "joined"].map(|feature| verdict["combination"][feature].as_bool());
-    assert_eq!(selected, [Some(true), Some(false), Some(true)], "{verdict}");
-    let repeat = verdict["repeat"].as_str().unwrap();
-    assert!(repeat.ends_with("--seed 2 --faults stall,wipe,copy --leases=true --snapshots=false"), "{repeat}");
-    nothing_is_left(place.path());
+fn the_seed_chooses_the_features_that_are_not_specified() {
+    let directory = tempfile::tempdir().unwrap();
+    let arguments = "--nodes 3 --seconds 4 --seed 2 --json --faults stall,wipe,copy --leases --snapshots=false";
+
+    let report = json_of(&mut torture_command(directory.path(), arguments));
+    assert_eq!(report["verdict"], "held");
+    let features = ["leases", "snapshots", "joined"].map(|feature| report["combination"][feature].as_bool());
+    assert_eq!(features, [Some(true), Some(false), Some(true)], "{report}");
+
+    let repeat_command = report["repeat"].as_str().unwrap();
+    assert!(
+        repeat_command.ends_with("--seed 2 --faults stall,wipe,copy --leases=true --snapshots=false"),
+        "{repeat_command}"
+    );
+    nothing_is_left(directory.path());
 }
 
-/// A slow machine can keep the cluster from being calm, so the test tries several seeds.
+/// The fault can only be injected while the cluster is stable. That may never happen on a slow machine, so the test
+/// tries several seeds.
 #[test]
-fn a_leader_with_an_old_copy_stops() {
-    let place = tempfile::tempdir().unwrap();
+fn a_leader_restarted_from_an_old_copy_of_its_data_stops() {
+    let directory = tempfile::tempdir().unwrap();
     assert!((1..=10).any(|seed| {
-        let command = format!("--nodes 3 --seconds 3 --seed {seed} --json --faults copy --snapshots=false");
-        let verdict = json_of(&mut torture(place.path(), &command));
-        assert_eq!(verdict["verdict"], "held");
-        verdict["counts"]["old copy"].is_u64() && verdict.to_string().contains("direct read")
+        let arguments = format!("--nodes 3 --seconds 3 --seed {seed} --json --faults copy --snapshots=false");
+        let report = json_of(&mut torture_command(directory.path(), &arguments));
+        assert_eq!(report["verdict"], "held");
+        report["counts"]["old copy"].is_u64() && report.to_string().contains("direct read")
     }));
 }
 
@@ -66,7 +74,7 @@ fn recorded_runs_of_killed_nodes_are_complete() {
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
-fn no_log_is_damaged_on_raft() {
+fn logs_are_never_damaged_when_testing_raft() {
     follow("torture_raft");
 }
 
@@ -79,27 +87,30 @@ fn missing_syncs_are_detected() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn an_interrupted_run_is_still_checked() {
-    let place = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let arguments = "--nodes 3 --seconds 600 --seed 1 --verbose --faults pause";
-    let mut torture = Guard::spawn(&mut torture(place.path(), arguments));
+    let mut torture = Guard::spawn(&mut torture_command(directory.path(), arguments));
     while !torture.line().expect("the program continues").contains("pause  ") {}
+
     torture.signal("INT");
     let mut lines = Vec::new();
     while let Some(line) = torture.line() {
         lines.push(line);
     }
+
     assert_eq!(torture.exit_code(), Some(0), "{lines:?}");
-    let text = lines.join("\n");
-    assert!(text.contains("Verdict: held") && text.contains("Interrupted"), "{text}");
-    nothing_is_left(place.path());
+    let output = lines.join("\n");
+    assert!(output.contains("Verdict: held") && output.contains("Interrupted"), "{output}");
+    nothing_is_left(directory.path());
 }
 
 #[test]
-fn a_damaged_store_returns_all_records_or_is_refused() {
-    let result = json_of(&mut paxos("corrupt --every 7 --json"));
-    assert_eq!(result["verdict"], "held");
-    let count =
-        |column: &str| result["rows"].as_array().unwrap().iter().map(|row| row[column].as_u64().unwrap()).sum::<u64>();
-    assert!(count("exact") > 100 && count("place") > 100 && count("file") > 0, "{result}");
-    assert_eq!(count("wrong"), 0, "{result}");
+fn a_damaged_store_returns_all_records_or_is_rejected() {
+    let report = json_of(&mut paxos("corrupt --every 7 --json"));
+    assert_eq!(report["verdict"], "held");
+
+    let column_total =
+        |column: &str| report["rows"].as_array().unwrap().iter().map(|row| row[column].as_u64().unwrap()).sum::<u64>();
+    assert!(column_total("exact") > 100 && column_total("place") > 100 && column_total("file") > 0, "{report}");
+    assert_eq!(column_total("wrong"), 0, "{report}");
 }

@@ -1,4 +1,4 @@
-//! What the benchmarks share: the processes of the nodes, and a gRPC client.
+//! Code shared by the benchmarks: node processes and a minimal gRPC client.
 
 use std::{
     net::SocketAddr,
@@ -13,13 +13,15 @@ use paxos_coordination::api::{Empty, RangeRequest, RangeResponse, StatusResponse
 use prost::{Message, bytes::Bytes};
 use tokio::{net::TcpStream, time};
 
-/// The subcommand that starts a node. In the full `paxos` binary, `node` alone would start the key-value store.
-pub(crate) fn node_command(program: &Path) -> &'static str {
-    let is_full = Command::new(program).args(["etcd", "--help"]).output().is_ok_and(|help| help.status.success());
-    if is_full { "etcd node" } else { "node" }
+/// Returns the subcommand that starts a node of `program`. In the full `paxos` binary, plain `node` would start the
+/// key-value store.
+pub(crate) fn node_subcommand(program: &Path) -> &'static str {
+    let is_full_binary =
+        Command::new(program).args(["etcd", "--help"]).output().is_ok_and(|help| help.status.success());
+    if is_full_binary { "etcd node" } else { "node" }
 }
 
-/// A process that is killed when it is dropped.
+/// A node's process, which is killed when this value is dropped.
 pub(crate) struct Node(pub(crate) Child);
 
 impl Drop for Node {
@@ -28,8 +30,8 @@ impl Drop for Node {
     }
 }
 
-/// The index of the first client that is connected to the leader.
-pub(crate) async fn leader(clients: &[Client]) -> Result<usize> {
+/// Returns the index of the first client that is connected to the leader.
+pub(crate) async fn find_leader(clients: &[Client]) -> Result<usize> {
     for (index, client) in clients.iter().enumerate() {
         let status: StatusResponse = client.call("Maintenance/Status", Empty {}).await?;
         if status.header.is_some_and(|header| header.member_id == status.leader) {
@@ -39,18 +41,22 @@ pub(crate) async fn leader(clients: &[Client]) -> Result<usize> {
     bail!("no node is the leader")
 }
 
+/// A gRPC client. Its clones share one HTTP/2 connection.
 #[derive(Clone)]
 pub(crate) struct Client(SendRequest<Bytes>);
 
 impl Client {
-    pub(crate) async fn when_ready(address: SocketAddr) -> Result<Self> {
+    /// Connects to a node, retrying until it serves a linearizable read.
+    pub(crate) async fn connect_when_ready(address: SocketAddr) -> Result<Self> {
         for _ in 0..300 {
             if let Ok(socket) = TcpStream::connect(address).await {
                 socket.set_nodelay(true)?;
-                let mut http = h2::client::Builder::new();
-                http.initial_window_size(1 << 20).initial_connection_window_size(1 << 24);
-                let (client, driver) = http.handshake(socket).await.map(|(sender, driver)| (Self(sender), driver))?;
+                let mut builder = h2::client::Builder::new();
+                builder.initial_window_size(1 << 20).initial_connection_window_size(1 << 24);
+                let (client, driver) =
+                    builder.handshake(socket).await.map(|(sender, driver)| (Self(sender), driver))?;
                 tokio::spawn(driver);
+
                 if client.range(RangeRequest { key: "key".into(), ..Default::default() }).await.is_ok() {
                     return Ok(client);
                 }
@@ -64,18 +70,24 @@ impl Client {
         self.call("KV/Range", request).await
     }
 
+    /// Makes a unary call to a method such as `KV/Put`.
     pub(crate) async fn call<T: Message + Default>(&self, path: &str, request: impl Message) -> Result<T> {
         let head = http::Request::post(format!("http://localhost/etcdserverpb.{path}"));
         let head = head.header("content-type", "application/grpc").header("te", "trailers").body(())?;
         let (response, mut sender) = self.0.clone().ready().await?.send_request(head, false)?;
+
         let request = request.encode_to_vec();
+        // A gRPC message is prefixed with a one-byte compression flag and a four-byte length.
         sender.send_data([&[0][..], &u32::try_from(request.len())?.to_be_bytes(), &request].concat().into(), true)?;
-        let ((head, mut body), mut bytes) = (response.await?.into_parts(), Vec::new());
+
+        let (head, mut body) = response.await?.into_parts();
+        let mut bytes = Vec::new();
         while let Some(data) = body.data().await.transpose()? {
             body.flow_control().release_capacity(data.len())?;
             bytes.extend_from_slice(&data);
         }
-        ensure!(5 <= bytes.len(), "{path} failed: {:?}", head.headers);
+
+        ensure!(bytes.len() >= 5, "{path} failed: {:?}", head.headers);
         Ok(T::decode(Bytes::from(bytes).slice(5..))?)
     }
 }

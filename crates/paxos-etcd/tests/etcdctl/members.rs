@@ -1,4 +1,4 @@
-//! Calls about the members that overlap, are abandoned, or take long.
+//! Tests membership calls that overlap, are abandoned or take a long time.
 
 use std::time::{Duration, Instant};
 
@@ -12,71 +12,92 @@ use paxos_process::NodeId;
 use paxos_testbed::{eventually, needs};
 use prost::Message as _;
 
-use super::{COMMAND_LIMIT, Cluster};
+use super::{COMMAND_TIMEOUT, Cluster};
 
 impl Cluster {
-    /// Runs commands of etcdctl at the same time, each at its node. Returns their outputs.
-    fn overlap<const N: usize>(&self, commands: [(u8, String); N]) -> [String; N] {
-        let job = |(at, (node, words)): (usize, &(u8, String))| {
-            format!("ETCDCTL_ENDPOINTS=http://{} etcdctl {words} > output{at} 2>&1 & ", self.address(*node))
+    /// Runs etcdctl commands concurrently, each against its own node, and returns their outputs.
+    fn etcdctl_concurrently<const N: usize>(&self, commands: [(u8, String); N]) -> [String; N] {
+        let background_job = |(index, (node, arguments)): (usize, &(u8, String))| {
+            format!("ETCDCTL_ENDPOINTS=http://{} etcdctl {arguments} > output{index} 2>&1 & ", self.address(*node))
         };
-        self.run(1, &(commands.iter().enumerate().map(job).collect::<String>() + "wait"));
-        std::array::from_fn(|at| std::fs::read_to_string(self.directory.path().join(format!("output{at}"))).unwrap())
+
+        self.shell(1, &(commands.iter().enumerate().map(background_job).collect::<String>() + "wait"));
+        std::array::from_fn(|index| {
+            std::fs::read_to_string(self.directory.path().join(format!("output{index}"))).unwrap()
+        })
     }
 
-    fn client(&self) -> Client {
-        Client::new(paxos_kv::client::Config { deadline: COMMAND_LIMIT, ..self.nodes.cluster.config() }).unwrap()
+    fn kv_client(&self) -> Client {
+        Client::new(paxos_kv::client::Config { deadline: COMMAND_TIMEOUT, ..self.supervisor.cluster.config() }).unwrap()
     }
 }
 
 #[needs("etcdctl")]
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
-fn each_member_has_the_role_of_the_call_that_has_added_it() {
+fn each_member_gets_the_role_from_the_call_that_added_it() {
     let cluster = Cluster::new();
+    // Two pairs of calls race to add the same peer address, once as a voter and once as a learner.
     let calls = [(1, 4, false), (2, 4, true), (2, 5, false), (3, 5, true)];
-    let outputs = cluster.overlap(calls.map(|(node, place, is_learner)| {
-        (node, format!("member add x --peer-urls http://{} --learner={is_learner}", cluster.address(place)))
+    let outputs = cluster.etcdctl_concurrently(calls.map(|(node, address_number, is_learner)| {
+        (node, format!("member add x --peer-urls http://{} --learner={is_learner}", cluster.address(address_number)))
     }));
-    let client = cluster.client();
-    // The roles outlast a change that knows nothing about them.
-    let same = [(NodeId(1), cluster.nodes.cluster.members[&NodeId(1)].to_string())].into();
-    let now = client.move_members(&same, COMMAND_LIMIT).unwrap().configuration.members;
+
+    let client = cluster.kv_client();
+    // The roles must survive a membership change that knows nothing about them.
+    let unchanged_address = [(NodeId(1), cluster.supervisor.cluster.members[&NodeId(1)].to_string())].into();
+    let members = client.move_members(&unchanged_address, COMMAND_TIMEOUT).unwrap().configuration.members;
+
     assert_eq!(outputs.iter().filter(|output| output.contains("already exists")).count(), 2, "{outputs:?}");
-    for (output, (_, place, is_learner)) in outputs.iter().zip(calls).filter(|(output, _)| !output.contains("exists")) {
+    for (output, (_, address_number, is_learner)) in
+        outputs.iter().zip(calls).filter(|(output, _)| !output.contains("exists"))
+    {
         let id = NodeId(output.split_whitespace().nth(1).unwrap().parse().expect(output));
-        assert_eq!(now.addresses[&id], cluster.address(place).to_string());
-        assert_eq!(Roles::of(&now).should_vote(id), Some(!is_learner));
+        assert_eq!(members.addresses[&id], cluster.address(address_number).to_string());
+        assert_eq!(Roles::of(&members).should_vote(id), Some(!is_learner));
     }
-    // A learner that has not started gets all the time of the caller.
-    let begin = Instant::now();
+
+    // Promoting a learner that hasn't started keeps waiting for as long as the caller allows.
+    let start = Instant::now();
     assert!(cluster.etcdctl(1, "member promote 4 --command-timeout 6s").contains("Error"));
-    assert!(Duration::from_secs(5) <= begin.elapsed());
+    assert!(start.elapsed() >= Duration::from_secs(5));
 }
 
+/// Earlier versions store a "should vote" flag for a member before they add it, so an abandoned call leaves the flag
+/// behind.
 #[needs("etcdctl")]
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
-fn a_restart_clears_the_flag_that_an_earlier_version_has_left() {
+fn a_restart_clears_a_voter_flag_left_by_an_earlier_version() {
     let mut cluster = Cluster::new();
-    let flag = Call::Publish(Member { id: 4, is_learner: false, ..Member::default() });
-    let client = cluster.client();
+    let set_voter_flag = Call::Publish(Member { id: 4, is_learner: false, ..Member::default() });
+    let client = cluster.kv_client();
     client
-        .wait(|client| client.execute(Operation::Custom { command: Request::new(1, flag).encode_to_vec().into() }))
+        .wait(|client| {
+            client.execute(Operation::Custom { command: Request::new(1, set_voter_flag).encode_to_vec().into() })
+        })
         .unwrap();
-    cluster.nodes.kill(NodeId(3));
-    cluster.start(3, &[]);
-    let (begin, config) = (Instant::now(), cluster.nodes.cluster.config());
+
+    cluster.supervisor.kill(NodeId(3));
+    cluster.start_node(3, &[]);
+
+    let start = Instant::now();
+    let config = cluster.supervisor.cluster.config();
     let is_cleared = || {
-        let mut node = paxos_node::Client::connect(
+        let mut connection = paxos_node::Client::connect(
             config.nodes[&NodeId(1)],
             &config.cluster,
             config.key.as_ref(),
-            begin + COMMAND_LIMIT,
+            start + COMMAND_TIMEOUT,
         )
         .unwrap();
-        let reply = node.ask(&Request::new(2, Call::Published(Empty {})).ask(), begin + COMMAND_LIMIT).unwrap();
-        decode::<MemberListResponse>(&reply).unwrap().members.iter().any(|member| member.id == 4 && member.is_learner)
+        let response =
+            connection.ask(&Request::new(2, Call::Published(Empty {})).ask(), start + COMMAND_TIMEOUT).unwrap();
+        decode::<MemberListResponse>(&response)
+            .unwrap()
+            .members
+            .iter()
+            .any(|member| member.id == 4 && member.is_learner)
     };
     eventually("the flag is cleared", is_cleared);
 }
@@ -84,11 +105,13 @@ fn a_restart_clears_the_flag_that_an_earlier_version_has_left() {
 #[needs("etcdctl")]
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
-fn the_leader_moves_to_each_voter() {
+fn leadership_can_be_transferred_to_each_voter() {
     let cluster = Cluster::new();
     let endpoints = [1, 2, 3].map(|node| cluster.address(node).to_string()).join(",");
-    let to = format!("env -u ETCDCTL_ENDPOINTS etcdctl --endpoints {endpoints} move-leader");
+    let move_leader = format!("env -u ETCDCTL_ENDPOINTS etcdctl --endpoints {endpoints} move-leader");
     for target in 1..=3 {
-        eventually(&format!("n{target} leads"), || cluster.run(1, &format!("{to} {target}")).status.success());
+        eventually(&format!("n{target} leads"), || {
+            cluster.shell(1, &format!("{move_leader} {target}")).status.success()
+        });
     }
 }

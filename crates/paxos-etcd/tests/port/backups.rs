@@ -1,4 +1,4 @@
-//! A backup and a restore succeed only if they are whole.
+//! Tests that a backup or restore reports success only if it is complete.
 
 use std::{fs, io::Write as _, num::NonZeroU64, time::UNIX_EPOCH};
 
@@ -9,95 +9,121 @@ use paxos_coordination::{
 use paxos_kv::{Found, Operation, Outcome, client::blocking::Client};
 use prost::Message as _;
 
-use crate::{HEADERS, NO_LIMIT, Node, PROGRAM, SETTINGS, WINDOW, call, exchange, frame, get, http2, next_frame, until};
+use crate::{
+    DEFAULT_HEADER, HEADERS, Node, PROGRAM, SETTINGS, WINDOW_UPDATE, connect_http2, encode_empty_call, frame, http_get,
+    read_frame, send_and_receive, wait_for_text,
+};
 
 #[test]
-fn without_a_leader_only_a_node_with_data_saves_them() {
-    let [empty, alone] = [(); 2].map(|()| Node::start("", 2, ""));
-    let _call = empty.begin(SNAPSHOT, NO_LIMIT, &Empty {});
-    let peer = alone.peer("--new-cluster");
-    alone.ask("/etcdserverpb.KV/Put", &PutRequest { key: "key".into(), ..PutRequest::default() });
+fn without_a_leader_only_a_node_with_data_serves_a_backup() {
+    let [empty_node, node_with_data] = [(); 2].map(|()| Node::start("", 2, ""));
+    let _call = empty_node.start_call(SNAPSHOT, DEFAULT_HEADER, &Empty {});
+
+    let peer = node_with_data.start_peer("--new-cluster");
+    node_with_data.call("/etcdserverpb.KV/Put", &PutRequest { key: "key".into(), ..PutRequest::default() });
     drop(peer);
-    until("RAFT NO LEADER", || get(alone.clients, "/health"));
-    let _call = alone.begin(SNAPSHOT, NO_LIMIT, &Empty {});
-    empty.has_metric(r#""FailedPrecondition",grpc_method="Snapshot""#);
-    alone.has_metric(
+    wait_for_text("RAFT NO LEADER", || http_get(node_with_data.client_address, "/health"));
+    let _call = node_with_data.start_call(SNAPSHOT, DEFAULT_HEADER, &Empty {});
+
+    empty_node.wait_for_metric(r#""FailedPrecondition",grpc_method="Snapshot""#);
+    node_with_data.wait_for_metric(
         r#""OK",grpc_method="Snapshot",grpc_service="etcdserverpb.Maintenance",grpc_type="server_stream"} 1"#,
     );
 }
 
 #[test]
-fn no_compaction_ends_a_backup_and_only_a_few_run_at_a_time() {
+fn backups_survive_compaction_and_only_four_run_at_once() {
     let node = Node::start("", 1, "");
-    until("200 OK", || get(node.clients, "/health"));
+    wait_for_text("200 OK", || http_get(node.client_address, "/health"));
     let put = |key: u8| {
         let put = PutRequest { key: vec![1, key].into(), value: vec![1; 16_000].into(), ..PutRequest::default() };
-        node.ask("/etcdserverpb.KV/Put", &put)
+        node.call("/etcdserverpb.KV/Put", &put)
     };
-    (0..150).for_each(|key| _ = put(key));
-    // These clients take only the first part of their files.
-    let slow = [(); 4].map(|()| {
-        let socket = http2(&node);
+    for key in 0..150 {
+        put(key);
+    }
+
+    // These clients have a 256-byte flow-control window, so their backups stall after the first few bytes.
+    let slow_clients = [(); 4].map(|()| {
+        let socket = connect_http2(&node);
         let small_window = frame(SETTINGS, 0, 0, &[0, 4, 0, 0, 1, 0]);
-        exchange(&socket, [small_window, call(1, SNAPSHOT)].concat(), 1, 1);
+        send_and_receive(&socket, [small_window, encode_empty_call(1, SNAPSHOT)].concat(), 1, 1);
         socket
     });
-    let _fifth = node.begin(SNAPSHOT, NO_LIMIT, &Empty {});
-    node.has_metric("\npaxos_etcd_refusals_total{limit=\"backups\"} 1\n");
+    let _rejected_call = node.start_call(SNAPSHOT, DEFAULT_HEADER, &Empty {});
+    node.wait_for_metric("\npaxos_etcd_refusals_total{limit=\"backups\"} 1\n");
 
-    node.ask("/etcdserverpb.KV/Compact", &CompactionRequest { revision: put(0), physical: true });
-    (&slow[0]).write_all(&frame(WINDOW, 0, 1, &[1, 0, 0, 0])).unwrap();
-    let is_end = |(kind, flags, ..): &(u8, u8, u32, Vec<u8>)| *kind == HEADERS && flags & 1 == 1;
-    let frames = std::iter::repeat_with(|| next_frame(&slow[0])).take_while(|frame| !is_end(frame));
-    assert!(150 * 16_000 < frames.map(|(.., payload)| payload.len()).sum::<usize>());
+    // Compact the history, then let one of the stalled backups finish.
+    node.call("/etcdserverpb.KV/Compact", &CompactionRequest { revision: put(0), physical: true });
+    (&slow_clients[0]).write_all(&frame(WINDOW_UPDATE, 0, 1, &[1, 0, 0, 0])).unwrap();
+    let ends_stream = |(kind, flags, ..): &(u8, u8, u32, Vec<u8>)| *kind == HEADERS && flags & 1 == 1;
+    let frames = std::iter::repeat_with(|| read_frame(&slow_clients[0])).take_while(|frame| !ends_stream(frame));
+    let received_bytes: usize = frames.map(|(.., payload)| payload.len()).sum();
+    assert!(received_bytes > 150 * 16_000);
 }
 
 #[test]
 fn a_restore_fails_until_the_cluster_has_all_keys_and_leases() {
-    let [old, refusing, ended, outdated] = [(); 4].map(|()| Node::start("", 1, ""));
-    old.ask("/etcdserverpb.Lease/LeaseGrant", &LeaseGrantRequest { ttl: 3_600, id: 7 });
-    old.ask("/etcdserverpb.KV/Put", &PutRequest { key: "key".into(), lease: 7, ..PutRequest::default() });
-    old.shell(&format!("'{PROGRAM}' backup saved --cluster ."));
-    let file = old.directory.path().join("saved");
+    let [source, alarmed, incomplete, conflicting] = [(); 4].map(|()| Node::start("", 1, ""));
+    source.call("/etcdserverpb.Lease/LeaseGrant", &LeaseGrantRequest { ttl: 3_600, id: 7 });
+    source.call("/etcdserverpb.KV/Put", &PutRequest { key: "key".into(), lease: 7, ..PutRequest::default() });
+    source.shell(&format!("'{PROGRAM}' backup saved --cluster ."));
+    let file = source.directory.path().join("saved");
     let checksum = *fs::read(&file).unwrap().last_chunk::<32>().unwrap().first_chunk().unwrap();
-    let steps = Restore::of(NonZeroU64::new(u64::from_be_bytes(checksum)).unwrap());
-    let restore = |node: &Node, words: &str| {
+    let restore_steps = Restore::of(NonZeroU64::new(u64::from_be_bytes(checksum)).unwrap());
+
+    let assert_restore_prints = |node: &Node, expected: &str| {
         let output = node.shell(&format!("'{PROGRAM}' restore '{}' --cluster .", file.display()));
-        assert!(output.contains(words), "{output}");
+        assert!(output.contains(expected), "{output}");
     };
 
-    // An interrupted restore has loaded the key. With an alarm, the store then refuses the lease without an error.
+    // An interrupted restore has already loaded the key. While an alarm is active, the store drops the lease without
+    // reporting an error.
     let kv =
         KeyValue { key: "key".into(), create_revision: 2, mod_revision: 2, version: 1, lease: 7, ..Default::default() };
-    let alarm = |action| AlarmRequest { action, member_id: 1, alarm: alarm::NO_SPACE };
-    execute(&refusing, steps.begin(2));
-    execute(&refusing, command(Call::Load(Load { revision: 2, leases: Vec::new(), kvs: vec![kv] })));
-    execute(&refusing, command(Call::Alarm(alarm(alarm::ACTIVATE))));
-    restore(&refusing, "it is missing 0 keys and 1 lease,");
-    refusing.ask("/etcdserverpb.Maintenance/Alarm", &alarm(alarm::DEACTIVATE));
-    restore(&refusing, RESTORED);
-    refusing.has_metric("\npaxos_etcd_leases 1\n");
+    let alarm_request = |action| AlarmRequest { action, member_id: 1, alarm: alarm::NO_SPACE };
+    execute(&alarmed, restore_steps.begin(2));
+    execute(&alarmed, to_operation(Call::Load(Load { revision: 2, leases: Vec::new(), kvs: vec![kv] })));
+    execute(&alarmed, to_operation(Call::Alarm(alarm_request(alarm::ACTIVATE))));
+    assert_restore_prints(&alarmed, "it is missing 0 keys and 1 lease,");
+    alarmed.call("/etcdserverpb.Maintenance/Alarm", &alarm_request(alarm::DEACTIVATE));
+    assert_restore_prints(&alarmed, RESTORED_MESSAGE);
+    alarmed.wait_for_metric("\npaxos_etcd_leases 1\n");
 
-    execute(&ended, steps.begin(2));
-    execute(&ended, steps.end(UNIX_EPOCH.elapsed().unwrap()));
-    restore(&ended, "finished, but the cluster is missing 1 key and 1 lease");
+    // A restore has been marked as finished without loading anything.
+    execute(&incomplete, restore_steps.begin(2));
+    execute(&incomplete, restore_steps.end(UNIX_EPOCH.elapsed().unwrap()));
+    assert_restore_prints(&incomplete, "finished, but the cluster is missing 1 key and 1 lease");
 
-    // After the introduction of the node, its URL is published as the first release does.
-    let list = || exchange(&outdated.begin("/etcdserverpb.Cluster/MemberList", NO_LIMIT, &Empty {}), Vec::new(), 1, 1);
-    until(&outdated.clients.to_string(), || String::from_utf8_lossy(&list()).into());
-    execute(&outdated, command(Call::Publish(Member { id: 1, client_urls: vec!["n1".into()], ..Member::default() })));
-    execute(&outdated, command(Call::Grant(LeaseGrantRequest { ttl: 9_000, id: 7 })));
-    restore(&outdated, "it contains different keys or leases");
+    // Wait until the node has introduced itself, then publish its URL the way the first release did, and grant a lease
+    // that differs from the one in the backup.
+    let list_members = || {
+        send_and_receive(
+            &conflicting.start_call("/etcdserverpb.Cluster/MemberList", DEFAULT_HEADER, &Empty {}),
+            Vec::new(),
+            1,
+            1,
+        )
+    };
+    wait_for_text(&conflicting.client_address.to_string(), || String::from_utf8_lossy(&list_members()).into());
+    execute(
+        &conflicting,
+        to_operation(Call::Publish(Member { id: 1, client_urls: vec!["n1".into()], ..Member::default() })),
+    );
+    execute(&conflicting, to_operation(Call::Grant(LeaseGrantRequest { ttl: 9_000, id: 7 })));
+    assert_restore_prints(&conflicting, "it contains different keys or leases");
 }
 
-pub(crate) fn command(call: Call) -> Operation {
+/// Wraps a coordination call in an operation that the `paxos-kv` client can execute.
+pub(crate) fn to_operation(call: Call) -> Operation {
     Operation::Custom { command: Request::new(1, call).encode_to_vec().into() }
 }
 
-fn execute(node: &Node, command: Operation) {
+/// Executes an operation through the node's `paxos-kv` interface, bypassing gRPC.
+fn execute(node: &Node, operation: Operation) {
     let client = Client::open(node.directory.path().join("cluster.toml")).unwrap();
-    assert_eq!(client.wait(|client| client.execute(command)), Ok(Outcome::Found(Found::Value(None))));
+    assert_eq!(client.wait(|client| client.execute(operation)), Ok(Outcome::Found(Found::Value(None))));
 }
 
 const SNAPSHOT: &str = "/etcdserverpb.Maintenance/Snapshot";
-const RESTORED: &str = "Restored 1 key and 1 lease from";
+const RESTORED_MESSAGE: &str = "Restored 1 key and 1 lease from";

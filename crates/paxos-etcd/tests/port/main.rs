@@ -1,12 +1,14 @@
-//! Tests the client port of one real node with bursts, too many connections, probes and TLS. The submodules cover
-//! failed calls, backups, long ranges, the store's size, startup and shutdown.
+//! Tests a real node's client port with request bursts, too many connections, health probes and TLS. The submodules
+//! cover failed calls, backups, long ranges, the store's size, startup and shutdown.
+//!
+//! The tests write HTTP/2 frames by hand, which lets them control flow-control windows and send invalid frames.
 #![cfg(unix)]
 
 mod backups;
-mod failures;
+mod failed_calls;
+mod lifecycle;
 mod ranges;
 mod space;
-mod stages;
 
 use std::{
     fs,
@@ -22,90 +24,108 @@ use paxos_testbed::{Guard, WAIT_LIMIT, needs, poll, reserve_address, reserve_add
 use prost::Message;
 use tempfile::TempDir;
 
+/// A running `paxos-etcd` process, with its addresses and its working directory.
 struct Node {
     process: Guard,
-    clients: SocketAddr,
-    metrics: SocketAddr,
+    client_address: SocketAddr,
+    metrics_address: SocketAddr,
     directory: TempDir,
 }
 
 impl Node {
-    /// Runs `before` in a shell, and then the first of this many nodes.
-    fn start(before: &str, nodes: usize, options: &str) -> Self {
+    /// Starts node 1 of a cluster of `cluster_size` nodes, after running the shell commands in `setup`.
+    fn start(setup: &str, cluster_size: usize, options: &str) -> Self {
         let addresses = reserve_addresses(4);
-        let (clients, metrics, directory) = (addresses[0], addresses[1], tempfile::tempdir().unwrap());
-        let peers: String = (1..=nodes).map(|id| format!("peers.{id} = '{}'\n", addresses[1 + id])).collect();
+        let client_address = addresses[0];
+        let metrics_address = addresses[1];
+        let directory = tempfile::tempdir().unwrap();
+        let peers: String = (1..=cluster_size).map(|id| format!("peers.{id} = '{}'\n", addresses[1 + id])).collect();
         fs::write(directory.path().join("cluster.toml"), format!("machine = 'etcd/1'\n{peers}")).unwrap();
-        let options = format!("--new-cluster --clients {clients} --metrics {metrics} {options}");
-        let node = Self { process: first_node(directory.path(), before, &options), clients, metrics, directory };
-        node.logs("is ready");
+
+        let options = format!("--new-cluster --clients {client_address} --metrics {metrics_address} {options}");
+        let node = Self {
+            process: spawn_first_node(directory.path(), setup, &options),
+            client_address,
+            metrics_address,
+            directory,
+        };
+        node.wait_for_log("is ready");
         node
     }
 
-    /// Starts the node with this ID in a directory of its own. It looks for the nodes 1, 2 and so on at these
-    /// addresses.
-    fn among(id: usize, addresses: &[SocketAddr]) -> Self {
-        let (clients, metrics, directory) = (reserve_address(), reserve_address(), tempfile::tempdir().unwrap());
+    /// Starts node `id` in its own directory. `addresses` lists the peer addresses of nodes 1, 2 and so on.
+    fn start_member(id: usize, addresses: &[SocketAddr]) -> Self {
+        let client_address = reserve_address();
+        let metrics_address = reserve_address();
+        let directory = tempfile::tempdir().unwrap();
         let peers: String = (1..).zip(addresses).map(|(id, address)| format!("peers.{id} = '{address}'\n")).collect();
         fs::write(directory.path().join("cluster.toml"), format!("machine = 'etcd/1'\n{peers}")).unwrap();
-        let options = format!("--id {id} --new-cluster --clients {clients} --metrics {metrics}");
-        let node = Self { process: node_in(directory.path(), "", &options), clients, metrics, directory };
-        node.logs("is ready");
+
+        let options = format!("--id {id} --new-cluster --clients {client_address} --metrics {metrics_address}");
+        let node =
+            Self { process: spawn_node(directory.path(), "", &options), client_address, metrics_address, directory };
+        node.wait_for_log("is ready");
         node
     }
 
-    /// Makes a call that must fail, and returns the text of its error.
-    fn refusal(&self, path: &str, header: [&str; 2], request: &impl Message) -> String {
-        let socket = self.begin(path, header, request);
-        let (.., mut block) = std::iter::repeat_with(|| next_frame(&socket)).find(|frame| frame.0 == HEADERS).unwrap();
+    /// Makes a call that must fail, and returns its error message.
+    fn call_expecting_error(&self, path: &str, header: [&str; 2], request: &impl Message) -> String {
+        let socket = self.start_call(path, header, request);
+        let (.., mut header_block) =
+            std::iter::repeat_with(|| read_frame(&socket)).find(|frame| frame.0 == HEADERS).unwrap();
+
         let mut fields = Vec::new();
-        httlib_hpack::Decoder::default().decode(&mut block, &mut fields).unwrap();
-        let (_, text, _) = fields.into_iter().find(|(name, ..)| name == b"grpc-message").expect("the call has failed");
-        String::from_utf8(text).unwrap()
+        httlib_hpack::Decoder::default().decode(&mut header_block, &mut fields).unwrap();
+        let (_, message, _) =
+            fields.into_iter().find(|(name, ..)| name == b"grpc-message").expect("the call has failed");
+        String::from_utf8(message).unwrap()
     }
 
     fn restart(&mut self) {
         self.process.signal("TERM");
         self.process.wait();
         fs::remove_file(self.directory.path().join("log")).unwrap();
-        self.process = first_node(self.directory.path(), "", &format!("--clients {}", self.clients));
-        self.logs("is ready");
+        self.process = spawn_first_node(self.directory.path(), "", &format!("--clients {}", self.client_address));
+        self.wait_for_log("is ready");
     }
 
-    /// Starts the second node.
-    fn peer(&self, options: &str) -> Guard {
+    /// Starts node 2 and waits until this node reports that it is healthy.
+    fn start_peer(&self, options: &str) -> Guard {
         let clients = reserve_address();
         let script = format!(
             "exec \"$0\" node --config cluster.toml --id 2 --stop-with-stdin --clients {clients} {options} >peer 2>&1"
         );
         let mut shell = Command::new("sh");
         shell.args(["-c", &script, PROGRAM]).current_dir(&self.directory).stdin(Stdio::piped());
+
         let peer = Guard::spawn(&mut shell);
-        until("200 OK", || get(self.clients, "/health"));
+        wait_for_text("200 OK", || http_get(self.client_address, "/health"));
         peer
     }
 
-    /// Begins a call on a connection of its own. `header` can set a time limit.
-    fn begin(&self, path: &str, header: [&str; 2], request: &impl Message) -> TcpStream {
-        let mut socket = http2(self);
-        socket.write_all(&call_with(1, path, header, &request.encode_to_vec())).unwrap();
+    /// Starts a call on a new connection without waiting for the response. `header` is an extra header, such as a
+    /// timeout.
+    fn start_call(&self, path: &str, header: [&str; 2], request: &impl Message) -> TcpStream {
+        let mut socket = connect_http2(self);
+        socket.write_all(&encode_call(1, path, header, &request.encode_to_vec())).unwrap();
         socket
     }
 
-    /// Makes a call that must succeed, and returns the revision of its response.
-    fn ask(&self, path: &str, request: &impl Message) -> i64 {
-        let response = exchange(&self.begin(path, NO_LIMIT, request), Vec::new(), 1, 1);
+    /// Makes a call that must succeed, and returns the revision in its response.
+    fn call(&self, path: &str, request: &impl Message) -> i64 {
+        let response = send_and_receive(&self.start_call(path, DEFAULT_HEADER, request), Vec::new(), 1, 1);
         Done::decode(&response[..]).unwrap().header.unwrap().revision
     }
 
-    fn has_metric(&self, words: &str) {
-        until(words, || get(self.clients, "/metrics"));
+    fn wait_for_metric(&self, expected: &str) {
+        wait_for_text(expected, || http_get(self.client_address, "/metrics"));
     }
 
-    fn logs(&self, words: &str) {
-        until(words, || fs::read_to_string(self.directory.path().join("log")).unwrap_or_default());
+    fn wait_for_log(&self, expected: &str) {
+        wait_for_text(expected, || fs::read_to_string(self.directory.path().join("log")).unwrap_or_default());
     }
 
+    /// Runs a shell command in the node's directory and returns its combined stdout and stderr.
     fn shell(&self, command: &str) -> String {
         let mut shell = Command::new("sh");
         shell.args(["-c", &format!("{command} 2>&1")]).current_dir(&self.directory);
@@ -113,159 +133,200 @@ impl Node {
     }
 }
 
-fn first_node(directory: &Path, before: &str, options: &str) -> Guard {
-    node_in(directory, before, &format!("--id 1 {options}"))
+fn spawn_first_node(directory: &Path, setup: &str, options: &str) -> Guard {
+    spawn_node(directory, setup, &format!("--id 1 {options}"))
 }
 
-fn node_in(directory: &Path, before: &str, options: &str) -> Guard {
+/// Runs the shell commands in `setup` and then starts a node. Its output goes to the file `log`, and its process ID to
+/// `pid`.
+fn spawn_node(directory: &Path, setup: &str, options: &str) -> Guard {
     let script = format!(
-        "exec >log 2>&1; echo $$ >pid; {before}\nexec \"$0\" node --config cluster.toml --stop-with-stdin {options}"
+        "exec >log 2>&1; echo $$ >pid; {setup}\nexec \"$0\" node --config cluster.toml --stop-with-stdin {options}"
     );
     Guard::spawn(Command::new("sh").args(["-c", &script, PROGRAM]).current_dir(directory).stdin(Stdio::piped()))
 }
 
-fn until(words: &str, text: impl Fn() -> String) {
-    poll(|| match text() {
-        text if text.contains(words) => Ok(()),
-        text => Err(format!("no {words:?} in {text}")),
+/// Polls `fetch` until the text that it returns contains `expected`.
+fn wait_for_text(expected: &str, fetch: impl Fn() -> String) {
+    poll(|| match fetch() {
+        text if text.contains(expected) => Ok(()),
+        text => Err(format!("no {expected:?} in {text}")),
     });
 }
 
-fn connect(address: SocketAddr, first: &[u8]) -> TcpStream {
+fn connect_and_send(address: SocketAddr, bytes: &[u8]) -> TcpStream {
     let mut socket = TcpStream::connect(address).unwrap();
-    let _ = (socket.set_read_timeout(Some(WAIT_LIMIT)), socket.write_all(first)); // the node may refuse it
+    // Ignore errors, because the node may reject the connection.
+    let _ = socket.set_read_timeout(Some(WAIT_LIMIT));
+    let _ = socket.write_all(bytes);
     socket
 }
 
-fn get(address: SocketAddr, path: &str) -> String {
-    std::io::read_to_string(connect(address, format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes())).unwrap_or_default()
+/// Returns the whole response to an HTTP/1.1 `GET` request, or an empty string if it can't be read.
+fn http_get(address: SocketAddr, path: &str) -> String {
+    std::io::read_to_string(connect_and_send(address, format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()))
+        .unwrap_or_default()
 }
 
+/// Encodes an HTTP/2 frame. In `flags`, 1 is `END_STREAM` and 4 is `END_HEADERS`.
 fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
     [&(payload.len() as u32).to_be_bytes()[1..], &[kind, flags], &stream.to_be_bytes(), payload].concat()
 }
 
-/// Connects with large windows for the responses.
-fn http2(node: &Node) -> TcpStream {
-    let windows = [frame(SETTINGS, 0, 0, &[0, 4, 1, 0, 0, 0]), frame(WINDOW, 0, 0, &[1, 0, 0, 0])].concat();
-    connect(node.clients, &[&b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"[..], &windows].concat())
+/// Opens an HTTP/2 connection with large flow-control windows for the responses.
+fn connect_http2(node: &Node) -> TcpStream {
+    // Set `SETTINGS_INITIAL_WINDOW_SIZE` (4) to 16 MiB, and add as much to the connection's window.
+    let windows = [frame(SETTINGS, 0, 0, &[0, 4, 1, 0, 0, 0]), frame(WINDOW_UPDATE, 0, 0, &[1, 0, 0, 0])].concat();
+    connect_and_send(node.client_address, &[&b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"[..], &windows].concat())
 }
 
-/// Begins a call with an empty request.
-fn call(stream: u32, path: &str) -> Vec<u8> {
-    call_with(stream, path, ["content-type", "application/grpc"], &[])
+/// Encodes the frames that start a call with an empty request.
+fn encode_empty_call(stream: u32, path: &str) -> Vec<u8> {
+    encode_call(stream, path, ["content-type", "application/grpc"], &[])
 }
 
-fn call_with(stream: u32, path: &str, [name, value]: [&str; 2], request: &[u8]) -> Vec<u8> {
-    let text = |text: &str| [&[text.len() as u8], text.as_bytes()].concat();
-    let headers = [vec![0x83, 0x86, 1, 1, b'x', 4], text(path), vec![0], text(name), text(value)].concat();
+/// Encodes the `HEADERS` and `DATA` frames that start a call with one extra header. The stream is left open.
+fn encode_call(stream: u32, path: &str, [name, value]: [&str; 2], request: &[u8]) -> Vec<u8> {
+    let hpack_string = |text: &str| [&[text.len() as u8], text.as_bytes()].concat();
+    // In HPACK: `:method: POST`, `:scheme: http`, `:authority: x`, `:path`, and then the extra header.
+    let headers =
+        [vec![0x83, 0x86, 1, 1, b'x', 4], hpack_string(path), vec![0], hpack_string(name), hpack_string(value)]
+            .concat();
     let message = [&[0][..], &(request.len() as u32).to_be_bytes(), request].concat();
     [frame(HEADERS, 4, stream, &headers), frame(DATA, 0, stream, &message)].concat()
 }
 
-/// Sends `bytes`, and returns the last of this many responses on `stream`.
-fn exchange(socket: &TcpStream, bytes: Vec<u8>, stream: u32, mut responses: usize) -> Vec<u8> {
-    let (mut writer, mut reader) = (socket.try_clone().unwrap(), BufReader::new(socket));
+/// Sends `bytes` and waits for `response_count` responses on `stream`. Returns the last one without its five-byte gRPC
+/// prefix.
+fn send_and_receive(socket: &TcpStream, bytes: Vec<u8>, stream: u32, mut response_count: usize) -> Vec<u8> {
+    let mut writer = socket.try_clone().unwrap();
+    let mut reader = BufReader::new(socket);
     thread::spawn(move || writer.write_all(&bytes));
+
     loop {
-        let (kind, _, id, mut payload) = next_frame(&mut reader);
+        let (kind, _, frame_stream, mut payload) = read_frame(&mut reader);
         assert_ne!(kind, GO_AWAY, "{}", payload.escape_ascii());
-        responses -= usize::from(kind == DATA && id == stream);
-        if responses == 0 {
+        response_count -= usize::from(kind == DATA && frame_stream == stream);
+        if response_count == 0 {
             return payload.split_off(5);
         }
     }
 }
 
-/// The kind, the flags, the stream and the payload of the next frame.
-fn next_frame(mut reader: impl Read) -> (u8, u8, u32, Vec<u8>) {
-    let mut head = [0; 9];
-    reader.read_exact(&mut head).unwrap();
-    let [_, a, b, kind, flags, stream @ ..] = head;
-    let mut payload = vec![0; u16::from_be_bytes([a, b]).into()];
+/// Reads the next frame and returns its kind, flags, stream ID and payload.
+fn read_frame(mut reader: impl Read) -> (u8, u8, u32, Vec<u8>) {
+    let mut header = [0; 9];
+    reader.read_exact(&mut header).unwrap();
+    let [_, length_high, length_low, kind, flags, stream @ ..] = header;
+    let mut payload = vec![0; u16::from_be_bytes([length_high, length_low]).into()];
     reader.read_exact(&mut payload).unwrap();
     (kind, flags, u32::from_be_bytes(stream), payload)
 }
 
 #[test]
-fn no_burst_costs_a_connection() {
+fn a_burst_of_frames_does_not_close_the_connection() {
     let node = Node::start("", 1, "");
-    until("200 OK", || get(node.clients, "/health"));
+    wait_for_text("200 OK", || http_get(node.client_address, "/health"));
+
+    // The burst mixes lease renewals, control frames, empty frames, cancelled calls and invalid calls.
     let renewal = frame(DATA, 0, 1, &[0; 5]);
-    let mut burst = call(1, "/etcdserverpb.Lease/LeaseKeepAlive");
+    let mut burst = encode_empty_call(1, "/etcdserverpb.Lease/LeaseKeepAlive");
     burst.extend(renewal.repeat(5_000));
     burst.extend(
         [frame(PING, 0, 0, &[0; 8]), frame(SETTINGS, 0, 0, &[]), frame(DATA, 0, 1, &[])].concat().repeat(2_000),
     );
     for stream in (3..).step_by(4).take(1_500) {
-        let (cancelled, invalid) = (frame(RESET, 0, stream, &[0, 0, 0, 8]), frame(HEADERS, 5, stream + 2, &[0x83]));
-        burst.extend([call(stream, "/etcdserverpb.Watch/Watch"), cancelled, invalid].concat());
+        let cancellation = frame(RST_STREAM, 0, stream, &[0, 0, 0, 8]);
+        let invalid_call = frame(HEADERS, 5, stream + 2, &[0x83]);
+        burst.extend([encode_empty_call(stream, "/etcdserverpb.Watch/Watch"), cancellation, invalid_call].concat());
     }
     burst.extend(renewal);
-    exchange(&http2(&node), burst, 1, 5_002);
-    until("\npaxos_etcd_call_bytes 0\n", || get(node.clients, "/metrics"));
-    let mut broken = http2(&node);
-    broken.write_all(&frame(DATA, 0, 0, &[0])).unwrap();
-    node.logs("closed a client connection");
+
+    send_and_receive(&connect_http2(&node), burst, 1, 5_002);
+    wait_for_text("\npaxos_etcd_call_bytes 0\n", || http_get(node.client_address, "/metrics"));
+
+    // A `DATA` frame on stream 0 is a protocol error, which does close the connection.
+    let mut faulty_client = connect_http2(&node);
+    faulty_client.write_all(&frame(DATA, 0, 0, &[0])).unwrap();
+    node.wait_for_log("closed a client connection");
 }
 
 #[test]
-fn a_watch_that_is_not_read_keeps_one_long_response() {
+fn an_unread_watch_buffers_only_one_large_response() {
     let node = Node::start("", 1, "");
-    until("200 OK", || get(node.clients, "/health"));
-    let (mut watcher, header) = (http2(&node), ["te", "trailers"]);
-    let no_window = frame(SETTINGS, 0, 0, &[0, 4, 0, 0, 0, 0]);
-    let watch = call_with(1, "/etcdserverpb.Watch/Watch", header, &[10, 3, 10, 1, b'k']);
-    watcher.write_all(&[no_window, watch].concat()).unwrap();
-    until("\netcd_debugging_mvcc_watcher_total 1\n", || get(node.clients, "/metrics"));
+    wait_for_text("200 OK", || http_get(node.client_address, "/health"));
+
+    // Watch the key `k` with an empty flow-control window, so that the node can't send any responses.
+    let mut watcher = connect_http2(&node);
+    let header = ["te", "trailers"];
+    let zero_window = frame(SETTINGS, 0, 0, &[0, 4, 0, 0, 0, 0]);
+    let watch = encode_call(1, "/etcdserverpb.Watch/Watch", header, &[10, 3, 10, 1, b'k']);
+    watcher.write_all(&[zero_window, watch].concat()).unwrap();
+    wait_for_text("\netcd_debugging_mvcc_watcher_total 1\n", || http_get(node.client_address, "/metrics"));
+
+    // Write a 5 KiB value to `k` three times, in hand-encoded protobuf. The node prepares only the first event.
     let put = [&[10, 1, b'k', 18, 0x80, 40][..], &[0; 40 << 7]].concat();
     for _ in 0..3 {
-        exchange(&http2(&node), call_with(1, "/etcdserverpb.KV/Put", header, &put), 1, 1);
-        until("\netcd_debugging_mvcc_events_total 1\n", || get(node.clients, "/metrics"));
+        send_and_receive(&connect_http2(&node), encode_call(1, "/etcdserverpb.KV/Put", header, &put), 1, 1);
+        wait_for_text("\netcd_debugging_mvcc_events_total 1\n", || http_get(node.client_address, "/metrics"));
     }
-    exchange(&watcher, frame(WINDOW, 0, 1, &[1, 0, 0, 0]), 1, 3);
-    until("\netcd_debugging_mvcc_events_total 3\n", || get(node.clients, "/metrics"));
+
+    // Once the window opens, the other events follow.
+    send_and_receive(&watcher, frame(WINDOW_UPDATE, 0, 1, &[1, 0, 0, 0]), 1, 3);
+    wait_for_text("\netcd_debugging_mvcc_events_total 3\n", || http_get(node.client_address, "/metrics"));
 }
 
 #[test]
-fn a_call_that_has_not_begun_ends_at_its_deadline() {
+fn a_call_that_has_not_started_fails_at_its_deadline() {
     let node = Node::start("", 2, "");
     for (service, method) in [("etcdserverpb.KV", "Put"), ("v3lockpb.Lock", "Lock")] {
-        let mut client = http2(&node);
-        client.write_all(&call_with(1, &format!("/{service}/{method}"), ["grpc-timeout", "1m"], &[])).unwrap();
-        until(&format!(r#""DeadlineExceeded",grpc_method="{method}""#), || get(node.clients, "/metrics"));
+        let mut client = connect_http2(&node);
+        client.write_all(&encode_call(1, &format!("/{service}/{method}"), ["grpc-timeout", "1m"], &[])).unwrap();
+        wait_for_text(&format!(r#""DeadlineExceeded",grpc_method="{method}""#), || {
+            http_get(node.client_address, "/metrics")
+        });
     }
 }
 
 #[test]
-fn json_is_not_taken_for_a_call() {
+fn a_json_request_is_not_treated_as_a_grpc_call() {
     let node = Node::start("", 1, "");
-    let answer = exchange(&http2(&node), call_with(1, "/v3/kv/put", ["content-type", "application/json"], &[]), 1, 1);
-    assert!(String::from_utf8_lossy(&answer).contains("no JSON gateway"));
+    let response = send_and_receive(
+        &connect_http2(&node),
+        encode_call(1, "/v3/kv/put", ["content-type", "application/json"], &[]),
+        1,
+        1,
+    );
+    assert!(String::from_utf8_lossy(&response).contains("no JSON gateway"));
 }
 
 #[test]
-fn clients_leave_files_for_the_node() {
+fn clients_cannot_use_up_the_nodes_file_descriptors() {
     let node = Node::start("ulimit -n 128", 1, "");
-    let all: Vec<_> = (0..150).map(|_| http2(&node)).collect();
-    node.logs("its limit of 32 client connections");
-    until("\npaxos_etcd_connections_closed_total 118\n", || get(node.metrics, "/metrics"));
-    until("200 OK", || get(node.metrics, "/ready"));
-    exchange(&all[0], call(1, "/etcdserverpb.Lease/LeaseGrant"), 1, 1);
-    drop(all);
-    until("\netcd_debugging_lease_granted_total 1\n", || get(node.clients, "/metrics"));
+    let connections: Vec<_> = (0..150).map(|_| connect_http2(&node)).collect();
+    node.wait_for_log("its limit of 32 client connections");
+    wait_for_text("\npaxos_etcd_connections_closed_total 118\n", || http_get(node.metrics_address, "/metrics"));
+
+    wait_for_text("200 OK", || http_get(node.metrics_address, "/ready"));
+    send_and_receive(&connections[0], encode_empty_call(1, "/etcdserverpb.Lease/LeaseGrant"), 1, 1);
+    drop(connections);
+    wait_for_text("\netcd_debugging_lease_granted_total 1\n", || http_get(node.client_address, "/metrics"));
 }
 
 #[test]
 fn a_node_is_healthy_only_with_a_quorum() {
-    for (nodes, health, code) in [(1, r#""health":"true""#, 1), (2, "RAFT NO LEADER", 2)] {
-        let node = Node::start("", nodes, "");
-        until(health, || get(node.clients, "/health"));
+    for (cluster_size, expected_health, serving_status) in [(1, r#""health":"true""#, 1), (2, "RAFT NO LEADER", 2)] {
+        let node = Node::start("", cluster_size, "");
+        wait_for_text(expected_health, || http_get(node.client_address, "/health"));
+
         for path in ["/livez", "/health?serializable=true", "/version"] {
-            until("200 OK", || get(node.clients, path));
+            wait_for_text("200 OK", || http_get(node.client_address, path));
         }
+        // In gRPC's health protocol, status 1 is `SERVING` and 2 is `NOT_SERVING`.
         for path in ["/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/Watch"] {
-            until(&format!("[8, {code}]"), || format!("{:?}", exchange(&http2(&node), call(1, path), 1, 1)));
+            wait_for_text(&format!("[8, {serving_status}]"), || {
+                format!("{:?}", send_and_receive(&connect_http2(&node), encode_empty_call(1, path), 1, 1))
+            });
         }
     }
 }
@@ -273,35 +334,44 @@ fn a_node_is_healthy_only_with_a_quorum() {
 #[needs("etcdctl", "openssl")]
 #[test]
 #[cfg_attr(not(feature = "tls"), ignore = "needs the feature tls")]
-fn clients_need_a_certificate_if_the_node_has_an_authority() {
-    let before = "new() { name=$1; shift; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
+fn clients_need_a_certificate_if_the_node_has_a_trusted_ca() {
+    let create_certificates =
+        "new() { name=$1; shift; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
             -subj /CN=$name -keyout $name.key -out $name.pem \"$@\"; }
         leaf='-addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1'
         new ca; new other $leaf; for it in node client; do new $it $leaf -CA ca.pem -CAkey ca.key; done
         echo 'cert-file = \"node.pem\"' >>cluster.toml";
-    for authority in ["--client-cert-auth=false", "--client-cert-auth --trusted-ca-file ca.pem"] {
-        let node = Node::start(before, 1, &format!("--key-file node.key {authority}"));
-        let url = format!("https://{}", node.clients);
+
+    for auth_options in ["--client-cert-auth=false", "--client-cert-auth --trusted-ca-file ca.pem"] {
+        let node = Node::start(create_certificates, 1, &format!("--key-file node.key {auth_options}"));
+        let url = format!("https://{}", node.client_address);
         let etcdctl = format!("etcdctl --endpoints {url} --cacert ca.pem --cert client.pem --key client.key");
-        until("OK", || node.shell(&format!("{etcdctl} put colour blue")));
-        until(&format!("{url}, 1, "), || node.shell(&format!("{etcdctl} endpoint status --cluster")));
-        let client =
-            format!("printf 'GET /version HTTP/1.1\\r\\n\\r\\n' | openssl s_client -quiet -connect {}", node.clients);
-        let is_served = |options| node.shell(&format!("{client} {options}")).contains("etcdserver");
+        wait_for_text("OK", || node.shell(&format!("{etcdctl} put colour blue")));
+        wait_for_text(&format!("{url}, 1, "), || node.shell(&format!("{etcdctl} endpoint status --cluster")));
+
+        let version_request = format!(
+            "printf 'GET /version HTTP/1.1\\r\\n\\r\\n' | openssl s_client -quiet -connect {}",
+            node.client_address
+        );
+        let is_served = |options| node.shell(&format!("{version_request} {options}")).contains("etcdserver");
         assert!(is_served("-tls1_2 -cert client.pem -key client.key"));
-        assert_eq!(["", "-cert other.pem -key other.key"].map(is_served), [authority.ends_with("false"); 2]);
-        assert!(!get(node.clients, "/version").contains("etcdserver"));
-        node.logs("does not use TLS");
+        assert_eq!(["", "-cert other.pem -key other.key"].map(is_served), [auth_options.ends_with("false"); 2]);
+
+        assert!(!http_get(node.client_address, "/version").contains("etcdserver"));
+        node.wait_for_log("does not use TLS");
         assert!(!is_served("-servername localhost:2379"));
-        node.logs("invalid server name (SNI)");
-        if authority.ends_with("false") {
-            let metrics = client.replace("/version", "/metrics");
-            until("\npaxos_etcd_certificate_expiry_timestamp_seconds ", || node.shell(&metrics));
-            // OpenSSL 3.4 refuses a negative number of days, and earlier versions take no dates.
-            let expired = "-CA ca.pem -CAkey ca.key $(openssl x509 -help 2>&1 | grep -q not_after &&
+        node.wait_for_log("invalid server name (SNI)");
+
+        // The node must reject a bad replacement for its certificate and keep serving clients.
+        if auth_options.ends_with("false") {
+            let metrics_request = version_request.replace("/version", "/metrics");
+            wait_for_text("\npaxos_etcd_certificate_expiry_timestamp_seconds ", || node.shell(&metrics_request));
+
+            // OpenSSL 3.4 rejects a negative number of days, and earlier versions don't accept explicit dates.
+            let expired_options = "-CA ca.pem -CAkey ca.key $(openssl x509 -help 2>&1 | grep -q not_after &&
                 echo -not_before 20200101000000Z -not_after 20200102000000Z || echo -days -1)";
             for (options, address, cause) in [
-                (expired, "127.0.0.1", "node.pem expired at"),
+                (expired_options, "127.0.0.1", "node.pem expired at"),
                 ("-CA ca.pem -CAkey ca.key", "127.0.0.2", "node.pem is not valid for the name 127.0.0.1"),
                 ("-key node.key", "127.0.0.1", "node.pem is self-signed"),
             ] {
@@ -309,21 +379,23 @@ fn clients_need_a_certificate_if_the_node_has_an_authority() {
                     "openssl req -new -key node.key -subj /CN=node -addext subjectAltName=IP:{address} |
                      openssl x509 -req -copy_extensions copy {options} -out bad.pem && mv bad.pem node.pem"
                 ));
-                until("\npaxos_etcd_certificate_renewal_refused 1", || node.shell(&metrics));
-                node.logs(cause);
-                until("OK", || node.shell(&format!("{etcdctl} put colour blue")));
+                wait_for_text("\npaxos_etcd_certificate_renewal_refused 1", || node.shell(&metrics_request));
+                node.wait_for_log(cause);
+                wait_for_text("OK", || node.shell(&format!("{etcdctl} put colour blue")));
             }
         }
     }
 }
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_paxos-etcd");
-const NO_LIMIT: [&str; 2] = ["te", "trailers"];
-// The kinds of frames.
+/// A harmless header for calls that need no timeout or other special header.
+const DEFAULT_HEADER: [&str; 2] = ["te", "trailers"];
+
+// HTTP/2 frame types.
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
-const RESET: u8 = 3;
+const RST_STREAM: u8 = 3;
 const SETTINGS: u8 = 4;
 const PING: u8 = 6;
 const GO_AWAY: u8 = 7;
-const WINDOW: u8 = 8;
+const WINDOW_UPDATE: u8 = 8;

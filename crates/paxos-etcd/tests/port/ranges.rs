@@ -1,6 +1,6 @@
-//! Only 16 long ranges are read at a time, and short ranges don't queue behind them.
+//! Tests that a node serves at most 16 long range requests at a time, and that short ones don't queue behind them.
 //!
-//! Each test sends all its ranges at once on one connection, and checks the order of the responses.
+//! Each test sends all its requests at once on one connection and checks the order of the responses.
 
 use std::io::{BufReader, Write as _};
 
@@ -11,70 +11,80 @@ use paxos_coordination::{
 use paxos_kv::client::blocking::Client;
 use prost::{Message as _, bytes::Bytes};
 
-use crate::{DATA, HEADERS, NO_LIMIT, Node, backups::command, call_with, get, http2, next_frame, until};
+use crate::{
+    DATA, DEFAULT_HEADER, HEADERS, Node, backups::to_operation, connect_http2, encode_call, http_get, read_frame,
+    wait_for_text,
+};
 
-/// If all ranges took turns, the last one would finish first, because it has a quarter of the pages.
+/// Without the limit, all ranges would take turns and the last one would finish first, because it has only a quarter as
+/// many pages.
 #[test]
 fn a_long_range_waits_while_16_others_are_read() {
-    let earlier = answered_before(32, KEYS / 4);
-    assert!(16 < earlier, "only {earlier} of 32 lists were answered first");
+    let finished_first = lists_finished_before_range(32, KEY_COUNT / 4);
+    assert!(finished_first > 16, "only {finished_first} of 32 lists were answered first");
 }
 
-/// In the queue of the long ranges, it would not begin until all but 15 of the lists were answered.
+/// If the short range joined the queue of long ones, it wouldn't start until all but 15 of them had finished.
 #[test]
 fn a_short_range_does_not_wait_for_the_queue_of_long_ones() {
-    let earlier = answered_before(64, 30);
-    assert!(earlier <= 64 - 16, "{earlier} of 64 lists were answered first");
+    let finished_first = lists_finished_before_range(64, 30);
+    assert!(finished_first <= 64 - 16, "{finished_first} of 64 lists were answered first");
 }
 
-/// Sends this many lists of the whole store, followed by a range of `keys` keys. Returns how many of the lists are
-/// answered before that range. A page holds 21 keys.
-fn answered_before(lists: u32, keys: u16) -> usize {
-    let node = filled_node();
-    // To sort by value, the node has to read the values, but the response stays small enough for one frame.
-    let range = |stream, keys| {
+/// Requests `list_count` lists of the whole store, followed by a range of `key_count` keys. Returns how many of the
+/// lists finish before that last range. The node reads a range in pages of 21 keys.
+fn lists_finished_before_range(list_count: u32, key_count: u16) -> usize {
+    let node = start_filled_node();
+    // Sorting by value forces the node to read the values, while `keys_only` keeps the response small enough for one
+    // frame.
+    let encode_range = |stream, key_count| {
         let request = RangeRequest {
             key: key(0),
-            range_end: key(keys),
+            range_end: key(key_count),
             keys_only: true,
             sort_target: sort::VALUE,
             ..RangeRequest::default()
         };
-        call_with(stream, "/etcdserverpb.KV/Range", NO_LIMIT, &request.encode_to_vec())
+        encode_call(stream, "/etcdserverpb.KV/Range", DEFAULT_HEADER, &request.encode_to_vec())
     };
-    let last = 2 * lists + 1;
-    let mut calls: Vec<u8> = (1..last).step_by(2).flat_map(|stream| range(stream, KEYS)).collect();
-    calls.extend(range(last, keys));
-    let mut socket = http2(&node);
+
+    let last_stream = 2 * list_count + 1;
+    let mut calls: Vec<u8> = (1..last_stream).step_by(2).flat_map(|stream| encode_range(stream, KEY_COUNT)).collect();
+    calls.extend(encode_range(last_stream, key_count));
+    let mut socket = connect_http2(&node);
     socket.write_all(&calls).unwrap();
 
     let mut reader = BufReader::new(socket);
-    let mut answered = Vec::new();
+    let mut finished_streams = Vec::new();
     loop {
-        let (kind, flags, stream, payload) = next_frame(&mut reader);
-        let is_end = kind == HEADERS && flags & 1 == 1;
-        assert!(!is_end || answered.contains(&stream), "the call on stream {stream} has failed");
+        let (kind, flags, stream, payload) = read_frame(&mut reader);
+        let ends_stream = kind == HEADERS && flags & 1 == 1;
+        assert!(!ends_stream || finished_streams.contains(&stream), "the call on stream {stream} has failed");
         if kind != DATA {
             continue;
         }
-        let found = RangeResponse::decode(&payload[5..]).unwrap().kvs.into_iter().map(|kv| kv.key);
-        assert!(found.eq((0..if stream == last { keys } else { KEYS }).map(key)));
-        if stream == last {
-            return answered.len();
+
+        let returned_keys = RangeResponse::decode(&payload[5..]).unwrap().kvs.into_iter().map(|kv| kv.key);
+        let expected_count = if stream == last_stream { key_count } else { KEY_COUNT };
+        assert!(returned_keys.eq((0..expected_count).map(key)));
+        if stream == last_stream {
+            return finished_streams.len();
         }
-        answered.push(stream);
+        finished_streams.push(stream);
     }
 }
 
-fn filled_node() -> Node {
+/// Starts a node and fills it with [`KEY_COUNT`] values of 100 kB each.
+fn start_filled_node() -> Node {
     let node = Node::start("", 1, "");
-    until("200 OK", || get(node.clients, "/health"));
+    wait_for_text("200 OK", || http_get(node.client_address, "/health"));
+
     let client = Client::open(node.directory.path().join("cluster.toml")).unwrap();
-    for first in (0..KEYS).step_by(5) {
-        // The values ascend with the keys, and differ in their first bytes, which keeps the sort fast.
+    for first in (0..KEY_COUNT).step_by(5) {
+        // The values are in the same order as the keys and differ in their first bytes, which keeps sorting fast.
         let put = |number| PutRequest { key: key(number), value: value(number), ..PutRequest::default() };
         let success = (first..first + 5).map(|number| Operation::Put(put(number)).into()).collect();
-        let write = command(Call::Txn(TxnRequest { success, ..TxnRequest::default() }));
+        let write = to_operation(Call::Txn(TxnRequest { success, ..TxnRequest::default() }));
         client.wait(|client| client.execute(write)).unwrap();
     }
     node
@@ -88,4 +98,4 @@ fn value(number: u16) -> Bytes {
     number.to_be_bytes().repeat(50_000).into()
 }
 
-const KEYS: u16 = 400;
+const KEY_COUNT: u16 = 400;

@@ -35,154 +35,197 @@ use rand_chacha::ChaCha8Rng;
 use tokio::task::LocalSet;
 
 use crate::{
-    clients::FENCED,
+    clients::FENCED_KEY,
     faults::{Cluster, Fault},
     grpc::Client,
 };
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
-fn faults_break_no_guarantee() {
-    let number = |name, default| env::var(name).map_or(default, |text| text.parse().expect(name));
-    let (first, time) = (number("TORTURE_FIRST", USUAL), Duration::from_secs(number("TORTURE_SECONDS", 0)));
-    for seed in first..first + number("TORTURE_SEEDS", 1) {
+fn all_guarantees_hold_under_faults() {
+    let env_number = |name, default| env::var(name).map_or(default, |text| text.parse().expect(name));
+    let first_seed = env_number("TORTURE_FIRST", DEFAULT_SEED);
+    let min_duration = Duration::from_secs(env_number("TORTURE_SECONDS", 0));
+
+    for seed in first_seed..first_seed + env_number("TORTURE_SEEDS", 1) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        LocalSet::new().block_on(&runtime, torture(seed, time));
+        LocalSet::new().block_on(&runtime, torture(seed, min_duration));
     }
 }
 
 #[test]
-fn the_usual_seed_has_leases_and_all_faults() {
-    let has_all = |seed| {
-        let (combination, faults) = select(seed);
-        combination.leases && combination.quorums == Protocol::Multi.quorums() && faults.len() == faults::ALL.len()
+fn the_default_seed_enables_leases_and_all_faults() {
+    let enables_everything = |seed| {
+        let (combination, faults) = features_and_faults(seed);
+        combination.leases
+            && combination.quorums == Protocol::Multi.quorums()
+            && faults.len() == faults::ALL_FAULTS.len()
     };
-    assert_eq!((0..10_000).find(|seed| has_all(*seed)), Some(USUAL));
+    assert_eq!((0..10_000).find(|seed| enables_everything(*seed)), Some(DEFAULT_SEED));
 }
 
-/// The features and the faults of a seed. Each node has several clients, so their requests are always joined.
-fn select(seed: u64) -> (Combination, Vec<Fault>) {
-    let [members, wipes, copies]: [bool; 3] = ChaCha8Rng::seed_from_u64(!seed).random();
-    let given = Features { joined: Some(true), ..Features::default() };
-    let combination = Combination::new(seed, Protocol::Multi, 3, &given, wipes);
-    let optional =
-        [(Fault::Absence, combination.snapshots), (Fault::Away, members), (Fault::Wipe, wipes), (Fault::Copy, copies)];
-    (combination, faults::ALL.into_iter().filter(|fault| !optional.contains(&(*fault, false))).collect())
+/// Returns the features and faults that a seed selects. `joined` is always on, because each node has several clients
+/// and therefore always combines their requests.
+fn features_and_faults(seed: u64) -> (Combination, Vec<Fault>) {
+    let [has_membership_changes, has_wipes, has_old_copies]: [bool; 3] = ChaCha8Rng::seed_from_u64(!seed).random();
+    let fixed_features = Features { joined: Some(true), ..Features::default() };
+    let combination = Combination::new(seed, Protocol::Multi, 3, &fixed_features, has_wipes);
+
+    let optional_faults = [
+        (Fault::LongOutage, combination.snapshots),
+        (Fault::MissedMembershipChange, has_membership_changes),
+        (Fault::Wipe, has_wipes),
+        (Fault::OldCopy, has_old_copies),
+    ];
+    (combination, faults::ALL_FAULTS.into_iter().filter(|fault| !optional_faults.contains(&(*fault, false))).collect())
 }
 
-/// What the clients and the faults share. All of them run on one thread.
+/// The state that the clients and the fault injector share during a run. They all run on one thread.
 struct Run {
-    addresses: BTreeMap<NodeId, SocketAddr>,
-    began: Instant,
+    /// Each node's client address.
+    client_addresses: BTreeMap<NodeId, SocketAddr>,
+    start_time: Instant,
     rng: RefCell<ChaCha8Rng>,
-    seen: RefCell<Seen>,
+    /// Everything that the clients have observed, for the checker.
+    history: RefCell<Seen>,
+    /// How often each kind of event has happened.
     counts: RefCell<BTreeMap<&'static str, u64>>,
-    /// The highest revision in any answer.
-    newest: Cell<i64>,
-    /// Whether the clients must end. Watches first catch up with `newest`.
-    is_over: Cell<bool>,
-    /// Whether the recorder must end too. It is the last client, because the judge needs the changes up to `newest`.
-    is_judged: Cell<bool>,
+    /// The highest revision in any response so far.
+    latest_revision: Cell<i64>,
+    /// Tells the clients to stop. Watchers first catch up with `latest_revision`.
+    stop_clients: Cell<bool>,
+    /// Tells the recorder to stop. It stops last, because the checker needs every change up to `latest_revision`.
+    stop_recorder: Cell<bool>,
 }
 
 impl Run {
+    /// Returns the nanoseconds since the run started.
     fn now(&self) -> u64 {
-        self.began.elapsed().as_nanos().try_into().unwrap()
+        self.start_time.elapsed().as_nanos().try_into().unwrap()
     }
 
-    fn below(&self, limit: u64) -> u64 {
+    fn random_below(&self, limit: u64) -> u64 {
         self.rng.borrow_mut().random_range(0..limit)
     }
 
-    fn count(&self, what: &'static str) {
-        *self.counts.borrow_mut().entry(what).or_default() += 1;
+    fn increment(&self, event: &'static str) {
+        *self.counts.borrow_mut().entry(event).or_default() += 1;
     }
 
-    fn counted(&self, what: &str) -> u64 {
-        self.counts.borrow().get(what).copied().unwrap_or(0)
+    fn count(&self, event: &str) -> u64 {
+        self.counts.borrow().get(event).copied().unwrap_or(0)
     }
 }
 
-async fn torture(seed: u64, time: Duration) {
+/// Runs one seed, injecting faults for at least `min_duration`, and checks the resulting history.
+async fn torture(seed: u64, min_duration: Duration) {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap().keep();
     println!("seed {seed} runs in {}", directory.display());
-    let (mut rng, (combination, mut faults)) = (ChaCha8Rng::seed_from_u64(seed), select(seed));
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    let (combination, mut faults) = features_and_faults(seed);
     println!("Combination: {combination}; faults: {faults:?}");
     println!(
         "To repeat the run: TORTURE_FIRST={seed} TORTURE_SECONDS={} cargo test -p paxos-etcd --test torture",
-        time.as_secs()
+        min_duration.as_secs()
     );
-    let (addresses, began) = (paxos_node::free_addresses(NODES).unwrap(), Instant::now());
-    let (seen, counts, newest, is_over, is_judged) = Default::default();
-    let run = Rc::new(Run { addresses, began, rng: rng.clone().into(), seen, counts, newest, is_over, is_judged });
-    let (mut cluster, client) = (Cluster::start(&run, &directory, seed, combination), |node| Client::new(&run, node));
 
-    // The recorder watches all keys, and gives the judge its list of changes.
-    let all = Watch { keys: "a".into().."z".into(), start: 2, ..Watch::default() };
-    cluster.clients.spawn_local(clients::watch(client(NodeId(1)), all.clone(), true));
-    cluster.clients.spawn_local(clients::compact(client(NodeId(1))));
+    let run = Rc::new(Run {
+        client_addresses: paxos_node::free_addresses(NODES).unwrap(),
+        start_time: Instant::now(),
+        rng: rng.clone().into(),
+        history: RefCell::default(),
+        counts: RefCell::default(),
+        latest_revision: Cell::new(0),
+        stop_clients: Cell::new(false),
+        stop_recorder: Cell::new(false),
+    });
+    let mut cluster = Cluster::start(&run, &directory, seed, combination);
+    let client = |node| Client::new(&run, node);
+
+    // The recorder watches all keys and provides the checker with the complete list of changes.
+    let watch_all = Watch { keys: "a".into().."z".into(), start: 2, ..Watch::default() };
+    cluster.clients.spawn_local(clients::run_watcher(client(NodeId(1)), watch_all.clone(), true));
+    cluster.clients.spawn_local(clients::run_compactor(client(NodeId(1))));
     for node in NODES.iter() {
-        cluster.clients.spawn_local(clients::write(client(node)));
-        cluster.clients.spawn_local(clients::write(client(node)));
-        cluster.clients.spawn_local(clients::read(client(node)));
-        cluster.clients.spawn_local(clients::hold_locks(client(node)));
+        cluster.clients.spawn_local(clients::run_writer(client(node)));
+        cluster.clients.spawn_local(clients::run_writer(client(node)));
+        cluster.clients.spawn_local(clients::run_reader(client(node)));
+        cluster.clients.spawn_local(clients::run_lock_holder(client(node)));
         let keys = format!("k{}", node.0)..format!("k{}", 3 * node.0);
-        let watch = Watch { keys, only_deletions: node.0 == 2, with_before: 1 < node.0, ..all.clone() };
-        cluster.clients.spawn_local(clients::watch(client(node), watch, false));
+        let watch = Watch { keys, only_deletions: node.0 == 2, with_before: node.0 > 1, ..watch_all.clone() };
+        cluster.clients.spawn_local(clients::run_watcher(client(node), watch, false));
     }
-    while run.counted("faults") == 0 || run.began.elapsed() < time {
+
+    while run.count("faults") == 0 || run.start_time.elapsed() < min_duration {
         faults.shuffle(&mut rng);
         for &fault in &faults {
             cluster.inject(fault).await;
         }
     }
-    for (what, least) in ENOUGH {
-        cluster.wait(what, |_| least <= run.counted(what)).await;
+
+    for (event, min_count) in MIN_EVENT_COUNTS {
+        cluster.wait_until(event, |_| run.count(event) >= min_count).await;
     }
-    run.is_over.set(true);
-    cluster.wait("the clients to end", |cluster| cluster.clients.len() == 1).await;
+
+    // Stop all clients except the recorder, compare the nodes, and then stop the recorder too.
+    run.stop_clients.set(true);
+    cluster.wait_until("the clients to end", |cluster| cluster.clients.len() == 1).await;
     cluster.clients.spawn_local(compare_nodes(client(NodeId(1))));
-    cluster.wait("the hashes of all nodes", |cluster| cluster.clients.len() == 1).await;
-    run.is_judged.set(true);
-    cluster.wait("the last changes", |cluster| cluster.clients.is_empty()).await;
-    cluster.clients.spawn_local(clients::repeat_lock([1, 2, 3].map(|node| client(NodeId(node)))));
-    cluster.wait("a repeated lock", |cluster| cluster.clients.is_empty()).await;
+    cluster.wait_until("the hashes of all nodes", |cluster| cluster.clients.len() == 1).await;
+    run.stop_recorder.set(true);
+    cluster.wait_until("the last changes", |cluster| cluster.clients.is_empty()).await;
+
+    cluster.clients.spawn_local(clients::check_lock_retry([1, 2, 3].map(|node| client(NodeId(node)))));
+    cluster.wait_until("a repeated lock", |cluster| cluster.clients.is_empty()).await;
     cluster.stop();
 
-    let seen = run.seen.take();
-    let (took, revisions, snapshots) = (run.began.elapsed(), run.newest.get(), cluster.installed());
+    let history = run.history.take();
+    let elapsed = run.start_time.elapsed();
+    let revisions = run.latest_revision.get();
+    let snapshots = cluster.installed_snapshots();
     println!(
-        "seed {seed}: {took:.0?}, {revisions} revisions, {snapshots} installed snapshots, {:?}",
+        "seed {seed}: {elapsed:.0?}, {revisions} revisions, {snapshots} installed snapshots, {:?}",
         run.counts.borrow()
     );
-    seen.judge().unwrap_or_else(|problem| panic!("{problem}"));
-    judge_fence(&seen.changes);
+
+    history.judge().unwrap_or_else(|problem| panic!("{problem}"));
+    check_fencing(&history.changes);
     fs::remove_dir_all(directory).unwrap();
 }
 
-/// Reads all keys at each node, for the judge. All nodes must then have the same hash of their history.
+/// Reads all keys from each node, so that the checker sees the final state, and asserts that all nodes report the same
+/// hash of their history.
 async fn compare_nodes(mut client: Client) {
-    let (mut revision, mut hashes) = (None, Vec::new());
+    let mut revision = None;
+    let mut hashes = Vec::new();
     for node in NODES.iter() {
-        client.move_to(node);
+        client.switch_to(node);
         let hash = loop {
-            let Some(read) = clients::range(&mut client, "a".."z", RangeRequest::default()).await else { continue };
+            let Some(read) = clients::read_range(&mut client, "a".."z", RangeRequest::default()).await else {
+                continue;
+            };
             let request = HashKvRequest { revision: *revision.get_or_insert(read.revision) };
             let Some(HashKvResponse { hash, .. }) = client.call("Maintenance/HashKV", &request).await else { continue };
             break hash;
         };
         hashes.push(hash);
     }
+
     assert!(hashes.iter().all(|hash| *hash == hashes[0]), "the nodes have the hashes {hashes:?} at {revision:?}");
 }
 
-/// Each fenced write must come from the client with the oldest key of the lock. So no two holders' writes interleave.
-fn judge_fence(changes: &[Version]) {
+/// Checks that every fenced write came from the client with the oldest key in the lock's queue, which means that writes
+/// from different holders never interleave.
+fn check_fencing(changes: &[Version]) {
+    // Maps each key in the lock's queue to the revision that created it.
     let mut queue = BTreeMap::new();
     for change in changes {
-        if change.key == FENCED {
-            let holder = queue.values().min().map(|created| format!("{created} "));
-            assert!(holder.is_some_and(|holder| change.value.starts_with(&holder)), "fence: {change:?} in {queue:?}");
+        if change.key == FENCED_KEY {
+            let holder_prefix = queue.values().min().map(|created| format!("{created} "));
+            assert!(
+                holder_prefix.is_some_and(|prefix| change.value.starts_with(&prefix)),
+                "fence: {change:?} in {queue:?}"
+            );
         } else if change.version == 0 {
             queue.remove(&change.key);
         } else if change.key.starts_with("lock/") {
@@ -191,11 +234,11 @@ fn judge_fence(changes: &[Version]) {
     }
 }
 
-/// The seed of a run without `TORTURE_FIRST`.
-const USUAL: u64 = 24;
+/// The seed that is used if `TORTURE_FIRST` isn't set.
+const DEFAULT_SEED: u64 = 24;
 const NODES: NodeSet = NodeSet::first(3);
-/// A run is not over before it has counted these events.
-const ENOUGH: [(&str, u64); 8] = [
+/// A run continues until each of these events has happened at least this often.
+const MIN_EVENT_COUNTS: [(&str, u64); 8] = [
     ("writes", 500),
     ("linearizable reads", 100),
     ("compactions", 5),

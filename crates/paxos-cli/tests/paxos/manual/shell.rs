@@ -1,4 +1,4 @@
-//! The shell in which the commands of one page run. `tests/manual/shell.sh` has its functions.
+//! The shell that runs one page's commands. Its functions are defined in `tests/manual/shell.sh`.
 
 use std::{
     fs,
@@ -9,49 +9,60 @@ use std::{
 
 use tempfile::TempDir;
 
-use super::ROOT;
-use crate::machines::in_namespaces;
+use super::WORKSPACE_ROOT;
+use crate::machines::isolated_shell;
 
+/// A bash process with its own network and temporary directory.
 pub(super) struct Shell {
     bash: Child,
-    place: TempDir,
+    directory: TempDir,
 }
 
 impl Shell {
     pub(super) fn new(checkout: &Path) -> Self {
-        let place = tempfile::tempdir().unwrap();
-        let mut bash = in_namespaces(include_str!("../../manual/shell.sh"));
-        bash.envs([("PLACE", place.path()), ("CHECKOUT", checkout), ("PROGRAM", crate::PROGRAM.as_ref())]);
-        Self { bash: bash.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap(), place }
+        let directory = tempfile::tempdir().unwrap();
+        let mut bash = isolated_shell(include_str!("../../manual/shell.sh"));
+        bash.envs([("PLACE", directory.path()), ("CHECKOUT", checkout), ("PROGRAM", crate::PROGRAM.as_ref())]);
+        Self { bash: bash.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap(), directory }
     }
 
-    /// Calls a function with its arguments. Returns the exit code, and stdout together with stderr.
+    /// Calls the shell function named by the first word, passing the other words as arguments. Returns its exit code
+    /// and its combined stdout and stderr.
     pub(super) fn call(&mut self, words: &[&str]) -> (i32, String) {
-        // If the shell has ended, the missing exit code reports it.
+        // Ignore write errors. If the shell has exited, there is no exit code to read, and the call returns -1.
         _ = write!(self.bash.stdin.as_mut().unwrap(), "{}\0", words.join("\x1f"));
+
         let mut code = String::new();
         BufReader::new(self.bash.stdout.as_mut().unwrap()).read_line(&mut code).unwrap();
-        let output = fs::read(self.place.path().join("output")).unwrap_or_default();
+        let output = fs::read(self.directory.path().join("output")).unwrap_or_default();
         (code.trim().parse().unwrap_or(-1), String::from_utf8_lossy(&output).into_owned())
     }
 }
 
 impl Drop for Shell {
-    /// `wait` closes the input of the shell. The shell then ends, and with it all processes of its namespace.
+    /// `wait` closes the shell's stdin, which makes it exit and takes down every process in its namespace.
     fn drop(&mut self) {
         _ = self.bash.wait();
     }
 }
 
-/// Commands get a copy, so that they cannot change the checkout.
+/// Copies the checkout to a temporary directory, so that the commands can't modify the original.
 pub(super) fn copy_checkout() -> TempDir {
     let copy = tempfile::tempdir().unwrap();
     let script =
         "tar -c --exclude=target --exclude=docs/book Cargo.toml benches crates docs examples fuzz laboratory xtask |
                   tar -x -C \"$0\"";
-    assert!(Command::new("sh").args(["-c", script]).arg(copy.path()).current_dir(ROOT).status().unwrap().success());
+    assert!(
+        Command::new("sh")
+            .args(["-c", script])
+            .arg(copy.path())
+            .current_dir(WORKSPACE_ROOT)
+            .status()
+            .unwrap()
+            .success()
+    );
     copy
 }
 
-/// What `bounded` returns if the command has reached the bound without an error.
-pub(super) const STOPPED: i32 = 200;
+/// The exit code of the shell function `bounded` when it stops a command that has reached its limit without an error.
+pub(super) const STOPPED_EXIT_CODE: i32 = 200;

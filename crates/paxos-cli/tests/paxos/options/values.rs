@@ -1,5 +1,5 @@
-//! No value of an option makes the program panic. Each parser gets all values, and the program runs with the extreme
-//! ones that the parser accepts.
+//! Tests that no option value makes the program panic. Every option's parser is tried on a list of awkward values, and
+//! the program is then run with the most extreme ones that the parser accepts.
 
 use std::{
     collections::BTreeSet,
@@ -12,90 +12,111 @@ use std::{
 
 use clap::Arg;
 
-use super::{acceptor, commands, kind, parse, program};
+use super::{all_commands, cli_definition, parse, value_name, value_validator};
 use crate::support::{Guard, after, answered, paxos, succeeds};
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: a limit for the memory")]
 fn no_value_makes_the_program_panic() {
-    let place = tempfile::tempdir().unwrap();
-    let (_node, address) = prepare(place.path());
-    let (mut program, mut seen, mut panics) = (program(), BTreeSet::new(), Vec::new());
-    for (path, command) in commands().iter().filter(|(_, command)| !command.is_subcommand_required_set()) {
-        let usual = USUAL.iter().find(|(paths, _)| paths.split(", ").any(|it| path.starts_with(it)));
-        let usual = usual.map_or("", |(_, usual)| usual).replace("NODE", &address);
-        assert!(parse(&mut program, &format!("{path} {usual}")).is_ok(), "add `{path}` to USUAL");
+    let directory = tempfile::tempdir().unwrap();
+    let (_node, address) = set_up(directory.path());
+
+    let mut program = cli_definition();
+    let mut tested_options = BTreeSet::new();
+    let mut panics = Vec::new();
+    for (path, command) in all_commands().iter().filter(|(_, command)| !command.is_subcommand_required_set()) {
+        let entry = USUAL_ARGUMENTS.iter().find(|(paths, _)| paths.split(", ").any(|prefix| path.starts_with(prefix)));
+        let base_arguments = entry.map_or("", |(_, base_arguments)| base_arguments).replace("NODE", &address);
+        assert!(parse(&mut program, &format!("{path} {base_arguments}")).is_ok(), "add `{path}` to USUAL");
+
         for option in command.get_arguments().filter(|option| option.get_action().takes_values()) {
-            let values = extremes(option);
-            // Many commands share a definition. `etcd` starts nodes at fixed ports.
-            if !path.starts_with("etcd") && seen.insert(format!("{option} {:?}", option.get_help())) {
-                panics.extend(values.iter().filter_map(|it| panic_of(place.path(), path, &with(&usual, option, it))));
+            let values = extreme_values(option);
+            // Many commands share an option's definition, so run each definition only once. Skip `etcd`, which starts
+            // nodes on fixed ports.
+            if !path.starts_with("etcd") && tested_options.insert(format!("{option} {:?}", option.get_help())) {
+                for value in values {
+                    let arguments = arguments_with_value(&base_arguments, option, value);
+                    panics.extend(find_panic(directory.path(), path, &arguments));
+                }
             }
         }
     }
+
     assert!(panics.is_empty(), "{}", panics.join("\n"));
 }
 
-/// Creates the files that [`USUAL`] names, and starts a node. Also returns its address.
-fn prepare(place: &Path) -> (Guard, String) {
-    let node = "node --new-cluster --id 1 --peers 1=127.0.0.1:0 --data n1 --json";
-    let node = Guard::spawn(paxos(node).current_dir(place).stderr(Stdio::null()));
-    let ready: serde_json::Value = serde_json::from_str(&node.line().unwrap()).unwrap();
-    let address = ready["address"].as_str().unwrap().to_owned();
-    answered(paxos(&format!("backup backup --to {address}")).current_dir(place));
-    succeeds(paxos("sim basic --seed 1 --steps 9 --record run").current_dir(place));
-    succeeds(paxos("sweep basic --seeds 0..1 --out sweep").current_dir(place));
-    fs::write(place.join("trips"), "a,b,1\na,c,1\nb,c,1\n").unwrap();
+/// Starts a node and creates the files that [`USUAL_ARGUMENTS`] refers to. Returns the node and its address.
+fn set_up(directory: &Path) -> (Guard, String) {
+    let arguments = "node --new-cluster --id 1 --peers 1=127.0.0.1:0 --data n1 --json";
+    let node = Guard::spawn(paxos(arguments).current_dir(directory).stderr(Stdio::null()));
+    let ready_event: serde_json::Value = serde_json::from_str(&node.line().unwrap()).unwrap();
+    let address = ready_event["address"].as_str().unwrap().to_owned();
+
+    answered(paxos(&format!("backup backup --to {address}")).current_dir(directory));
+    succeeds(paxos("sim basic --seed 1 --steps 9 --record run").current_dir(directory));
+    succeeds(paxos("sweep basic --seeds 0..1 --out sweep").current_dir(directory));
+    fs::write(directory.join("trips"), "a,b,1\na,c,1\nb,c,1\n").unwrap();
     (node, address)
 }
 
-/// The first and the last value of each row of [`VALUES`] that the option accepts.
-fn extremes(option: &Arg) -> BTreeSet<&'static str> {
-    let mut accepts = acceptor(option);
-    if accepts(ODD) {
-        return ["", ODD].into_iter().filter(|text| accepts(text)).collect(); // numbers mean nothing to this option
+/// Returns the first and last value that the option accepts from each row of [`CANDIDATE_VALUES`].
+fn extreme_values(option: &Arg) -> BTreeSet<&'static str> {
+    let mut accepts = value_validator(option);
+    if accepts(AWKWARD_TEXT) {
+        // The option takes free text, so numbers aren't special.
+        return ["", AWKWARD_TEXT].into_iter().filter(|text| accepts(text)).collect();
     }
-    // An option for an address would take the word before a colon for a host, and ask a name server.
-    let rows = VALUES.iter().filter(|row| !row.contains(':') || ["RULE", "FAULTS"].contains(&kind(option)));
+
+    // Only rules and faults get the rows that contain a colon. An address option would treat the part before the colon
+    // as a host name and query DNS.
+    let rows =
+        CANDIDATE_VALUES.iter().filter(|row| !row.contains(':') || ["RULE", "FAULTS"].contains(&value_name(option)));
     let accepted = rows.map(|row| row.split(' ').filter(|value| accepts(value)).collect::<Vec<_>>());
     accepted.flat_map(|row| [row.first().copied(), row.last().copied()]).flatten().collect()
 }
 
-/// The `usual` arguments, with this value for the option.
-fn with(usual: &str, option: &Arg, value: &str) -> Vec<String> {
-    let (mut named, mut others): (Vec<_>, Vec<_>) =
-        usual.split_whitespace().map(str::to_owned).partition(|word| word.starts_with("--"));
+/// Returns `base_arguments` with `option` set to `value`.
+fn arguments_with_value(base_arguments: &str, option: &Arg, value: &str) -> Vec<String> {
+    let (mut named, mut positional): (Vec<_>, Vec<_>) =
+        base_arguments.split_whitespace().map(str::to_owned).partition(|word| word.starts_with("--"));
+
     if let Some(name) = option.get_long() {
         named.retain(|word| !word.starts_with(&format!("--{name}=")));
         named.push(format!("--{name}={value}"));
-    } else if let Some(word) = others.get_mut(option.get_index().unwrap() - 1) {
+    } else if let Some(word) = positional.get_mut(option.get_index().unwrap() - 1) {
         *word = value.into();
     } else {
-        others.push(value.into());
+        positional.push(value.into());
     }
-    [named, others].concat()
+
+    [named, positional].concat()
 }
 
-/// Runs a command in a new directory, with limited memory. Many valid values ask for a long run, so the command is
-/// killed after a short time. A slow machine can therefore miss a panic, but cannot fail the test.
-fn panic_of(place: &Path, path: &str, arguments: &[String]) -> Option<String> {
-    let own = tempfile::tempdir_in(place).unwrap().keep();
+/// Runs a command in a new directory with limited memory, and returns a report if it panics. Many valid values lead to
+/// a long run, so the command is killed after 100 ms. On a slow machine, the test can therefore miss a panic but can't
+/// fail spuriously.
+fn find_panic(parent: &Path, path: &str, arguments: &[String]) -> Option<String> {
+    let directory = tempfile::tempdir_in(parent).unwrap().keep();
     let mut command = after("ulimit -d 4000000", paxos(path).args(arguments));
-    command.current_dir(&own).env("TMPDIR", &own).env("CARGO", "no-cargo-in-tests").stdin(Stdio::null());
-    let log = own.with_extension("log");
+    command.current_dir(&directory).env("TMPDIR", &directory).env("CARGO", "no-cargo-in-tests").stdin(Stdio::null());
+    let log = directory.with_extension("log");
     let mut process = Guard::spawn(command.stderr(File::create(&log).unwrap()));
-    let end = Instant::now() + Duration::from_millis(100);
-    while process.is_running() && Instant::now() < end {
+
+    let deadline = Instant::now() + Duration::from_millis(100);
+    while process.is_running() && Instant::now() < deadline {
         thread::sleep(Duration::from_millis(1)); // the pause between two checks
     }
-    let said = String::from_utf8_lossy(&fs::read(log).unwrap()).into_owned();
-    let has_panicked = ["panicked", "memory allocation", "overflowed"].iter().any(|words| said.contains(words));
-    has_panicked.then(|| format!("{path} {arguments:?}: {said}"))
+
+    let stderr = String::from_utf8_lossy(&fs::read(log).unwrap()).into_owned();
+    let has_panicked = ["panicked", "memory allocation", "overflowed"].iter().any(|symptom| stderr.contains(symptom));
+    has_panicked.then(|| format!("{path} {arguments:?}: {stderr}"))
 }
 
-const ODD: &str = "İß\u{202e}e\u{301}🦀";
+/// Text that is awkward to convert, slice or display.
+const AWKWARD_TEXT: &str = "İß\u{202e}e\u{301}🦀";
 
-const VALUES: [&str; 10] = [
+/// Rows of related values, separated by spaces.
+const CANDIDATE_VALUES: [&str; 10] = [
     "-1 0 1 3 9 10 15 26 63 64 255 1000 1024 10000 65535 86400 1000000 4294967295 18446744073709551615 18446744073709551616",
     " , NaN inf 1e999",
     "-1s 0s 1ns 1s 60m 4294967295m 4294967295h NaNs",
@@ -108,8 +129,9 @@ const VALUES: [&str; 10] = [
     "rate=1e-300 network=4294967295m",
 ];
 
-/// Valid arguments for a short run of each command. The first line that matches counts.
-const USUAL: [(&str, &str); 33] = [
+/// Valid arguments for a short run of each command, as pairs of command prefixes and arguments. The first matching
+/// entry is used, and `NODE` stands for the address of a running node.
+const USUAL_ARGUMENTS: [(&str, &str); 33] = [
     ("bench compare", "--protocols=multi --quick --runs=1"),
     ("bench place", "../trips"),
     ("bench reproduce", "partial --quick"),

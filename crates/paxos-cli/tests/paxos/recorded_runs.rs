@@ -1,0 +1,40 @@
+//! Tests runs recorded by real nodes. The checkers must accept them, and `paxos trace` must be able to convert them to
+//! scripts.
+
+use std::fs;
+
+use crate::{
+    local::Local,
+    support::{ends_with, paxos, succeeds},
+};
+
+/// Records a run in which all three nodes are killed, and checks that the simulator can replay it. Only the Multi-Paxos
+/// run is also checked against Lamport's specification, which rules out some correct runs of the other protocols.
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell and signals")]
+fn recorded_runs_can_be_replayed_and_checked() {
+    for (protocol, world, expected_message) in [
+        ("multi", "kv", "Accept b"),
+        ("raft", "kv-raft", "RequestVote"),
+        ("basic", "kv-basic", "s0 Accept"),
+        ("fast", "kv-fast", "s0 Accept"),
+    ] {
+        let mut cluster = Local::start_with(&format!("--protocol {protocol}"));
+        assert_eq!(cluster.ok("put colour blue --deadline 20s"), "done");
+        cluster.kill_all();
+        assert_eq!(cluster.ok("append colour ish --deadline 20s"), "7 bytes now");
+        cluster.stop();
+
+        cluster.follow("recorded", &[("WORLD", world), ("WORD", expected_message)]);
+
+        let mut export_to_tla = paxos("trace --format tla runs/n1.run runs/n2.run runs/n3.run");
+        let trace_file = cluster.path().join("trace");
+        export_to_tla.current_dir(cluster.path());
+        if protocol == "multi" {
+            fs::write(&trace_file, ends_with(&mut export_to_tla, 0, &["held: every invariant"])).unwrap();
+            assert!(succeeds(paxos("judge").arg(&trace_file)).starts_with("allowed: "));
+        } else {
+            ends_with(&mut export_to_tla, 2, &["does not allow every run of Raft"]);
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Tests that this version can read all the data written by earlier versions. The files are in `tests/stored`, which
+//! has a directory for each format version.
+
+use std::{fs, path::Path};
+
+use paxos_testbed::reserve_address;
+
+use crate::local::{Local, transcript::follow_in};
+
+const STORED_FILES_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored");
+
+/// Each format version, with the protocols whose format was introduced or changed in it.
+const FORMAT_VERSIONS: [(&str, &[&str]); 2] =
+    [("v1", &["multi", "raft", "basic", "fast", "cas"]), ("v2", &["multi", "raft"])];
+
+/// Copies a cluster's directory and assigns free local ports to its nodes.
+fn copy_cluster(from: &Path, to: &Path) {
+    fs::create_dir_all(to).unwrap();
+    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+        let source = entry.path();
+        let destination = to.join(entry.file_name());
+        if source.is_dir() {
+            copy_cluster(&source, &destination);
+        } else {
+            fs::write(&destination, fs::read(&source).unwrap()).unwrap();
+        }
+    }
+
+    let config_path = to.join("cluster.toml");
+    let Ok(text) = fs::read_to_string(&config_path) else { return };
+    let with_free_port = |line: &str| match line.split_once(" = \"127.0.0.1:") {
+        Some((node, _)) => format!("{node} = \"{}\"\n", reserve_address()),
+        None => format!("{line}\n"),
+    };
+    fs::write(config_path, text.lines().map(with_free_port).collect::<String>()).unwrap();
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+fn a_stored_cluster_still_has_all_its_keys() {
+    assert_eq!(fs::read_dir(STORED_FILES_PATH).unwrap().count(), FORMAT_VERSIONS.len(), "each folder is tested");
+
+    for (version, protocols) in FORMAT_VERSIONS {
+        for protocol in protocols {
+            let mut cluster = Local::not_started();
+            copy_cluster(&Path::new(STORED_FILES_PATH).join(version).join(protocol), &cluster.directory());
+            cluster.start_again();
+            println!("{version}: {protocol}");
+            cluster.follow("stored_cluster", &[]);
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+fn stored_runs_traces_and_histories_can_be_read() {
+    follow_in(tempfile::tempdir().unwrap().path(), "stored", &[("STORED", &format!("{STORED_FILES_PATH}/v1"))]);
+}
