@@ -66,7 +66,7 @@ pub(super) struct LogView {
 }
 
 impl LogView {
-    pub(super) fn from_checkpoint<R: Record>(checkpoint: Vec<R>) -> Self {
+    pub(super) fn from_checkpoint<R: BackupRecord>(checkpoint: Vec<R>) -> Self {
         let mut view = Self::default();
         for record in checkpoint {
             record.add_to(&mut view);
@@ -97,20 +97,20 @@ impl LogView {
 }
 
 /// A log record of a protocol that supports backups.
-pub(super) trait Record: Serialize + DeserializeOwned {
+pub(super) trait BackupRecord: Serialize + DeserializeOwned {
     /// Replays `log` as `node` would after a restart, and returns the resulting checkpoint. The cluster's members don't
     /// affect the result.
-    fn checkpoint(node: NodeId, log: Vec<Self>) -> Vec<Self>;
+    fn replay_to_checkpoint(node: NodeId, log: Vec<Self>) -> Vec<Self>;
 
     /// Updates `view` with this checkpoint record.
     fn add_to(self, view: &mut LogView);
 
     /// The log with which each node of a restored cluster starts.
-    fn restored(content: &Content) -> Vec<Self>;
+    fn initial_log(content: &Content) -> Vec<Self>;
 }
 
-impl Record for MultiRecord {
-    fn checkpoint(node: NodeId, log: Vec<Self>) -> Vec<Self> {
+impl BackupRecord for MultiRecord {
+    fn replay_to_checkpoint(node: NodeId, log: Vec<Self>) -> Vec<Self> {
         let mut replica = paxos_multi::Replica::new(node, single_node_quorums(node), Options::default());
         for record in log {
             replica.replay(if let Self::SnapshotAndMembers(part, _) = record { Self::Snapshot(part) } else { record });
@@ -132,14 +132,14 @@ impl Record for MultiRecord {
         }
     }
 
-    fn restored(content: &Content) -> Vec<Self> {
+    fn initial_log(content: &Content) -> Vec<Self> {
         let entries = content.entries_to_restore().map(|(slot, entry)| Self::Learned(slot, entry));
         content.snapshot_parts().map(Self::Snapshot).chain(entries).collect()
     }
 }
 
-impl Record for RaftRecord {
-    fn checkpoint(node: NodeId, log: Vec<Self>) -> Vec<Self> {
+impl BackupRecord for RaftRecord {
+    fn replay_to_checkpoint(node: NodeId, log: Vec<Self>) -> Vec<Self> {
         let mut replica = raft::Replica::new(node, single_node_quorums(node), Options::default());
         for record in log {
             replica.replay(match record {
@@ -160,7 +160,7 @@ impl Record for RaftRecord {
     }
 
     /// Every node starts with these entries, so the first leader commits them.
-    fn restored(content: &Content) -> Vec<Self> {
+    fn initial_log(content: &Content) -> Vec<Self> {
         let term = Term(1);
         let entries = content.entries_to_restore().map(|(slot, entry)| Self::Appended(slot, term, entry));
         let parts = content.snapshot_parts().map(|part| Self::Snapshot(term, part));

@@ -7,7 +7,7 @@ use paxos_kv::Reply;
 use paxos_messages::Bytes;
 use paxos_node::{Client, ClientError};
 
-use super::content::{LogView, Record};
+use super::content::{BackupRecord, LogView};
 use crate::operator::wire::{Question, WireRequest, unpack};
 
 /// A channel for sending requests to the node that is being backed up.
@@ -64,7 +64,7 @@ impl BackupSource for RemoteNode {
 }
 
 /// Downloads and decodes all of the node's records.
-pub(super) fn receive_records<R: Record>(node: &mut dyn BackupSource) -> Result<LogView, ClientError> {
+pub(super) fn receive_records<R: BackupRecord>(node: &mut dyn BackupSource) -> Result<LogView, ClientError> {
     let bytes = match download_pages(node, MAX_PAGES_IN_FLIGHT) {
         // A node that is short of memory drops some responses, but never the only one on a connection.
         Err(ClientError::Withheld) => download_pages(node, 1),

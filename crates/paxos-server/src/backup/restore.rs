@@ -14,7 +14,7 @@ use paxos_process::NodeId;
 use paxos_quorums::{Quorums, Rule};
 
 use super::{
-    content::{MultiRecord, RaftRecord, Record as _},
+    content::{BackupRecord as _, MultiRecord, RaftRecord},
     error::BackupError,
     file::Backup,
 };
@@ -55,8 +55,8 @@ impl Backup {
 
         let owner = identity(&protocol_id(protocol, summary.machine.as_deref()), node, cluster, quorums);
         match protocol {
-            Protocol::Multi => self.seed().create(directory, owner, members, MultiRecord::restored(&self.content)),
-            Protocol::Raft => self.seed().create(directory, owner, members, RaftRecord::restored(&self.content)),
+            Protocol::Multi => self.seed().create(directory, owner, members, MultiRecord::initial_log(&self.content)),
+            Protocol::Raft => self.seed().create(directory, owner, members, RaftRecord::initial_log(&self.content)),
             _ => return Err(BackupError::Protocol),
         }?;
 

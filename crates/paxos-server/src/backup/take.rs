@@ -13,7 +13,7 @@ use paxos_node::{Address, Client, ClientError, OldCopy, Store};
 use paxos_process::NodeId;
 
 use super::{
-    content::{LogView, MultiRecord, RaftRecord, Record},
+    content::{BackupRecord, LogView, MultiRecord, RaftRecord},
     error::BackupError,
     file::Backup,
     receive::{BackupSource, RemoteNode, receive_records},
@@ -101,8 +101,8 @@ impl Backup {
     ///
     /// Fails if the store doesn't support backups, if the node is running, or if its log is missing, empty or damaged.
     pub fn of_directory(directory: impl AsRef<Path>) -> Result<Self, BackupError> {
-        fn replay<R: Record>(directory: &Path, node: NodeId) -> Result<LogView, BackupError> {
-            Ok(LogView::from_checkpoint(R::checkpoint(node, Store::read(directory)?)))
+        fn replay<R: BackupRecord>(directory: &Path, node: NodeId) -> Result<LogView, BackupError> {
+            Ok(LogView::from_checkpoint(R::replay_to_checkpoint(node, Store::read(directory)?)))
         }
 
         let directory = directory.as_ref();

@@ -207,7 +207,8 @@ pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Op
             Ok(Reply::Members(report)) => Some(report.configuration.clone()),
             _ => None,
         });
-        // On a tie, the last candidate wins. The search therefore ends once no node knows a later change.
+        // Among equally new memberships, the last one wins. Putting the one that is already known last makes the search
+        // end once no node knows a later change.
         let candidate = tool::newest_configuration(reported_memberships.chain(newest_membership.clone()));
         let Some(membership) = candidate.filter(|candidate| newest_membership.as_ref() != Some(candidate)) else {
             return (inspected, newest_membership);
@@ -250,7 +251,8 @@ pub(crate) fn responding_nodes(inspected: &Inspected) -> NodeSet {
 pub fn strays(config: &Config, inspected: &Inspected, deadline: Instant) -> BTreeMap<NodeId, String> {
     let query_deadline = deadline.min(Instant::now() + node_timeout(config));
     let query_strays = |node| {
-        // Skip older versions, whose handshake has no run number, because they would log this request as an error.
+        // Skip nodes whose handshake has no incarnation number. Older versions don't send one, and would log this
+        // request as an error.
         let mut operator =
             connect(config, node, query_deadline).ok().filter(|client| client.fingerprint().run().is_some())?;
         unpack::<MisaddressedNodes>(&operator.ask(&Question::Strays.into(), query_deadline).ok()?).ok()

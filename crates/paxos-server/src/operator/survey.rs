@@ -99,11 +99,11 @@ impl Handshakes {
     /// Binds `config` to the cluster that responded, or returns the reason why no cluster could be identified. Also
     /// raises the timeout for each attempt if the nodes are far away.
     pub(crate) fn bind(&self, config: &mut Config) -> Result<(), String> {
-        let belief = self.survey.trusted_cluster()?;
+        let trusted_cluster = self.survey.trusted_cluster()?;
         let min_latency =
             self.results.iter().flatten().map(|contact| contact.latency).min().expect("a belief needs an answer");
         config.attempt = config.attempt.max(3 * min_latency);
-        config.key = Some(Key::bound(config.key.take(), belief));
+        config.key = Some(Key::bound(config.key.take(), trusted_cluster));
         Ok(())
     }
 }

@@ -173,9 +173,9 @@ pub fn not_with_the_terminal() {
     }
 }
 
-/// Like [`not_with_the_terminal`], but also ignores SIGHUP if the process has no terminal. For such a node, the signal
-/// comes from a hook that has renewed certificates or rotated logs. The node doesn't need a signal for either, and if
-/// it stopped, a service manager wouldn't restart it.
+/// Like [`not_with_the_terminal`], but for a node, which also ignores SIGHUP if it has no terminal. In that case, the
+/// signal comes from a hook that has renewed certificates or rotated logs. The node doesn't need a signal for either,
+/// and if it stopped, a service manager wouldn't restart it.
 pub(crate) fn ignore_hangup_if_detached() {
     not_with_the_terminal();
     #[cfg(unix)]

@@ -150,8 +150,8 @@ impl LineQueue {
 const MAX_QUEUED_LINES: usize = 1000;
 /// How long a log line waits for a slow reader. This is shorter than the other nodes' election timeout.
 const READER_TIMEOUT: Duration = Duration::from_millis(100);
-/// How many poll intervals `print` waits, which add up to 5 seconds. If the whole machine stalls, so does the writer
-/// thread. Counting intervals instead of measuring time means that such a stall uses up only one of them.
+/// `print` waits for at most this many poll intervals, or 5 seconds in total. If the whole machine stalls, so does the
+/// writer thread. Counting intervals instead of measuring time means that such a stall uses up only one of them.
 const MAX_PRINT_POLLS: u32 = 500;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 

@@ -30,11 +30,11 @@ struct Faulty(u64);
 #[derive(Serialize, Deserialize)]
 enum Command {
     Set(u64),
-    Increase,
+    Increment,
     /// Makes the log longer without changing the state.
     Pad(String),
     /// Nondeterministic: sets a different number on each node.
-    Draw,
+    Diverge,
     Sleep,
     /// This variant and the next two need a format that includes field names, so the log's encoding can't handle them.
     Optional {
@@ -58,13 +58,13 @@ impl StateMachine for Faulty {
         static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
         self.0 = match command {
             Command::Set(number) => number,
-            Command::Increase => self.0 + 1,
+            Command::Increment => self.0 + 1,
             Command::Pad(_) | Command::Optional { .. } | Command::Json(_) | Command::Flat { .. } => self.0,
             Command::Sleep => {
                 thread::sleep(Duration::from_millis(100));
                 self.0
             }
-            Command::Draw => NEXT_NUMBER.fetch_add(1, Relaxed),
+            Command::Diverge => NEXT_NUMBER.fetch_add(1, Relaxed),
         };
     }
 
@@ -106,7 +106,7 @@ async fn idle_nodes_report_divergence_until_their_states_match_again() {
     let configs = configs_with_metrics(&dir, |config| config);
     let nodes = start_all::<Faulty>(&configs).await;
 
-    for (command, diverged_peers) in [(Command::Draw, 2), (Command::Set(1), 0)] {
+    for (command, diverged_peers) in [(Command::Diverge, 2), (Command::Set(1), 0)] {
         nodes[0].apply(command).await.unwrap();
         wait_until(async || nodes.iter().all(|node| read_metric(node, DIVERGED_PEERS_METRIC) == diverged_peers)).await;
         let is_expected = |comparison: Comparison| {
@@ -128,15 +128,15 @@ async fn nodes_compare_states_during_writes_and_after_a_restart() {
 
     // The nodes keep comparing their states, and don't raise a false alarm.
     wait_until(async || {
-        nodes[0].apply(Command::Increase).await.unwrap();
+        nodes[0].apply(Command::Increment).await.unwrap();
         assert!(nodes.iter().all(|node| read_metric(node, DIVERGED_PEERS_METRIC) == 0));
         nodes.iter().all(|node| read_metric(node, "paxos_state_compared_slot") > slot.0)
     })
     .await;
 
-    nodes[0].apply(Command::Draw).await.unwrap();
+    nodes[0].apply(Command::Diverge).await.unwrap();
     wait_until(async || {
-        nodes[0].apply(Command::Increase).await.unwrap();
+        nodes[0].apply(Command::Increment).await.unwrap();
         nodes.iter().all(|node| read_metric(node, DIVERGED_PEERS_METRIC) == 2)
     })
     .await;
@@ -147,7 +147,8 @@ async fn nodes_compare_states_during_writes_and_after_a_restart() {
 async fn a_node_detects_that_the_majority_was_rolled_back() {
     let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
 
-    // In Multi-Paxos, the majority can fetch from the third node any lost slots that it hasn't decided a second time.
+    // In Multi-Paxos, the majority fetches the lost slots from the third node, except for those in which it has already
+    // chosen a new value.
     let multi_configs = configs_with_metrics(&dirs[0], |config| config);
     let (_majority, third_node) = roll_back_majority(&multi_configs, 0).await;
     let third_node = third_node.unwrap();
@@ -175,7 +176,7 @@ async fn a_node_detects_that_the_majority_was_rolled_back() {
 async fn roll_back_majority(configs: &[Config], padding_bytes: usize) -> ([Node; 2], Result<Node, NodeError>) {
     let nodes = start_all::<Faulty>(configs).await;
     for node in &nodes {
-        node.apply(Command::Increase).await.unwrap();
+        node.apply(Command::Increment).await.unwrap();
     }
 
     let files = configs[..2].iter().flat_map(|config| fs::read_dir(config.data()).unwrap());

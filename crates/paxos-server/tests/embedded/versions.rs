@@ -89,9 +89,9 @@ impl StateMachine for Account {
 
 /// A changed state machine whose author forgot to raise `VERSION`. It has the new command, and a new field of type `F`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Forgotten<F>(v1::Account, F);
+struct Unversioned<F>(v1::Account, F);
 
-impl<F> StateMachine for Forgotten<F>
+impl<F> StateMachine for Unversioned<F>
 where
     F: paxos_process::Value + Default + Serialize + serde::de::DeserializeOwned + Send + Sync + 'static,
 {
@@ -197,21 +197,21 @@ async fn forgetting_to_raise_the_version_does_not_stop_running_nodes() {
 
     // If the state has a new field, the node refuses to start.
     drop(first);
-    let error = start::<Forgotten<u64>>(&configs[0]).await.unwrap_err();
+    let error = start::<Unversioned<u64>>(&configs[0]).await.unwrap_err();
     let is_explained = |text: &str| text.contains("a field was added") && text.contains("raise VERSION");
     assert!(matches!(&error, NodeError::ForeignData(text) if is_explained(text)), "{error}");
 
     // If only the commands have changed, the node starts, but the new command is rejected until all nodes know it.
-    let first = start::<Forgotten<()>>(&configs[0]).await.unwrap();
+    let first = start::<Unversioned<()>>(&configs[0]).await.unwrap();
     assert_refund_is_rejected(&first, &[2, 3]).await;
     third.shutdown().await.unwrap();
-    let _second: Replicated<Forgotten<()>> = restart(second, &configs[1]).await;
+    let _second: Replicated<Unversioned<()>> = restart(second, &configs[1]).await;
     assert_refund_is_rejected(&first, &[3]).await;
-    let error = first.client().apply::<Forgotten<()>>(&Command::Refund(5)).await.unwrap_err();
+    let error = first.client().apply::<Unversioned<()>>(&Command::Refund(5)).await.unwrap_err();
     assert!(error.to_string().contains("raise VERSION"), "{error}");
     assert_eq!(first.apply(Command::Pay(10)).await, Ok(110));
 
-    let _third: Replicated<Forgotten<()>> = restart(third, &configs[2]).await;
+    let _third: Replicated<Unversioned<()>> = restart(third, &configs[2]).await;
     wait_until(async || first.apply(Command::Refund(5)).await == Ok(105)).await;
 }
 
@@ -225,7 +225,7 @@ async fn a_new_version_restores_a_backup_from_the_old_one() {
     old_node.backup(&file).await.unwrap();
 
     let config = restored_configs[0].clone().cluster("restored").start(Start::FromBackup(file));
-    let error = with_timeout(Replicated::<Forgotten<u64>>::start(config.clone())).await.unwrap_err();
+    let error = with_timeout(Replicated::<Unversioned<u64>>::start(config.clone())).await.unwrap_err();
     assert!(error.to_string().contains("raise VERSION"), "{error}");
 
     let restored_node = start_all::<Account>(&[config]).await.remove(0);

@@ -205,8 +205,8 @@ mod tests {
 
     #[test]
     fn a_caller_waits_only_for_a_node_that_may_have_just_started() {
-        // The three cases are a node that doesn't respond, a responding node at first, and a responding node after 3
-        // seconds.
+        // Each verdict is tried with a node that doesn't respond, and with a responding node both at the start and at
+        // the end of the grace period.
         let gives_up = |verdict| {
             [(false, 0), (true, 0), (true, 3)]
                 .map(|(is_responding, seconds)| should_give_up(verdict, is_responding, Duration::from_secs(seconds)))
