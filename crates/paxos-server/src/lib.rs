@@ -31,7 +31,7 @@
 //!
 //! A node's decision logic is pure and lives in `paxos-host`. This crate gathers the inputs for those decisions and
 //! acts on the results. Each folder in the table depends only on the folders below it. To read the source, start with
-//! `start/life.rs`.
+//! `start/lifecycle.rs`.
 //!
 //! | folder | contents |
 //! |---|---|
@@ -117,7 +117,7 @@ pub const IS_OPTIMISED: bool = !matches!(env!("OPT_LEVEL").as_bytes(), b"0" | b"
 #[command(after_help = tools::command_line::as_called(AFTER_HELP), subcommand_negates_reqs = true)]
 pub struct Node {
     #[command(subcommand)]
-    other: Option<NodeSubcommand>,
+    subcommand: Option<NodeSubcommand>,
     #[command(flatten)]
     flags: Flags,
 }
@@ -200,7 +200,7 @@ impl Node {
     /// Runs the `basic` subcommand if it was given, and otherwise starts a store node with `run`. `machine` is the
     /// state machine's name, or `None` for the key-value store.
     fn dispatch(self, machine: Option<&str>, run: fn(Host) -> Result<(), NodeError>) -> anyhow::Result<ExitCode> {
-        match self.other {
+        match self.subcommand {
             // Options before `basic` configure the store. A single-decree node would ignore them and accept connections
             // from anyone.
             Some(NodeSubcommand::Basic(_)) if self.flags.has_credentials() => Ok(args::usage(

@@ -20,10 +20,10 @@ use crate::{
     os::{ending::StopMode, threads::spawn},
 };
 
-/// Stops a node, first [transferring its leadership](transfer_leadership) if `haste` allows. The transfer is limited to
-/// two election timeouts, using the longer of `election_timeout` and the timeout that the node's links and disks need.
-pub(crate) fn stop_node(monitor: &Monitor, handle: Arc<dyn StoreHandle>, election_timeout: Duration, haste: StopMode) {
-    if haste == StopMode::Graceful {
+/// Stops a node. A graceful stop first [transfers its leadership](transfer_leadership). The transfer is limited to two
+/// election timeouts, using the longer of `election_timeout` and the timeout that the node's links and disks need.
+pub(crate) fn stop_node(monitor: &Monitor, handle: Arc<dyn StoreHandle>, election_timeout: Duration, mode: StopMode) {
+    if mode == StopMode::Graceful {
         let monitor = monitor.clone();
         let handle = Arc::clone(&handle);
         let election_timeout = election_timeout.max(handle.stats().delay().timeout());

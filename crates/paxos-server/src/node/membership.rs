@@ -107,7 +107,7 @@ impl Membership {
     /// Updates the roster from the process's `active` configuration. If `chosen` is new, also logs it, writes it to the
     /// members file and reports it to the node's owner.
     fn apply(&self, active: &Configuration, chosen: Option<Configuration>) {
-        let Tasks { has_changed, to_store: store } = {
+        let Tasks { has_changed, to_store } = {
             let mut state = self.state(); // always locked before the roster
             self.roster.modify(|roster| state.update(active, chosen, roster))
         };
@@ -115,7 +115,7 @@ impl Membership {
             known_nodes.members_have_changed();
         }
 
-        let Some(mut configuration) = store else { return };
+        let Some(mut configuration) = to_store else { return };
         info!(target: "paxos::node", node = %self.node, "{}", describe_configuration(&configuration));
         let initial_quorums = self.state().founding_members().quorums;
         if let Err(error) = update_members(&self.members_file, &initial_quorums, &configuration) {
@@ -132,13 +132,13 @@ impl Membership {
             report,
             connected_peers(counts),
             &self.roster.snapshot(),
-            &self.reachability.strays(),
+            &self.reachability.misaddressed_nodes(),
         );
     }
 
     /// Sets each member's address in `configuration` to the one that clients should use.
     pub(crate) fn resolve_addresses(&self, configuration: &mut Configuration) {
-        self.state().publish_addresses(configuration, &self.roster.snapshot(), &self.reachability.strays());
+        self.state().publish_addresses(configuration, &self.roster.snapshot(), &self.reachability.misaddressed_nodes());
     }
 
     /// Returns the response to `Ask::Founding`, which holds the cluster's initial members and its protocol.

@@ -83,9 +83,9 @@ impl Monitor {
     /// client.
     pub(crate) fn check_change(&self, report: Report, next_members: &Members) -> Option<Reply> {
         let MonitorState { meter, gate, stats, started } = &mut *self.lock();
-        let refusal =
+        let rejection =
             gate.check(next_members, report, meter, &current_links(stats.as_ref()), started.elapsed()).err()?;
-        Some(match refusal {
+        Some(match rejection {
             ChangeRejection::NotLeader(leader) => Reply::NotLeader { leader },
             ChangeRejection::Objection(objection) => Reply::Objection(objection),
             ChangeRejection::Busy => Reply::Busy,

@@ -1,5 +1,5 @@
 //! The interface between a node and its *owner*, the code that started it. The owner is the only difference between a
-//! standalone node (`program/process.rs`) and one that is embedded in another program
+//! standalone node (`program/standalone.rs`) and one that is embedded in another program
 //! (`embedded/replicated/reports.rs`).
 
 use std::{any::Any, net::SocketAddr, path::Path, sync::Arc};
@@ -39,7 +39,7 @@ pub(crate) trait Owner: Send + Sync {
     ) -> Result<Box<dyn Any>, NodeError>;
 
     /// Called once the node is listening on all its addresses.
-    fn on_ready(&self, on_ready: &ReadyInfo<'_>);
+    fn on_ready(&self, info: &ReadyInfo<'_>);
 
     /// Called when the user has asked the node to stop. The node keeps running until the owner calls `stop`.
     fn before_stop(&self, stop: Box<dyn FnOnce() + Send>) {
@@ -65,10 +65,10 @@ pub(crate) trait Owner: Send + Sync {
 /// protocols.
 pub(crate) trait StoreHandle: Send + Sync {
     /// Submits a request as if it came from a client.
-    fn submit(&self, submit: WireRequest) -> Result<oneshot::Receiver<Reply>, AskError>;
+    fn submit(&self, request: WireRequest) -> Result<oneshot::Receiver<Reply>, AskError>;
 
     /// Submits a request whose size is `bytes`, which may be larger than a frame.
-    fn submit_sized(&self, ask: WireRequest, bytes: usize) -> Result<oneshot::Receiver<Reply>, AskError>;
+    fn submit_sized(&self, request: WireRequest, bytes: usize) -> Result<oneshot::Receiver<Reply>, AskError>;
 
     /// Calls `visit` with the store's state on the node's thread.
     fn visit(&self, visit: StateVisitor) -> Result<(), AskError>;

@@ -1,8 +1,8 @@
 //! Checks that the members can be reached at their addresses, by opening test connections (*calls*) to them. The
 //! decision logic is in `paxos_host::reachability`.
 //!
-//! The leader has the voters make these calls before a membership change. Each node also regularly looks for *strays*,
-//! which are members that respond at a different address from their registered one.
+//! The leader has the voters make these calls before a membership change. Each node also regularly looks for
+//! *misaddressed* members, which respond at a different address from their registered one.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -44,7 +44,7 @@ pub(crate) struct Reachability {
     checks: Jobs<ReachabilityCheck, Option<Objection>>,
     /// The running and recent calls that the leader has requested from this node.
     calls: Jobs<Calls, CallResults>,
-    strays: Mutex<MisaddressedNodes>,
+    misaddressed: Mutex<MisaddressedNodes>,
     /// The result of the last check. Each new rejection is logged, because older clients cannot decode it.
     last_rejection: Mutex<Option<Objection>>,
 }
@@ -53,48 +53,49 @@ impl Reachability {
     pub(crate) fn new(settings: &Settings, roster: Roster) -> Arc<Self> {
         let node = settings.id;
         let own_address = roster.claimed(node).unwrap_or_else(|| settings.own_address.clone());
-        let target = target_options_for(settings, &own_address.to_string());
+        let target_options = target_options_for(settings, &own_address.to_string());
 
         Arc::new(Self {
             node,
             cluster: settings.cluster.clone(),
-            target_options: target,
+            target_options,
             key: settings.for_client().1.key,
             roster,
             stats: OnceLock::new(),
             checks: Jobs::new(),
             calls: Jobs::new(),
-            strays: Mutex::default(),
+            misaddressed: Mutex::default(),
             last_rejection: Mutex::default(),
         })
     }
 
-    /// Starts a thread that looks for strays until this value is dropped.
+    /// Starts a thread that looks for misaddressed members until this value is dropped.
     pub(crate) fn start(self: &Arc<Self>, stats: &Stats) -> io::Result<()> {
         self.stats.get_or_init(|| stats.clone());
         let weak_self = Arc::downgrade(self);
-        let watch_strays = move || {
-            while weak_self.upgrade().map(|this| this.refresh_strays()).is_some() {
-                thread::sleep(STRAY_CHECK_INTERVAL);
+        let check_periodically = move || {
+            while weak_self.upgrade().map(|this| this.check_addresses()).is_some() {
+                thread::sleep(ADDRESS_CHECK_INTERVAL);
             }
         };
-        spawn("addresses", watch_strays)
+        spawn("addresses", check_periodically)
     }
 
-    /// Returns the known strays, except those whose address has since been corrected.
-    pub(crate) fn strays(&self) -> MisaddressedNodes {
+    /// Returns the known misaddressed members, except those whose address has since been corrected.
+    pub(crate) fn misaddressed_nodes(&self) -> MisaddressedNodes {
         let roster = self.roster.snapshot();
-        still_misaddressed(&self.strays.lock().expect("the lock is never poisoned"), &roster)
+        still_misaddressed(&self.misaddressed.lock().expect("the lock is never poisoned"), &roster)
     }
 
-    /// Looks for strays, and logs a warning for each new one.
-    fn refresh_strays(&self) {
-        let previous_strays = self.strays();
+    /// Looks for misaddressed members, and logs a warning for each new one.
+    fn check_addresses(&self) {
+        let previously_misaddressed = self.misaddressed_nodes();
         let roster = self.roster.snapshot();
         let peers = self.peers().map(|(node, _)| node).collect();
-        let strays = find_misaddressed_nodes(peers, self.connected_peers(), &roster, |address| self.call(address));
+        let misaddressed =
+            find_misaddressed_nodes(peers, self.connected_peers(), &roster, |address| self.call(address));
 
-        for (node, claimed) in strays.iter().filter(|(node, _)| !previous_strays.contains_key(node)) {
+        for (node, claimed) in misaddressed.iter().filter(|(node, _)| !previously_misaddressed.contains_key(node)) {
             let published = roster.published_address(*node).expect("a stray has an address");
             warn!(
                 target: "paxos::node", node = %self.node,
@@ -104,7 +105,7 @@ impl Reachability {
             );
         }
 
-        *self.strays.lock().expect("the lock is never poisoned") = strays;
+        *self.misaddressed.lock().expect("the lock is never poisoned") = misaddressed;
     }
 
     /// Checks the addresses in a membership change, and returns the reason to reject it, if any. Returns `InProgress`
@@ -139,7 +140,7 @@ impl Reachability {
                 self.request_calls(node, &calls).map_err(|error| error.to_string())
             }
         });
-        check.objection(&results, &self.roster.snapshot(), &self.strays(), |address| self.call(address))
+        check.objection(&results, &self.roster.snapshot(), &self.misaddressed_nodes(), |address| self.call(address))
     }
 
     /// Asks `peer` to make the calls and waits for the results. An older version can only report its connections.
@@ -206,5 +207,5 @@ impl Reachability {
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(6);
 /// How often to ask a peer whether its calls have finished.
 const CALL_POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// How often to look for strays.
-const STRAY_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// How often to look for misaddressed members.
+const ADDRESS_CHECK_INTERVAL: Duration = Duration::from_millis(500);

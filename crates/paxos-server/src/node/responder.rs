@@ -138,7 +138,8 @@ impl<P: StoreNode> Answers<P> for Responder {
                 pack(&self.membership.as_ref().and_then(|membership| membership.reachability.poll_calls(calls)))
             }
             Question::Strays => {
-                pack(&self.membership.as_ref().map(|membership| membership.reachability.strays()).unwrap_or_default())
+                let nodes = self.membership.as_ref().map(|membership| membership.reachability.misaddressed_nodes());
+                pack(&nodes.unwrap_or_default())
             }
             Question::Program => pack(&self.program),
             Question::Versions => pack(&self.program.as_ref().zip(process.comparable()).map(|(program, state)| {

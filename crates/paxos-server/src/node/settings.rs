@@ -94,10 +94,10 @@ impl Settings {
         })
     }
 
-    /// Returns a copy of these settings in which `guide` is an additional peer, as if `--peers` listed it.
-    pub(crate) fn with_guide(&self, guide: Option<&DiscoveredPeer>) -> Result<Self, NodeError> {
+    /// Returns a copy of these settings with `discovered_peer` added, as if `--peers` listed it.
+    pub(crate) fn with_discovered_peer(&self, discovered_peer: Option<&DiscoveredPeer>) -> Result<Self, NodeError> {
         let mut peers = self.peers.clone();
-        if let Some((node, address)) = guide {
+        if let Some((node, address)) = discovered_peer {
             peers.insert(*node, parse_address(*node, address).map_err(NodeError::Config)?);
         }
         Ok(Self { peers, ..self.clone() })

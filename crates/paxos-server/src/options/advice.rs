@@ -36,7 +36,7 @@ impl Advice<'_> {
             StoreError::Wal(WalError::Corrupt { .. } | WalError::Missing { .. }) => {
                 NodeError::DamagedData(with_damaged_log_advice(&error.to_string(), &self.data_loss_advice()))
             }
-            // The identities differ only in their membership, and in its set of nodes rather than just its quorums.
+            // Only the membership differs, and it lists different nodes rather than just different quorums.
             StoreError::Foreign { found, expected, .. }
                 if self.protocol.has_leader()
                     && found.membership.split(' ').next() != expected.membership.split(' ').next()
@@ -76,8 +76,8 @@ impl Advice<'_> {
         }
     }
 
-    /// Explains what to do with a node whose data is unusable. The text completes a `help:` line that starts with "if
-    /// …,".
+    /// Explains what to do with a node whose data is unusable. The text completes a line that starts with
+    /// `help: if …,`.
     pub(crate) fn data_loss_advice(&self) -> String {
         let directory = self.directory.display();
         match (self.protocol.recalls(), self.knows_peers) {
@@ -127,8 +127,8 @@ impl Advice<'_> {
             "{} found no data in {}{new_cluster_help}\n\
              help: if the data is in another directory, pass that directory to --data. If it is on a disk that isn't \
              mounted, mount that disk\n\
-             note: if the data is lost, this node {MUST_STAY_DOWN_ERROR}, because {} can't recover its votes. If the node \
-             ran without them, it could vote twice and {risk}{}",
+             note: if the data is lost, this node {MUST_STAY_DOWN_ERROR}, because {} can't recover its votes. If the \
+             node ran without them, it could vote twice and {risk}{}",
             self.node,
             self.directory.display(),
             self.protocol.title(),

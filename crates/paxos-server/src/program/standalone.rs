@@ -68,10 +68,10 @@ impl Flags {
 
                 let stopping = ShutdownSignal::listen(stop_with_stdin)?;
                 let owner = Arc::new(StandaloneOwner { id, format, client_server });
-                let evidence = settings.disagreement_guard();
+                let disagreement_guard = settings.disagreement_guard();
                 ending::install_panic_hook(Box::new(move |message| {
                     record_panic_cause(message);
-                    evidence.handle_panic(message)
+                    disagreement_guard.handle_panic(message)
                 }));
 
                 run_node(Host { settings, stopping, owner }, &options)

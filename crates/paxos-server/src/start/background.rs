@@ -19,7 +19,7 @@ use crate::{
     },
     operator::wire::WireRequest,
     start::{
-        discovery::{PeerDiscovery, WatchThread},
+        discovery::{PeerDiscovery, WatchdogThread},
         facts,
         host::Host,
     },
@@ -29,7 +29,7 @@ use crate::{
 #[derive(Default)]
 pub(super) struct BackgroundTasks {
     /// The thread that investigates why the node has no leader.
-    watch_thread: Option<WatchThread>,
+    watchdog_thread: Option<WatchdogThread>,
     /// Values that keep the other tasks running until they are dropped.
     guards: Vec<Box<dyn Any>>,
 }
@@ -57,11 +57,11 @@ impl BackgroundTasks {
             self.guards.push(Box::new(survey_thread));
         }
         if let Some(roster) = roster {
-            let watch = LeaderWatchdog::new(facts::start_options(settings), run);
+            let watchdog = LeaderWatchdog::new(facts::start_options(settings), run);
             let known_nodes = responder.membership.as_ref().and_then(|membership| membership.known_nodes.clone());
-            let watch_thread =
-                PeerDiscovery::new(settings).spawn_watch(watch, Arc::clone(&handle), roster, known_nodes);
-            self.watch_thread = Some(watch_thread.map_err(NodeError::from_thread_spawn)?);
+            let watchdog_thread =
+                PeerDiscovery::new(settings).spawn_watchdog(watchdog, Arc::clone(&handle), roster, known_nodes);
+            self.watchdog_thread = Some(watchdog_thread.map_err(NodeError::from_thread_spawn)?);
         }
 
         register_stop_handler(host, responder.monitor.clone(), Arc::clone(&handle));
@@ -75,9 +75,9 @@ impl BackgroundTasks {
         settings.config.metrics.map(serve_metrics).transpose().map_err(NodeError::from_server)
     }
 
-    /// Stops the tasks. If the watch thread stopped the node, returns the peer's reply that caused it.
+    /// Stops the tasks. If the watchdog thread stopped the node, returns the peer's reply that caused it.
     pub(super) fn finish(self) -> Option<PeerStatus> {
-        self.watch_thread?.into_contradiction()
+        self.watchdog_thread?.into_contradiction()
     }
 }
 
@@ -88,10 +88,10 @@ fn register_stop_handler(host: &Host, monitor: Monitor, handle: Arc<dyn StoreHan
     // Use a weak reference, because an embedded node's handle keeps `stopping` alive after the node has stopped.
     let owner = Arc::downgrade(&host.owner);
 
-    host.stopping.set_stop_handler(move |haste| {
+    host.stopping.set_stop_handler(move |mode| {
         let monitor = monitor.clone();
         let handle = Arc::clone(&handle);
-        let stop = move || leadership_transfer::stop_node(&monitor, handle, election_timeout, haste);
+        let stop = move || leadership_transfer::stop_node(&monitor, handle, election_timeout, mode);
         match owner.upgrade() {
             Some(owner) => owner.before_stop(Box::new(stop)),
             None => stop(),

@@ -41,13 +41,13 @@ pub(super) struct PeerDiscovery {
     data_dir: PathBuf,
 }
 
-/// Stops the thread started by [`PeerDiscovery::spawn_watch`] when dropped.
-pub(super) struct WatchThread {
+/// Stops the thread started by [`PeerDiscovery::spawn_watchdog`] when dropped.
+pub(super) struct WatchdogThread {
     _stop_sender: mpsc::Sender<()>,
     contradiction: mpsc::Receiver<PeerStatus>,
 }
 
-impl WatchThread {
+impl WatchdogThread {
     /// If the node was stopped because its initial members were incorrect, returns the peer's reply that revealed this.
     pub(super) fn into_contradiction(self) -> Option<PeerStatus> {
         self.contradiction.try_recv().ok()
@@ -73,14 +73,14 @@ impl PeerDiscovery {
         self.query_all(self.addresses.clone(), timeout).flatten()
     }
 
-    /// Drives `watch` on a new thread, to find out why the running node has no leader whenever that happens.
-    pub(super) fn spawn_watch(
+    /// Drives `watchdog` on a new thread. Whenever the running node has no leader, the thread tries to find out why.
+    pub(super) fn spawn_watchdog(
         self,
-        mut watch: LeaderWatchdog,
+        mut watchdog: LeaderWatchdog,
         handle: Arc<dyn StoreHandle>,
         roster: Roster,
         known_nodes: Option<KnownNodes>,
-    ) -> io::Result<WatchThread> {
+    ) -> io::Result<WatchdogThread> {
         let (stop_sender, stop_receiver) = mpsc::channel();
         let (contradiction_sender, contradiction) = mpsc::channel();
 
@@ -88,13 +88,13 @@ impl PeerDiscovery {
             while stop_receiver.recv_timeout(WATCHDOG_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 let reply = handle.submit(Ask::Status.into()).ok().and_then(|pending| pending.blocking_recv().ok());
                 let Some(Reply::Status(status)) = reply else { continue };
-                if !watch.tick(status.leader.is_some()) {
+                if !watchdog.tick(status.leader.is_some()) {
                     continue;
                 }
 
                 let round = self.query_round(&roster, status.applied.0 > 0);
                 let knows_peers = round.address_count > 0;
-                match watch.evaluate(&QueryRound {
+                match watchdog.evaluate(&QueryRound {
                     known_peers: known_nodes.as_ref().map(KnownNodes::met).unwrap_or_default(),
                     ..round
                 }) {
@@ -112,7 +112,7 @@ impl PeerDiscovery {
             }
         })?;
 
-        Ok(WatchThread { _stop_sender: stop_sender, contradiction })
+        Ok(WatchdogThread { _stop_sender: stop_sender, contradiction })
     }
 
     /// Queries every other node at its current address, and collects the replies and rejections.
@@ -189,9 +189,9 @@ impl PeerDiscovery {
                  this node permanently. Otherwise, correct --peers",
                 self.node
             ),
-            Warning::MissingPeers { rejections, has_silent_peers: are_silent } => {
+            Warning::MissingPeers { rejections, has_silent_peers } => {
                 let start_hint =
-                    if *are_silent && knows_peers { "Start the other nodes, or wait for them. " } else { "" };
+                    if *has_silent_peers && knows_peers { "Start the other nodes, or wait for them. " } else { "" };
                 rejections.iter().map(describe_rejection).collect::<String>() + start_hint + STALE_PEERS_ADVICE
             }
         }

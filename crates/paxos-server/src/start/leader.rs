@@ -30,14 +30,15 @@ pub(super) struct LeaderClient {
 }
 
 impl LeaderClient {
-    /// Creates a client for the node's known peers. `guide` is an extra peer that reported different initial members.
-    pub(super) fn new(settings: &Settings, guide: Option<&DiscoveredPeer>) -> Result<Self, NodeError> {
-        if let Some((peer, _)) = guide {
+    /// Creates a client for the node's known peers. `discovered_peer` is an extra peer that reported different initial
+    /// members.
+    pub(super) fn new(settings: &Settings, discovered_peer: Option<&DiscoveredPeer>) -> Result<Self, NodeError> {
+        if let Some((peer, _)) = discovered_peer {
             info!(target: "paxos::node", node = %settings.id, "{peer} reports different initial members, so this \
                                                                node is starting as if it had --join");
         }
 
-        let settings = settings.with_guide(guide)?;
+        let settings = settings.with_discovered_peer(discovered_peer)?;
         let (mut nodes, config) = settings.for_client();
         nodes.remove(&settings.id);
 
@@ -55,8 +56,8 @@ impl LeaderClient {
     }
 
     /// Sends a query to the leader and waits for the reply. Fails only if the user stops the node.
-    pub(super) fn query(&self, host: &Host, question: LeaderRequest) -> Result<LeaderResponse, NodeError> {
-        Ok(match self.run_unless_stopped(host, self.send_query(question))? {
+    pub(super) fn query(&self, host: &Host, request: LeaderRequest) -> Result<LeaderResponse, NodeError> {
+        Ok(match self.run_unless_stopped(host, self.send_query(request))? {
             Ok(reply) => reply,
             Err(ChangeError::Refused(Objection::Fixed)) => LeaderResponse::FixedMembership,
             Err(error) => LeaderResponse::Failed(error.to_string()),
@@ -86,8 +87,8 @@ impl LeaderClient {
         self.run_unless_stopped(host, async { sleep(RETRY_DELAY).await })
     }
 
-    async fn send_query(&self, question: LeaderRequest) -> Result<LeaderResponse, ChangeError> {
-        match question {
+    async fn send_query(&self, request: LeaderRequest) -> Result<LeaderResponse, ChangeError> {
+        match request {
             LeaderRequest::Members => Ok(LeaderResponse::Members(self.client.members().await?)),
             LeaderRequest::AnyCommand => {
                 // Any command will do, and its result doesn't matter.

@@ -3,7 +3,7 @@
 //!
 //! [`Host::run`] is the only function that starts a store node: `paxos node`, the coordination service and
 //! [`Replicated`](crate::Replicated) all call it. It makes no decisions of its own, and only executes the steps that
-//! [`start`] returns.
+//! [`next_step`] returns.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -75,7 +75,7 @@ struct Lifecycle {
     options: Options,
     disk: DiskState,
     /// The results of the startup steps so far.
-    answers: StepResults,
+    step_results: StepResults,
     /// The peers' replies that are still to come, once the peers have been queried.
     peer_replies: Option<Box<dyn Iterator<Item = PeerStatus>>>,
     leader_client: Option<LeaderClient>,
@@ -90,7 +90,7 @@ impl Lifecycle {
             host,
             options,
             disk,
-            answers: StepResults::default(),
+            step_results: StepResults::default(),
             peer_replies: None,
             leader_client: None,
             listen_address: None,
@@ -104,7 +104,7 @@ impl Lifecycle {
             // Execute startup steps until the node is ready to run.
             let mut opened_log = None;
             let (run, process) = loop {
-                match next_step(&self.options, &self.disk, &self.answers) {
+                match next_step(&self.options, &self.disk, &self.step_results) {
                     Step::FoundCluster(run) | Step::Resume(run) | Step::Join(run) => {
                         break (run, make(node, run.initial_members));
                     }
@@ -117,15 +117,15 @@ impl Lifecycle {
                             .as_mut()
                             .expect("a node waits only for the leader")
                             .wait_to_retry(&self.host, &reason)?;
-                        self.answers.leader_responses.clear();
+                        self.step_results.leader_responses.clear();
                     }
                     Step::Restore => self.restore_backup()?,
                     Step::QueryPeers(timeout) => self.receive_peer_reply(timeout),
-                    Step::QueryLeader(question, guide) => self.query_leader(question, guide.as_ref())?,
+                    Step::QueryLeader(request, peer) => self.query_leader(request, peer.as_ref())?,
                     Step::Open(plan) => {
                         let listen_address = self.apply_plan(&plan)?;
                         let log = OpenLog::<R>::open(&self.host, plan.startup_mode)?;
-                        self.answers.opened = Some(log.summary());
+                        self.step_results.opened = Some(log.summary());
                         opened_log = Some((log, listen_address));
                     }
                 }
@@ -141,7 +141,7 @@ impl Lifecycle {
                 NextAction::Recover(reason) => self.handle_data_loss(&reason),
                 NextAction::RemoveLog(peer) => {
                     let is_log_removed = OpenLog::<R>::remove_if_unused(&self.host)?;
-                    self.answers.note_contradiction(peer, is_log_removed);
+                    self.step_results.note_contradiction(peer, is_log_removed);
                 }
             }
         }
@@ -149,7 +149,7 @@ impl Lifecycle {
 
     fn restore_backup(&mut self) -> Result<(), NodeError> {
         restore_from_backup(&self.host.settings)?;
-        self.answers.note_restore(&self.disk);
+        self.step_results.note_restore(&self.disk);
         self.disk = facts::inspect_disk(&self.host.settings)?;
         Ok(())
     }
@@ -161,17 +161,21 @@ impl Lifecycle {
             .peer_replies
             .get_or_insert_with(|| Box::new(PeerDiscovery::new(&self.host.settings).discover(timeout)));
         match replies.next() {
-            Some(peer) => self.answers.peers.push(peer),
-            None => self.answers.is_peer_query_done = true,
+            Some(peer) => self.step_results.peers.push(peer),
+            None => self.step_results.is_peer_query_done = true,
         }
     }
 
-    fn query_leader(&mut self, question: LeaderRequest, guide: Option<&DiscoveredPeer>) -> Result<(), NodeError> {
+    fn query_leader(
+        &mut self,
+        request: LeaderRequest,
+        discovered_peer: Option<&DiscoveredPeer>,
+    ) -> Result<(), NodeError> {
         let client = match &mut self.leader_client {
             Some(client) => client,
-            vacant => vacant.insert(LeaderClient::new(&self.host.settings, guide)?),
+            vacant => vacant.insert(LeaderClient::new(&self.host.settings, discovered_peer)?),
         };
-        self.answers.leader_responses.push(client.query(&self.host, question)?);
+        self.step_results.leader_responses.push(client.query(&self.host, request)?);
         Ok(())
     }
 
@@ -183,7 +187,7 @@ impl Lifecycle {
         }
 
         self.leader_client = None;
-        let base_settings = self.host.settings.with_guide(plan.discovered_peer.as_ref())?;
+        let base_settings = self.host.settings.with_discovered_peer(plan.discovered_peer.as_ref())?;
         let settings = match &plan.report {
             Some(report) => {
                 let members_file =
@@ -214,7 +218,7 @@ impl Lifecycle {
             "this node has lost its data, so it is restarting to recover. To discard the existing cluster's data and \
              create a new cluster instead, start all nodes with empty directories"
         );
-        self.answers.note_loss();
+        self.step_results.note_loss();
     }
 
     /// Writes the marker that keeps this node from starting again, and returns the error to exit with.
@@ -227,8 +231,8 @@ impl Lifecycle {
         refusal_error(&self.host, Refusal::SecondCluster(reason))
     }
 
-    /// Adds advice to `error`. If the node can't listen because it was removed and a new member has taken its address,
-    /// this reports the removal instead.
+    /// Adds advice to `error`. If the node can't listen and a peer confirms that it was removed, this reports the
+    /// removal instead, because a later member may have taken over the address.
     fn explain_error(&self, error: NodeError) -> NodeError {
         let settings = &self.host.settings;
         let query_peers = || PeerDiscovery::new(settings).discover(REPLACEMENT_CHECK_TIMEOUT);

@@ -16,10 +16,10 @@ use crate::os::ending::ShutdownSignal;
 
 /// Returns the address to listen on. `own_address` is the address at which the `peers` reach this node.
 ///
-/// A name server may start later than the node, so this waits until the host name can be resolved, and calls
-/// `on_waiting` when the first lookup failure is reported. It returns `None` if the user stops the node in the
-/// meantime. However, if the first lookup succeeds, its result is always returned, so that a new node can record that
-/// it is new (see [`ShutdownSignal`]).
+/// A name server may start later than the node, so this waits until the host name can be resolved. It calls
+/// `on_waiting` the first time that a lookup fails or takes too long, and returns `None` if the user stops the node in
+/// the meantime. However, if the first lookup succeeds, its result is always returned, so that a new node can record
+/// that it is new (see [`ShutdownSignal`]).
 pub(crate) fn resolve(
     node: NodeId,
     own_address: &Address,

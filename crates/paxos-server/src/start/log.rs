@@ -18,20 +18,21 @@ pub(super) struct OpenLog<R: StoreNode> {
 }
 
 impl<R: StoreNode> OpenLog<R> {
-    /// Opens the log in the node's data directory. `beginning` specifies what an empty log means.
-    pub(super) fn open(host: &Host, beginning: Beginning) -> Result<Self, NodeError> {
+    /// Opens the log in the node's data directory. `startup_mode` specifies what an empty log means.
+    pub(super) fn open(host: &Host, startup_mode: Beginning) -> Result<Self, NodeError> {
         let settings = &host.settings;
         // Check again, because a disk may disappear while the node waits for peers or a name server.
         settings.expect_data()?;
 
         let last_write = last_write(&settings.data_dir);
-        let mut data = NodeData::open_with(&settings.data_dir, settings.identity(), beginning, Self::starts_recovery)
-            .map_err(|error| advice_for(settings, None).explain(error))
-            .inspect_err(|error| {
-                if let NodeError::DamagedData(_) = error {
-                    host.report_data_loss();
-                }
-            })?;
+        let mut data =
+            NodeData::open_with(&settings.data_dir, settings.identity(), startup_mode, Self::starts_recovery)
+                .map_err(|error| advice_for(settings, None).explain(error))
+                .inspect_err(|error| {
+                    if let NodeError::DamagedData(_) = error {
+                        host.report_data_loss();
+                    }
+                })?;
         data.store = data.store.long_past(settings.config.checkpoint_past);
 
         Ok(Self { data, last_write, was_connected: KnownNodes::exist_in(&settings.data_dir) })

@@ -74,7 +74,7 @@ pub(super) fn refusal_error(host: &Host, refusal: Refusal) -> NodeError {
 /// Builds the message for a node without data that finds a peer running a cluster with different initial members.
 fn different_initial_members_message(
     id: NodeId,
-    PeerStatus { node, address, initial_members: first, .. }: &PeerStatus,
+    PeerStatus { node, address, initial_members, .. }: &PeerStatus,
     remedy: Remedy,
 ) -> String {
     let advice = match remedy {
@@ -88,10 +88,10 @@ fn different_initial_members_message(
 
     format!(
         "{id} has no data, and {node} at {address} is already running a cluster with different initial members and \
-         quorums: {} {first}\n\
+         quorums: {} {initial_members}\n\
          help: if {id} should be part of that cluster, {advice}\n\
          help: otherwise, correct the addresses in --peers",
-        first.members()
+        initial_members.members()
     )
 }
 

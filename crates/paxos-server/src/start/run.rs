@@ -61,8 +61,8 @@ impl Host {
 
         let recovery = RecoveryTracker::from_records::<R>(&records);
         if recovery.is_recovering() {
-            let outlook = recovery_notice(settings.knows_peers());
-            warn!(target: "paxos::node", node = %settings.id, "this node is still recovering lost data: {outlook}");
+            let notice = recovery_notice(settings.knows_peers());
+            warn!(target: "paxos::node", node = %settings.id, "this node is still recovering lost data: {notice}");
         }
 
         let leases = open_leases(settings, was_connected)?;
@@ -110,8 +110,8 @@ impl Host {
 /// Puts `service` into recovery mode, in which it doesn't vote until all the other nodes have replied.
 pub(super) fn start_recovery<R: StoreNode>(settings: &Settings, service: R) -> R {
     let node = settings.id;
-    let outlook = recovery_notice(settings.knows_peers());
-    warn!(target: "paxos::node", %node, "assuming that this node has lost its data: {outlook}");
+    let notice = recovery_notice(settings.knows_peers());
+    warn!(target: "paxos::node", %node, "assuming that this node has lost its data: {notice}");
     service.without_memory(RandomState::new().hash_one(node)).expect("only a protocol with a recovery rule recovers")
 }
 

@@ -71,8 +71,8 @@ impl Visitor<String> for TransferScenario {
         let nodes: Vec<_> = members.iter().map(start_node).collect();
         let handles: Vec<_> = nodes.iter().map(Node::handle).collect();
         let (n1_handle, other_handles) = handles.split_at(1);
-        let stop_member = |id: NodeId, handle: &Handle<R, Responder>, haste| {
-            stop_node(&monitors[&id], Arc::new(handle.clone()), LONG_ELECTION_TIMEOUT, haste);
+        let stop_member = |id: NodeId, handle: &Handle<R, Responder>, mode| {
+            stop_node(&monitors[&id], Arc::new(handle.clone()), LONG_ELECTION_TIMEOUT, mode);
         };
 
         assert!(any_leads_within(n1_handle, LONG_ELECTION_TIMEOUT / 2));

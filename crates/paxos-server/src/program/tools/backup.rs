@@ -377,7 +377,7 @@ impl Description {
             "behind": summary.is_behind,
         });
 
-        let keys_text = keys.map(|keys_text| format!("Keys: {}. ", grouped(keys_text))).unwrap_or_default();
+        let keys_text = keys.map(|count| format!("Keys: {}. ", grouped(count))).unwrap_or_default();
         Ok(Self { fields, text: format!("{summary}\n{keys_text}Checksum: {checksum}"), checksum })
     }
 

@@ -387,9 +387,9 @@ impl Target {
         let handshakes =
             Handshakes::run(Survey::for_discovery(0..all_addresses.len(), self.0.deadline), &all_addresses, &config);
         let unbound_config = config.clone();
-        let _ = handshakes.bind(&mut config); // on failure, `roll` rejects every node for the same reason
+        let _ = handshakes.bind(&mut config); // on failure, `admit` rejects every node for the same reason
 
-        let mut roll = DiscoveredNodes::new(&handshakes.survey);
+        let mut discovered = DiscoveredNodes::new(&handshakes.survey);
         let mut silent = BTreeMap::new();
         let mut was_rejected = false;
         let mismatch = handshakes.results.iter().find_map(|result| result.as_ref().err()?.mismatch());
@@ -398,7 +398,8 @@ impl Target {
             let reason = match result {
                 Err(error) => describe_handshake_error(&error),
                 Ok(peer) => {
-                    match roll.admit(peer.node, &peer.address, &peer.fingerprint.claim(), peer.fingerprint.run()) {
+                    match discovered.admit(peer.node, &peer.address, &peer.fingerprint.claim(), peer.fingerprint.run())
+                    {
                         Ok(()) => {
                             config.nodes.insert(peer.node, peer.address);
                             continue;
