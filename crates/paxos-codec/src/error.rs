@@ -1,16 +1,16 @@
-//! The errors of this crate: for encoding a value, for decoding a value, and for splitting a stream into frames.
+//! The errors that can occur when encoding a value, decoding a value or splitting a stream into frames.
 
 use std::{error::Error, fmt};
 
 use crate::MAX_PAYLOAD;
 
-/// Why a value was not encoded.
+/// An error that occurred while encoding a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum EncodeError {
     /// The payload would be longer than [`MAX_PAYLOAD`].
     TooLong,
-    /// The format does not support the type. The text gives the reason.
+    /// The format doesn't support the value's type. The string gives the reason.
     Unsupported(String),
 }
 
@@ -25,25 +25,25 @@ impl fmt::Display for EncodeError {
 
 impl Error for EncodeError {}
 
-/// Why a payload was not decoded.
+/// An error that occurred while decoding a payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum DecodeError {
-    /// The payload is longer than [`MAX_PAYLOAD`]. It was not read.
+    /// The payload is longer than [`MAX_PAYLOAD`], so decoding wasn't attempted.
     TooLong {
         /// The length of the payload in bytes.
         length: usize,
     },
-    /// The payload ends inside the value.
+    /// The payload ends in the middle of the value.
     Truncated,
-    /// A length inside the payload announces more bytes than a payload can have.
+    /// A length prefix in the payload declares more bytes than any payload can hold.
     ClaimsTooMuch,
-    /// The value ends before the payload does.
+    /// The payload has extra bytes after the value.
     Trailing {
         /// The number of bytes after the value.
         unread: usize,
     },
-    /// The bytes are not a valid value of this type. The text gives the reason.
+    /// The bytes aren't a valid value of the expected type. The string gives the reason.
     Malformed(String),
 }
 
@@ -55,39 +55,40 @@ impl fmt::Display for DecodeError {
             Self::ClaimsTooMuch => write!(f, "the payload contains a length above the limit of {MAX_PAYLOAD} bytes"),
             Self::Trailing { unread: 1 } => write!(f, "the payload has 1 extra byte after the value"),
             Self::Trailing { unread } => write!(f, "the payload has {unread} extra bytes after the value"),
-            Self::Malformed(reason) => write!(f, "the payload is not a valid {EXPECTED_TYPE}: {reason}"),
+            Self::Malformed(reason) => write!(f, "the payload is not a valid {EXPECTED_TYPE_PHRASE}: {reason}"),
         }
     }
 }
 
 impl Error for DecodeError {}
 
-/// These words must not change. A node that can't decode a request sends this error to the client, and released
-/// versions of `paxos backup` look for them to recognise a node that is too old to send a backup.
-const EXPECTED_TYPE: &str = "value of the expected type";
+/// Part of the message for [`DecodeError::Malformed`], which must not change. A node that can't decode a request sends
+/// that message to the client, and released versions of `paxos backup` search it for this phrase to recognise a node
+/// that is too old to send a backup.
+const EXPECTED_TYPE_PHRASE: &str = "value of the expected type";
 
-/// Why a stream cannot be read any further. The beginning of the next frame is unknown, so close the connection and
-/// open a new one.
+/// An error that makes the rest of a stream unreadable. There is no way to tell where the next frame starts, so close
+/// the connection and open a new one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum FrameError {
-    /// The next bytes are not a frame. The other end probably uses another protocol.
+    /// The next bytes aren't a frame. The peer is probably using a different protocol.
     NotAFrame,
-    /// The other end uses another version of the format.
+    /// The peer uses a different version of the frame format.
     Version {
-        /// The version of the other end.
+        /// The peer's version.
         found: u8,
     },
-    /// The header is damaged.
+    /// The header doesn't match its checksum.
     HeaderChecksum,
-    /// The header announces a payload that is longer than allowed.
+    /// The header declares a payload that exceeds the length limit.
     TooLong {
-        /// The announced length, in bytes.
+        /// The declared length in bytes.
         length: u32,
-        /// The maximum length: [`MAX_PAYLOAD`], or a smaller value from [`Frames::limit`](crate::Frames::limit).
+        /// The maximum length: [`MAX_PAYLOAD`], or a lower limit set with [`Frames::limit`](crate::Frames::limit).
         longest: usize,
     },
-    /// The payload is damaged.
+    /// The payload doesn't match its checksum.
     PayloadChecksum,
 }
 

@@ -1,20 +1,21 @@
-//! Frames carry payloads on a byte stream. The header of a frame contains the length and the checksum of its payload.
+//! Writes frames and splits a byte stream back into their payloads. Each frame starts with a header that holds the
+//! payload's length and checksum.
 
 use serde::Serialize;
 
 use crate::{EncodeError, FrameError, MAX_PAYLOAD, encode};
 
-/// The length of the header before each payload, in bytes.
+/// The length of a frame's header in bytes.
 pub const FRAME_HEADER: usize = 16;
 
-/// The maximum length of a frame in bytes. [`Frames`] never stores more than this.
+/// The maximum length of a frame in bytes. [`Frames`] never buffers more than this.
 pub const MAX_FRAME: usize = FRAME_HEADER + MAX_PAYLOAD;
 
 /// Appends `value` to `out` as one frame. For a broadcast, encode the value once and send the same bytes to every peer.
 ///
 /// # Errors
 ///
-/// The same as for [`encode`]. `out` is then unchanged.
+/// Fails in the same cases as [`encode`], leaving `out` unchanged.
 pub fn encode_frame<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) -> Result<(), EncodeError> {
     let start = out.len();
     out.extend_from_slice(&[0; FRAME_HEADER]);
@@ -22,36 +23,37 @@ pub fn encode_frame<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) -> Resu
         out.truncate(start);
         return Err(error);
     }
+
     close_frame(&mut out[start..]);
     Ok(())
 }
 
-/// Writes the header of a frame. The header replaces the first [`FRAME_HEADER`] bytes of `frame`, and the bytes after
-/// it are the payload. The payload can be one value, or any other content that both ends agree on.
+/// Finishes a frame by filling in its header. The header overwrites the first [`FRAME_HEADER`] bytes of `frame`, and
+/// the remaining bytes are the payload. The payload can be a single value or anything else that both ends agree on.
 ///
 /// # Panics
 ///
-/// If there is no room for the header, or if the payload is longer than [`MAX_PAYLOAD`].
+/// If `frame` is shorter than a header, or if the payload is longer than [`MAX_PAYLOAD`].
 pub fn close_frame(frame: &mut [u8]) {
     let (header, payload) = frame.split_at_mut(FRAME_HEADER);
-    header.copy_from_slice(&Header::of(payload).to_bytes());
+    header.copy_from_slice(&Header::for_payload(payload).to_bytes());
 }
 
-/// Splits a byte stream into payloads. It does not read from the stream: you pass it the bytes that have arrived, in
-/// pieces of any size.
+/// An incremental decoder that splits a byte stream into payloads. It does no I/O itself: you pass it the bytes as they
+/// arrive, in chunks of any size.
 ///
-/// It stores at most one frame, and uses the same buffer for all frames. It allocates memory for a payload only after
-/// it has received a complete, undamaged header with an allowed length.
+/// The decoder holds at most one frame at a time and reuses its buffer. It allocates memory for a payload only after it
+/// has received a complete, intact header whose length is within the limit.
 #[derive(Debug)]
 pub struct Frames {
-    /// The bytes of the current frame that have arrived.
-    frame: Vec<u8>,
-    /// Whether the payload of the current frame has been returned. Then the next call of `pull` starts a new frame.
-    delivered: bool,
-    /// The error that made the stream unusable. Every later call returns it again.
-    lost: Option<FrameError>,
+    /// The bytes of the current frame that have arrived so far, including its header.
+    buffer: Vec<u8>,
+    /// Whether the current frame's payload has been returned, in which case the next call to `pull` starts a new frame.
+    is_delivered: bool,
+    /// The error that made the stream unreadable. Every later call to `pull` returns it.
+    error: Option<FrameError>,
     /// The maximum length of a payload, in bytes.
-    longest: usize,
+    max_length: usize,
 }
 
 impl Default for Frames {
@@ -61,92 +63,100 @@ impl Default for Frames {
 }
 
 impl Frames {
-    /// Creates a value that waits for the first frame. Does not allocate memory.
+    /// Creates a decoder that is ready for the first frame. Doesn't allocate.
     pub const fn new() -> Self {
-        Self { frame: Vec::new(), delivered: false, lost: None, longest: MAX_PAYLOAD }
+        Self { buffer: Vec::new(), is_delivered: false, error: None, max_length: MAX_PAYLOAD }
     }
 
-    /// Refuses payloads of more than `longest` bytes from now on, as soon as they are announced. Use this to give less
-    /// memory to connections that are not authenticated.
+    /// Limits payloads to `max_length` bytes from now on. A longer payload is rejected as soon as its header arrives.
+    /// Use this to restrict the memory that an unauthenticated connection can take up.
     ///
     /// # Panics
     ///
-    /// If `longest` is more than [`MAX_PAYLOAD`].
-    pub fn limit(&mut self, longest: usize) {
-        assert!(longest <= MAX_PAYLOAD, "the limit must not be higher than MAX_PAYLOAD");
-        self.longest = longest;
+    /// If `max_length` is greater than [`MAX_PAYLOAD`].
+    pub fn limit(&mut self, max_length: usize) {
+        assert!(max_length <= MAX_PAYLOAD, "the limit must not be higher than MAX_PAYLOAD");
+        self.max_length = max_length;
     }
 
-    /// Takes bytes from the front of `unread`, up to the end of the current frame, and returns the payload of this
-    /// frame.
+    /// Consumes bytes from the front of `unread`, up to the end of the current frame, and returns that frame's payload.
     ///
-    /// `Ok(None)` means that all bytes are used, and that the frame is not complete. Call this method again when more
-    /// bytes have arrived. One read can contain several frames, so call it in a loop until it returns `Ok(None)`. The
-    /// payload is valid until the next call.
+    /// `Ok(None)` means that all the bytes have been consumed without completing a frame, so call this method again
+    /// when more have arrived. A single read can contain several frames, so call it in a loop until it returns
+    /// `Ok(None)`. The payload is valid until the next call.
     ///
     /// # Errors
     ///
-    /// If the bytes are not a frame, or if the frame is damaged. The stream cannot be used any further: every later
-    /// call returns the same error.
+    /// If the bytes aren't a frame, or if the frame is corrupt. The error is permanent: every later call returns it
+    /// too.
     pub fn pull<'a>(&'a mut self, unread: &mut &[u8]) -> Result<Option<&'a [u8]>, FrameError> {
-        if let Some(error) = self.lost {
+        if let Some(error) = self.error {
             return Err(error);
         }
-        match self.fill(unread) {
-            Ok(true) => Ok(Some(&self.frame[FRAME_HEADER..])),
+
+        match self.fill_frame(unread) {
+            Ok(true) => Ok(Some(&self.buffer[FRAME_HEADER..])),
             Ok(false) => Ok(None),
             Err(error) => {
-                *self = Self { lost: Some(error), longest: self.longest, ..Self::new() };
+                *self = Self { error: Some(error), max_length: self.max_length, ..Self::new() };
                 Err(error)
             }
         }
     }
 
-    /// Whether a frame has started and is not complete. If the stream ends now, it was interrupted.
+    /// Whether a frame has been only partly received. If the stream ends at this point, it was truncated.
     pub fn is_mid_frame(&self) -> bool {
-        !self.delivered && !self.frame.is_empty()
+        !self.is_delivered && !self.buffer.is_empty()
     }
 
-    /// Moves the missing bytes of the current frame from `unread`. Returns true if the frame is then complete.
-    fn fill(&mut self, unread: &mut &[u8]) -> Result<bool, FrameError> {
-        if self.delivered {
-            self.frame.clear();
-            self.delivered = false;
+    /// Moves the current frame's missing bytes from `unread` into the buffer. Returns whether the frame is now
+    /// complete.
+    fn fill_frame(&mut self, unread: &mut &[u8]) -> Result<bool, FrameError> {
+        if self.is_delivered {
+            self.buffer.clear();
+            self.is_delivered = false;
         }
-        if !self.take_until(FRAME_HEADER, unread) {
+
+        if !self.fill_to(FRAME_HEADER, unread) {
             return Ok(false);
         }
-        let header = Header::parse(&self.frame, self.longest)?;
-        if !self.take_until(FRAME_HEADER + header.length as usize, unread) {
+        let header = Header::parse(&self.buffer, self.max_length)?;
+
+        if !self.fill_to(FRAME_HEADER + header.length as usize, unread) {
             return Ok(false);
         }
-        if crc32fast::hash(&self.frame[FRAME_HEADER..]) != header.payload_checksum {
+        if crc32fast::hash(&self.buffer[FRAME_HEADER..]) != header.payload_checksum {
             return Err(FrameError::PayloadChecksum);
         }
-        self.delivered = true;
+
+        self.is_delivered = true;
         Ok(true)
     }
 
-    /// Moves bytes from `unread` until the frame has `wanted` bytes. Returns true if it has them.
-    fn take_until(&mut self, wanted: usize, unread: &mut &[u8]) -> bool {
-        assert!(wanted <= MAX_FRAME, "the length in the header was checked");
-        let missing = wanted.saturating_sub(self.frame.len());
-        let (taken, rest) = unread.split_at(missing.min(unread.len()));
-        // `reserve` could double the buffer, and so exceed the limit.
-        self.frame.reserve_exact(missing);
-        self.frame.extend_from_slice(taken);
+    /// Moves bytes from `unread` into the buffer until it holds `target_length` bytes. Returns whether it has reached
+    /// that length.
+    fn fill_to(&mut self, target_length: usize, unread: &mut &[u8]) -> bool {
+        assert!(target_length <= MAX_FRAME, "the length in the header was checked");
+
+        let missing_bytes = target_length.saturating_sub(self.buffer.len());
+        let (chunk, rest) = unread.split_at(missing_bytes.min(unread.len()));
+        // `reserve` could double the buffer's capacity, which would exceed the limit.
+        self.buffer.reserve_exact(missing_bytes);
+        self.buffer.extend_from_slice(chunk);
         *unread = rest;
-        wanted <= self.frame.len()
+
+        self.buffer.len() >= target_length
     }
 }
 
+/// The part of a frame's header that describes its payload. The crate documentation shows the full layout.
 struct Header {
     length: u32,
     payload_checksum: u32,
 }
 
 impl Header {
-    fn of(payload: &[u8]) -> Self {
+    fn for_payload(payload: &[u8]) -> Self {
         assert!(payload.len() <= MAX_PAYLOAD, "a frame's payload must not be longer than MAX_PAYLOAD");
         Self { length: payload.len() as u32, payload_checksum: crc32fast::hash(payload) }
     }
@@ -157,29 +167,33 @@ impl Header {
         bytes[3] = VERSION;
         bytes[4..8].copy_from_slice(&self.length.to_le_bytes());
         bytes[8..12].copy_from_slice(&self.payload_checksum.to_le_bytes());
+
         let checksum = crc32fast::hash(&bytes[..12]);
         bytes[12..].copy_from_slice(&checksum.to_le_bytes());
         bytes
     }
 
-    /// Reads the header at the start of `frame`. The magic bytes and the version are checked before the checksum,
-    /// because another program or version may have its checksum in another place.
-    fn parse(frame: &[u8], longest: usize) -> Result<Self, FrameError> {
-        let word = |at| u32::from_le_bytes([frame[at], frame[at + 1], frame[at + 2], frame[at + 3]]);
+    /// Parses the header at the start of `frame`. The magic bytes and the version are checked before the checksum,
+    /// because a different program or version may store its checksum elsewhere.
+    fn parse(frame: &[u8], max_length: usize) -> Result<Self, FrameError> {
+        let u32_at =
+            |offset| u32::from_le_bytes([frame[offset], frame[offset + 1], frame[offset + 2], frame[offset + 3]]);
+
         if frame[..3] != MAGIC {
             return Err(FrameError::NotAFrame);
         }
         if frame[3] != VERSION {
             return Err(FrameError::Version { found: frame[3] });
         }
-        if crc32fast::hash(&frame[..12]) != word(12) {
+        if crc32fast::hash(&frame[..12]) != u32_at(12) {
             return Err(FrameError::HeaderChecksum);
         }
-        let length = word(4);
-        if longest < length as usize {
-            return Err(FrameError::TooLong { length, longest });
+
+        let length = u32_at(4);
+        if length as usize > max_length {
+            return Err(FrameError::TooLong { length, longest: max_length });
         }
-        Ok(Self { length, payload_checksum: word(8) })
+        Ok(Self { length, payload_checksum: u32_at(8) })
     }
 }
 

@@ -1,4 +1,4 @@
-//! Encodes and decodes one value. This is the only file that uses bincode.
+//! Encodes and decodes individual values. This is the only file that uses bincode.
 
 use bincode::{
     config::{self, Configuration, Fixint, Limit, LittleEndian},
@@ -9,121 +9,128 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{DecodeError, EncodeError, MAX_PAYLOAD};
 
-/// Appends `value` to `out`. The old content of `out` stays before it. You can use the same buffer again: when it is
-/// large enough, nothing is allocated.
+/// Encodes `value` and appends it to `out`, keeping the existing contents. You can reuse the buffer: nothing is
+/// allocated once it has enough capacity.
 ///
 /// # Errors
 ///
-/// If the payload would be longer than [`MAX_PAYLOAD`], or if the type cannot be encoded, such as a sequence of unknown
-/// length. `out` is then unchanged.
+/// If the payload would be longer than [`MAX_PAYLOAD`], or if the format doesn't support the type, such as a sequence
+/// of unknown length. In both cases, `out` is left unchanged.
 pub fn encode<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) -> Result<(), EncodeError> {
     let start = out.len();
-    let written = write(value, Some(&mut *out));
-    written.map(drop).inspect_err(|_| out.truncate(start))
+    let result = encode_with_limit(value, Some(&mut *out));
+    result.map(drop).inspect_err(|_| out.truncate(start))
 }
 
-/// The number of bytes that [`encode`] would append.
+/// Returns the number of bytes that [`encode`] would append.
 ///
 /// # Errors
 ///
-/// The same as for [`encode`].
+/// Fails in the same cases as [`encode`].
 pub fn encoded_len<T: Serialize + ?Sized>(value: &T) -> Result<usize, EncodeError> {
-    write(value, None)
+    encode_with_limit(value, None)
 }
 
-fn write<T: Serialize + ?Sized>(value: &T, out: Option<&mut Vec<u8>>) -> Result<usize, EncodeError> {
-    let mut writer = LimitedWriter { out, bytes: 0 };
+/// Encodes `value`, appending it to `out` if there is one, and returns the encoded length.
+fn encode_with_limit<T: Serialize + ?Sized>(value: &T, out: Option<&mut Vec<u8>>) -> Result<usize, EncodeError> {
+    let mut writer = LimitedWriter { out, length: 0 };
     match encode_into_writer(value, &mut writer, FORMAT) {
-        Ok(()) => Ok(writer.bytes),
-        Err(_) if MAX_PAYLOAD < writer.bytes => Err(EncodeError::TooLong),
+        Ok(()) => Ok(writer.length),
+        Err(_) if writer.length > MAX_PAYLOAD => Err(EncodeError::TooLong),
         Err(error) => Err(EncodeError::Unsupported(error.to_string())),
     }
 }
 
-/// Reads a value from `payload`, which must contain nothing else.
+/// Decodes the value in `payload`, which must contain nothing else.
 ///
 /// # Errors
 ///
-/// If the bytes are not exactly one `T`: there are too few or too many, the value is not valid, or the payload is
-/// longer than [`MAX_PAYLOAD`].
+/// If the payload is too short for a `T`, has bytes left over, holds an invalid value or is longer than
+/// [`MAX_PAYLOAD`].
 pub fn decode<T: DeserializeOwned>(payload: &[u8]) -> Result<T, DecodeError> {
-    if MAX_PAYLOAD < payload.len() {
+    if payload.len() > MAX_PAYLOAD {
         return Err(DecodeError::TooLong { length: payload.len() });
     }
-    exactly(payload, decode_from_slice(payload, FORMAT))
+    reject_trailing_bytes(payload, decode_from_slice(payload, FORMAT))
 }
 
-/// Encodes a value of any length, such as the state of an application for a snapshot. A short value has the same bytes
-/// as with [`encode`].
+/// Encodes a value of any length, such as the application state in a snapshot. For a value that fits in a payload, the
+/// result is the same as with [`encode`].
 ///
 /// # Errors
 ///
-/// If the type cannot be encoded.
+/// If the format doesn't support the type.
 pub fn encode_long<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, EncodeError> {
-    bincode::serde::encode_to_vec(value, LONG).map_err(|error| EncodeError::Unsupported(error.to_string()))
+    bincode::serde::encode_to_vec(value, LONG_FORMAT).map_err(|error| EncodeError::Unsupported(error.to_string()))
 }
 
-/// Passes the bytes of [`encode_long`] to `take`, without keeping them all in memory. Each piece except the last has 4
-/// KiB.
+/// Encodes `value` in chunks and passes each one to `on_chunk`, so that the whole encoding is never held in memory. The
+/// bytes are the same as with [`encode_long`], and every chunk but the last is 4 KiB long.
 ///
 /// # Errors
 ///
-/// If the type cannot be encoded.
-pub fn encode_in_pieces<T: Serialize + ?Sized>(value: &T, take: &mut dyn FnMut(&[u8])) -> Result<(), EncodeError> {
-    let mut writer = PieceWriter { piece: Vec::with_capacity(PIECE), take };
-    encode_into_writer(value, &mut writer, LONG).map_err(|error| EncodeError::Unsupported(error.to_string()))?;
-    (writer.take)(&writer.piece);
+/// If the format doesn't support the type.
+pub fn encode_in_pieces<T: Serialize + ?Sized>(value: &T, on_chunk: &mut dyn FnMut(&[u8])) -> Result<(), EncodeError> {
+    let mut writer = ChunkWriter { chunk: Vec::with_capacity(CHUNK_BYTES), on_chunk };
+    encode_into_writer(value, &mut writer, LONG_FORMAT).map_err(|error| EncodeError::Unsupported(error.to_string()))?;
+    (writer.on_chunk)(&writer.chunk);
     Ok(())
 }
 
-/// Reads a value that [`encode_long`] has written, of at most 1 GiB.
+/// Decodes a value of at most 1 GiB that was encoded with [`encode_long`].
 ///
 /// # Errors
 ///
-/// If the bytes are not exactly one `T`.
+/// If the bytes aren't exactly one `T`.
 pub fn decode_long<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
-    exactly(bytes, decode_from_slice(bytes, LONG))
+    reject_trailing_bytes(bytes, decode_from_slice(bytes, LONG_FORMAT))
 }
 
-fn exactly<T>(bytes: &[u8], read: Result<(T, usize), bincode::error::DecodeError>) -> Result<T, DecodeError> {
-    let (value, read) = read.map_err(decode_error)?;
-    match bytes.len() - read {
+/// Converts the result of decoding `bytes` with bincode, and fails if any bytes are left over.
+fn reject_trailing_bytes<T>(
+    bytes: &[u8],
+    result: Result<(T, usize), bincode::error::DecodeError>,
+) -> Result<T, DecodeError> {
+    let (value, bytes_read) = result.map_err(convert_decode_error)?;
+    match bytes.len() - bytes_read {
         0 => Ok(value),
         unread => Err(DecodeError::Trailing { unread }),
     }
 }
 
-/// Reads one value from the front of `unread`, and removes its bytes. Use this for a payload with several values, one
-/// after the other.
+/// Decodes one value from the front of `unread` and advances the slice past it. Use this for a payload that holds
+/// several consecutive values.
 ///
 /// # Errors
 ///
-/// If the bytes do not begin with a `T`. Then the values after it cannot be read either.
+/// If the bytes don't start with a `T`. Any values that follow are then unreadable too.
 pub fn decode_first<T: DeserializeOwned>(unread: &mut &[u8]) -> Result<T, DecodeError> {
-    let (value, read) = decode_from_slice(unread, FORMAT).map_err(decode_error)?;
-    *unread = &unread[read..];
+    let (value, bytes_read) = decode_from_slice(unread, FORMAT).map_err(convert_decode_error)?;
+    *unread = &unread[bytes_read..];
     Ok(value)
 }
 
-/// Integers have their natural width. bincode counts this width against the limit when it reads, even if an integer
-/// takes fewer bytes. So with variable-width integers, a payload well below the limit could be written but not read.
+/// The bincode configuration for payloads, which uses fixed-width integers. When decoding, bincode counts an integer's
+/// full width against the limit, even if its encoding is shorter. With variable-width integers, a payload well below
+/// the limit could therefore be written but not read back.
 const FORMAT: Configuration<LittleEndian, Fixint, Limit<MAX_PAYLOAD>> =
     config::standard().with_fixed_int_encoding().with_limit::<MAX_PAYLOAD>();
 
-/// The same format for values that are longer than a payload.
-const LONG: Configuration<LittleEndian, Fixint, Limit<{ 1 << 30 }>> =
+/// The same format with a higher limit, for values that don't fit in a payload.
+const LONG_FORMAT: Configuration<LittleEndian, Fixint, Limit<{ 1 << 30 }>> =
     config::standard().with_fixed_int_encoding().with_limit::<{ 1 << 30 }>();
 
-/// Applies the limit to writing, because bincode applies it only to reading. Without `out`, it only counts the bytes.
+/// A writer that enforces [`MAX_PAYLOAD`], because bincode applies its limit only when decoding. If `out` is `None`,
+/// the writer only counts the bytes.
 struct LimitedWriter<'a> {
     out: Option<&'a mut Vec<u8>>,
-    bytes: usize,
+    length: usize,
 }
 
 impl Writer for LimitedWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> Result<(), bincode::error::EncodeError> {
-        self.bytes += bytes.len();
-        if MAX_PAYLOAD < self.bytes {
+        self.length += bytes.len();
+        if self.length > MAX_PAYLOAD {
             return Err(bincode::error::EncodeError::UnexpectedEnd);
         }
         if let Some(out) = &mut self.out {
@@ -133,28 +140,30 @@ impl Writer for LimitedWriter<'_> {
     }
 }
 
-struct PieceWriter<'a> {
-    piece: Vec<u8>,
-    take: &'a mut dyn FnMut(&[u8]),
+/// A writer that collects bytes and passes them to `on_chunk` whenever it has a full chunk.
+struct ChunkWriter<'a> {
+    chunk: Vec<u8>,
+    on_chunk: &'a mut dyn FnMut(&[u8]),
 }
 
-impl Writer for PieceWriter<'_> {
+impl Writer for ChunkWriter<'_> {
     fn write(&mut self, mut bytes: &[u8]) -> Result<(), bincode::error::EncodeError> {
-        while let Some((first, rest)) = bytes.split_at_checked(PIECE - self.piece.len()) {
-            self.piece.extend_from_slice(first);
-            (self.take)(&self.piece);
-            self.piece.clear();
+        while let Some((head, rest)) = bytes.split_at_checked(CHUNK_BYTES - self.chunk.len()) {
+            self.chunk.extend_from_slice(head);
+            (self.on_chunk)(&self.chunk);
+            self.chunk.clear();
             bytes = rest;
         }
-        self.piece.extend_from_slice(bytes);
+        self.chunk.extend_from_slice(bytes);
         Ok(())
     }
 }
 
-/// Nodes compare hashes of such pieces, so this length must never change.
-const PIECE: usize = 4 << 10;
+/// The size of the chunks that [`encode_in_pieces`] produces. It must never change, because nodes compare hashes that
+/// are computed chunk by chunk.
+const CHUNK_BYTES: usize = 4 << 10;
 
-fn decode_error(error: bincode::error::DecodeError) -> DecodeError {
+fn convert_decode_error(error: bincode::error::DecodeError) -> DecodeError {
     match error {
         bincode::error::DecodeError::UnexpectedEnd { .. } => DecodeError::Truncated,
         bincode::error::DecodeError::LimitExceeded => DecodeError::ClaimsTooMuch,

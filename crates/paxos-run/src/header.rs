@@ -1,4 +1,4 @@
-//! The description of a run: its protocol, its cluster and its options.
+//! The header of a run, which describes its protocol, cluster and options.
 
 use std::{collections::BTreeMap, fmt::Display, hash::Hash, str::FromStr};
 
@@ -8,8 +8,8 @@ use paxos_quorums::{QuorumError, Quorums};
 
 use crate::{Disk, Loopback, Setting};
 
-/// A process for scripts: its messages, records, timers, outputs and requests can be written as text, and its requests
-/// can also be read from text.
+/// A process that can be used in scripts. Its messages, records, timers, outputs and requests can be formatted as text,
+/// and its requests can also be parsed from text.
 pub trait Scriptable:
     Observed<Message: Display, Record: Display, Timer: Display, Output: Display, Decree: Display>
     + Process<Request: Display + FromStr<Err: Display>>
@@ -28,42 +28,45 @@ impl<P> Scriptable for P where
 {
 }
 
-/// The description of the world in a script or a recorded run. `I` is the type of invariants. A real node has none.
+/// Describes the world (the cluster and its settings) in which a script or a recorded run takes place. `I` is the type
+/// that identifies an invariant. Real nodes have no invariants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Header<I = ()> {
-    /// The protocol, such as `basic`.
+    /// The name of the protocol, such as `basic`.
     pub protocol: String,
-    /// The cluster and its quorums.
+    /// The cluster's members and quorums.
     pub quorums: Quorums,
-    /// When a written record becomes stable.
+    /// When a written record becomes durable.
     pub disk: Disk,
-    /// When a message from a node to itself arrives.
+    /// When a message that a node sends to itself is delivered.
     pub loopback: Loopback,
-    /// The mutant that replaces the protocol, if there is one.
+    /// The mutant (a deliberately broken version of the protocol) that runs instead of the correct one, if any.
     pub mutant: Option<String>,
-    /// Other settings of the protocol, such as the size of its window. The names depend on the protocol.
+    /// Further protocol options, such as the window size. Each protocol defines its own option names.
     pub options: BTreeMap<String, u64>,
-    /// The invariant that the run must violate, if there is one.
+    /// The invariant that the run is expected to violate, if any.
     pub expect: Option<I>,
 }
 
 impl<I> Header<I> {
-    /// A cluster of `nodes` nodes with majorities. Syncs, and messages from a node to itself, are separate choices.
+    /// Creates the header for a cluster of `node_count` nodes with majority quorums. Each sync and each delivery of a
+    /// node's message to itself is a separate step of the run.
     ///
     /// # Errors
     ///
-    /// If `nodes` is 0.
+    /// If `node_count` is 0.
     ///
     /// # Panics
     ///
-    /// If `nodes` is more than 63.
-    pub fn new(protocol: &str, nodes: u8) -> Result<Self, QuorumError> {
-        let Setting { quorums, disk, loopback } = Setting::new(Quorums::majority(NodeSet::first(nodes))?);
-        let (protocol, options) = (protocol.to_owned(), BTreeMap::new());
+    /// If `node_count` is greater than 63.
+    pub fn new(protocol: &str, node_count: u8) -> Result<Self, QuorumError> {
+        let Setting { quorums, disk, loopback } = Setting::new(Quorums::majority(NodeSet::first(node_count))?);
+        let protocol = protocol.to_owned();
+        let options = BTreeMap::new();
         Ok(Self { protocol, quorums, disk, loopback, mutant: None, options, expect: None })
     }
 
-    /// The settings of the described world.
+    /// Returns the settings of the world that this header describes.
     #[must_use]
     pub const fn setting(&self) -> Setting {
         Setting { quorums: self.quorums, disk: self.disk, loopback: self.loopback }

@@ -1,37 +1,37 @@
-//! Writes files with one JSON value on each line.
+//! Writes JSON Lines files, which hold one JSON value per line.
 
 use std::io::{self, Write};
 
 use serde_json::Value as Json;
 
-/// Writes JSON values until the first write error, and keeps this error.
+/// A writer for JSON Lines. It stops at the first write error and stores that error for the caller.
 #[derive(Debug)]
 pub struct JsonLines<W> {
     out: W,
-    /// The first write error. Nothing was written after it.
+    /// The first write error, if any. Nothing is written while this is set.
     pub error: Option<io::Error>,
 }
 
 impl<W> JsonLines<W> {
-    /// Creates a writer without an error.
+    /// Creates a writer that writes to `out`.
     pub const fn new(out: W) -> Self {
         Self { out, error: None }
     }
 }
 
 impl<W: Write> JsonLines<W> {
-    /// Writes a line with one call, so `out` needs no buffer.
+    /// Writes `line` and its newline in a single call, so `out` doesn't need to be buffered.
     pub fn write(&mut self, line: &Json) {
         if self.error.is_none() {
             self.error = self.out.write_all(format!("{line}\n").as_bytes()).err();
         }
     }
 
-    /// Returns the writer.
+    /// Flushes the underlying writer and returns it.
     ///
     /// # Errors
     ///
-    /// The first write error.
+    /// If an earlier write failed, or if the flush fails.
     pub fn finish(mut self) -> io::Result<W> {
         match self.error.take() {
             Some(error) => Err(error),

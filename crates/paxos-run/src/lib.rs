@@ -12,8 +12,7 @@
 //! ```
 //! use paxos_run::{Disk, Header};
 //!
-//! let header = Header::<()>::new("basic", 3)?;
-//! assert_eq!(header.setting().disk, Disk::Manual); // a sync is a choice of its own, so a crash can come first
+//! a sync is a separate step, so a crash can precede it
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 

@@ -1,41 +1,41 @@
-//! Records a run while it happens.
+//! Records a run as it happens, in the `paxos-run/1` format that is defined here.
 //!
-//! Each line is one JSON object, which is written at once and without a buffer. So the line of an input is written
-//! before any other node can receive an effect of this input. If the process is killed, its file contains the cause of
-//! every message that other nodes have received. If the whole machine fails, the end of the file can be missing.
+//! Each line is one JSON object. Lines are written immediately, without buffering, so an input is recorded before any
+//! other node can observe its effects. If the process is killed, its file therefore contains the cause of every message
+//! that other nodes have received. If the whole machine fails, the end of the file may be missing.
 //!
-//! The first line describes the world. In the file of a real node, each start begins with such a line:
+//! The first line describes the world. A real node writes such a line every time it starts:
 //!
 //! ```text
 //! {"ev":"meta","format":"paxos-run/1","protocol":"basic","members":["n1","n2","n3"],"quorums":"majority",
 //!  "disk":"manual","loopback":"in-flight","options":{},"node":"n1"}
 //! ```
 //!
-//! The other lines have `ev` and `node`. They have `at_ns` if there is a clock. Some have `text`, the same content for
-//! people:
+//! Every other line has the keys `ev` (the kind of event) and `node`, as well as `at_ns` if the run has a clock. Some
+//! lines also have `text`, which gives the same information in human-readable form.
 //!
-//! | `ev` | more | what |
+//! | `ev` | other keys | meaning |
 //! |---|---|---|
-//! | `start` | `records` | the node starts, and has found this number of records |
+//! | `start` | `records` | the node starts with this many records in its log |
 //! | `receive` | `from`, `message` | a message arrives |
 //! | `timeout` | `timer` | a timer fires |
 //! | `request` | `request` | the application sends a request |
-//! | `syncing` | | a sync begins, and the node goes on. The records of its next inputs are written after `synced` |
-//! | `synced` | | all written records are stable |
-//! | `checkpointing` | `records` | this number of records will now replace the log |
-//! | `checkpoint` | `records` | this number of records has replaced the log |
-//! | `crashed` | `forgets` | the node stops, and loses this number of unsynced records |
-//! | `lost` | | the disk of a node that is down is lost |
+//! | `syncing` | | a sync starts while the node keeps running. Records from later inputs are written after `synced` |
+//! | `synced` | | all written records are durable |
+//! | `checkpointing` | `records` | the log is about to be replaced with this many records |
+//! | `checkpoint` | `records` | the log has been replaced with this many records |
+//! | `crashed` | `forgets` | the node crashes and loses this many unsynced records |
+//! | `lost` | | the node loses its disk while it is down |
 //! | `restart` | | the node restarts |
 //! | `dropped` | `from`, `message` | a message is lost |
-//! | `duplicated` | `from`, `message` | a copy of the next message that arrives stays in flight |
-//! | `cut`, `healed` | `from` | the link from `from` to `node` is cut, or works again |
-//! | `wrote`, `told` | | results, not inputs: a record or an output. A replay must give the same |
+//! | `duplicated` | `from`, `message` | the next message to arrive is duplicated, and the copy stays in flight |
+//! | `cut`, `healed` | `from` | the link from `from` to `node` is cut or restored |
+//! | `wrote`, `told` | | the node produces a record or an output. These are results, which a replay must reproduce |
 //!
 //! If a file ends after `checkpointing`, it is unknown whether the log was replaced.
 //!
-//! `message` has the form that serde creates, and `request` and `timer` have the form of scripts. Readers must ignore
-//! unknown keys. If a known key gets another meaning, the format will be `paxos-run/2`.
+//! `message` is serialised with serde, whereas `request` and `timer` use the script syntax. Readers must ignore unknown
+//! keys. If the meaning of an existing key ever changes, the format will become `paxos-run/2`.
 
 use std::{
     fmt::Display,
@@ -50,61 +50,63 @@ use serde_json::{Value as Json, json};
 
 use crate::{Disk, Header, JsonLines, Loopback};
 
-/// Writes a run as `paxos-run/1`. Use it as a `Watch` of a simulated world, or call its methods from the driver of a
-/// real node.
+/// Writes a run in the `paxos-run/1` format. Use it as the `Watch` of a simulated world, or call its methods from a
+/// real node's driver.
 #[derive(Debug)]
 pub struct Recorder<W> {
     lines: JsonLines<W>,
     clock: Clock,
 }
 
-/// The source of `at_ns`.
+/// The source of the `at_ns` timestamps.
 #[derive(Debug)]
 enum Clock {
     /// The run has no clock, so its lines have no `at_ns`.
     None,
-    /// The last time that the world has reported.
+    /// Simulated time, as last reported by the world.
     Virtual(Duration),
-    /// The time of day at the start, and a clock that has run since then and never goes back.
+    /// Real time: the Unix time at which recording started, and a monotonic clock reading from the same moment.
     Real(Duration, Instant),
 }
 
 impl<W: Write> Recorder<W> {
-    /// Records a world from its beginning. `header` describes it.
+    /// Starts recording a new simulated world, which `header` describes.
     pub fn of_world<I>(out: W, header: &Header<I>) -> Self {
         let mut recorder = Self { lines: JsonLines::new(out), clock: Clock::None };
-        recorder.lines.write(&meta(header, None));
+        recorder.lines.write(&meta_line(header, None));
         for node in header.quorums.members() {
             recorder.event(node, json!({"ev": "start", "records": 0}));
         }
         recorder
     }
 
-    /// Records a real node from its start to its end. `records` is the number of records that it has found on disk.
-    pub fn of_node<I>(out: W, header: &Header<I>, node: NodeId, records: usize) -> Self {
+    /// Starts recording a real node, from its startup until it stops. `record_count` is the number of records that the
+    /// node found on disk.
+    pub fn of_node<I>(out: W, header: &Header<I>, node: NodeId, record_count: usize) -> Self {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let mut recorder = Self { lines: JsonLines::new(out), clock: Clock::Real(now, Instant::now()) };
-        recorder.lines.write(&meta(header, Some(node)));
-        recorder.event(node, json!({"ev": "start", "records": records}));
+        recorder.lines.write(&meta_line(header, Some(node)));
+        recorder.event(node, json!({"ev": "start", "records": record_count}));
         recorder
     }
 
-    /// Ends the recording.
+    /// Finishes the recording and returns the underlying writer.
     ///
     /// # Errors
     ///
-    /// The first write error. Nothing was written after it.
+    /// Returns the first write error, after which nothing more was written.
     pub fn finish(self) -> io::Result<W> {
         self.lines.finish()
     }
 
-    /// Returns the first write error. Then drop the recorder: if it wrote further events, some lines between them would
-    /// be missing.
+    /// Takes the first write error, if there was one. Drop the recorder after an error, because recording further
+    /// events would leave a gap in the file.
     pub const fn take_error(&mut self) -> Option<io::Error> {
         self.lines.error.take()
     }
 
-    /// `node` will now handle this event. The start of the node is already recorded.
+    /// Records that `node` is about to handle `event`. [`Event::Start`] is skipped, because the start has already been
+    /// recorded.
     pub fn input<P>(&mut self, node: NodeId, event: &EventOf<P>)
     where
         P: Observed<Message: Display + Serialize, Timer: Display, Request: Display>,
@@ -117,57 +119,58 @@ impl<W: Write> Recorder<W> {
         }
     }
 
-    /// `node` has written a record, which is not stable yet.
+    /// Records that `node` has written `record`, which isn't durable yet.
     pub fn wrote(&mut self, node: NodeId, record: &impl Display) {
         self.event(node, json!({"ev": "wrote", "text": record.to_string()}));
     }
 
-    /// `node` has begun a sync, and handles further inputs meanwhile.
+    /// Records that `node` has started a sync and continues to handle inputs in the meantime.
     pub fn syncing(&mut self, node: NodeId) {
         self.event(node, json!({"ev": "syncing"}));
     }
 
-    /// All written records of `node` are stable.
+    /// Records that everything `node` has written is durable.
     pub fn synced(&mut self, node: NodeId) {
         self.event(node, json!({"ev": "synced"}));
     }
 
-    /// The records of `node` will now be replaced by this many records.
-    pub fn checkpointing(&mut self, node: NodeId, records: usize) {
-        self.event(node, json!({"ev": "checkpointing", "records": records}));
+    /// Records that the log of `node` is about to be replaced with `record_count` records.
+    pub fn checkpointing(&mut self, node: NodeId, record_count: usize) {
+        self.event(node, json!({"ev": "checkpointing", "records": record_count}));
     }
 
-    /// The records of `node` were replaced by this many records.
-    pub fn checkpoint(&mut self, node: NodeId, records: usize) {
-        self.event(node, json!({"ev": "checkpoint", "records": records}));
+    /// Records that the log of `node` has been replaced with `record_count` records.
+    pub fn checkpoint(&mut self, node: NodeId, record_count: usize) {
+        self.event(node, json!({"ev": "checkpoint", "records": record_count}));
     }
 
-    /// `node` has delivered an output to its application.
+    /// Records that `node` has delivered `output` to its application.
     pub fn told(&mut self, node: NodeId, output: &impl Display) {
         self.event(node, json!({"ev": "told", "text": output.to_string()}));
     }
 
-    /// Writes what has happened to a message, such as `dropped`.
+    /// Records an event that concerns a message. `ev` is the kind of event, such as `dropped`.
     pub fn message<M: Display + Serialize>(&mut self, ev: &str, from: NodeId, to: NodeId, message: &M) {
         match serde_json::to_value(message) {
-            Ok(said) => {
+            Ok(serialised) => {
                 let text = message.to_string();
-                self.event(to, json!({"ev": ev, "from": from.to_string(), "message": said, "text": text}));
+                self.event(to, json!({"ev": ev, "from": from.to_string(), "message": serialised, "text": text}));
             }
             Err(error) => _ = self.lines.error.get_or_insert(error.into()),
         }
     }
 
-    /// Writes another event of `node`. `line` has `ev`, and the fields of this event.
+    /// Records an arbitrary event on `node`. `line` must hold `ev` and the keys specific to that event. The node and
+    /// the timestamp are added here.
     pub fn event(&mut self, node: NodeId, mut line: Json) {
         line["node"] = json!(node.to_string());
-        if let Some(at) = self.now() {
-            line["at_ns"] = json!(u64::try_from(at.as_nanos()).unwrap_or(u64::MAX));
+        if let Some(timestamp) = self.now() {
+            line["at_ns"] = json!(u64::try_from(timestamp.as_nanos()).unwrap_or(u64::MAX));
         }
         self.lines.write(&line);
     }
 
-    /// Sets the simulated time of the next events.
+    /// Sets the simulated time for subsequent events.
     pub const fn set_time(&mut self, now: Duration) {
         self.clock = Clock::Virtual(now);
     }
@@ -176,19 +179,21 @@ impl<W: Write> Recorder<W> {
         match &self.clock {
             Clock::None => None,
             Clock::Virtual(now) => Some(*now),
-            Clock::Real(began, since) => Some(*began + since.elapsed()),
+            Clock::Real(start_time, start_instant) => Some(*start_time + start_instant.elapsed()),
         }
     }
 }
 
-fn meta<I>(header: &Header<I>, node: Option<NodeId>) -> Json {
+/// Builds the `meta` line that describes the world. `node` is set when recording a real node.
+fn meta_line<I>(header: &Header<I>, node: Option<NodeId>) -> Json {
     let disk = if header.disk == Disk::AtOnce { "at-once" } else { "manual" };
     let loopback = if header.loopback == Loopback::AtOnce { "at-once" } else { "in-flight" };
-    let names: Vec<String> = header.quorums.members().iter().map(|node| node.to_string()).collect();
+    let members: Vec<String> = header.quorums.members().iter().map(|node| node.to_string()).collect();
     let mut meta = json!({
-        "ev": "meta", "format": FORMAT, "protocol": header.protocol, "members": names, "quorums": header.quorums.rule().to_string(),
+        "ev": "meta", "format": FORMAT_NAME, "protocol": header.protocol, "members": members, "quorums": header.quorums.rule().to_string(),
         "disk": disk, "loopback": loopback, "options": header.options,
     });
+
     if let Some(node) = node {
         meta["node"] = json!(node.to_string());
     }
@@ -198,4 +203,4 @@ fn meta<I>(header: &Header<I>, node: Option<NodeId>) -> Json {
     meta
 }
 
-const FORMAT: &str = "paxos-run/1";
+const FORMAT_NAME: &str = "paxos-run/1";

@@ -1,40 +1,41 @@
-//! The settings of a world: which events are choices, and which events happen automatically.
+//! The settings of a world (a simulated cluster). They determine which events happen automatically and which are
+//! *choices*, the separate steps that make up a run.
 
 use paxos_quorums::Quorums;
 
-/// When a written record becomes stable.
+/// When a written record becomes durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Disk {
-    /// With a choice of its own, `Sync`. A crash can come first.
+    /// Only when the run takes a separate `Sync` step, so the node can crash first.
     Manual,
-    /// At once. If no node crashes, this loses no behaviour: a vote that leaves later is the same as a vote that
-    /// arrives later.
+    /// Immediately. As long as no node crashes, this rules out no behaviour, because a vote that is sent late is
+    /// indistinguishable from one that arrives late.
     AtOnce,
 }
 
-/// When a message from a node to itself arrives.
+/// When a message that a node sends to itself is delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loopback {
-    /// When it is delivered, like any other message.
+    /// In a separate step, like any other message.
     InFlight,
-    /// As soon as it may leave. This gives fewer states, but also fewer behaviours. Use it to find a mistake, not to
-    /// show that there is none.
+    /// As soon as it may be sent. This reduces the number of states but also rules out some behaviours, so use it to
+    /// find bugs and not to show their absence.
     AtOnce,
 }
 
 /// The settings of a world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Setting {
-    /// The nodes, and the quorums that the invariants use to decide which values are chosen.
+    /// The cluster's members, and the quorums that the invariants use to decide which values are chosen.
     pub quorums: Quorums,
-    /// When a written record becomes stable.
+    /// When a written record becomes durable.
     pub disk: Disk,
-    /// When a message from a node to itself arrives.
+    /// When a message that a node sends to itself is delivered.
     pub loopback: Loopback,
 }
 
 impl Setting {
-    /// Creates settings in which syncs, and messages from a node to itself, are separate choices.
+    /// Creates settings in which each sync and each delivery of a node's message to itself is a separate step.
     #[must_use]
     pub const fn new(quorums: Quorums) -> Self {
         Self { quorums, disk: Disk::Manual, loopback: Loopback::InFlight }

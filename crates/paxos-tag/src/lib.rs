@@ -1,7 +1,7 @@
 //! Authentication tags for the frames of a connection. This crate is internal and can change in any release.
 //!
 //! Tags are computed with AES-128-GCM-SIV (RFC 8452). The payload is passed as associated data and the plaintext is
-//! empty, so nothing is encrypted. The frame number serves as the nonce. `link/seal.rs` in `paxos-node` derives the
+//! empty, so nothing is encrypted. The frame number serves as the nonce. `link/auth.rs` in `paxos-node` derives the
 //! keys and compares this construction with the alternatives.
 //!
 //! This is a separate crate for performance reasons. The cipher library is generic, so its code is compiled as part of
@@ -24,37 +24,38 @@
 
 use aes_gcm_siv::{AeadInOut, Aes128GcmSiv, KeyInit, Nonce};
 
-/// The key for the frames in one direction of one connection.
+/// The key that authenticates the frames sent in one direction of one connection.
 pub struct TagKey(Aes128GcmSiv);
 
 impl TagKey {
-    /// Prepares a secret key.
+    /// Creates a key from 16 secret bytes.
     #[must_use]
     pub fn new(key: [u8; 16]) -> Self {
         Self(Aes128GcmSiv::new(&key.into()))
     }
 
-    /// The tag of the frame with this number.
+    /// Computes the authentication tag for the frame with this number and payload.
     ///
     /// # Panics
     ///
-    /// If `payload` has more than 64 GiB.
+    /// If `payload` is longer than 64 GiB.
     #[must_use]
-    pub fn tag(&self, number: u64, payload: &[u8]) -> [u8; 16] {
-        let tag = self.0.encrypt_inout_detached(&nonce(number), payload, (&mut [][..]).into());
+    pub fn tag(&self, frame_number: u64, payload: &[u8]) -> [u8; 16] {
+        let tag = self.0.encrypt_inout_detached(&nonce(frame_number), payload, (&mut [][..]).into());
         tag.expect("a frame is far shorter than 64 GiB").into()
     }
 
-    /// Whether `tag` belongs to the frame with this number. The comparison takes constant time.
+    /// Whether `tag` is the correct authentication tag for the frame with this number and payload. The comparison takes
+    /// constant time.
     #[must_use]
-    pub fn is_valid(&self, number: u64, payload: &[u8], tag: [u8; 16]) -> bool {
-        self.0.decrypt_inout_detached(&nonce(number), payload, (&mut [][..]).into(), &tag.into()).is_ok()
+    pub fn is_valid(&self, frame_number: u64, payload: &[u8], tag: [u8; 16]) -> bool {
+        self.0.decrypt_inout_detached(&nonce(frame_number), payload, (&mut [][..]).into(), &tag.into()).is_ok()
     }
 }
 
-/// The number as 12 little-endian bytes.
-fn nonce(number: u64) -> Nonce {
+/// Encodes a frame number as a 12-byte little-endian nonce.
+fn nonce(frame_number: u64) -> Nonce {
     let mut nonce = Nonce::default();
-    nonce[..8].copy_from_slice(&number.to_le_bytes());
+    nonce[..8].copy_from_slice(&frame_number.to_le_bytes());
     nonce
 }

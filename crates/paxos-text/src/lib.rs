@@ -30,7 +30,7 @@
 
 mod json;
 
-mod wide;
+mod utf16;
 
 mod words;
 
@@ -43,80 +43,84 @@ use std::{
 };
 
 pub use json::{MAX_LINE, json_lines, json_problem, json_value};
-pub use wide::as_utf8;
+pub use utf16::as_utf8;
 pub use words::{Word, duration, first_word, without_comment};
 
-/// The maximum length of a text that people write, in bytes. Use it as the limit of [`read_file`].
+/// The maximum length of a hand-written text file, in bytes. Pass it to [`read_file`] as the limit.
 pub const MAX_TEXT: u64 = 16 << 20;
 
-/// Reads a file as text, without its byte order mark.
+/// Reads a whole file as text and strips its byte order mark.
 ///
 /// # Errors
 ///
-/// If the file cannot be read, is longer than `longest` bytes in UTF-8, or is not text. The error gives the reason, but
-/// does not name the file.
-pub fn read_file(file: impl AsRef<Path>, longest: u64) -> io::Result<String> {
-    read(File::open(file)?, longest)
+/// If the file can't be read, isn't valid text, or is longer than `max_bytes` when encoded as UTF-8. The error gives
+/// the reason but not the file's name.
+pub fn read_file(file: impl AsRef<Path>, max_bytes: u64) -> io::Result<String> {
+    read(File::open(file)?, max_bytes)
 }
 
-/// Reads text to its end, without its byte order mark.
+/// Reads all of `source` as text and strips its byte order mark.
 ///
 /// # Errors
 ///
-/// As for [`read_file`].
-pub fn read(source: impl Read, longest: u64) -> io::Result<String> {
+/// Fails in the same cases as [`read_file`].
+pub fn read(source: impl Read, max_bytes: u64) -> io::Result<String> {
     let mut bytes = Vec::new();
-    let read = as_utf8(BufReader::new(source))?.take(longest.saturating_add(1)).read_to_end(&mut bytes);
-    read.map_err(|error| match error.kind() {
-        io::ErrorKind::InvalidData => invalid(LineError { line: line_after(&bytes), what: error.to_string() }),
+    let result = as_utf8(BufReader::new(source))?.take(max_bytes.saturating_add(1)).read_to_end(&mut bytes);
+    result.map_err(|error| match error.kind() {
+        io::ErrorKind::InvalidData => {
+            invalid_data_error(LineError { line: line_number_after(&bytes), what: error.to_string() })
+        }
         _ => error,
     })?;
-    if longest < bytes.len() as u64 {
-        let what = format!("the text is longer than {longest} bytes");
-        return Err(io::Error::new(io::ErrorKind::FileTooLarge, what));
+
+    if bytes.len() as u64 > max_bytes {
+        let message = format!("the text is longer than {max_bytes} bytes");
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
     }
-    let text = utf8(&bytes).map_err(invalid)?;
-    Ok(text.strip_prefix(MARK).unwrap_or(text).to_owned())
+
+    let text = utf8(&bytes).map_err(invalid_data_error)?;
+    Ok(text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text).to_owned())
 }
 
-fn invalid(error: LineError) -> io::Error {
+fn invalid_data_error(error: LineError) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, error)
 }
 
-/// The lines of a text with their numbers, from 1, and without the space around them. Empty lines are included.
+/// Splits `text` into trimmed lines, numbered from 1. Empty lines are included.
 pub fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let is_space = |letter: char| letter.is_whitespace() || letter == MARK;
-    // Some programs save each newline of Windows with a second carriage return: that is still one newline.
+    let is_space = |character: char| character.is_whitespace() || character == BYTE_ORDER_MARK;
+    // Some programs add a second carriage return to every Windows line ending. That still counts as one line break.
     let lines = text.lines().flat_map(|line| line.trim_end_matches('\r').split('\r'));
     (1..).zip(lines.map(move |line| line.trim_matches(is_space)))
 }
 
-/// Returns these bytes as text.
+/// Interprets `bytes` as UTF-8 text.
 ///
 /// # Errors
 ///
-/// If the bytes are not UTF-8.
+/// If the bytes aren't valid UTF-8. The error gives the line of the first invalid byte.
 pub fn utf8(bytes: &[u8]) -> Result<&str, LineError> {
     std::str::from_utf8(bytes).map_err(|error| {
-        let line = line_after(&bytes[..error.valid_up_to()]);
+        let line = line_number_after(&bytes[..error.valid_up_to()]);
         LineError { line, what: "the text is not valid UTF-8. Save it with the UTF-8 encoding".to_owned() }
     })
 }
 
-/// The number of the line in which the text after these bytes begins.
-fn line_after(bytes: &[u8]) -> usize {
-    1 + bytes.iter().filter(|byte| **byte == b'\n').count()
+/// Returns the number of the line that contains the first byte after `prefix`.
+fn line_number_after(prefix: &[u8]) -> usize {
+    1 + prefix.iter().filter(|byte| **byte == b'\n').count()
 }
 
-/// The byte order mark. In UTF-8 it has no meaning, but Windows writes it.
-const MARK: char = '\u{feff}';
+/// Windows writes this character at the start of a file even in UTF-8, where it has no meaning.
+const BYTE_ORDER_MARK: char = '\u{feff}';
 
-/// Why a text cannot be read.
+/// An error in reading a text, with the line on which it occurred.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LineError {
-    /// The line number, from 1. It is 0 if the error concerns the whole text.
+    /// The line number, starting at 1, or 0 if the error applies to the whole text.
     pub line: usize,
-    /// The reason.
+    /// The error message.
     pub what: String,
 }
 
@@ -131,7 +135,7 @@ impl fmt::Display for LineError {
 
 impl Error for LineError {}
 
-/// A file that cannot be read. The error concerns the whole text.
+/// Converts an I/O error into an error that applies to the whole text.
 impl From<io::Error> for LineError {
     fn from(error: io::Error) -> Self {
         Self { line: 0, what: error.to_string() }
@@ -143,9 +147,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_is_the_same_in_every_form() {
+    fn encodings_and_line_endings_do_not_affect_the_lines() {
         let expected = [(1, "one two"), (2, ""), (3, "three")];
-        for form in [
+
+        for input in [
             &b"one two\n\nthree"[..],
             b"one two\n\nthree\n",
             b"\xef\xbb\xbfone two\r\n\r\nthree\r\n",
@@ -156,21 +161,23 @@ mod tests {
             b"\xff\xfeo\0n\0e\0 \0t\0w\0o\0\r\0\n\0\r\0\n\0t\0h\0r\0e\0e\0",
             b"\xfe\xff\0o\0n\0e\0 \0t\0w\0o\0\n\0\n\0t\0h\0r\0e\0e",
         ] {
-            let text = read(form, 100).unwrap();
+            let text = read(input, 100).unwrap();
             assert_eq!(lines(&text).collect::<Vec<_>>(), expected, "{text:?}");
         }
     }
 
     #[test]
-    fn other_bytes_are_refused_with_the_reason() {
-        let refused = |bytes: &[u8]| read(bytes, 20).unwrap_err().to_string();
-        let damaged = "line 2: the text is not valid UTF-16. Save it with the UTF-8 encoding";
-        assert_eq!(refused(b"\xff\xfep\0\n\0u\0t"), damaged);
+    fn invalid_or_oversized_text_is_rejected_with_the_reason() {
+        let error_message = |bytes: &[u8]| read(bytes, 20).unwrap_err().to_string();
+
+        let invalid_utf16_message = "line 2: the text is not valid UTF-16. Save it with the UTF-8 encoding";
+        assert_eq!(error_message(b"\xff\xfep\0\n\0u\0t"), invalid_utf16_message);
         assert_eq!(
-            refused(b"get k\nput k caf\xe9\n"),
+            error_message(b"get k\nput k caf\xe9\n"),
             "line 2: the text is not valid UTF-8. Save it with the UTF-8 encoding"
         );
-        assert_eq!(refused(&[b'#'; 21]), "the text is longer than 20 bytes");
+
+        assert_eq!(error_message(&[b'#'; 21]), "the text is longer than 20 bytes");
         assert_eq!(read(&[b'#'; 20][..], 20).unwrap().len(), 20);
     }
 }

@@ -1,43 +1,51 @@
-//! Commands as people type them in a shell.
+//! Parses commands that users type, handling shell-style quotes, comments and durations.
 
 use std::time::Duration;
 
-/// A word of a command.
+/// One word of a command, together with the text that follows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Word<'a> {
-    /// The word, without the quotes around it.
+    /// The word without its enclosing quotes.
     pub text: &'a str,
-    /// Whether the word has quotes around it.
+    /// Whether the word was enclosed in quotes.
     pub is_quoted: bool,
-    /// The text after the word, without the space around it.
+    /// The rest of the command, trimmed of whitespace.
     pub rest: &'a str,
 }
 
-/// The first word of a command, or `None` if the command is empty. A word ends at a space, unless it has quotes around
-/// it. Quotes inside a word are a part of it, as in `don't` and `5"`.
+/// Splits off the first word of a command, or returns `None` if the command is empty. A word ends at whitespace unless
+/// it is enclosed in quotes. A quote inside a word is an ordinary character, as in `don't` and `5"`.
 #[must_use]
 pub fn first_word(command: &str) -> Option<Word<'_>> {
     let command = command.trim();
-    let quoted = || {
-        let open = command.chars().next()?;
-        let (close, inside) = (closing(open)?, &command[open.len_utf8()..]);
-        let mut ends = inside.match_indices(close).map(|(end, _)| (&inside[..end], &inside[end + close.len_utf8()..]));
-        let (text, rest) = ends.find(|(_, rest)| rest.chars().next().is_none_or(char::is_whitespace))?;
+
+    let parse_quoted = || {
+        let opening = command.chars().next()?;
+        let closing = closing_quote(opening)?;
+        let after_opening = &command[opening.len_utf8()..];
+
+        // A quote closes the word only if whitespace or the end of the command follows it.
+        let mut candidates = after_opening
+            .match_indices(closing)
+            .map(|(end, _)| (&after_opening[..end], &after_opening[end + closing.len_utf8()..]));
+        let (text, rest) = candidates.find(|(_, rest)| rest.chars().next().is_none_or(char::is_whitespace))?;
         Some(Word { text, is_quoted: true, rest: rest.trim_start() })
     };
-    quoted().or_else(|| {
+
+    parse_quoted().or_else(|| {
         let (text, rest) = command.split_once(char::is_whitespace).unwrap_or((command, ""));
         (!text.is_empty()).then_some(Word { text, is_quoted: false, rest: rest.trim_start() })
     })
 }
 
-/// Returns a command without the comment after it. A comment begins with the word `#` without quotes, and has text
-/// after it. So `#ff0000` is a value, and so is a `#` at the end.
+/// Strips a trailing comment from a command. A comment starts with an unquoted `#` that is a word by itself and is
+/// followed by more text. This means that `#ff0000` is a value, and so is a `#` at the very end.
 #[must_use]
 pub fn without_comment(command: &str) -> &str {
     let command = command.trim();
-    // Few commands have a comment. Without a `#`, there is no need to find the end of each quote, which is slow in a
-    // long value.
+
+    // Most commands have no comment. If no word is `#`, skip the search for closing quotes, which is slow in a long
+    // value.
     let mut rest = if command.split_whitespace().any(|word| word == "#") { command } else { "" };
     while let Some(word) = first_word(rest) {
         if word.text == "#" && !word.is_quoted && !word.rest.is_empty() {
@@ -45,18 +53,21 @@ pub fn without_comment(command: &str) -> &str {
         }
         rest = word.rest;
     }
+
     command
 }
 
-/// Parses a duration with its unit: `300ms`, `5s`, `1.5s`, `2m`. The output of `Debug` can be parsed too.
+/// Parses a duration with a unit, such as `300ms`, `5s`, `1.5s` or `2m`. It also accepts the `Debug` output of a
+/// [`Duration`].
 ///
 /// # Errors
 ///
-/// If the number or the unit is not valid. The error is for the user.
+/// If the number or the unit is invalid. The error is a message for the user.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    let digits = text.len() - text.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.').len();
-    let (number, unit) = text.split_at(digits);
-    let seconds = match unit {
+    let number_length = text.len() - text.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.').len();
+    let (number, unit) = text.split_at(number_length);
+
+    let seconds_per_unit = match unit {
         "ns" => 1e-9,
         "us" | "µs" => 1e-6,
         "ms" => 1e-3,
@@ -64,15 +75,18 @@ pub fn duration(text: &str) -> Result<Duration, String> {
         "m" => 60.0,
         _ => return Err("expected a number followed by a unit (ms, s or m), such as 300ms or 5s".into()),
     };
+
     let number = number.parse::<f64>().ok().filter(|number| *number <= f64::from(u32::MAX));
     let number = number.ok_or_else(|| {
         format!("invalid duration {text:?}: expected a number from 0 to {} before the unit", u32::MAX)
     })?;
-    Ok(Duration::from_secs_f64(number * seconds))
+
+    Ok(Duration::from_secs_f64(number * seconds_per_unit))
 }
 
-/// The closing quote for this opening quote. Word processors replace straight quotes by curly ones.
-const fn closing(quote: char) -> Option<char> {
+/// Returns the closing quote that matches `quote`, or `None` if `quote` isn't an opening quote. Curly quotes are
+/// included because word processors substitute them for straight ones.
+const fn closing_quote(quote: char) -> Option<char> {
     match quote {
         '"' | '\'' => Some(quote),
         '“' => Some('”'),
@@ -86,34 +100,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quotes_count_around_a_whole_word() {
-        let check = |command, text, is_quoted, rest| {
+    fn only_quotes_around_a_whole_word_are_stripped() {
+        let assert_first_word = |command, text, is_quoted, rest| {
             assert_eq!(first_word(command), Some(Word { text, is_quoted, rest }), "{command}");
         };
-        check("put colour blue", "put", false, "colour blue");
-        check("put\t colour", "put", false, "colour");
-        check("\"light blue\"  sky ", "light blue", true, "sky");
-        check("'light blue'", "light blue", true, "");
-        check("“light blue”", "light blue", true, "");
-        check("\"\" x", "", true, "x");
-        check("\"say \"hi\" twice\" x", "say \"hi", true, "twice\" x");
-        check("don't stop", "don't", false, "stop");
-        check("\" wide", "\"", false, "wide");
-        check("\"never closed", "\"never", false, "closed");
-        check("\"{\"a\":1}\"", "{\"a\":1}", true, "");
-        check("{\"a\": 1}", "{\"a\":", false, "1}");
+
+        assert_first_word("put colour blue", "put", false, "colour blue");
+        assert_first_word("put\t colour", "put", false, "colour");
+        assert_first_word("\"light blue\"  sky ", "light blue", true, "sky");
+        assert_first_word("'light blue'", "light blue", true, "");
+        assert_first_word("“light blue”", "light blue", true, "");
+        assert_first_word("\"\" x", "", true, "x");
+        assert_first_word("\"say \"hi\" twice\" x", "say \"hi", true, "twice\" x");
+        assert_first_word("don't stop", "don't", false, "stop");
+        assert_first_word("\" wide", "\"", false, "wide");
+        assert_first_word("\"never closed", "\"never", false, "closed");
+        assert_first_word("\"{\"a\":1}\"", "{\"a\":1}", true, "");
+        assert_first_word("{\"a\": 1}", "{\"a\":", false, "1}");
         assert_eq!(first_word(" \t"), None);
     }
 
     #[test]
-    fn a_comment_stands_between_spaces_and_outside_of_quotes() {
-        let check = |command, expected| assert_eq!(without_comment(command), expected, "{command}");
-        check("put size 5   # in metres", "put size 5");
-        check("put size 5\t#\tin metres", "put size 5");
-        check("put colour #ff0000", "put colour #ff0000");
-        check("put k \"a # b\" # c # d", "put k \"a # b\"");
-        check("put k c#", "put k c#");
-        check(" get k ", "get k");
-        check("# all of it", "");
+    fn only_a_separate_unquoted_hash_starts_a_comment() {
+        let assert_stripped = |command, expected| assert_eq!(without_comment(command), expected, "{command}");
+        assert_stripped("put size 5   # in metres", "put size 5");
+        assert_stripped("put size 5\t#\tin metres", "put size 5");
+        assert_stripped("put colour #ff0000", "put colour #ff0000");
+        assert_stripped("put k \"a # b\" # c # d", "put k \"a # b\"");
+        assert_stripped("put k c#", "put k c#");
+        assert_stripped(" get k ", "get k");
+        assert_stripped("# all of it", "");
     }
 }

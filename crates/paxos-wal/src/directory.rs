@@ -1,4 +1,4 @@
-//! The directory of a log: its lock, its files, and its free space.
+//! Manages the directory that holds a log: locks it, creates and renames its files, and reports its free space.
 
 use std::{
     fs::{self, File, TryLockError},
@@ -6,131 +6,139 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::{WalError, create_directory, error::io_error, note::Note, private_file, sync_directory};
+use crate::{WalError, create_directory, error::io_error, note::LengthNote, private_file, sync_directory};
 
-/// A locked directory. Dropping this value unlocks it.
+/// A log directory that this process has locked. Dropping this value releases the lock.
 #[derive(Debug)]
 pub(crate) struct Directory {
     path: PathBuf,
-    pub(crate) log: PathBuf,
-    pub(crate) new_log: PathBuf,
-    lock: File,
+    pub(crate) log_path: PathBuf,
+    /// The path of `wal.new`, where a replacement log is written.
+    pub(crate) new_log_path: PathBuf,
+    lock_file: File,
     lock_path: PathBuf,
-    /// The note in the lock file. It follows the text that marks the directory as used.
-    note: Note,
+    /// The length note, which is stored in the lock file right after [`USED_MARKER`].
+    note: LengthNote,
 }
 
 impl Directory {
-    /// Creates the directory if necessary, and locks it. The operating system unlocks it when the process ends, even
-    /// after a crash. The file `lock` then remains, which does not mean that the directory is locked.
+    /// Creates the directory if necessary and locks it. The operating system releases the lock when the process exits,
+    /// even after a crash. The `lock` file stays behind, so its existence doesn't mean that the directory is locked.
     pub(crate) fn lock(path: &Path) -> Result<Self, WalError> {
         create_directory(path).map_err(|error| io_error("create", path, error))?;
+
         let lock_path = path.join("lock");
-        // Do not truncate the file. It shows whether the directory was used: see `mark_as_used`.
-        let lock = private_file().read(true).write(true).create(true).truncate(false).open(&lock_path);
-        let lock = lock.map_err(|error| io_error("open", &lock_path, error))?;
-        match lock.try_lock() {
+        // Don't truncate the file, because its contents show whether the directory has been used. See `mark_as_used`.
+        let open_result = private_file().read(true).write(true).create(true).truncate(false).open(&lock_path);
+        let lock_file = open_result.map_err(|error| io_error("open", &lock_path, error))?;
+        match lock_file.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => return Err(WalError::InUse { directory: PathBuf::from(path) }),
             Err(TryLockError::Error(error)) => return Err(io_error("lock", &lock_path, error)),
         }
-        let note = Note::read(&lock, USED.len() as u64).map_err(|error| io_error("read", &lock_path, error))?;
-        let (log, new_log) = (path.join("wal"), path.join("wal.new"));
-        Ok(Self { path: PathBuf::from(path), log, new_log, lock, lock_path, note })
+
+        let note = LengthNote::read(&lock_file, USED_MARKER.len() as u64)
+            .map_err(|error| io_error("read", &lock_path, error))?;
+        let log_path = path.join("wal");
+        let new_log_path = path.join("wal.new");
+        Ok(Self { path: PathBuf::from(path), log_path, new_log_path, lock_file, lock_path, note })
     }
 
-    /// Opens the log. Returns `None` if the directory has never contained one.
+    /// Opens the log file. Returns `None` if the directory has never contained a log.
     pub(crate) fn open_log(&self) -> Result<Option<File>, WalError> {
-        match File::options().read(true).write(true).open(&self.log) {
+        match File::options().read(true).write(true).open(&self.log_path) {
             Ok(file) => Ok(Some(file)),
-            Err(error) if error.kind() != ErrorKind::NotFound => Err(io_error("open", &self.log, error)),
-            Err(_) if self.was_used()? => Err(WalError::Missing { file: self.log.clone() }),
+            Err(error) if error.kind() != ErrorKind::NotFound => Err(io_error("open", &self.log_path, error)),
+            Err(_) if self.was_used()? => Err(WalError::Missing { file: self.log_path.clone() }),
             Err(_) => Ok(None),
         }
     }
 
-    /// Creates an empty `wal.new`. It replaces a file that an interrupted checkpoint may have left.
+    /// Creates an empty `wal.new`, replacing any file left by an interrupted checkpoint.
     pub(crate) fn create_new_log(&self) -> Result<File, WalError> {
         self.remove_new_log()?;
-        let new = private_file().append(true).create_new(true).open(&self.new_log);
-        new.map_err(|error| io_error("create", &self.new_log, error))
+        let open_result = private_file().append(true).create_new(true).open(&self.new_log_path);
+        open_result.map_err(|error| io_error("create", &self.new_log_path, error))
     }
 
-    /// Removes the file that an interrupted checkpoint may have left, because it can be large.
+    /// Removes `wal.new` if it exists. An interrupted checkpoint can leave a large file behind.
     pub(crate) fn remove_new_log(&self) -> Result<(), WalError> {
-        match fs::remove_file(&self.new_log) {
-            Err(error) if error.kind() != ErrorKind::NotFound => Err(io_error("remove", &self.new_log, error)),
+        match fs::remove_file(&self.new_log_path) {
+            Err(error) if error.kind() != ErrorKind::NotFound => Err(io_error("remove", &self.new_log_path, error)),
             _ => Ok(()),
         }
     }
 
-    /// The free space on this disk in bytes. `None` if it is unknown.
+    /// Returns the free space on the directory's disk in bytes, or `None` if it is unknown.
     pub(crate) fn free_space(&self) -> Option<u64> {
         free_space(&self.path)
     }
 
-    /// Renames `wal.new` to `wal`, which replaces the old log in one step, and makes the name stable.
+    /// Atomically replaces the old log by renaming `wal.new` to `wal`, and makes the rename durable.
     pub(crate) fn put_new_log_in_place(&self) -> Result<(), WalError> {
-        fs::rename(&self.new_log, &self.log)
+        fs::rename(&self.new_log_path, &self.log_path)
             .and_then(|()| sync_directory(&self.path))
-            .map_err(|error| io_error("replace", &self.log, error))
+            .map_err(|error| io_error("replace", &self.log_path, error))
     }
 
-    /// Marks the lock file to show that the directory contains a log. If the log is lost later, the directory does not
-    /// look like a new one. Call this after the log has its name. The first call also makes the name of the directory
-    /// stable.
+    /// Writes a marker to the lock file to show that the directory contains a log. If the log is lost later, the marker
+    /// keeps the directory from being mistaken for a new one. Call this only after the log has been renamed into place.
+    /// The first call also makes the directory's own entry durable.
     pub(crate) fn mark_as_used(&self) -> Result<(), WalError> {
-        self.mark().map_err(|error| io_error("write", &self.lock_path, error))
+        self.write_marker_if_missing().map_err(|error| io_error("write", &self.lock_path, error))
     }
 
-    fn mark(&self) -> io::Result<()> {
-        let (mut lock, mut first) = (&self.lock, [0]);
-        lock.rewind()?;
-        // Some directories have zeros in the place of the text.
-        if lock.read(&mut first)? == 1 && first != [0] {
+    fn write_marker_if_missing(&self) -> io::Result<()> {
+        let mut lock_file = &self.lock_file;
+        let mut first_byte = [0];
+        lock_file.rewind()?;
+        // Older directories can have zeros where the marker belongs.
+        if lock_file.read(&mut first_byte)? == 1 && first_byte != [0] {
             return Ok(());
         }
-        self.keep_names_above()?;
-        lock.rewind()?;
-        lock.write_all(USED)?;
-        lock.sync_all()
+
+        self.sync_ancestors()?;
+        lock_file.rewind()?;
+        lock_file.write_all(USED_MARKER)?;
+        lock_file.sync_all()
     }
 
-    /// The sequence number that the next record must have at least. See `note.rs`.
-    pub(crate) fn noted(&self) -> u64 {
+    /// Returns the lower bound for the log's next sequence number, according to the length note. See `note.rs`.
+    pub(crate) fn noted_sequence(&self) -> u64 {
         self.note.next_sequence()
     }
 
-    /// Notes that all records below this number are stable.
-    pub(crate) fn note(&mut self, next_sequence: u64) -> Result<(), WalError> {
-        self.note.write(&self.lock, next_sequence).map_err(|error| io_error("write", &self.lock_path, error))
+    /// Updates the length note to record that all records below `next_sequence` are durable.
+    pub(crate) fn write_note(&mut self, next_sequence: u64) -> Result<(), WalError> {
+        self.note.write(&self.lock_file, next_sequence).map_err(|error| io_error("write", &self.lock_path, error))
     }
 
-    /// Syncs all parent directories, because each of them can be new: this process may have created them, or an earlier
-    /// process that crashed before it could sync them.
-    fn keep_names_above(&self) -> io::Result<()> {
-        for above in fs::canonicalize(&self.path)?.ancestors().skip(1) {
-            match sync_directory(above) {
-                // A process without access to a directory has not created it.
+    /// Syncs all ancestor directories, because any of them may be new. They may have been created by this process, or
+    /// by an earlier one that crashed before it could sync them.
+    fn sync_ancestors(&self) -> io::Result<()> {
+        for ancestor in fs::canonicalize(&self.path)?.ancestors().skip(1) {
+            match sync_directory(ancestor) {
+                // If the process can't access a directory, it didn't create that directory.
                 Err(error) if error.kind() == ErrorKind::PermissionDenied => {}
-                synced => synced?,
+                result => result?,
             }
         }
         Ok(())
     }
 
+    /// Whether the directory has ever contained a log, in which case its lock file isn't empty.
     fn was_used(&self) -> Result<bool, WalError> {
-        let lock = self.lock.metadata().map_err(|error| io_error("read", &self.lock_path, error))?;
-        Ok(0 < lock.len())
+        let metadata = self.lock_file.metadata().map_err(|error| io_error("read", &self.lock_path, error))?;
+        Ok(metadata.len() > 0)
     }
 }
 
 impl Drop for Directory {
-    /// Unlocks the directory explicitly. Closing the file would unlock it only after all copies of its descriptor are
-    /// closed. A child process that is just being started has such a copy, and would keep the directory locked for a
-    /// moment.
+    /// Releases the lock explicitly. Closing the file would release it only once every copy of the file descriptor is
+    /// closed. A child process briefly holds such a copy while it is being spawned, and would keep the directory
+    /// locked.
     fn drop(&mut self) {
-        if let Err(error) = self.lock.unlock() {
+        if let Err(error) = self.lock_file.unlock() {
             tracing::warn!(
                 file = %self.lock_path.display(), %error,
                 "cannot unlock the file. The lock will be released when the process exits"
@@ -139,12 +147,12 @@ impl Drop for Directory {
     }
 }
 
-/// The free space in bytes on the disk with this file or directory. `None` if it is unknown.
+/// Returns the free space in bytes on the disk that holds `path`, or `None` if it is unknown.
 #[cfg(unix)]
 pub(crate) fn free_space(path: &Path) -> Option<u64> {
-    let disk = nix::sys::statvfs::statvfs(path).ok()?;
+    let stats = nix::sys::statvfs::statvfs(path).ok()?;
     // Some file systems do not report their size.
-    (0 < disk.blocks()).then(|| (disk.blocks_available() as u64).saturating_mul(disk.fragment_size() as u64))
+    (stats.blocks() > 0).then(|| (stats.blocks_available() as u64).saturating_mul(stats.fragment_size() as u64))
 }
 
 #[cfg(not(unix))]
@@ -152,5 +160,6 @@ pub(crate) fn free_space(_path: &Path) -> Option<u64> {
     None
 }
 
-/// The start of the lock file. This text must not change, because every version finds the note right after it.
-pub(crate) const USED: &[u8] = b"This directory holds a write-ahead log: its node has made promises.\n";
+/// The text at the start of the lock file, which marks the directory as used. It must not change, because every version
+/// expects the length note right after it.
+pub(crate) const USED_MARKER: &[u8] = b"This directory holds a write-ahead log: its node has made promises.\n";

@@ -1,4 +1,4 @@
-//! Why a log cannot be opened or written.
+//! The errors that can occur when opening or writing a log.
 
 use std::{
     error::Error,
@@ -8,90 +8,89 @@ use std::{
 
 use crate::MAX_RECORD;
 
-/// Why a log cannot be opened or written.
+/// An error that occurred while opening or writing a log.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum WalError {
-    /// The directory is already open as a [`Wal`](crate::Wal), in this process or in another one.
+    /// The directory is already open as a [`Wal`](crate::Wal), in this process or another.
     InUse {
-        /// The directory.
+        /// The log's directory.
         directory: PathBuf,
     },
-    /// The log is damaged: a record that was synced may be unreadable or missing. The log was not opened and not
-    /// changed.
+    /// The log is corrupt, so a synced record may be unreadable or missing. The log wasn't opened or modified.
     Corrupt {
-        /// The log.
+        /// The path of the log file.
         file: PathBuf,
-        /// The position of the damage, in bytes from the beginning of the file. All records before it are valid.
+        /// The byte offset of the corruption in the file. All records before it are valid.
         offset: u64,
-        /// The kind of damage.
+        /// The kind of corruption.
         damage: Damage,
     },
-    /// The directory contained a log, but the log is missing.
+    /// The directory used to contain a log, but the log file is missing.
     Missing {
         /// The expected path of the log.
         file: PathBuf,
     },
-    /// The log was written by another version of this crate.
+    /// The log is in a format that this version of the crate can't read.
     Version {
-        /// The log.
+        /// The path of the log file.
         file: PathBuf,
-        /// The version that wrote the log.
+        /// The format version in the file's header.
         found: u32,
     },
-    /// A record is longer than [`MAX_RECORD`]. It was not written, and you can continue to use the log.
+    /// A record is longer than [`MAX_RECORD`]. The record wasn't written, and the log remains usable.
     RecordTooLong {
         /// The length of the record in bytes.
         length: usize,
     },
-    /// An earlier write or sync has failed. So it is unknown which records are on disk, until the log is opened again.
+    /// An earlier write or sync failed, so it is unknown which records are on disk until the log is reopened.
     ///
-    /// Do not repeat the failed call. After a failed `fsync`, the operating system marks the pages as clean. The next
-    /// `fsync` then reports success for data that never reached the disk (Rebello et al., *Can Applications Recover
-    /// from fsync Failures?*, USENIX ATC 2020). End the process: after a restart, the log contains the records that are
-    /// on disk.
+    /// Don't retry the failed call. After a failed `fsync`, the operating system marks the pages as clean, and the next
+    /// `fsync` reports success for data that never reached the disk (Rebello et al., *Can Applications Recover from
+    /// fsync Failures?*, USENIX ATC 2020). Exit the process instead. After a restart, the log contains the records that
+    /// are on disk.
     Poisoned {
-        /// The log.
+        /// The path of the log file.
         file: PathBuf,
     },
     /// The operating system reported an error.
     Io {
-        /// The action that failed, as a verb.
+        /// The operation that failed, as a verb such as `open`.
         action: &'static str,
-        /// The file or directory.
+        /// The file or directory that the operation was applied to.
         path: PathBuf,
-        /// The error.
+        /// The underlying error.
         error: io::Error,
     },
 }
 
-/// The kind of damage in a log.
+/// The kind of corruption that was found in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Damage {
-    /// The file does not start like a log.
+    /// The file doesn't start with a log's magic bytes.
     NotALog,
-    /// The header of the file is incomplete, or does not match its checksum.
+    /// The file header is incomplete or doesn't match its checksum.
     FileHeader,
-    /// The header of the file is complete, but its first sequence number is higher than any log can reach.
+    /// The file header is intact, but its first sequence number is higher than any log can reach.
     FirstNumber {
-        /// The number in the header.
+        /// The sequence number in the header.
         found: u64,
     },
-    /// The header of a record does not match its checksum.
+    /// A record's header doesn't match its checksum.
     RecordHeader,
-    /// A record does not have the next sequence number, so it does not belong at this position.
+    /// A record is out of place: its sequence number isn't the next one.
     Sequence {
         /// The expected sequence number.
         expected: u64,
-        /// The sequence number of the record.
+        /// The record's actual sequence number.
         found: u64,
     },
-    /// The content of a record does not match its checksum.
+    /// A record's payload doesn't match its checksum.
     Payload,
-    /// Records are missing at the end. They were on disk when the note in the directory was written.
+    /// The log has been truncated. Records that were on disk when the length note was written are missing from its end.
     CutShort {
-        /// According to the note, the log contained at least all records before this one.
+        /// The sequence number in the length note. The log used to contain every record before this one.
         expected: u64,
         /// The sequence number of the first missing record.
         found: u64,
@@ -103,10 +102,14 @@ impl fmt::Display for WalError {
         match self {
             Self::InUse { directory } => write!(f, "{} is in use by another process", directory.display()),
             Self::Corrupt { file, offset, damage } => {
-                write!(f, "{} is corrupt at byte {offset}: {damage}. {WARNING}", file.display())
+                write!(f, "{} is corrupt at byte {offset}: {damage}. {LOST_VOTE_WARNING}", file.display())
             }
             Self::Missing { file } => {
-                write!(f, "{} is missing, although its directory used to contain a log. {WARNING}", file.display())
+                write!(
+                    f,
+                    "{} is missing, although its directory used to contain a log. {LOST_VOTE_WARNING}",
+                    file.display()
+                )
             }
             Self::Version { file, found } => {
                 write!(f, "{} uses log format {found}, which this version of the program cannot read", file.display())
@@ -157,10 +160,12 @@ impl fmt::Display for Damage {
     }
 }
 
+/// Wraps an I/O error with the operation that failed and the path that it was applied to.
 pub(crate) fn io_error(action: &'static str, path: &Path, error: io::Error) -> WalError {
     WalError::Io { action, path: PathBuf::from(path), error }
 }
 
-/// The programs of a protocol add what its operator can do, because this differs between the protocols.
-const WARNING: &str =
+/// Ends the message for a corrupt or missing log. It gives no advice, because what the operator can do depends on the
+/// protocol. Each protocol's programs add their own.
+const LOST_VOTE_WARNING: &str =
     "This node may have lost a vote, so it must not run with a damaged, older or shorter copy of its log.";

@@ -1,17 +1,17 @@
-//! A log in memory, for simulations that crash, truncate and damage it.
+//! An in-memory log that simulations can crash, truncate and corrupt.
 //!
-//! It is written by the same functions as a [`Wal`](crate::Wal), and read by the same rules (`format.rs`,
-//! `recovery.rs`). So the results of a simulation are also true for a log on disk.
+//! It is written and recovered by the same code as a [`Wal`](crate::Wal) (`format.rs` and `recovery.rs`), so the
+//! results of a simulation also hold for a log on disk.
 
 use std::path::Path;
 
 use crate::{
     Recovered, WalError,
-    format::{self, FILE_HEADER, RECORD_HEADER},
+    format::{self, FILE_HEADER_BYTES, RECORD_HEADER_BYTES},
     recovery,
 };
 
-/// A whole log in memory, for simulations.
+/// An in-memory image of a log file, for simulations.
 ///
 /// ```
 /// use paxos_wal::{Image, WalError};
@@ -25,7 +25,7 @@ use crate::{
 /// let torn = image.bytes()[..synced + 7].to_vec();
 /// assert_eq!(Image::recover(torn).unwrap().records, [b"promised b1.1"]);
 ///
-/// // A synced byte has changed, so the content of the record is unknown.
+/// // A synced byte is corrupted, so the record can't be recovered.
 /// let mut damaged = image.bytes().to_vec();
 /// damaged[synced - 1] ^= 1;
 /// assert!(matches!(Image::recover(damaged), Err(WalError::Corrupt { .. })));
@@ -34,88 +34,93 @@ use crate::{
 pub struct Image {
     bytes: Vec<u8>,
     next_sequence: u64,
-    /// The note about the length of the log. It is the number that the next record had when this log replaced the
-    /// earlier one.
-    noted: u64,
+    /// The simulated length note: the value of `next_sequence` at the time this log replaced the previous one.
+    noted_sequence: u64,
 }
 
 impl Image {
     /// Creates an empty log, with the same bytes that [`Wal::open`](crate::Wal::open) writes in an empty directory.
     #[must_use]
     pub fn new() -> Self {
-        Self::beginning_at(1)
+        Self::starting_at(1)
     }
 
-    fn beginning_at(sequence: u64) -> Self {
-        Self { bytes: format::file_header(sequence).to_vec(), next_sequence: sequence, noted: sequence }
+    fn starting_at(first_sequence: u64) -> Self {
+        Self {
+            bytes: format::encode_file_header(first_sequence).to_vec(),
+            next_sequence: first_sequence,
+            noted_sequence: first_sequence,
+        }
     }
 
-    /// Adds one record.
+    /// Appends one record.
     ///
     /// # Errors
     ///
-    /// [`WalError::RecordTooLong`] if it has more than [`MAX_RECORD`](crate::MAX_RECORD) bytes. The log is then
-    /// unchanged.
+    /// [`WalError::RecordTooLong`] if the record is longer than [`MAX_RECORD`](crate::MAX_RECORD) bytes. The log is
+    /// left unchanged.
     pub fn append(&mut self, record: &[u8]) -> Result<(), WalError> {
         format::push_record(&mut self.bytes, self.next_sequence, record)?;
         self.next_sequence += 1;
         Ok(())
     }
 
-    /// The log that replaces this one and contains these records. A checkpoint writes such a log, and so does opening a
-    /// log. The sequence numbers continue.
+    /// Returns a replacement for this log that contains `records`, like the one written by a checkpoint or by opening a
+    /// log. Its sequence numbers continue where this log's left off.
     ///
     /// # Errors
     ///
     /// [`WalError::RecordTooLong`] if a record is too long.
     pub fn replaced<'a>(&self, records: impl IntoIterator<Item = &'a [u8]>) -> Result<Self, WalError> {
-        Self::beginning_at(self.next_sequence).with(records)
+        Self::starting_at(self.next_sequence).with_records(records)
     }
 
-    fn with<'a>(mut self, records: impl IntoIterator<Item = &'a [u8]>) -> Result<Self, WalError> {
+    /// Appends `records` and updates the length note to cover them.
+    fn with_records<'a>(mut self, records: impl IntoIterator<Item = &'a [u8]>) -> Result<Self, WalError> {
         for record in records {
             self.append(record)?;
         }
-        self.noted = self.next_sequence;
+        self.noted_sequence = self.next_sequence;
         Ok(self)
     }
 
-    /// Opens `bytes` as the file of this log after a crash. Returns the log that replaces it, and its records. The file
-    /// must contain all records that the note of this log covers. (A real log also writes a note whenever it has grown
-    /// by a megabyte. An image does not.)
+    /// Simulates reopening this log after a crash that left `bytes` in its file. Returns the replacement log and the
+    /// recovered records. The file must contain every record that this log's length note covers. (Unlike an image, a
+    /// real log also updates the note whenever it has grown by a megabyte.)
     ///
     /// # Errors
     ///
     /// [`WalError::Corrupt`] and [`WalError::Version`], as for [`Wal::open`](crate::Wal::open).
     pub fn reopened(&self, bytes: Vec<u8>) -> Result<(Self, Recovered), WalError> {
-        let read = recovery::read(&bytes, Path::new(IN_MEMORY))?;
-        read.check_length(self.noted, Path::new(IN_MEMORY))?;
-        let new = Self::beginning_at(read.next_sequence).with(read.records())?;
-        Ok((new, Recovered { records: read.records().map(<[u8]>::to_vec).collect(), torn: read.torn }))
+        let contents = recovery::read_from_memory(&bytes, Path::new(IN_MEMORY_PATH))?;
+        contents.check_length(self.noted_sequence, Path::new(IN_MEMORY_PATH))?;
+
+        let new_log = Self::starting_at(contents.next_sequence).with_records(contents.records())?;
+        Ok((new_log, Recovered { records: contents.records().map(<[u8]>::to_vec).collect(), torn: contents.torn }))
     }
 
-    /// All bytes of the file: its header, and then the records.
+    /// Returns the contents of the log file: the file header followed by the records.
     #[must_use]
     pub fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 
-    /// The records that opening a file with these bytes would return, if there is no note about its length. It uses the
-    /// same code as a log on disk.
+    /// Recovers the records from a log file that contains `bytes`, as if it had no length note. This runs the same code
+    /// as opening a log on disk.
     ///
     /// # Errors
     ///
     /// [`WalError::Corrupt`] and [`WalError::Version`], as for [`Wal::open`](crate::Wal::open).
     pub fn recover(bytes: Vec<u8>) -> Result<Recovered, WalError> {
-        let read = recovery::read(&bytes, Path::new(IN_MEMORY))?;
-        Ok(Recovered { records: read.records().map(<[u8]>::to_vec).collect(), torn: read.torn })
+        let contents = recovery::read_from_memory(&bytes, Path::new(IN_MEMORY_PATH))?;
+        Ok(Recovered { records: contents.records().map(<[u8]>::to_vec).collect(), torn: contents.torn })
     }
 
     /// The length of the file header in bytes.
-    pub const HEADER: usize = FILE_HEADER;
+    pub const HEADER: usize = FILE_HEADER_BYTES;
 
-    /// The length of the header of each record in bytes.
-    pub const RECORD_HEADER: usize = RECORD_HEADER;
+    /// The length of each record's header in bytes.
+    pub const RECORD_HEADER: usize = RECORD_HEADER_BYTES;
 }
 
 impl Default for Image {
@@ -124,8 +129,8 @@ impl Default for Image {
     }
 }
 
-/// The file name in error messages.
-const IN_MEMORY: &str = "(in memory)";
+/// The placeholder for the file's path in error messages.
+const IN_MEMORY_PATH: &str = "(in memory)";
 
 #[cfg(test)]
 mod tests {
@@ -133,22 +138,25 @@ mod tests {
     use crate::Damage;
 
     #[test]
-    fn a_log_that_ends_before_its_note_is_refused() {
+    fn a_log_shorter_than_its_length_note_is_rejected() {
         let mut image = Image::new().replaced([&b"a"[..], b"b"]).unwrap();
-        let noted = image.bytes().len();
+        let noted_length = image.bytes().len();
         image.append(b"c").unwrap();
-        let behind = image.reopened(image.bytes()[..noted].to_vec()).unwrap();
-        assert_eq!(behind.1.records, [b"a", b"b"]);
+
+        // The note doesn't cover the last record, so the log opens without it.
+        let (new_log, recovered) = image.reopened(image.bytes()[..noted_length].to_vec()).unwrap();
+        assert_eq!(recovered.records, [b"a", b"b"]);
         assert_eq!(
-            behind.0,
-            Image::beginning_at(3).with([&b"a"[..], b"b"]).unwrap(),
+            new_log,
+            Image::starting_at(3).with_records([&b"a"[..], b"b"]).unwrap(),
             "the numbers continue after the recovered records"
         );
-        for end in Image::HEADER..noted {
-            let refused = image.reopened(image.bytes()[..end].to_vec());
-            let is_known =
-                matches!(refused, Err(WalError::Corrupt { damage: Damage::CutShort { expected: 3, .. }, .. }));
-            assert!(is_known, "cut to {end} bytes: {refused:?}");
+
+        for end in Image::HEADER..noted_length {
+            let result = image.reopened(image.bytes()[..end].to_vec());
+            let is_cut_short =
+                matches!(result, Err(WalError::Corrupt { damage: Damage::CutShort { expected: 3, .. }, .. }));
+            assert!(is_cut_short, "cut to {end} bytes: {result:?}");
         }
     }
 }

@@ -26,7 +26,7 @@
 //! wal.append(b"promised b1.1").unwrap(); // each step appends its records
 //! wal.append(b"accepted b1.1 x").unwrap();
 //! wal.sync().unwrap(); // one write and one sync for all of them; now send the votes
-//! wal.append(b"never synced, never answered").unwrap(); // so no message depended on this record
+//! wal.append(b"never synced, never answered").unwrap(); // no message may depend on this record
 //! drop(wal); // a crash
 //!
 //! let (mut wal, recovered) = Wal::open(&dir).unwrap();
@@ -43,8 +43,8 @@
 //!
 //! The directory contains up to three files:
 //!
-//! - `lock` is locked while a [`Wal`] is open. It also holds a *note* that records the minimum length the log must
-//!   have.
+//! - `lock` is locked while a [`Wal`] is open. It also holds the *length note*, which records the minimum length the
+//!   log must have.
 //! - `wal` is the log.
 //! - `wal.new` is the replacement log, which exists while a checkpoint is being written.
 //!
@@ -69,7 +69,7 @@
 //! - `image.rs` is an in-memory log for simulations.
 //! - `directory.rs` locks the directory.
 //! - `files.rs` creates private directories and files, and makes their directory entries durable.
-//! - `note.rs` implements the note that records the log's length.
+//! - `note.rs` implements the length note.
 //!
 //! # What it does not do
 //!
@@ -118,7 +118,7 @@ pub use log_file::{LEFT_FREE, NewLog};
 pub use recovery::{Recovered, TornTail};
 pub use wal::Wal;
 
-/// The maximum length of a record: 16 MiB. A file with a longer record is refused as damaged.
+/// The maximum length of a record: 16 MiB. A log file that contains a longer record is rejected as corrupt.
 pub const MAX_RECORD: usize = 16 << 20;
 
 #[cfg(test)]

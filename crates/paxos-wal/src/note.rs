@@ -1,109 +1,126 @@
-//! A note of how long the log was. It is in another file, and shows whether the log was cut short later.
+//! The *length note*: a high-water mark for the log, kept in a separate file so that truncation can be detected.
 //!
 //! ```text
 //! log at the last note   1 │ 2 │ 3 │ 4 │ 5      note: the next record is 6
-//! log found later        1 │ 2 │ 3              looks complete, but ends before the note: refused
+//! log found later        1 │ 2 │ 3              looks complete, but ends before the note: rejected
 //! ```
 //!
-//! The end of a log can be missing because a file system was repaired, a copy was interrupted, or an old backup was
-//! restored. The log itself does not show this if it ends between two records. The node would then vote as if its last
-//! votes had never existed.
+//! A log can lose its end when a file system is repaired, a copy is interrupted or an old backup is restored. If the
+//! log then ends on a record boundary, nothing in the log itself reveals the loss, and the node would carry on as if it
+//! had never cast its last votes.
 //!
-//! So the number of the next record is noted in another file: when the log is opened, when it is replaced, and whenever
-//! it has grown by [`EVERY`] bytes. It is also noted after a group that ends with pages of zeros: see `recovery.rs`.
+//! To detect this, the next sequence number is saved in the lock file whenever the log is opened, is replaced, or has
+//! grown by [`UPDATE_INTERVAL_BYTES`]. It is also saved after syncing a group of records that ends with pages of zeros
+//! (see `recovery.rs`).
 //!
-//! The note does not cover the records that were appended after it. That would need a second write and sync for each
-//! group, and would double the cost of a vote. If the disk keeps all synced data, there would be no benefit.
+//! The note doesn't cover records that were appended after it was written. Covering them would take a second write and
+//! sync for every group. That would double the cost of a vote, and bring no benefit on a disk that keeps all synced
+//! data.
 //!
-//! The file has two places for the note, which are used in turn. If a crash interrupts the writing of one, the other
-//! one is still valid. A place with a wrong checksum is ignored.
+//! The file holds two copies of the note, which are overwritten alternately. If a crash interrupts the write to one
+//! copy, the other is still valid. A copy with an incorrect checksum is ignored.
 
 use std::{
     fs::File,
     io::{self, Read, Seek, SeekFrom, Write},
 };
 
-/// The two places of the note in a file. The first one begins at `start`.
+/// The length note, whose two copies are stored one after the other in a file.
 #[derive(Debug)]
-pub(crate) struct Note {
-    start: u64,
-    /// The noted number, and the place that contains it.
-    best: Option<(u64, u64)>,
+pub(crate) struct LengthNote {
+    /// The file offset of the first copy.
+    offset: u64,
+    /// The highest valid sequence number, and the index (0 or 1) of the copy that holds it.
+    latest: Option<(u64, u64)>,
 }
 
-impl Note {
-    /// Reads the note from `file`.
-    pub(crate) fn read(mut file: &File, start: u64) -> io::Result<Self> {
+impl LengthNote {
+    /// Reads the note that is stored at `offset` in `file`.
+    pub(crate) fn read(mut file: &File, offset: u64) -> io::Result<Self> {
         let mut bytes = Vec::new();
-        file.seek(SeekFrom::Start(start))?;
-        file.take(2 * LENGTH as u64).read_to_end(&mut bytes)?;
-        let places = bytes.chunks_exact(LENGTH).zip(0..).filter_map(|(place, index)| Some((parse(place)?, index)));
-        Ok(Self { start, best: places.max() })
+        file.seek(SeekFrom::Start(offset))?;
+        file.take(2 * NOTE_BYTES as u64).read_to_end(&mut bytes)?;
+
+        let valid_copies =
+            bytes.chunks_exact(NOTE_BYTES).zip(0..).filter_map(|(copy, index)| Some((parse(copy)?, index)));
+        Ok(Self { offset, latest: valid_copies.max() })
     }
 
-    /// The number that the next record has at least. 0 if there is no note.
+    /// Returns the lower bound for the log's next sequence number, or 0 if there is no note.
     pub(crate) fn next_sequence(&self) -> u64 {
-        self.best.map_or(0, |(next_sequence, _)| next_sequence)
+        self.latest.map_or(0, |(next_sequence, _)| next_sequence)
     }
 
-    /// Notes the number of the next record, if it is higher than before, and syncs the file. Allocates no memory.
+    /// Saves `next_sequence` and syncs the file, unless the note is already at least that high. Doesn't allocate.
     pub(crate) fn write(&mut self, mut file: &File, next_sequence: u64) -> io::Result<()> {
-        let place = match self.best {
-            Some((noted, _)) if next_sequence <= noted => return Ok(()),
-            Some((_, place)) => 1 - place,
+        let copy_index = match self.latest {
+            Some((noted_sequence, _)) if next_sequence <= noted_sequence => return Ok(()),
+            Some((_, latest_index)) => 1 - latest_index,
             None => 0,
         };
-        file.seek(SeekFrom::Start(self.start + place * LENGTH as u64))?;
-        file.write_all(&format(next_sequence))?;
+
+        file.seek(SeekFrom::Start(self.offset + copy_index * NOTE_BYTES as u64))?;
+        file.write_all(&encode(next_sequence))?;
         file.sync_data()?;
-        self.best = Some((next_sequence, place));
+
+        self.latest = Some((next_sequence, copy_index));
         Ok(())
     }
 }
 
-/// For example `below 00000000000000000123 89abcdef` and a newline: the number and its checksum.
-fn format(next_sequence: u64) -> [u8; LENGTH] {
-    let mut bytes = [b'\n'; LENGTH];
+/// Encodes one copy of the note as a line with the sequence number and its checksum, such as
+/// `below 00000000000000000123 89abcdef`.
+fn encode(next_sequence: u64) -> [u8; NOTE_BYTES] {
+    let mut bytes = [b'\n'; NOTE_BYTES];
     let checksum = crc32fast::hash(&next_sequence.to_le_bytes());
-    write!(&mut bytes[..LENGTH - 1], "below {next_sequence:020} {checksum:08x}").expect("a note has a fixed length");
+    write!(&mut bytes[..NOTE_BYTES - 1], "below {next_sequence:020} {checksum:08x}")
+        .expect("a note has a fixed length");
     bytes
 }
 
-fn parse(place: &[u8]) -> Option<u64> {
-    let number = std::str::from_utf8(place.get(6..26)?).ok()?.parse().ok()?;
-    (place == format(number)).then_some(number)
+/// Returns the sequence number in one copy of the note, or `None` if the copy is invalid.
+fn parse(copy: &[u8]) -> Option<u64> {
+    let next_sequence = std::str::from_utf8(copy.get(6..26)?).ok()?.parse().ok()?;
+    (copy == encode(next_sequence)).then_some(next_sequence)
 }
 
-/// The note is written again when the log has grown by this many bytes.
-pub(crate) const EVERY: u64 = 1 << 20;
-const LENGTH: usize = 36;
+/// The note is updated whenever the log has grown by this many bytes.
+pub(crate) const UPDATE_INTERVAL_BYTES: u64 = 1 << 20;
+
+/// The length of one copy of the note, including its newline.
+const NOTE_BYTES: usize = 36;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn the_higher_valid_note_counts_and_a_damaged_one_is_ignored() {
+    fn the_higher_copy_wins_unless_it_is_corrupt() {
         let mut file = tempfile::tempfile().unwrap();
-        let read = |file: &File| Note::read(file, 5).unwrap().next_sequence();
-        assert_eq!(read(&file), 0);
-        for (number, noted) in [(7, 7), (9, 9), (8, 9), (12, 12)] {
-            Note::read(&file, 5).unwrap().write(&file, number).unwrap();
-            assert_eq!(read(&file), noted);
+        let read_sequence = |file: &File| LengthNote::read(file, 5).unwrap().next_sequence();
+        assert_eq!(read_sequence(&file), 0);
+
+        for (sequence, expected) in [(7, 7), (9, 9), (8, 9), (12, 12)] {
+            LengthNote::read(&file, 5).unwrap().write(&file, sequence).unwrap();
+            assert_eq!(read_sequence(&file), expected);
         }
-        // The first place contains 12, which has replaced 7. The second place contains 9.
-        for at in 0..LENGTH as u64 {
-            let mut byte = [0];
-            file.seek(SeekFrom::Start(5 + at)).unwrap();
-            file.read_exact(&mut byte).unwrap();
-            for other in [byte[0] ^ 1, 0, 0xff] {
-                file.seek(SeekFrom::Start(5 + at)).unwrap();
-                file.write_all(&[other]).unwrap();
-                assert_eq!(read(&file), 9, "byte {at} is {other}");
+
+        // The first copy now holds 12, which overwrote 7, and the second holds 9. Corrupt each byte of the first in
+        // turn.
+        for offset in 0..NOTE_BYTES as u64 {
+            let mut original = [0];
+            file.seek(SeekFrom::Start(5 + offset)).unwrap();
+            file.read_exact(&mut original).unwrap();
+
+            for corrupt_byte in [original[0] ^ 1, 0, 0xff] {
+                file.seek(SeekFrom::Start(5 + offset)).unwrap();
+                file.write_all(&[corrupt_byte]).unwrap();
+                assert_eq!(read_sequence(&file), 9, "byte {offset} is {corrupt_byte}");
             }
-            file.seek(SeekFrom::Start(5 + at)).unwrap();
-            file.write_all(&byte).unwrap();
+
+            file.seek(SeekFrom::Start(5 + offset)).unwrap();
+            file.write_all(&original).unwrap();
         }
-        assert_eq!(read(&file), 12);
+        assert_eq!(read_sequence(&file), 12);
     }
 }

@@ -1,4 +1,4 @@
-//! Reads a log without changing its directory, which may be the last copy of the data, or on a read-only disk.
+//! Reads a log without modifying its directory, which may hold the last copy of the data or be on a read-only disk.
 
 use std::{
     fs::{File, TryLockError},
@@ -6,34 +6,45 @@ use std::{
     path::Path,
 };
 
-use crate::{Wal, WalError, directory::USED, error::io_error, note::Note, recovery::read_back};
+use crate::{Wal, WalError, directory::USED_MARKER, error::io_error, note::LengthNote, recovery::read_back};
 
 impl Wal {
-    /// Passes the same records to `each` as [`open_with`](Self::open_with), but writes nothing. An incomplete end is
-    /// ignored. The log cannot be opened while it is read.
+    /// Reads the log in `dir` without writing anything. It passes the same records to `on_record` as
+    /// [`open_with`](Self::open_with) would, and ignores a torn tail. The log can't be opened for writing while it is
+    /// being read.
     ///
     /// # Errors
     ///
-    /// If the log is open, missing or damaged, or cannot be read.
-    pub fn read(dir: impl AsRef<Path>, each: impl FnMut(&[u8])) -> Result<(), WalError> {
-        let (lock_path, log) = (dir.as_ref().join("lock"), dir.as_ref().join("wal"));
-        let read_log = || read_back(&mut File::open(&log).map_err(|error| io_error("open", &log, error))?, &log);
-        let read = match File::open(&lock_path) {
+    /// If the log is in use, missing, corrupt or unreadable.
+    pub fn read(dir: impl AsRef<Path>, on_record: impl FnMut(&[u8])) -> Result<(), WalError> {
+        let lock_path = dir.as_ref().join("lock");
+        let log_path = dir.as_ref().join("wal");
+        let read_log =
+            || read_back(&mut File::open(&log_path).map_err(|error| io_error("open", &log_path, error))?, &log_path);
+
+        let contents = match File::open(&lock_path) {
             Err(error) if error.kind() == ErrorKind::NotFound => read_log()?,
             Err(error) => return Err(io_error("open", &lock_path, error)),
-            Ok(lock) => {
-                lock.try_lock_shared().map_err(|error| match error {
+            Ok(lock_file) => {
+                lock_file.try_lock_shared().map_err(|error| match error {
                     TryLockError::WouldBlock => WalError::InUse { directory: dir.as_ref().to_owned() },
                     TryLockError::Error(error) => io_error("lock", &lock_path, error),
                 })?;
-                let (note, read) = (Note::read(&lock, USED.len() as u64), read_log());
-                let _ = lock.unlock(); // `Directory::drop` explains why closing is not enough
-                let (note, read) = (note.map_err(|error| io_error("read", &lock_path, error))?, read?);
-                read.check_length(note.next_sequence(), &log)?;
-                read
+
+                // Don't return an error before the lock is released. `Directory::drop` explains why closing the file
+                // isn't enough.
+                let note_result = LengthNote::read(&lock_file, USED_MARKER.len() as u64);
+                let log_result = read_log();
+                let _ = lock_file.unlock();
+
+                let note = note_result.map_err(|error| io_error("read", &lock_path, error))?;
+                let contents = log_result?;
+                contents.check_length(note.next_sequence(), &log_path)?;
+                contents
             }
         };
-        read.pass_to(each);
+
+        contents.drain_records(on_record);
         Ok(())
     }
 }

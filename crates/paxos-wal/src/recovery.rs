@@ -1,31 +1,33 @@
-//! The rules for reading a log: which records are valid, and when the log is refused.
+//! Log recovery: the rules that decide which records are valid and when a log must be rejected.
 //!
-//! A crash can cut off the file anywhere after the last synced byte. Damage can change any byte. Both can look alike,
-//! but the right reactions are opposite. The part that a crash cut off was never synced, so no message depended on it,
-//! and it can be removed. But if a synced record were removed, the node would break a promise. So the rules depend on
-//! the *possible* causes. The incomplete end of a *torn* log is removed, and a *corrupt* log is refused:
+//! A crash can truncate the file anywhere after the last synced byte, whereas corruption can change any byte. The two
+//! can look alike but call for opposite responses. A write that was cut off by a crash was never synced, so no message
+//! depended on it and it is safe to discard. Discarding a synced record, however, would make the node break a promise.
+//! The rules therefore consider every *possible* cause of what is in the file. A *torn* log has its incomplete tail
+//! removed, and a *corrupt* log is rejected:
 //!
 //! | the log | result | reason |
 //! |---|---|---|
 //! | ends after a complete record | complete | |
-//! | ends inside a record | torn | a sync covers whole records, so the last sync did not return |
-//! | has only zeros after a record | torn | the length reached the disk, but the blocks did not |
-//! | has only zeros from a page inside a record to the end | torn | the same, but the first pages reached the disk |
-//! | has a complete header with a wrong checksum | corrupt | no crash changes bytes, and the length may be wrong |
-//! | has a complete payload with a wrong checksum | corrupt | no crash changes bytes, but the zeros above come first |
-//! | has a record with an unexpected number | corrupt | it is an old block, or it belongs to another place |
-//! | has an incomplete or damaged file header | corrupt | a log gets its name only when it is complete |
-//! | begins with a number in the upper half of all numbers | corrupt | no log has had so many records |
-//! | ends before the note | corrupt | all records that the note covers were stable (see `note.rs`) |
+//! | ends inside a record | torn | a sync covers whole records, so the last sync never returned |
+//! | has only zeros after a record | torn | the file's new length reached the disk, but its blocks didn't |
+//! | has only zeros from a page boundary inside a record | torn | likewise, but the first pages did reach the disk |
+//! | has a complete header with a bad checksum | corrupt | crashes don't change bytes, and the length may be wrong |
+//! | has a complete payload with a bad checksum | corrupt | crashes don't change bytes, except for the zeros above |
+//! | has a record with an unexpected sequence number | corrupt | the block is stale or misplaced |
+//! | has an incomplete or invalid file header | corrupt | a log is renamed into place only once it is complete |
+//! | starts in the upper half of the sequence numbers | corrupt | no log has ever had that many records |
+//! | ends before its length note | corrupt | every record that the note covers was durable (see `note.rs`) |
 //!
-//! The header of a record has its own checksum, so that a torn log and a corrupt log can be distinguished. Without it,
-//! one wrong bit in a length could look as if the file ended inside this record. A synced record and all records after
-//! it would be removed. With the checksum, a length is checked before it is used. A header of zeros is never valid,
-//! because its checksum would not be zero.
+//! Each record header has its own checksum so that a torn log can be told apart from a corrupt one. Without it, a
+//! single flipped bit in a length could make the file appear to end inside that record, and recovery would discard a
+//! synced record and everything after it. With it, a length is verified before it is used. An all-zero header is never
+//! valid, because the checksum of zeros isn't zero.
 //!
-//! The rules are strict on purpose. If the last record is complete but has a wrong checksum, it *may* belong to a group
-//! that was being written during a crash. The file does not show this. (Alagappan et al., FAST 2018, need a second,
-//! separate write to find out.) A wrong guess would cost safety, but a refused log costs only one node.
+//! The rules are deliberately strict. If the last record is complete but has a bad checksum, it *may* belong to a group
+//! that was being written during a crash, but the file can't prove that. (Alagappan et al., FAST 2018, need a second,
+//! separate write to find out.) Guessing wrong would compromise safety, whereas rejecting the log takes down only one
+//! node.
 
 use std::{
     fs::File,
@@ -37,236 +39,263 @@ use std::{
 use crate::{
     Damage, WalError,
     error::io_error,
-    format::{self, FILE_HEADER, RECORD_HEADER, RecordHeader},
+    format::{self, FILE_HEADER_BYTES, RECORD_HEADER_BYTES, RecordHeader},
 };
 
-/// The records of a log that was opened.
+/// The records that were recovered when a log was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recovered {
-    /// All records, in the order in which they were appended. This includes every synced record. It can also include
-    /// records that the last process was writing when it ended. All of them are on disk now.
+    /// All records, in the order in which they were appended. They include every synced record, and possibly some that
+    /// the previous process was still writing when it stopped. All of them are now durable.
     pub records: Vec<Vec<u8>>,
-    /// The incomplete end that was removed, if the last process ended while it was writing.
+    /// The incomplete tail that was removed, if the previous process stopped in the middle of a write.
     pub torn: Option<TornTail>,
 }
 
-/// The incomplete end of a log. It was never synced.
+/// The incomplete end of a log, left by a write that was never synced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TornTail {
-    /// The position where it began, in bytes from the beginning of the file. All records before it are complete.
+    /// The byte offset in the file at which the tail started. All records before it are complete.
     pub offset: u64,
     /// The number of bytes that were removed.
     pub bytes: u64,
 }
 
-/// The bytes of a log file, and the positions of the records in them. So the records need no allocations of their own.
+/// The bytes of a log file and the positions of its records. Records are borrowed from these bytes, which avoids an
+/// allocation per record.
 #[derive(Debug)]
-pub(crate) struct ReadBack {
-    pieces: Vec<Piece>,
-    /// The position after the last record.
-    pub(crate) end: u64,
+pub(crate) struct LogContents {
+    chunks: Vec<Chunk>,
+    /// The file offset just past the last valid record.
+    pub(crate) end_offset: u64,
     pub(crate) torn: Option<TornTail>,
-    /// The number of the next record.
+    /// The sequence number that the next record will have.
     pub(crate) next_sequence: u64,
 }
 
-/// A part of the file that ends with a record. The next piece begins there.
+/// A contiguous part of the file that ends on a record boundary, where the next chunk starts.
 #[derive(Debug)]
-struct Piece {
-    /// Its position in the file.
-    start: u64,
+struct Chunk {
+    file_offset: u64,
     bytes: Vec<u8>,
-    records: Vec<Range<usize>>,
+    /// The position of each record's payload within `bytes`.
+    payload_ranges: Vec<Range<usize>>,
 }
 
-impl ReadBack {
-    /// The content of a log that is new.
-    pub(crate) const fn nothing(next_sequence: u64) -> Self {
-        Self { pieces: Vec::new(), end: 0, torn: None, next_sequence }
+impl LogContents {
+    /// Returns the contents of a log that has no records.
+    pub(crate) const fn empty(next_sequence: u64) -> Self {
+        Self { chunks: Vec::new(), end_offset: 0, torn: None, next_sequence }
     }
 
-    /// Checks that the log contains all records that the note covers.
-    pub(crate) fn check_length(&self, noted: u64, path: &Path) -> Result<(), WalError> {
-        if noted <= self.next_sequence {
+    /// Checks that the log contains every record that the length note covers.
+    pub(crate) fn check_length(&self, noted_sequence: u64, path: &Path) -> Result<(), WalError> {
+        if self.next_sequence >= noted_sequence {
             return Ok(());
         }
-        let damage = Damage::CutShort { expected: noted, found: self.next_sequence };
-        Err(WalError::Corrupt { file: PathBuf::from(path), offset: self.end, damage })
+
+        let damage = Damage::CutShort { expected: noted_sequence, found: self.next_sequence };
+        Err(WalError::Corrupt { file: PathBuf::from(path), offset: self.end_offset, damage })
     }
 
-    /// The position of the record with this number, and all bytes from there to the end of the last record.
-    pub(crate) fn from(&self, sequence: u64) -> (u64, impl Iterator<Item = &[u8]>) {
-        let mut positions = self
-            .pieces
-            .iter()
-            .flat_map(|piece| piece.records.iter().map(|payload| piece.start + (payload.start - RECORD_HEADER) as u64));
-        let first = self.next_sequence - positions.clone().count() as u64;
-        let start = match sequence.checked_sub(first) {
-            None => 0, // the record is before the first one, so include the file header
-            Some(index) => positions.nth(index as usize).unwrap_or(self.end),
+    /// Returns the file offset of the record numbered `sequence`, and the bytes from there to the end of the last
+    /// record.
+    pub(crate) fn bytes_from(&self, sequence: u64) -> (u64, impl Iterator<Item = &[u8]>) {
+        let mut record_offsets = self.chunks.iter().flat_map(|chunk| {
+            chunk.payload_ranges.iter().map(|payload| chunk.file_offset + (payload.start - RECORD_HEADER_BYTES) as u64)
+        });
+        let first_sequence = self.next_sequence - record_offsets.clone().count() as u64;
+
+        let start = match sequence.checked_sub(first_sequence) {
+            None => 0, // `sequence` precedes the first record, so include the file header
+            Some(index) => record_offsets.nth(index as usize).unwrap_or(self.end_offset),
         };
-        let bytes = self.pieces.iter().filter_map(move |it| it.bytes.get(start.saturating_sub(it.start) as usize..));
+
+        let bytes = self
+            .chunks
+            .iter()
+            .filter_map(move |chunk| chunk.bytes.get(start.saturating_sub(chunk.file_offset) as usize..));
         (start, bytes)
     }
 
-    /// All records, in the order in which they were appended.
+    /// Iterates over the records in the order in which they were appended.
     pub(crate) fn records(&self) -> impl Iterator<Item = &[u8]> {
-        self.pieces.iter().flat_map(Piece::records)
+        self.chunks.iter().flat_map(Chunk::records)
     }
 
-    /// Passes the records to `each`, and frees each piece after its last one. So a caller that keeps them needs the
-    /// memory for the log only once.
-    pub(crate) fn pass_to(self, mut each: impl FnMut(&[u8])) {
-        for piece in self.pieces {
-            piece.records().for_each(&mut each);
+    /// Passes each record to `on_record`, freeing every chunk as soon as its records have been visited. A caller that
+    /// keeps copies of the records then never holds the log in memory twice.
+    pub(crate) fn drain_records(self, mut on_record: impl FnMut(&[u8])) {
+        for chunk in self.chunks {
+            for payload in chunk.records() {
+                on_record(payload);
+            }
         }
     }
 }
 
-impl Piece {
+impl Chunk {
     fn records(&self) -> impl Iterator<Item = &[u8]> {
-        self.records.iter().map(|record| &self.bytes[record.clone()])
+        self.payload_ranges.iter().map(|payload_range| &self.bytes[payload_range.clone()])
     }
 }
 
-/// Reads the whole log by the rules above.
-pub(crate) fn read_back(file: &mut File, path: &Path) -> Result<ReadBack, WalError> {
+/// Reads a whole log file and applies the recovery rules.
+pub(crate) fn read_back(file: &mut File, path: &Path) -> Result<LogContents, WalError> {
     let length = file.metadata().map_err(|error| io_error("read", path, error))?.len();
-    read_in_pieces(file, path, (length.min(PIECE as u64) as usize + 1).max(FILE_HEADER))
+    let chunk_size = (length.min(CHUNK_BYTES as u64) as usize + 1).max(FILE_HEADER_BYTES);
+    read_in_chunks(file, path, chunk_size)
 }
 
-/// Finds the records in the bytes of the file at `path`.
-pub(crate) fn read(bytes: &[u8], path: &Path) -> Result<ReadBack, WalError> {
-    read_in_pieces(bytes, path, bytes.len() + 1)
+/// Applies the recovery rules to a log that is already in memory. `path` is only used in errors.
+pub(crate) fn read_from_memory(bytes: &[u8], path: &Path) -> Result<LogContents, WalError> {
+    read_in_chunks(bytes, path, bytes.len() + 1)
 }
 
-/// The result does not depend on `size`, unless this is less than the header of the file.
-fn read_in_pieces(mut file: impl Read, path: &Path, size: usize) -> Result<ReadBack, WalError> {
-    let mut read = ReadBack::nothing(0);
+/// Reads a log in chunks of about `chunk_size` bytes. The chunk size doesn't affect the result, provided that it is at
+/// least as large as the file header.
+fn read_in_chunks(mut file: impl Read, path: &Path, chunk_size: usize) -> Result<LogContents, WalError> {
+    let mut contents = LogContents::empty(0);
     let mut bytes = Vec::new();
-    loop {
-        let wanted = size.max(bytes.len());
-        bytes.reserve_exact(wanted);
-        let added = file.by_ref().take(wanted as u64).read_to_end(&mut bytes);
-        let is_last = added.map_err(|error| io_error("read", path, error))? < wanted;
 
-        let start = read.end;
-        let mut scan = Scan { bytes: &bytes, start, path, offset: 0 };
-        if read.pieces.is_empty() {
-            read.next_sequence = scan.file_header()?;
+    loop {
+        // `bytes` starts with whatever the previous iteration couldn't parse.
+        let bytes_to_read = chunk_size.max(bytes.len());
+        bytes.reserve_exact(bytes_to_read);
+        let read_result = file.by_ref().take(bytes_to_read as u64).read_to_end(&mut bytes);
+        let is_last_chunk = read_result.map_err(|error| io_error("read", path, error))? < bytes_to_read;
+
+        let file_offset = contents.end_offset;
+        let mut scanner = Scanner { bytes: &bytes, file_offset, path, offset: 0 };
+        if contents.chunks.is_empty() {
+            contents.next_sequence = scanner.read_file_header()?;
         }
-        let mut records = Vec::new();
-        let stop = loop {
-            match scan.record(read.next_sequence) {
-                Ok(Found::Record(record)) => records.push(record),
+
+        let mut payload_ranges = Vec::new();
+        let stop_reason = loop {
+            match scanner.read_record(contents.next_sequence) {
+                Ok(ScanOutcome::Record(range)) => payload_ranges.push(range),
                 other => break other,
             }
-            read.next_sequence += 1;
+            contents.next_sequence += 1;
         };
-        let length = scan.offset;
-        let rest = bytes.split_off(length);
-        read.end += length as u64;
-        if 0 < length {
-            read.pieces.push(Piece { start, bytes, records });
+
+        let valid_length = scanner.offset;
+        let rest = bytes.split_off(valid_length);
+        contents.end_offset += valid_length as u64;
+        if valid_length > 0 {
+            contents.chunks.push(Chunk { file_offset, bytes, payload_ranges });
         }
-        // Only the whole rest of the file shows what follows the last valid record. So the next piece begins there
-        // again.
-        if is_last {
-            let is_torn = matches!(stop?, Found::TornTail);
-            read.torn = is_torn.then_some(TornTail { offset: read.end, bytes: rest.len() as u64 });
-            return Ok(read);
+
+        // Whether the bytes after the last valid record are torn or corrupt depends on the whole rest of the file.
+        // Until all of it has been read, carry them over to the next chunk.
+        if is_last_chunk {
+            let is_torn = matches!(stop_reason?, ScanOutcome::TornTail);
+            contents.torn = is_torn.then_some(TornTail { offset: contents.end_offset, bytes: rest.len() as u64 });
+            return Ok(contents);
         }
         bytes = rest;
     }
 }
 
-enum Found {
-    /// The position of its payload.
+/// What the scanner found at its current offset.
+enum ScanOutcome {
+    /// A valid record, with the position of its payload.
     Record(Range<usize>),
     End,
     TornTail,
 }
 
-struct Scan<'a> {
+/// Parses and validates the records in one chunk of the file.
+struct Scanner<'a> {
     bytes: &'a [u8],
-    /// The position of these bytes in the file.
-    start: u64,
+    /// The position of `bytes` in the file.
+    file_offset: u64,
     path: &'a Path,
-    /// The position of the next record, if there is one. Everything before it is valid.
+    /// The position in `bytes` where the next record should start. Everything before it is valid.
     offset: usize,
 }
 
-impl Scan<'_> {
-    fn file_header(&mut self) -> Result<u64, WalError> {
-        let header = self.bytes.first_chunk().ok_or_else(|| self.corrupt(Damage::FileHeader))?;
+impl Scanner<'_> {
+    /// Validates the file header, advances past it and returns the first sequence number.
+    fn read_file_header(&mut self) -> Result<u64, WalError> {
+        let header = self.bytes.first_chunk().ok_or_else(|| self.corruption_error(Damage::FileHeader))?;
         match format::parse_file_header(header) {
-            // The numbers of all later records must also fit into 64 bits.
-            Ok((format::VERSION, found)) if format::LAST_FIRST < found => {
-                Err(self.corrupt(Damage::FirstNumber { found }))
+            // The sequence numbers of all later records must fit in 64 bits too.
+            Ok((format::VERSION, found)) if found > format::MAX_FIRST_SEQUENCE => {
+                Err(self.corruption_error(Damage::FirstNumber { found }))
             }
             Ok((format::VERSION, first_sequence)) => {
-                self.offset = FILE_HEADER;
+                self.offset = FILE_HEADER_BYTES;
                 Ok(first_sequence)
             }
             Ok((found, _)) => Err(WalError::Version { file: PathBuf::from(self.path), found }),
-            Err(damage) => Err(self.corrupt(damage)),
+            Err(damage) => Err(self.corruption_error(damage)),
         }
     }
 
-    /// Reads what is at `offset`. If it is a record, `offset` moves to its end.
-    fn record(&mut self, sequence: u64) -> Result<Found, WalError> {
-        let rest = self.rest();
+    /// Reads the record at `offset`, which must be numbered `sequence`, and advances past it if it is valid.
+    fn read_record(&mut self, sequence: u64) -> Result<ScanOutcome, WalError> {
+        let rest = self.remaining_bytes();
         if rest.is_empty() {
-            return Ok(Found::End);
+            return Ok(ScanOutcome::End);
         }
-        let Some((header, behind_header)) = rest.split_first_chunk::<RECORD_HEADER>() else {
-            return Ok(Found::TornTail);
+
+        let Some((header, after_header)) = rest.split_first_chunk::<RECORD_HEADER_BYTES>() else {
+            return Ok(ScanOutcome::TornTail);
         };
-        if *header == [0; RECORD_HEADER] && behind_header.iter().all(|byte| *byte == 0) {
-            return Ok(Found::TornTail);
+        if *header == [0; RECORD_HEADER_BYTES] && after_header.iter().all(|byte| *byte == 0) {
+            return Ok(ScanOutcome::TornTail);
         }
         let Some(header) = RecordHeader::parse(header) else {
-            return self.unless_cut_off(RECORD_HEADER, Damage::RecordHeader);
+            return self.torn_or_corrupt(RECORD_HEADER_BYTES, Damage::RecordHeader);
         };
         if header.sequence != sequence {
-            return Err(self.corrupt(Damage::Sequence { expected: sequence, found: header.sequence }));
+            return Err(self.corruption_error(Damage::Sequence { expected: sequence, found: header.sequence }));
         }
-        let Some(payload) = behind_header.get(..header.length as usize) else {
-            return Ok(Found::TornTail);
+
+        let Some(payload) = after_header.get(..header.length as usize) else {
+            return Ok(ScanOutcome::TornTail);
         };
         if !header.matches(payload) {
-            return self.unless_cut_off(RECORD_HEADER + payload.len(), Damage::Payload);
+            return self.torn_or_corrupt(RECORD_HEADER_BYTES + payload.len(), Damage::Payload);
         }
-        let start = self.offset + RECORD_HEADER;
+
+        let start = self.offset + RECORD_HEADER_BYTES;
         self.offset = start + payload.len();
-        Ok(Found::Record(start..self.offset))
+        Ok(ScanOutcome::Record(start..self.offset))
     }
 
-    /// Decides whether the next `length` bytes, which are invalid, were cut off by a power failure or damaged. If a
-    /// page begins inside these bytes, and the file contains only zeros from there to its end, these pages were never
-    /// written: the power failed before the sync of this group returned. A stable record can also end with pages of
-    /// zeros. For such a record, `Wal::sync` writes a note, so damage to it is not mistaken for a power failure.
-    fn unless_cut_off(&self, length: usize, damage: Damage) -> Result<Found, WalError> {
-        let written = self.bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-        let empty = (self.start + written as u64).next_multiple_of(PAGE as u64);
-        let position = self.start + self.offset as u64;
-        let is_cut_off = position < empty && empty < position + length as u64;
-        if is_cut_off { Ok(Found::TornTail) } else { Err(self.corrupt(damage)) }
+    /// Decides whether the next `length` bytes, which are invalid, are a torn write or corruption.
+    ///
+    /// If a page starts within these bytes and the file holds only zeros from there to its end, then those pages were
+    /// never written, because the power failed before the group's sync returned. A durable record can also end with
+    /// pages of zeros, but `Wal::sync` updates the length note after such a record, so corruption in it isn't mistaken
+    /// for a power failure.
+    fn torn_or_corrupt(&self, length: usize, damage: Damage) -> Result<ScanOutcome, WalError> {
+        let nonzero_length = self.bytes.iter().rposition(|byte| *byte != 0).map_or(0, |index| index + 1);
+        let zero_pages_start = (self.file_offset + nonzero_length as u64).next_multiple_of(PAGE_BYTES as u64);
+        let record_start = self.file_offset + self.offset as u64;
+
+        let is_torn = record_start < zero_pages_start && zero_pages_start < record_start + length as u64;
+        if is_torn { Ok(ScanOutcome::TornTail) } else { Err(self.corruption_error(damage)) }
     }
 
-    fn rest(&self) -> &[u8] {
+    fn remaining_bytes(&self) -> &[u8] {
         &self.bytes[self.offset..]
     }
 
-    fn corrupt(&self, damage: Damage) -> WalError {
-        WalError::Corrupt { file: PathBuf::from(self.path), offset: self.start + self.offset as u64, damage }
+    fn corruption_error(&self, damage: Damage) -> WalError {
+        WalError::Corrupt { file: PathBuf::from(self.path), offset: self.file_offset + self.offset as u64, damage }
     }
 }
 
 /// File systems write whole pages of this many bytes.
-pub(crate) const PAGE: usize = 4096;
-/// A file is read in pieces of about this many bytes. Allocators return such blocks to the system.
-const PIECE: usize = 4 << 20;
+pub(crate) const PAGE_BYTES: usize = 4096;
+
+/// A file is read in chunks of about this many bytes, which is large enough that allocators return a freed chunk to the
+/// operating system.
+const CHUNK_BYTES: usize = 4 << 20;
 
 #[cfg(test)]
 mod tests {
@@ -274,32 +303,35 @@ mod tests {
     use crate::Image;
 
     #[test]
-    fn the_size_of_the_pieces_changes_no_result() {
+    fn the_chunk_size_does_not_affect_recovery() {
         let mut image = Image::new();
         for length in [0, 1, 3_000, 40, 0, 6_000, 7, 2_000] {
             image.append(&vec![7; length]).unwrap();
         }
-        let whole = image.bytes();
-        let result = |bytes: &[u8], size| {
-            let read = read_in_pieces(bytes, Path::new("wal"), size).map_err(|error| error.to_string())?;
-            let from = |back| {
-                let (start, again) = read.from(read.next_sequence.saturating_sub(back));
-                assert_eq!(again.collect::<Vec<_>>().concat(), bytes[start as usize..read.end as usize]);
+        let intact_log = image.bytes();
+
+        let recover = |bytes: &[u8], chunk_size| {
+            let contents = read_in_chunks(bytes, Path::new("wal"), chunk_size).map_err(|error| error.to_string())?;
+            let offset_from_end = |record_count| {
+                let (start, chunks) = contents.bytes_from(contents.next_sequence.saturating_sub(record_count));
+                assert_eq!(chunks.collect::<Vec<_>>().concat(), bytes[start as usize..contents.end_offset as usize]);
                 start
             };
-            let starts = [0, 1, 3, 100].map(from);
-            let records: Vec<_> = read.records().map(<[u8]>::to_vec).collect();
-            Ok::<_, String>((records, starts, read.end, read.torn, read.next_sequence))
+            let offsets = [0, 1, 3, 100].map(offset_from_end);
+            let records: Vec<_> = contents.records().map(<[u8]>::to_vec).collect();
+            Ok::<_, String>((records, offsets, contents.end_offset, contents.torn, contents.next_sequence))
         };
-        for at in (0..whole.len()).step_by(61).chain([PAGE, 2 * PAGE, whole.len() - 1]) {
-            let cut = whole[..at].to_vec();
-            let zeros = [&whole[..at], &vec![0; whole.len() - at]].concat();
-            let mut flipped = whole.to_vec();
-            flipped[at] ^= 1;
-            for bytes in [cut, zeros, flipped] {
-                let expected = result(&bytes, bytes.len() + 1);
-                for size in [FILE_HEADER, 1_000, PAGE, whole.len()] {
-                    assert_eq!(result(&bytes, size), expected, "at {at}, in pieces of {size}");
+
+        for offset in (0..intact_log.len()).step_by(61).chain([PAGE_BYTES, 2 * PAGE_BYTES, intact_log.len() - 1]) {
+            let truncated = intact_log[..offset].to_vec();
+            let zero_filled = [&intact_log[..offset], &vec![0; intact_log.len() - offset]].concat();
+            let mut flipped = intact_log.to_vec();
+            flipped[offset] ^= 1;
+
+            for bytes in [truncated, zero_filled, flipped] {
+                let expected = recover(&bytes, bytes.len() + 1);
+                for chunk_size in [FILE_HEADER_BYTES, 1_000, PAGE_BYTES, intact_log.len()] {
+                    assert_eq!(recover(&bytes, chunk_size), expected, "at {offset}, in pieces of {chunk_size}");
                 }
             }
         }

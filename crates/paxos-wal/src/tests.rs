@@ -1,4 +1,4 @@
-//! Tests that need private functions: a disk that fails, and the headers of records.
+//! Tests of disk failures and record header parsing, some of which need access to private functions.
 
 use std::{
     fs::File,
@@ -7,11 +7,11 @@ use std::{
 
 use crate::{
     MAX_RECORD, Wal, WalError,
-    format::{RECORD_HEADER, RecordHeader},
+    format::{RECORD_HEADER_BYTES, RecordHeader},
 };
 
-/// A log with one synced record, and one record that is not synced.
-fn with_unsynced_record() -> (tempfile::TempDir, Wal) {
+/// Creates a log with one synced record and one unsynced record.
+fn log_with_unsynced_record() -> (tempfile::TempDir, Wal) {
     let dir = tempfile::tempdir().unwrap();
     let (mut wal, _) = Wal::open(dir.path()).unwrap();
     wal.append(b"synced").unwrap();
@@ -20,84 +20,98 @@ fn with_unsynced_record() -> (tempfile::TempDir, Wal) {
     (dir, wal)
 }
 
-/// Closes the log, opens it again, and returns its records.
-fn reopened(dir: &tempfile::TempDir, wal: Wal) -> Vec<Vec<u8>> {
+/// Closes the log, reopens it and returns the recovered records.
+fn records_after_reopening(dir: &tempfile::TempDir, wal: Wal) -> Vec<Vec<u8>> {
     drop(wal);
     Wal::open(dir.path()).unwrap().1.records
 }
 
-/// After a failed write or sync, the log must refuse all further calls. A second sync would succeed without writing
-/// anything.
+/// After a failed write or sync, the log must reject all further calls, because a second sync could succeed without
+/// writing anything.
 #[test]
 fn a_log_is_unusable_after_a_failed_sync() {
-    let check = |file: io::Result<File>, expected: Option<ErrorKind>| {
-        let (dir, mut wal) = with_unsynced_record();
-        wal.write_into(file.unwrap());
+    let assert_poisoned_by = |failing_file: io::Result<File>, expected_kind: Option<ErrorKind>| {
+        let (dir, mut wal) = log_with_unsynced_record();
+        wal.redirect_writes_to(failing_file.unwrap());
+
         match wal.sync() {
             Err(WalError::Io { action: "append to", path, error }) if path == wal.path() => {
-                assert!(expected.is_none_or(|expected| error.kind() == expected), "{error:?}");
+                assert!(expected_kind.is_none_or(|kind| error.kind() == kind), "{error:?}");
             }
             other => panic!("the disk has failed, but the log returns {other:?}"),
         }
+
         assert!(matches!(wal.append(b"later"), Err(WalError::Poisoned { .. })));
         assert!(matches!(wal.sync(), Err(WalError::Poisoned { .. })));
         assert!(matches!(wal.checkpoint([&b"later"[..]]), Err(WalError::Poisoned { .. })));
-        assert_eq!(reopened(&dir, wal), [b"synced"]);
+        assert_eq!(records_after_reopening(&dir, wal), [b"synced"]);
     };
-    check(tempfile::NamedTempFile::new().and_then(|file| File::open(file.path())), None); // opened only for reading
+
+    let read_only_file = tempfile::NamedTempFile::new().and_then(|file| File::open(file.path()));
+    assert_poisoned_by(read_only_file, None);
+
+    // `/dev/full` rejects every write, whereas `/dev/null` accepts writes but can't be synced.
     if cfg!(target_os = "linux") {
-        let device = |path| File::options().write(true).open(path);
-        check(device("/dev/full"), Some(ErrorKind::StorageFull)); // accepts no data
-        check(device("/dev/null"), Some(ErrorKind::InvalidInput)); // accepts all data, but cannot be synced
+        let open_device = |path| File::options().write(true).open(path);
+        assert_poisoned_by(open_device("/dev/full"), Some(ErrorKind::StorageFull));
+        assert_poisoned_by(open_device("/dev/null"), Some(ErrorKind::InvalidInput));
     }
 }
 
-/// A new log is abandoned if it cannot be written, for example because the disk is full. The old log must still work
-/// then, and a later new log must be able to replace it.
+/// A new log is abandoned if it can't be written, for example because the disk is full. The old log must keep working,
+/// and it must still be possible to replace it later.
 #[test]
 fn the_old_log_can_be_used_after_a_new_one_is_abandoned() {
-    let (dir, mut wal) = with_unsynced_record();
-    let mut new = wal.begin_new().unwrap();
-    new.push(b"half of it").unwrap();
+    let (dir, mut wal) = log_with_unsynced_record();
+
+    let mut abandoned_log = wal.begin_new().unwrap();
+    abandoned_log.push(b"half of it").unwrap();
     wal.sync().unwrap();
-    wal.abandon(new);
+    wal.abandon(abandoned_log);
     assert!(!dir.path().join("wal.new").exists());
-    let mut new = wal.begin_new().unwrap();
+
+    let mut new_log = wal.begin_new().unwrap();
     wal.append(b"meanwhile").unwrap();
     wal.sync().unwrap();
-    [&b"all of it"[..], b"meanwhile"].into_iter().for_each(|record| new.push(record).unwrap());
-    wal.replace_by(new).unwrap();
+    for record in [&b"all of it"[..], b"meanwhile"] {
+        new_log.push(record).unwrap();
+    }
+    wal.replace_by(new_log).unwrap();
+
     wal.append(b"later").unwrap();
     wal.sync().unwrap();
-    assert_eq!(reopened(&dir, wal), [&b"all of it"[..], b"meanwhile", b"later"]);
+    assert_eq!(records_after_reopening(&dir, wal), [&b"all of it"[..], b"meanwhile", b"later"]);
 }
 
 #[test]
 fn a_header_with_a_length_above_the_limit_is_invalid() {
-    let check = |length: usize, expected: bool| {
-        let mut bytes = [0; RECORD_HEADER];
+    let assert_validity = |length: usize, is_valid: bool| {
+        let mut bytes = [0; RECORD_HEADER_BYTES];
         bytes[..4].copy_from_slice(&u32::try_from(length).unwrap().to_le_bytes());
         let checksum = crc32fast::hash(&bytes[..16]);
         bytes[16..].copy_from_slice(&checksum.to_le_bytes());
-        assert_eq!(RecordHeader::parse(&bytes).is_some(), expected, "{length}");
+        assert_eq!(RecordHeader::parse(&bytes).is_some(), is_valid, "{length}");
     };
-    check(MAX_RECORD, true);
-    check(MAX_RECORD + 1, false);
+
+    assert_validity(MAX_RECORD, true);
+    assert_validity(MAX_RECORD + 1, false);
 }
 
-/// A log must open with the same records if there is no room for a second log. Here, a directory has the name of the
-/// second log, so this log cannot be created.
+/// A log must open with the same records even if there is no disk space to copy it. To make the copy fail, this test
+/// creates a directory called `wal.new`.
 #[test]
-fn a_log_opens_without_room_for_a_second_one() {
-    let (dir, mut wal) = with_unsynced_record();
+fn a_log_opens_even_if_it_cannot_be_copied() {
+    let (dir, mut wal) = log_with_unsynced_record();
     wal.sync().unwrap();
     drop(wal);
-    let file = dir.path().join("wal");
-    let whole = std::fs::read(&file).unwrap();
+
+    let log_path = dir.path().join("wal");
+    let intact_log = std::fs::read(&log_path).unwrap();
     std::fs::create_dir(dir.path().join("wal.new")).unwrap();
-    for torn in [&b""[..], b"half a header"] {
-        std::fs::write(&file, [&whole, torn].concat()).unwrap();
+
+    for torn_tail in [&b""[..], b"half a header"] {
+        std::fs::write(&log_path, [&intact_log, torn_tail].concat()).unwrap();
         assert_eq!(Wal::open(dir.path()).unwrap().1.records, [&b"synced"[..], b"not synced"]);
-        assert_eq!(std::fs::read(&file).unwrap(), whole, "in its place, without the torn end");
+        assert_eq!(std::fs::read(&log_path).unwrap(), intact_log, "in its place, without the torn end");
     }
 }

@@ -1,20 +1,22 @@
-//! The operations of an open log: append, sync and replace.
+//! The operations on an open log: append, sync and replace.
 //!
 //! Bytes reach the log in three ways:
 //!
-//! - [`Wal::sync`] writes a group of records at the end of the file.
-//! - A checkpoint writes a *whole new log* beside the old one, syncs it, and renames it over the old one. So the
-//!   directory has a complete log at each moment.
-//! - Opening a log does the same with the records that were read. If the disk has no room for a second log, it writes
-//!   the last records again, in their place.
+//! - [`Wal::sync`] appends a group of records to the file.
+//! - A checkpoint writes a *whole new log* alongside the old one, syncs it and renames it over the old one, so the
+//!   directory holds a complete log at all times.
+//! - Opening a log rewrites the recovered records in the same way. If there is no disk space for a second log, the most
+//!   recent records are rewritten in place instead.
 //!
-//! The third way makes it safe to rely on the records that were read. If a process has crashed, records that it wrote
-//! but did not sync are still in the page cache. The next process reads them and sends answers that depend on them. A
-//! power failure could then remove them. Another sync is not enough: after a *failed* sync, "pages are always marked
-//! clean" on ext4, XFS and Btrfs, so the next sync succeeds and writes nothing (Rebello et al., *Can Applications
-//! Recover from fsync Failures?*, USENIX ATC 2020). The pages of a new file have never been part of a failed sync. In
-//! the old file, writing the same bytes again marks their pages as changed, and the records before the note in `lock`
-//! are known to be on disk.
+//! Rewriting the log on opening is what makes it safe to rely on the recovered records. After a process crashes,
+//! records that it wrote but didn't sync are still in the page cache. The next process would read them and send replies
+//! that depend on them, and a power failure could then erase them.
+//!
+//! Syncing again isn't enough. After a *failed* sync, "pages are always marked clean" on ext4, XFS and Btrfs, so the
+//! next sync succeeds without writing anything (Rebello et al., *Can Applications Recover from fsync Failures?*, USENIX
+//! ATC 2020). Both kinds of rewrite avoid this problem. A new file's pages have never been part of a failed sync. In
+//! the old file, rewriting the same bytes marks their pages as dirty, and the earlier records, which the length note in
+//! `lock` covers, are already known to be on disk.
 
 use std::{
     mem,
@@ -31,158 +33,185 @@ use crate::{
     note, recovery,
 };
 
-/// A log that is open for writing. It is locked, so no other process can open it.
+/// A write-ahead log that is open for writing. It is locked, so no other process can open it.
 ///
-/// Dropping it does not sync. Unsynced records are then lost, as in a crash. So never send an answer that depends on an
+/// Dropping it doesn't sync, so any unsynced records are lost just as in a crash. Never send a reply that depends on an
 /// unsynced record.
 #[derive(Debug)]
 pub struct Wal {
     log: LogFile,
-    /// The next group: appended records in the format of the file, which are not written yet. The buffer is reused.
-    group: Vec<u8>,
-    /// Set while the disk is written. It stays set if that fails. See [`WalError::Poisoned`].
+    /// The records appended since the last sync, encoded and ready to be written as one group. The buffer is reused.
+    pending_group: Vec<u8>,
+    /// Set during each write to the disk, and left set if the write fails. See [`WalError::Poisoned`].
     poisoned: bool,
-    /// The length of the file when the last note was written.
-    noted_bytes: u64,
-    /// The first sequence number of the last new log that was begun. Each new log gets a higher one.
-    newest: u64,
-    /// The last field, because fields are dropped in order, and the lock must outlive the file.
+    /// The length of the file in bytes when the length note was last written.
+    length_at_last_note: u64,
+    /// The first sequence number of the most recently started replacement log. Each replacement gets a higher number
+    /// than the one before.
+    latest_new_log_sequence: u64,
+    /// This must be the last field, because fields are dropped in order and the lock must outlive the file.
     directory: Directory,
 }
 
 impl Wal {
-    /// Opens the log in the directory `dir`, and returns all its records. Creates the directory and the log if they do
-    /// not exist.
+    /// Opens the log in `dir` and returns it with all of its records. Creates the directory and the log if they don't
+    /// exist.
     ///
-    /// When this returns, all records are on disk. An incomplete end has been removed, and is reported in
-    /// [`Recovered::torn`]. The directory is locked until the [`Wal`] is dropped.
+    /// When this returns, all the records are durable. Any torn tail has been removed and is reported in
+    /// [`Recovered::torn`]. The directory stays locked until the [`Wal`] is dropped.
     ///
     /// # Errors
     ///
-    /// - [`WalError::InUse`] if the log is already open. This does not wait.
-    /// - [`WalError::Corrupt`], [`WalError::Version`] and [`WalError::Missing`] if the log cannot be trusted. Nothing
-    ///   on disk was changed.
-    /// - [`WalError::Io`] if the operating system reports an error. The log still contains all its records then.
+    /// - [`WalError::InUse`] if the log is already open. The call doesn't wait for the lock.
+    /// - [`WalError::Corrupt`], [`WalError::Version`] or [`WalError::Missing`] if the log can't be trusted. Nothing on
+    ///   disk has been changed.
+    /// - [`WalError::Io`] if the operating system reports an error. The log still contains all of its records.
     pub fn open(dir: impl AsRef<Path>) -> Result<(Self, Recovered), WalError> {
         let mut records = Vec::new();
         let (wal, torn) = Self::open_with(dir, |record| records.push(record.to_vec()))?;
         Ok((wal, Recovered { records, torn }))
     }
 
-    /// The same as [`open`](Self::open), for a log with many records. Passes each record to `each`, in order, and does
-    /// not keep them. All records are on disk before the first call. Returns the incomplete end that was removed, if
-    /// there was one.
+    /// Like [`open`](Self::open), but passes each record to `on_record` in order instead of collecting them, which
+    /// suits large logs. All the records are durable before `on_record` is first called. Also returns the torn tail
+    /// that was removed, if any.
     ///
     /// # Errors
     ///
-    /// The same as for [`open`](Self::open). `each` was then not called.
-    pub fn open_with(dir: impl AsRef<Path>, each: impl FnMut(&[u8])) -> Result<(Self, Option<TornTail>), WalError> {
+    /// Fails in the same cases as [`open`](Self::open), without having called `on_record`.
+    pub fn open_with(
+        dir: impl AsRef<Path>,
+        on_record: impl FnMut(&[u8]),
+    ) -> Result<(Self, Option<TornTail>), WalError> {
         let mut directory = Directory::lock(dir.as_ref())?;
-        let (log, read) = match directory.open_log()? {
+        let (log, contents) = match directory.open_log()? {
             Some(file) => LogFile::reopen(&directory, file)?,
             None => LogFile::create(&directory)?,
         };
-        if let Some(torn) = read.torn {
-            let file = directory.log.display();
+
+        if let Some(torn) = contents.torn {
+            let file = directory.log_path.display();
             tracing::warn!(
                 %file, torn.offset, torn.bytes,
                 "removed a torn tail from the log: the last write was incomplete and had not been synced"
             );
         }
+
         directory.mark_as_used()?;
-        directory.note(log.next_sequence)?;
-        let noted_bytes = log.bytes;
-        let torn = read.torn;
-        read.pass_to(each);
-        Ok((Self { log, group: Vec::new(), poisoned: false, noted_bytes, newest: 0, directory }, torn))
+        directory.write_note(log.next_sequence)?;
+        let length_at_last_note = log.length;
+
+        let torn = contents.torn;
+        contents.drain_records(on_record);
+        Ok((
+            Self {
+                log,
+                pending_group: Vec::new(),
+                poisoned: false,
+                length_at_last_note,
+                latest_new_log_sequence: 0,
+                directory,
+            },
+            torn,
+        ))
     }
 
-    /// Appends one record. It is only in memory until the next [`sync`](Self::sync).
+    /// Appends one record, which stays in memory until the next [`sync`](Self::sync).
     ///
-    /// Allocates no memory when the buffer is large enough for the records between two syncs.
+    /// This doesn't allocate once the internal buffer is large enough to hold the records between two syncs.
     ///
     /// # Errors
     ///
-    /// - [`WalError::RecordTooLong`] if the record has more than [`MAX_RECORD`](crate::MAX_RECORD) bytes. You can
-    ///   continue to use the log without this record.
+    /// - [`WalError::RecordTooLong`] if the record is longer than [`MAX_RECORD`](crate::MAX_RECORD) bytes. The record
+    ///   isn't appended, and the log remains usable.
     /// - [`WalError::Poisoned`] after a failed write or sync.
     pub fn append(&mut self, record: &[u8]) -> Result<(), WalError> {
-        self.check_usable()?;
-        format::push_record(&mut self.group, self.log.next_sequence, record)?;
+        self.check_not_poisoned()?;
+        format::push_record(&mut self.pending_group, self.log.next_sequence, record)?;
         self.log.next_sequence += 1;
         Ok(())
     }
 
-    /// Writes all appended records to disk, with one write and one `fdatasync`. Does nothing if there are none.
-    /// Sometimes, for example when the log has grown by a megabyte, it also writes the note in `lock`. Messages that
-    /// depend on these records may leave after this has returned `Ok`.
+    /// Makes all appended records durable with one write and one `fdatasync`, or does nothing if there are none. Once
+    /// this returns `Ok`, it is safe to send the messages that depend on those records.
+    ///
+    /// It occasionally updates the length note in `lock` too, for example when the log has grown by a megabyte.
     ///
     /// # Errors
     ///
-    /// [`WalError::Io`] if the write or the sync fails. It is then unknown whether the records are on disk, until the
-    /// log is opened again. End the process: every later call returns [`WalError::Poisoned`].
+    /// [`WalError::Io`] if the write or the sync fails. Until the log is reopened, it is then unknown whether the
+    /// records are on disk. Exit the process, because every later call returns [`WalError::Poisoned`].
     pub fn sync(&mut self) -> Result<(), WalError> {
-        self.check_usable()?;
-        if self.group.is_empty() {
+        self.check_not_poisoned()?;
+        if self.pending_group.is_empty() {
             return Ok(());
         }
+
         self.poisoned = true;
-        self.log.append(&self.group).map_err(|error| io_error("append to", self.path(), error))?;
-        // If a record that ends with pages of zeros were damaged later, it would look like a group that was cut off.
-        // The note shows that it was stable: see `recovery.rs`.
-        let zeros = self.group.iter().rev().take_while(|byte| **byte == 0).count() as u64;
-        let looks_cut_off = (self.log.bytes - zeros).next_multiple_of(recovery::PAGE as u64) < self.log.bytes;
-        if looks_cut_off || self.noted_bytes + note::EVERY <= self.log.bytes {
-            self.note()?;
+        self.log.append(&self.pending_group).map_err(|error| io_error("append to", self.path(), error))?;
+
+        // If a record that ends with pages of zeros were corrupted later, it would look like a torn write. The length
+        // note proves that it was durable (see `recovery.rs`).
+        let trailing_zeros = self.pending_group.iter().rev().take_while(|byte| **byte == 0).count() as u64;
+        let ends_with_zero_page =
+            (self.log.length - trailing_zeros).next_multiple_of(recovery::PAGE_BYTES as u64) < self.log.length;
+        let is_note_due = self.log.length >= self.length_at_last_note + note::UPDATE_INTERVAL_BYTES;
+        if ends_with_zero_page || is_note_due {
+            self.write_note()?;
         }
+
         self.poisoned = false;
-        self.group.clear();
+        self.pending_group.clear();
         Ok(())
     }
 
-    /// Replaces the whole log by `records` in one step. After a crash, the directory contains the old log or the new
-    /// one, never a mixture.
+    /// Atomically replaces the whole log with `records`. After a crash, the directory contains either the old log or
+    /// the new one, never a mixture.
     ///
-    /// This replaces all appended records, also unsynced ones. So `records` must restore a state that includes all of
-    /// them. When this returns `Ok`, `records` are on disk.
+    /// Every appended record is replaced, even if it is unsynced, so replaying `records` must restore a state that
+    /// reflects all of them. When this returns `Ok`, `records` are durable.
     ///
     /// # Errors
     ///
-    /// - [`WalError::RecordTooLong`] if one of `records` is too long. The log is then unchanged.
-    /// - [`WalError::Io`] if the operating system reports an error. If the new log cannot be written, for example
-    ///   because the disk is full, the old log is unchanged and can still be used. If the new log is written but cannot
+    /// - [`WalError::RecordTooLong`] if one of `records` is too long. The log is left unchanged.
+    /// - [`WalError::Io`] if the operating system reports an error. If the new log can't be written, for example
+    ///   because the disk is full, the old log is unchanged and remains usable. If the new log is written but can't
     ///   replace the old one, every later call returns [`WalError::Poisoned`].
     pub fn checkpoint<'a>(&mut self, records: impl IntoIterator<Item = &'a [u8]>) -> Result<(), WalError> {
-        self.check_usable()?;
-        let mut new = self.begin(self.log.next_sequence)?;
-        if let Err(error) = records.into_iter().try_for_each(|record| new.push(record)).and_then(|()| new.sync()) {
-            self.abandon(new);
+        self.check_not_poisoned()?;
+
+        let mut new_log = self.create_new_log(self.log.next_sequence)?;
+        if let Err(error) =
+            records.into_iter().try_for_each(|record| new_log.push(record)).and_then(|()| new_log.sync())
+        {
+            self.abandon(new_log);
             return Err(error);
         }
-        self.replace_by(new)
+
+        self.replace_by(new_log)
     }
 
-    /// Begins a new log beside this one, for a checkpoint that is written in pieces. This log can still be used. To
-    /// replace this log, pass the new one to [`replace_by`](Self::replace_by). After this call, the new log of an
-    /// earlier call cannot be used any more.
+    /// Starts a replacement log alongside this one, for a checkpoint that is written incrementally. The current log
+    /// remains usable in the meantime. When the new log is complete, pass it to [`replace_by`](Self::replace_by).
+    /// Calling this method invalidates any new log from an earlier call.
     ///
     /// # Errors
     ///
-    /// [`WalError::Io`] if the file cannot be created. This log is unchanged, and can still be used.
-    /// [`WalError::Poisoned`] after a failed write or sync.
+    /// - [`WalError::Io`] if the file can't be created. The current log is unchanged and remains usable.
+    /// - [`WalError::Poisoned`] after a failed write or sync.
     pub fn begin_new(&mut self) -> Result<NewLog, WalError> {
-        self.check_usable()?;
-        self.begin(self.log.next_sequence + SPARE)
+        self.check_not_poisoned()?;
+        self.create_new_log(self.log.next_sequence + RESERVED_SEQUENCE_NUMBERS)
     }
 
-    fn begin(&mut self, first_sequence: u64) -> Result<NewLog, WalError> {
-        self.newest = first_sequence.max(self.newest + 1);
-        NewLog::begin(&self.directory, self.newest)
+    fn create_new_log(&mut self, min_first_sequence: u64) -> Result<NewLog, WalError> {
+        self.latest_new_log_sequence = min_first_sequence.max(self.latest_new_log_sequence + 1);
+        NewLog::create(&self.directory, self.latest_new_log_sequence)
     }
 
-    /// Removes a new log that will not replace this one.
-    pub fn abandon(&self, new: NewLog) {
-        drop(new);
+    /// Discards a new log without replacing the current one, and removes its file.
+    pub fn abandon(&self, new_log: NewLog) {
+        drop(new_log);
         if let Err(error) = self.directory.remove_new_log() {
             tracing::warn!(
                 %error,
@@ -191,8 +220,8 @@ impl Wal {
         }
     }
 
-    /// Replaces this log by `new` in one step. `new` must restore a state that includes all records of this log, also
-    /// unsynced ones. When this returns `Ok`, all records of `new` are on disk.
+    /// Atomically replaces this log with `new_log`. Replaying `new_log` must restore a state that reflects every record
+    /// in this log, including unsynced ones. When this returns `Ok`, all the records in `new_log` are durable.
     ///
     /// # Errors
     ///
@@ -200,64 +229,68 @@ impl Wal {
     ///
     /// # Panics
     ///
-    /// If `new` is not the last new log that was begun.
-    pub fn replace_by(&mut self, mut new: NewLog) -> Result<(), WalError> {
-        self.check_usable()?;
+    /// If `new_log` doesn't come from the most recent call to [`begin_new`](Self::begin_new).
+    pub fn replace_by(&mut self, mut new_log: NewLog) -> Result<(), WalError> {
+        self.check_not_poisoned()?;
         assert!(
-            new.first_sequence == self.newest,
+            new_log.first_sequence == self.latest_new_log_sequence,
             "only the log from the latest call to `begin_new` can replace the current one"
         );
+
         self.poisoned = true;
-        new.sync()?;
-        assert!(self.log.next_sequence <= new.log.next_sequence, "sequence numbers must never decrease");
+        new_log.sync()?;
+        assert!(self.log.next_sequence <= new_log.log.next_sequence, "sequence numbers must never decrease");
         self.directory.put_new_log_in_place()?;
-        let old = mem::replace(&mut self.log, new.log);
-        // To free a large file takes longer than a write may wait. If no thread can be started, the file is closed
-        // here.
-        let has_time = self.free_space().is_some_and(|free| 8 * old.bytes < free);
+        let old_log = mem::replace(&mut self.log, new_log.log);
+
+        // Freeing a large file takes longer than a write can afford to wait, so do it on another thread, and gradually
+        // unless disk space is short. If the thread can't be spawned, the file is closed here.
+        let has_ample_space = self.free_space().is_some_and(|free_bytes| free_bytes > 8 * old_log.length);
         let _ = thread::Builder::new()
             .name("old log".into())
-            .spawn(move || if has_time { old.free_slowly() } else { drop(old) });
-        self.group.clear();
-        self.note()?;
+            .spawn(move || if has_ample_space { old_log.free_slowly() } else { drop(old_log) });
+
+        self.pending_group.clear();
+        self.write_note()?;
         self.poisoned = false;
         Ok(())
     }
 
-    /// The free space of the disk in bytes. `None` if it is unknown.
+    /// Returns the free space on the log's disk in bytes, or `None` if it is unknown.
     #[must_use]
     pub fn free_space(&self) -> Option<u64> {
         self.directory.free_space()
     }
 
-    /// The length of the log file in bytes, after the next sync. Each append increases it, and a checkpoint usually
-    /// reduces it. Use it to decide when to make a checkpoint.
+    /// Returns the length in bytes that the log file will have after the next sync. Each append increases it and a
+    /// checkpoint usually reduces it, so you can use it to decide when to take a checkpoint.
     pub fn len_bytes(&self) -> u64 {
-        self.log.bytes + self.group.len() as u64
+        self.log.length + self.pending_group.len() as u64
     }
 
-    /// The path of the log file, for messages.
+    /// Returns the path of the log file, for use in error and log messages.
     pub fn path(&self) -> &Path {
-        self.directory.log.as_path()
+        self.directory.log_path.as_path()
     }
 
-    /// Writes the note that all records so far are in the file and stable.
-    fn note(&mut self) -> Result<(), WalError> {
-        self.directory.note(self.log.next_sequence)?;
-        self.noted_bytes = self.log.bytes;
+    /// Updates the length note to record that all records appended so far are durable.
+    fn write_note(&mut self) -> Result<(), WalError> {
+        self.directory.write_note(self.log.next_sequence)?;
+        self.length_at_last_note = self.log.length;
         Ok(())
     }
 
-    fn check_usable(&self) -> Result<(), WalError> {
+    fn check_not_poisoned(&self) -> Result<(), WalError> {
         if self.poisoned { Err(WalError::Poisoned { file: PathBuf::from(self.path()) }) } else { Ok(()) }
     }
 
-    /// Replaces the file of the log by `file`, so that tests can use a disk that fails.
+    /// Redirects the log's writes to `file`, so that tests can simulate a failing disk.
     #[cfg(test)]
-    pub(crate) fn write_into(&mut self, file: std::fs::File) {
+    pub(crate) fn redirect_writes_to(&mut self, file: std::fs::File) {
         self.log.file = file;
     }
 }
 
-/// The number of sequence numbers that are reserved for the old log while a new one is written.
-const SPARE: u64 = 1 << 32;
+/// How many sequence numbers are set aside for records appended to the current log while its replacement is being
+/// written.
+const RESERVED_SEQUENCE_NUMBERS: u64 = 1 << 32;

@@ -1,4 +1,5 @@
-//! Tests that the memory stays below the limit for every announced length, and that a steady stream allocates nothing.
+//! Tests that memory use stays bounded whatever length the input declares, and that encoding and decoding don't
+//! allocate in the steady state.
 
 use std::hint::black_box;
 
@@ -6,69 +7,80 @@ use allocation_counter::measure;
 use paxos_codec::{FRAME_HEADER, FrameError, Frames, MAX_FRAME, MAX_PAYLOAD, decode, encode_frame};
 use serde::de::DeserializeOwned;
 
-use crate::forged;
+use crate::forge_frame;
 
 #[test]
-fn a_header_that_claims_four_gibibytes_allocates_nothing() {
-    let claim = forged(b"PXS", 1, u32::MAX, &[]);
-    let used = measure(|| {
+fn a_header_that_declares_4_gib_allocates_no_payload_buffer() {
+    let header = forge_frame(b"PXS", 1, u32::MAX, &[]);
+
+    let allocations = measure(|| {
         let mut frames = Frames::new();
-        assert_eq!(frames.pull(&mut &claim[..]), Err(FrameError::TooLong { length: u32::MAX, longest: MAX_PAYLOAD }));
+        assert_eq!(frames.pull(&mut &header[..]), Err(FrameError::TooLong { length: u32::MAX, longest: MAX_PAYLOAD }));
     });
-    assert!(used.bytes_max <= FRAME_HEADER as u64, "only the header itself is held: {used:?}");
+
+    assert!(allocations.bytes_max <= FRAME_HEADER as u64, "only the header itself is held: {allocations:?}");
 }
 
 #[test]
-fn only_one_frame_of_a_stream_is_in_memory() {
-    let stream = forged(b"PXS", 1, MAX_PAYLOAD as u32, &vec![0; MAX_PAYLOAD]);
-    let used = measure(|| {
-        let (mut frames, mut payloads) = (Frames::new(), 0);
-        for chunk in [&stream[..], &stream, &stream].into_iter().flat_map(|frame| frame.chunks(1000)) {
+fn the_decoder_buffers_only_one_frame_at_a_time() {
+    let max_frame = forge_frame(b"PXS", 1, MAX_PAYLOAD as u32, &vec![0; MAX_PAYLOAD]);
+
+    let allocations = measure(|| {
+        let mut frames = Frames::new();
+        let mut payload_count = 0;
+        for chunk in [&max_frame[..], &max_frame, &max_frame].into_iter().flat_map(|frame| frame.chunks(1000)) {
             let mut unread = chunk;
             while let Some(payload) = frames.pull(&mut unread).unwrap() {
                 assert_eq!(payload.len(), MAX_PAYLOAD);
-                payloads += 1;
+                payload_count += 1;
             }
         }
-        assert_eq!(payloads, 3);
+        assert_eq!(payload_count, 3);
     });
-    let moving = FRAME_HEADER as u64; // the header, copied while the buffer grows to hold the payload
-    assert!(used.bytes_max <= MAX_FRAME as u64 + moving, "{used:?}");
+
+    let copied_header_bytes = FRAME_HEADER as u64; // the header is copied when the buffer grows
+    assert!(allocations.bytes_max <= MAX_FRAME as u64 + copied_header_bytes, "{allocations:?}");
 }
 
 #[test]
 fn an_invalid_length_in_a_payload_allocates_at_most_a_mebibyte_per_level() {
-    fn check<T: DeserializeOwned>(levels: u64, claims: &[u64]) {
-        let payload: Vec<u8> = claims.iter().flat_map(|claim| claim.to_le_bytes()).collect();
-        let used = measure(|| assert!(black_box(decode::<T>(&payload)).is_err()));
-        let limit = levels * MAX_PAYLOAD as u64 + 1024;
-        assert!(used.bytes_max <= limit, "{}: {used:?}", std::any::type_name::<T>());
+    /// Decodes a payload that consists only of length prefixes, as a `T` with `nesting_levels` levels of collections.
+    fn assert_bounded_allocation<T: DeserializeOwned>(nesting_levels: u64, declared_lengths: &[u64]) {
+        let payload: Vec<u8> = declared_lengths.iter().flat_map(|length| length.to_le_bytes()).collect();
+        let allocations = measure(|| assert!(black_box(decode::<T>(&payload)).is_err()));
+        let limit = nesting_levels * MAX_PAYLOAD as u64 + 1024;
+        assert!(allocations.bytes_max <= limit, "{}: {allocations:?}", std::any::type_name::<T>());
     }
-    let (huge, longest) = (1 << 40, MAX_PAYLOAD as u64);
-    for claim in [huge, u64::MAX, 1 << 26, longest, longest - 8] {
-        check::<String>(1, &[claim]);
-        check::<Vec<u8>>(1, &[claim]);
-        check::<Vec<u64>>(1, &[claim]);
-        check::<Vec<[u64; 32]>>(1, &[claim]);
-        check::<Vec<String>>(2, &[1, claim]);
-        check::<Vec<String>>(2, &[claim, claim]);
-        check::<Vec<Vec<Vec<u64>>>>(3, &[claim, claim, claim]);
-        check::<std::collections::BTreeMap<u64, Vec<u8>>>(1, &[claim, claim, claim]);
+
+    let one_tebibyte = 1 << 40;
+    let max_payload = MAX_PAYLOAD as u64;
+    for length in [one_tebibyte, u64::MAX, 1 << 26, max_payload, max_payload - 8] {
+        assert_bounded_allocation::<String>(1, &[length]);
+        assert_bounded_allocation::<Vec<u8>>(1, &[length]);
+        assert_bounded_allocation::<Vec<u64>>(1, &[length]);
+        assert_bounded_allocation::<Vec<[u64; 32]>>(1, &[length]);
+        assert_bounded_allocation::<Vec<String>>(2, &[1, length]);
+        assert_bounded_allocation::<Vec<String>>(2, &[length, length]);
+        assert_bounded_allocation::<Vec<Vec<Vec<u64>>>>(3, &[length, length, length]);
+        assert_bounded_allocation::<std::collections::BTreeMap<u64, Vec<u8>>>(1, &[length, length, length]);
     }
 }
 
 #[test]
-fn a_steady_stream_allocates_nothing() {
-    let (mut out, mut frames) = (Vec::new(), Frames::new());
-    let mut turn = |value: u64| {
+fn round_trips_do_not_allocate_once_the_buffers_exist() {
+    let mut out = Vec::new();
+    let mut frames = Frames::new();
+    let mut round_trip = |value: u64| {
         out.clear();
         encode_frame(&(value, [value; 4], Some(true)), &mut out).unwrap();
         let mut unread = &out[..];
         let payload = frames.pull(&mut unread).unwrap().expect("one whole frame");
         assert_eq!(decode(payload), Ok((value, [value; 4], Some(true))));
     };
-    let first = measure(|| turn(1));
-    assert!(first.count_total > 0, "the first turn must allocate the buffers, or the counter does not work");
-    let steady = measure(|| (2..1000).for_each(turn));
-    assert_eq!(steady.count_total, 0);
+
+    let warm_up = measure(|| round_trip(1));
+    assert!(warm_up.count_total > 0, "the first turn must allocate the buffers, or the counter does not work");
+
+    let steady_state = measure(|| (2..1000).for_each(round_trip));
+    assert_eq!(steady_state.count_total, 0);
 }

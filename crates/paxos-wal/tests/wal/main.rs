@@ -14,14 +14,12 @@ use std::{
 use paxos_wal::{Damage, Recovered, TornTail, Wal, WalError};
 use tempfile::TempDir;
 
-/// The length of the text in the lock file. The note follows it.
-const USED: u64 = 68;
-/// The length of the file header in bytes.
-const FILE_HEADER: usize = 24;
-/// The length of the header of each record in bytes.
-const RECORD_HEADER: usize = 20;
+/// The length of the marker text at the start of the lock file. The length note follows it.
+const USED_MARKER_BYTES: u64 = 68;
+const FILE_HEADER_BYTES: usize = 24;
+const RECORD_HEADER_BYTES: usize = 20;
 
-/// A directory in which a test can replace any file, as after a crash.
+/// A temporary log directory whose files a test can overwrite, for example to recreate the state after a crash.
 struct Disk(TempDir);
 
 impl Disk {
@@ -29,15 +27,15 @@ impl Disk {
         Self(tempfile::tempdir().unwrap())
     }
 
-    /// Creates a log with these records.
-    fn with(records: &[&[u8]]) -> Self {
+    /// Creates a directory whose log contains `records`.
+    fn with_records(records: &[&[u8]]) -> Self {
         let disk = Self::new();
-        disk.add(records);
+        disk.append_and_sync(records);
         disk
     }
 
-    /// Opens the log, adds these records, and closes it.
-    fn add(&self, records: &[&[u8]]) {
+    /// Opens the log, appends and syncs `records`, and closes it.
+    fn append_and_sync(&self, records: &[&[u8]]) {
         let (mut wal, _) = self.open();
         append_all(&mut wal, records);
         wal.sync().unwrap();
@@ -55,46 +53,49 @@ impl Disk {
         Wal::open(self.dir()).unwrap()
     }
 
-    fn log(&self) -> Vec<u8> {
+    fn read_log(&self) -> Vec<u8> {
         fs::read(self.path("wal")).unwrap()
     }
 
-    /// Replaces the log by another state of it. The note in `lock` does not belong to this state, so it is removed.
-    fn set_log(&self, bytes: &[u8]) {
+    /// Overwrites the log file with `bytes`. Also removes the length note from `lock`, because it describes the
+    /// previous contents.
+    fn overwrite_log(&self, bytes: &[u8]) {
         fs::write(self.path("wal"), bytes).unwrap();
         let lock = File::options().write(true).create(true).truncate(false).open(self.path("lock"));
-        lock.unwrap().set_len(USED).unwrap();
+        lock.unwrap().set_len(USED_MARKER_BYTES).unwrap();
     }
 
-    /// Opens and closes the log, which must contain these records.
-    fn check(&self, records: &[&[u8]], torn: Option<TornTail>) {
+    /// Asserts that opening the log recovers exactly these records and this torn tail, and closes it again.
+    fn assert_recovers(&self, records: &[&[u8]], torn: Option<TornTail>) {
         let (_, recovered) = self.open();
         assert_eq!(recovered.records, records);
         assert_eq!(recovered.torn, torn);
     }
 
-    /// The log must be refused because of this damage, and the attempt to open it must not change it.
-    fn check_corrupt(&self, expected_offset: usize, expected: Damage) {
-        let before = self.log();
+    /// Asserts that opening the log fails with this kind of corruption at this offset, and leaves the file unchanged.
+    fn assert_corrupt(&self, expected_offset: usize, expected_damage: Damage) {
+        let original_log = self.read_log();
         match Wal::open(self.dir()) {
             Err(WalError::Corrupt { file, offset, damage }) => {
-                assert_eq!((file, offset, damage), (self.path("wal"), expected_offset as u64, expected));
+                assert_eq!((file, offset, damage), (self.path("wal"), expected_offset as u64, expected_damage));
             }
-            other => panic!("expected {expected:?}, and the log opened: {other:?}"),
+            other => panic!("expected {expected_damage:?}, and the log opened: {other:?}"),
         }
-        assert_eq!(self.log(), before, "a refused log must not change");
+        assert_eq!(self.read_log(), original_log, "a refused log must not change");
     }
 }
 
 fn append_all(wal: &mut Wal, records: &[&[u8]]) {
-    records.iter().for_each(|record| wal.append(record).unwrap());
+    for record in records {
+        wal.append(record).unwrap();
+    }
 }
 
-/// The position of each record, and the end of the log.
-fn boundaries(records: &[&[u8]]) -> Vec<usize> {
-    let ends = records.iter().scan(FILE_HEADER, |end, record| {
-        *end += RECORD_HEADER + record.len();
+/// Returns the file offset of each record in a log that contains `records`, followed by the offset of the log's end.
+fn record_boundaries(records: &[&[u8]]) -> Vec<usize> {
+    let ends = records.iter().scan(FILE_HEADER_BYTES, |end, record| {
+        *end += RECORD_HEADER_BYTES + record.len();
         Some(*end)
     });
-    std::iter::once(FILE_HEADER).chain(ends).collect()
+    std::iter::once(FILE_HEADER_BYTES).chain(ends).collect()
 }

@@ -1,37 +1,39 @@
-//! Compares the log with a model of two vectors, for random sequences of operations and crashes.
+//! A model-based test. It applies random sequences of operations and crashes to a log, and compares the log with two
+//! vectors that hold the synced and unsynced records.
 
 use proptest::{collection::vec, prelude::*};
 
-use crate::{Disk, RECORD_HEADER, Wal};
+use crate::{Disk, RECORD_HEADER_BYTES, Wal};
 
 #[derive(Clone, Debug)]
 enum Step {
     Append(Vec<u8>),
     Sync,
-    /// Keeps every second record, and adds one.
+    /// Takes a checkpoint that keeps every other record and adds a new one.
     Checkpoint,
-    /// The process ends between two calls.
+    /// The process crashes between two calls.
     Crash,
     /// The power fails during a sync.
-    CrashInSync {
-        /// The part of the group that is on disk, from 0 to 1.
-        share: f64,
-        /// How many zeros replace the incomplete record at the end. With 0, its bytes stay.
-        zeros: u8,
+    CrashDuringSync {
+        /// The fraction of the group that reaches the disk, from 0 to 1.
+        written_fraction: f64,
+        /// The number of zero bytes that replace the incomplete last record. If it is 0, the partial record stays.
+        zero_count: u8,
     },
 }
 
-fn steps() -> impl Strategy<Value = Step> {
+fn any_step() -> impl Strategy<Value = Step> {
     prop_oneof![
         8 => vec(any::<u8>(), 0..40).prop_map(Step::Append),
         3 => Just(Step::Sync),
         1 => Just(Step::Checkpoint),
         1 => Just(Step::Crash),
         2 => (0.0..=1.0, prop_oneof![Just(0), any::<u8>()])
-            .prop_map(|(share, zeros)| Step::CrashInSync { share, zeros }),
+            .prop_map(|(written_fraction, zero_count)| Step::CrashDuringSync { written_fraction, zero_count }),
     ]
 }
 
+/// A real log, together with the records that it should contain.
 struct Model {
     disk: Disk,
     wal: Option<Wal>,
@@ -50,6 +52,7 @@ impl Model {
         self.wal.as_mut().expect("open between steps")
     }
 
+    /// Applies `step` to both the log and the model, and checks that their lengths agree.
     fn step(&mut self, step: Step) {
         match step {
             Step::Append(record) => {
@@ -70,42 +73,56 @@ impl Model {
                 self.unsynced.clear();
                 self.reopen(false);
             }
-            Step::CrashInSync { share, zeros } => self.crash_in_sync(share, zeros.into()),
+            Step::CrashDuringSync { written_fraction, zero_count } => {
+                self.crash_during_sync(written_fraction, zero_count.into())
+            }
         }
-        let length = |records: &[Vec<u8>]| records.iter().map(|record| RECORD_HEADER + record.len()).sum::<usize>();
-        let (synced, unsynced) = (crate::FILE_HEADER + length(&self.synced), length(&self.unsynced));
-        assert_eq!(self.disk.log().len(), synced, "unsynced records are only in memory");
-        assert_eq!(self.wal().len_bytes(), (synced + unsynced) as u64);
+
+        let encoded_length =
+            |records: &[Vec<u8>]| records.iter().map(|record| RECORD_HEADER_BYTES + record.len()).sum::<usize>();
+        let synced_bytes = crate::FILE_HEADER_BYTES + encoded_length(&self.synced);
+        let unsynced_bytes = encoded_length(&self.unsynced);
+        assert_eq!(self.disk.read_log().len(), synced_bytes, "unsynced records are only in memory");
+        assert_eq!(self.wal().len_bytes(), (synced_bytes + unsynced_bytes) as u64);
     }
 
-    /// Finishes the sync, and then removes a part of what it has written.
-    fn crash_in_sync(&mut self, share: f64, zeros: usize) {
-        let before = self.disk.log();
+    /// Simulates a power failure during a sync by completing the sync and then removing part of what it wrote.
+    fn crash_during_sync(&mut self, written_fraction: f64, zero_count: usize) {
+        let log_before = self.disk.read_log();
         self.wal().sync().unwrap();
-        let after = self.disk.log();
-        assert!(after.starts_with(&before), "a sync only appends");
-        let kept = before.len() + ((after.len() - before.len()) as f64 * share) as usize;
-        let mut end = before.len();
+        let log_after = self.disk.read_log();
+        assert!(log_after.starts_with(&log_before), "a sync only appends");
+
+        // The records that reached the disk in full survive the crash.
+        let surviving_length =
+            log_before.len() + ((log_after.len() - log_before.len()) as f64 * written_fraction) as usize;
+        let mut last_record_end = log_before.len();
         for record in std::mem::take(&mut self.unsynced) {
-            end += RECORD_HEADER + record.len();
-            if kept < end {
-                end -= RECORD_HEADER + record.len();
+            last_record_end += RECORD_HEADER_BYTES + record.len();
+            if last_record_end > surviving_length {
+                last_record_end -= RECORD_HEADER_BYTES + record.len();
                 break;
             }
             self.synced.push(record);
         }
-        // Zeros are added only after a complete record. Elsewhere, they could not be distinguished from damage.
-        let left = if zeros == 0 { after[..kept].to_vec() } else { [&after[..end], &vec![0; zeros]].concat() };
-        let torn = end < left.len();
-        self.disk.set_log(&left);
-        self.reopen(torn);
+
+        // Add zeros only after a complete record. Anywhere else, they would be indistinguishable from corruption.
+        let crashed_log = if zero_count == 0 {
+            log_after[..surviving_length].to_vec()
+        } else {
+            [&log_after[..last_record_end], &vec![0; zero_count]].concat()
+        };
+        let is_torn = crashed_log.len() > last_record_end;
+        self.disk.overwrite_log(&crashed_log);
+        self.reopen(is_torn);
     }
 
-    fn reopen(&mut self, torn: bool) {
+    /// Reopens the log and checks that it recovers exactly the synced records.
+    fn reopen(&mut self, expect_torn_tail: bool) {
         self.wal = None;
         let (wal, recovered) = self.disk.open();
         assert_eq!(recovered.records, self.synced);
-        assert_eq!(recovered.torn.is_some(), torn);
+        assert_eq!(recovered.torn.is_some(), expect_torn_tail);
         self.wal = Some(wal);
     }
 }
@@ -114,9 +131,12 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
-    fn the_log_contains_exactly_the_synced_records(steps in vec(steps(), 1..40)) {
+    fn the_log_contains_exactly_the_synced_records(steps in vec(any_step(), 1..40)) {
         let mut model = Model::new();
-        steps.into_iter().for_each(|step| model.step(step));
+        for step in steps {
+            model.step(step);
+        }
+
         model.unsynced.clear();
         model.reopen(false);
     }

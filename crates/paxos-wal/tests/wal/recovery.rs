@@ -1,182 +1,225 @@
-//! Tests of the rules in `recovery.rs`: single cases, and all positions. `paxos-fuzz` tests random damage.
+//! Tests the rules in `src/recovery.rs`, both with specific cases and exhaustively at every byte offset. `paxos-fuzz`
+//! covers random corruption.
 
 use std::fs;
 
-use crate::{Damage, Disk, FILE_HEADER, RECORD_HEADER, TornTail, Wal, WalError, append_all, boundaries};
+use crate::{
+    Damage, Disk, FILE_HEADER_BYTES, RECORD_HEADER_BYTES, TornTail, Wal, WalError, append_all, record_boundaries,
+};
 
 const RECORDS: [&[u8]; 4] = [b"promised b1.1", b"", b"\0\0\0\0", b"accepted b1.1 x"];
 
-fn torn(offset: usize, bytes: usize) -> Option<TornTail> {
+fn torn_tail(offset: usize, bytes: usize) -> Option<TornTail> {
     Some(TornTail { offset: offset as u64, bytes: bytes as u64 })
 }
 
-/// If the log is cut off anywhere after its file header, it must open with its complete records, report the removed
-/// end, and accept new records. With an incomplete file header, it must be refused: a crash cannot cause this, because
-/// a log gets its name only after its header is on disk.
+/// A log that is truncated anywhere after its file header must recover its complete records, report the torn tail and
+/// accept new records. A log with an incomplete file header must be rejected. A crash can't cause that, because a log
+/// is renamed into place only after its header is durable.
 #[test]
 fn a_truncated_log_opens_with_its_complete_records() {
-    let disk = Disk::with(&RECORDS);
-    let (whole, boundaries) = (disk.log(), boundaries(&RECORDS));
-    assert_eq!(boundaries.last(), Some(&whole.len()));
-    for end in 0..FILE_HEADER {
-        disk.set_log(&whole[..end]);
-        disk.check_corrupt(0, Damage::FileHeader);
+    let disk = Disk::with_records(&RECORDS);
+    let intact_log = disk.read_log();
+    let boundaries = record_boundaries(&RECORDS);
+    assert_eq!(boundaries.last(), Some(&intact_log.len()));
+
+    for end in 0..FILE_HEADER_BYTES {
+        disk.overwrite_log(&intact_log[..end]);
+        disk.assert_corrupt(0, Damage::FileHeader);
     }
-    for end in FILE_HEADER..=whole.len() {
-        disk.set_log(&whole[..end]);
-        let kept = boundaries.iter().filter(|boundary| **boundary <= end).count() - 1;
-        let offset = boundaries[kept];
-        disk.check(&RECORDS[..kept], if offset == end { None } else { torn(offset, end - offset) });
-        disk.add(&[b"later"]);
-        disk.check(&[&RECORDS[..kept], &[b"later"]].concat(), None);
+
+    for end in FILE_HEADER_BYTES..=intact_log.len() {
+        disk.overwrite_log(&intact_log[..end]);
+        let complete_records = boundaries.iter().filter(|boundary| **boundary <= end).count() - 1;
+        let offset = boundaries[complete_records];
+        disk.assert_recovers(
+            &RECORDS[..complete_records],
+            if offset == end { None } else { torn_tail(offset, end - offset) },
+        );
+
+        disk.append_and_sync(&[b"later"]);
+        disk.assert_recovers(&[&RECORDS[..complete_records], &[b"later"]].concat(), None);
     }
 }
 
-/// If any bit has changed, the log must be refused, and the error must name the position of the damage. The same
-/// applies to any byte that was changed to 0 or 255, because failing disks and empty blocks return such bytes.
+/// Flipping any bit must make the log fail to open, with an error that gives the offset of the corruption. The same
+/// goes for setting any byte to 0 or 255, the values that failing disks and empty blocks return.
 ///
-/// A damaged length can point beyond the end of the file. The header of a record has its own checksum, so such a log
-/// does not look like a torn one.
+/// A corrupt length can point past the end of the file. The record header's own checksum keeps such a log from looking
+/// torn.
 #[test]
-fn every_flipped_bit_is_refused() {
-    let disk = Disk::with(&RECORDS);
-    let (whole, boundaries) = (disk.log(), boundaries(&RECORDS));
-    for (at, &byte) in whole.iter().enumerate() {
-        let (offset, damage) = match boundaries.iter().rfind(|begin| **begin <= at) {
-            None if at < 8 => (0, Damage::NotALog),
-            None => (0, Damage::FileHeader), // also the version, which is used only if the checksum is right
-            Some(begin) if at < begin + RECORD_HEADER => (*begin, Damage::RecordHeader),
-            Some(begin) => (*begin, Damage::Payload),
+fn a_log_with_any_flipped_bit_is_rejected() {
+    let disk = Disk::with_records(&RECORDS);
+    let intact_log = disk.read_log();
+    let boundaries = record_boundaries(&RECORDS);
+
+    for (position, &byte) in intact_log.iter().enumerate() {
+        let (offset, damage) = match boundaries.iter().rfind(|boundary| **boundary <= position) {
+            None if position < 8 => (0, Damage::NotALog),
+            None => (0, Damage::FileHeader), // the checksum is verified before the version
+            Some(record_start) if position < record_start + RECORD_HEADER_BYTES => {
+                (*record_start, Damage::RecordHeader)
+            }
+            Some(record_start) => (*record_start, Damage::Payload),
         };
-        let flipped = (0..8).map(|bit| byte ^ (1 << bit));
-        for value in flipped.chain([0, u8::MAX]).filter(|value| *value != byte) {
-            let mut changed = whole.clone();
-            changed[at] = value;
-            disk.set_log(&changed);
-            disk.check_corrupt(offset, damage);
+
+        let bit_flips = (0..8).map(|bit| byte ^ (1 << bit));
+        for value in bit_flips.chain([0, u8::MAX]).filter(|value| *value != byte) {
+            let mut corrupt_log = intact_log.clone();
+            corrupt_log[position] = value;
+            disk.overwrite_log(&corrupt_log);
+            disk.assert_corrupt(offset, damage);
         }
     }
-    disk.set_log(&whole);
-    disk.check(&RECORDS, None);
+
+    disk.overwrite_log(&intact_log);
+    disk.assert_recovers(&RECORDS, None);
 }
 
 #[test]
 fn a_tail_of_zeros_is_torn_unless_other_bytes_follow() {
-    let disk = Disk::with(&RECORDS);
-    let whole = disk.log();
-    for zeros in [1, RECORD_HEADER - 1, RECORD_HEADER, RECORD_HEADER + 1, 4096, 20_000] {
-        disk.set_log(&[&whole[..], &vec![0; zeros]].concat());
-        disk.check(&RECORDS, torn(whole.len(), zeros));
-        if RECORD_HEADER <= zeros {
-            disk.set_log(&[&whole[..], &vec![0; zeros], b"x"].concat());
-            disk.check_corrupt(whole.len(), Damage::RecordHeader);
+    let disk = Disk::with_records(&RECORDS);
+    let intact_log = disk.read_log();
+
+    for zero_count in [1, RECORD_HEADER_BYTES - 1, RECORD_HEADER_BYTES, RECORD_HEADER_BYTES + 1, 4096, 20_000] {
+        disk.overwrite_log(&[&intact_log[..], &vec![0; zero_count]].concat());
+        disk.assert_recovers(&RECORDS, torn_tail(intact_log.len(), zero_count));
+
+        if zero_count >= RECORD_HEADER_BYTES {
+            disk.overwrite_log(&[&intact_log[..], &vec![0; zero_count], b"x"].concat());
+            disk.assert_corrupt(intact_log.len(), Damage::RecordHeader);
         }
     }
 }
 
-/// If a power failure left only the first pages of a group and the new length of the file, the log must open with the
-/// complete records on these pages.
+/// A power failure can persist the file's new length but only the first pages of a group. The log must then open with
+/// the complete records on those pages.
 #[test]
 fn a_record_whose_last_pages_were_never_written_is_torn() {
-    let (synced, long) = ([7_u8; 3_000], [8_u8; 20_000]);
-    let disk = Disk::with(&[&synced, b"vote", &long, b"behind it"]);
-    let (whole, boundaries) = (disk.log(), boundaries(&[&synced, b"vote", &long, b"behind it"]));
-    for page in (4_096..whole.len()).step_by(4_096) {
-        let mut torn_log = whole.clone();
-        torn_log[page..].fill(0);
-        disk.set_log(&torn_log);
-        fs::write(disk.path("lock"), b"used").unwrap(); // no note says that the records were stable
-        disk.check(&[&synced, b"vote"], torn(boundaries[2], whole.len() - boundaries[2]));
-        // A later page was written too. Then the group looks like a damaged record.
-        torn_log[whole.len() - 1] = 1;
-        disk.set_log(&torn_log);
+    let synced_record = [7_u8; 3_000];
+    let long_record = [8_u8; 20_000];
+    let disk = Disk::with_records(&[&synced_record, b"vote", &long_record, b"behind it"]);
+    let intact_log = disk.read_log();
+    let boundaries = record_boundaries(&[&synced_record, b"vote", &long_record, b"behind it"]);
+
+    for page_start in (4_096..intact_log.len()).step_by(4_096) {
+        let mut torn_log = intact_log.clone();
+        torn_log[page_start..].fill(0);
+        disk.overwrite_log(&torn_log);
+        fs::write(disk.path("lock"), b"used").unwrap(); // no length note covers the records
+        disk.assert_recovers(&[&synced_record, b"vote"], torn_tail(boundaries[2], intact_log.len() - boundaries[2]));
+
+        // If a later page was written too, the hole is indistinguishable from a corrupt record.
+        torn_log[intact_log.len() - 1] = 1;
+        disk.overwrite_log(&torn_log);
         fs::write(disk.path("lock"), b"used").unwrap();
-        disk.check_corrupt(boundaries[2], Damage::Payload);
+        disk.assert_corrupt(boundaries[2], Damage::Payload);
     }
 }
 
-/// A damaged record that ends with pages of zeros must be reported. It must not look like a group that was cut off.
+/// Corruption in a record that ends with pages of zeros must be reported, and not mistaken for a torn write.
 #[test]
-fn a_damaged_record_that_ends_with_zeros_is_corrupt() {
-    for zeros in [4_096, 20_000] {
-        let disk = Disk::with(&[b"vote", &vec![0; zeros]]);
-        let (mut log, lock) = (disk.log(), fs::read(disk.path("lock")).unwrap());
-        let at = boundaries(&[b"vote"])[1];
-        log[at + RECORD_HEADER] ^= 1;
-        disk.set_log(&log);
-        fs::write(disk.path("lock"), lock).unwrap();
-        let refused = Wal::open(disk.dir()).map(|_| ());
-        assert!(matches!(refused, Err(WalError::Corrupt { offset, .. }) if offset == at as u64), "{refused:?}");
+fn a_corrupt_record_that_ends_with_zeros_is_not_treated_as_torn() {
+    for zero_count in [4_096, 20_000] {
+        let disk = Disk::with_records(&[b"vote", &vec![0; zero_count]]);
+        let mut log = disk.read_log();
+        let lock_contents = fs::read(disk.path("lock")).unwrap();
+
+        let record_start = record_boundaries(&[b"vote"])[1];
+        log[record_start + RECORD_HEADER_BYTES] ^= 1;
+        disk.overwrite_log(&log);
+        fs::write(disk.path("lock"), lock_contents).unwrap();
+
+        let result = Wal::open(disk.dir()).map(|_| ());
+        assert!(matches!(result, Err(WalError::Corrupt { offset, .. }) if offset == record_start as u64), "{result:?}");
     }
 }
 
-/// Zeros inside the log must be refused, and so must zeros from the middle of the last record to the end of the file,
-/// unless they begin where a page begins. A crash may have caused the second case, but it may also be a synced vote
-/// that was damaged.
+/// Zeros in the middle of the log must be rejected. The same goes for zeros that run from inside the last record to the
+/// end of the file, unless they start on a page boundary. A crash could have caused such a tail, but it could also be a
+/// synced vote that was corrupted.
 #[test]
 fn zeros_inside_the_log_are_corrupt() {
-    let disk = Disk::with(&RECORDS);
-    let (whole, boundaries) = (disk.log(), boundaries(&RECORDS));
-    for (zeros, offset, damage) in [
+    let disk = Disk::with_records(&RECORDS);
+    let intact_log = disk.read_log();
+    let boundaries = record_boundaries(&RECORDS);
+
+    for (zeroed_range, offset, damage) in [
         (boundaries[0]..boundaries[1], boundaries[0], Damage::RecordHeader),
-        (boundaries[3] + RECORD_HEADER + 1..whole.len(), boundaries[3], Damage::Payload),
-        (boundaries[3] + 1..whole.len(), boundaries[3], Damage::RecordHeader),
+        (boundaries[3] + RECORD_HEADER_BYTES + 1..intact_log.len(), boundaries[3], Damage::Payload),
+        (boundaries[3] + 1..intact_log.len(), boundaries[3], Damage::RecordHeader),
     ] {
-        let mut hole = whole.clone();
-        hole[zeros].fill(0);
-        disk.set_log(&hole);
-        disk.check_corrupt(offset, damage);
+        let mut corrupt_log = intact_log.clone();
+        corrupt_log[zeroed_range].fill(0);
+        disk.overwrite_log(&corrupt_log);
+        disk.assert_corrupt(offset, damage);
     }
 }
 
-/// Valid records in the wrong place must be refused. A disk can skip a block, or write it to another place.
+/// Valid records in the wrong position must be rejected, because a disk can drop a block or write it to the wrong
+/// place.
 #[test]
 fn misplaced_records_are_corrupt() {
-    let (first, second): ([&[u8]; 3], [&[u8]; 3]) = ([b"aa", b"bb", b"cc"], [b"dd", b"ee", b"ff"]);
+    let old_records: [&[u8]; 3] = [b"aa", b"bb", b"cc"];
+    let new_records: [&[u8]; 3] = [b"dd", b"ee", b"ff"];
+
     let disk = Disk::new();
     let (mut wal, _) = disk.open();
-    append_all(&mut wal, &first);
+    append_all(&mut wal, &old_records);
     wal.sync().unwrap();
-    let old = disk.log();
-    wal.checkpoint(second).unwrap();
+    let old_log = disk.read_log();
+    wal.checkpoint(new_records).unwrap();
     drop(wal);
-    let new = disk.log();
-    let at = boundaries(&first);
-    let check = |log: &[&[u8]], offset, expected, found| {
-        disk.set_log(&log.concat());
-        disk.check_corrupt(offset, Damage::Sequence { expected, found });
+    let new_log = disk.read_log();
+
+    let offsets = record_boundaries(&old_records);
+    let assert_misplaced = |parts: &[&[u8]], offset, expected, found| {
+        disk.overwrite_log(&parts.concat());
+        disk.assert_corrupt(offset, Damage::Sequence { expected, found });
     };
-    // Record 2 is missing. Records 2 and 3 have changed places. Record 1 is there twice.
-    check(&[&old[..at[1]], &old[at[2]..]], at[1], 2, 3);
-    check(&[&old[..at[1]], &old[at[2]..], &old[at[1]..at[2]]], at[1], 2, 3);
-    check(&[&old[..at[1]], &old[at[0]..]], at[1], 2, 1);
-    // The numbers of the checkpoint continue at 4. So blocks of the old log are invalid in the new one, and the other
-    // way round.
-    check(&[&new[..at[1]], &old[at[1]..]], at[1], 5, 2);
-    check(&[&old[..at[1]], &new[at[1]..]], at[1], 2, 5);
-    check(&[&new[..at[0]], &old[at[0]..]], at[0], 4, 1);
-    // Only the payload is old, and its length is right. Its checksum covers the number of the record.
-    let split = at[2] + RECORD_HEADER;
-    disk.set_log(&[&new[..split], b"cc"].concat());
-    disk.check_corrupt(at[2], Damage::Payload);
+
+    // In turn: record 2 is missing, records 2 and 3 are swapped, and record 1 is duplicated.
+    assert_misplaced(&[&old_log[..offsets[1]], &old_log[offsets[2]..]], offsets[1], 2, 3);
+    assert_misplaced(
+        &[&old_log[..offsets[1]], &old_log[offsets[2]..], &old_log[offsets[1]..offsets[2]]],
+        offsets[1],
+        2,
+        3,
+    );
+    assert_misplaced(&[&old_log[..offsets[1]], &old_log[offsets[0]..]], offsets[1], 2, 1);
+
+    // The checkpoint's sequence numbers start at 4, so blocks from the old log are invalid in the new one and vice
+    // versa.
+    assert_misplaced(&[&new_log[..offsets[1]], &old_log[offsets[1]..]], offsets[1], 5, 2);
+    assert_misplaced(&[&old_log[..offsets[1]], &new_log[offsets[1]..]], offsets[1], 2, 5);
+    assert_misplaced(&[&new_log[..offsets[0]], &old_log[offsets[0]..]], offsets[0], 4, 1);
+
+    // A stale payload of the right length is detected too, because its checksum covers the sequence number.
+    let payload_start = offsets[2] + RECORD_HEADER_BYTES;
+    disk.overwrite_log(&[&new_log[..payload_start], b"cc"].concat());
+    disk.assert_corrupt(offsets[2], Damage::Payload);
 }
 
 #[test]
-fn a_newer_format_is_not_read() {
-    let disk = Disk::with(&RECORDS);
-    let mut log = disk.log();
+fn a_newer_format_version_is_rejected() {
+    let disk = Disk::with_records(&RECORDS);
+
+    // Set the version to 2 and recompute the file header's checksum.
+    let mut log = disk.read_log();
     log[8] = 2;
     let checksum = crc32fast::hash(&log[..20]);
     log[20..24].copy_from_slice(&checksum.to_le_bytes());
-    disk.set_log(&log);
+    disk.overwrite_log(&log);
+
     assert!(matches!(Wal::open(disk.dir()), Err(WalError::Version { found: 2, .. })));
-    assert_eq!(disk.log(), log);
+    assert_eq!(disk.read_log(), log);
 }
 
 #[test]
-fn a_missing_log_is_not_created_again() {
-    let disk = Disk::with(&RECORDS);
+fn a_missing_log_is_not_recreated() {
+    let disk = Disk::with_records(&RECORDS);
     fs::remove_file(disk.path("wal")).unwrap();
+
     for _ in 0..2 {
         let error = Wal::open(disk.dir()).unwrap_err();
         assert!(matches!(&error, WalError::Missing { file } if *file == disk.path("wal")), "{error:?}");
@@ -184,57 +227,69 @@ fn a_missing_log_is_not_created_again() {
     assert!(!disk.path("wal").exists());
 }
 
-/// A log must be refused if it lacks a record that the note covers. Here, the note covers only the first two records,
-/// so the log opens without the last two.
+/// A log must be rejected if it is missing a record that the length note covers. Here the note covers only the first
+/// two records, so the log can open without the last two.
 #[test]
-fn a_log_that_ends_before_its_note_is_refused() {
-    let disk = Disk::with(&RECORDS[..2]);
-    disk.add(&RECORDS[2..]);
-    let (whole, lock, boundaries) = (disk.log(), fs::read(disk.path("lock")).unwrap(), boundaries(&RECORDS));
-    for end in FILE_HEADER..=whole.len() {
-        disk.set_log(&whole[..end]);
-        fs::write(disk.path("lock"), &lock).unwrap();
-        let kept = boundaries.iter().filter(|boundary| **boundary <= end).count() - 1;
-        if kept < 2 {
-            disk.check_corrupt(boundaries[kept], Damage::CutShort { expected: 5, found: 3 + kept as u64 });
+fn a_log_shorter_than_its_length_note_is_rejected() {
+    let disk = Disk::with_records(&RECORDS[..2]);
+    disk.append_and_sync(&RECORDS[2..]);
+    let intact_log = disk.read_log();
+    let lock_contents = fs::read(disk.path("lock")).unwrap();
+    let boundaries = record_boundaries(&RECORDS);
+
+    for end in FILE_HEADER_BYTES..=intact_log.len() {
+        disk.overwrite_log(&intact_log[..end]);
+        fs::write(disk.path("lock"), &lock_contents).unwrap();
+
+        let complete_records = boundaries.iter().filter(|boundary| **boundary <= end).count() - 1;
+        if complete_records < 2 {
+            disk.assert_corrupt(
+                boundaries[complete_records],
+                Damage::CutShort { expected: 5, found: 3 + complete_records as u64 },
+            );
         } else {
-            assert_eq!(disk.open().1.records, RECORDS[..kept], "cut at {end}");
+            assert_eq!(disk.open().1.records, RECORDS[..complete_records], "cut at {end}");
         }
     }
 }
 
 #[test]
-fn an_older_copy_of_a_log_is_refused_after_a_checkpoint_and_after_a_megabyte() {
-    let disk = Disk::with(&RECORDS);
-    let older = disk.log();
+fn a_stale_copy_is_rejected_after_a_checkpoint_or_a_megabyte_of_appends() {
+    let disk = Disk::with_records(&RECORDS);
+    let stale_log = disk.read_log();
+
+    // A checkpoint updates the length note, so the copy from before it is rejected.
     let (mut wal, _) = disk.open();
     wal.append(b"one more").unwrap();
     wal.checkpoint([&b"all of it"[..]]).unwrap();
-    let checkpoint = disk.log();
+    let checkpointed_log = disk.read_log();
     drop(wal);
-    fs::write(disk.path("wal"), &older).unwrap();
-    disk.check_corrupt(older.len(), Damage::CutShort { expected: 11, found: 5 });
+    fs::write(disk.path("wal"), &stale_log).unwrap();
+    disk.assert_corrupt(stale_log.len(), Damage::CutShort { expected: 11, found: 5 });
 
-    fs::write(disk.path("wal"), &checkpoint).unwrap();
+    // Appending more than a megabyte updates the note too.
+    fs::write(disk.path("wal"), &checkpointed_log).unwrap();
     let (mut wal, _) = disk.open();
     for _ in 0..5 {
         wal.append(&vec![7; 1 << 18]).unwrap();
         wal.sync().unwrap();
     }
     drop(wal);
-    fs::write(disk.path("wal"), &checkpoint).unwrap();
-    disk.check_corrupt(checkpoint.len(), Damage::CutShort { expected: 16, found: 11 });
+    fs::write(disk.path("wal"), &checkpointed_log).unwrap();
+    disk.assert_corrupt(checkpointed_log.len(), Damage::CutShort { expected: 16, found: 11 });
 }
 
 #[test]
-fn the_error_names_the_position_and_warns() {
-    let disk = Disk::with(&RECORDS);
-    let mut log = disk.log();
+fn the_corruption_error_gives_the_offset_and_a_warning() {
+    let disk = Disk::with_records(&RECORDS);
+    let mut log = disk.read_log();
     *log.last_mut().unwrap() ^= 1;
-    disk.set_log(&log);
+    disk.overwrite_log(&log);
+
     let message = Wal::open(disk.dir()).unwrap_err().to_string();
-    let last = boundaries(&RECORDS)[3];
-    let begin = format!("{} is corrupt at byte {last}: a record's contents", disk.path("wal").display());
-    assert!(message.starts_with(&begin), "{message}");
+    let last_record_offset = record_boundaries(&RECORDS)[3];
+    let expected_prefix =
+        format!("{} is corrupt at byte {last_record_offset}: a record's contents", disk.path("wal").display());
+    assert!(message.starts_with(&expected_prefix), "{message}");
     assert!(message.ends_with("it must not run with a damaged, older or shorter copy of its log."), "{message}");
 }
