@@ -311,8 +311,8 @@ pub enum Failure {
     TooManyUnderWay,
     /// The bytes are not a valid command, or a query panicked. Nothing was changed.
     Unreadable,
-    /// A new entry of this size would exceed [`MAX_STORE`]. A write to an existing key needs just as much free space.
-    /// Nothing was changed.
+    /// A new entry of this size would take the store over [`MAX_STORE`]. A write to an existing key needs just as much
+    /// free space. Nothing was changed.
     StoreFull,
     /// Range queries are unsupported. A store without a log runs consensus for each key separately, so it cannot read
     /// several keys atomically. Nothing was changed.

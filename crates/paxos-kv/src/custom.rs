@@ -27,7 +27,7 @@ use paxos_messages::{Ballot, Bytes};
 
 #[cfg(feature = "client")]
 pub(crate) use encoding::NO_FIELD_NAMES_HINT;
-pub(crate) use encoding::Refused;
+pub(crate) use encoding::RejectionQuery;
 pub use encoding::encoding_mistake;
 use encoding::{Switch, decode_chosen_command, decode_query, decode_request, encode_value, name_hash};
 use erased::AnySaving;
@@ -172,7 +172,7 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
         match operation {
             Operation::Custom { command } => self.rejection_for(command, survey),
             Operation::Read(Query::Custom { query }) => {
-                Some(self.explain_rejection(&Refused::decode::<M>(query)?, survey))
+                Some(self.explain_rejection(&RejectionQuery::decode::<M>(query)?, survey))
             }
             _ => None,
         }
@@ -218,15 +218,19 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
         self.agreed_state().current().save(header)
     }
 
-    fn write(saving: &mut Self::Saving, out: &mut Vec<u8>, end: usize) -> bool {
-        saving.write(out, end)
+    fn write(saving: &mut Self::Saving, out: &mut Vec<u8>, target_len: usize) -> bool {
+        saving.write(out, target_len)
     }
 
-    fn restore(keys: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self> {
-        Self::restore_or_explain(keys, snapshot, unread).ok()
+    fn restore(key_count: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self> {
+        Self::restore_or_explain(key_count, snapshot, unread).ok()
     }
 
-    fn restore_or_explain(_: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Result<Self, Option<String>> {
+    fn restore_or_explain(
+        _key_count: u64,
+        snapshot: &Bytes,
+        unread: &mut Range<usize>,
+    ) -> Result<Self, Option<String>> {
         let mut reader = Reader::new(&snapshot.as_slice()[unread.clone()]);
         let history_hash = reader.u64().ok_or(None)?;
         let has_version = reader.clone().u64() == Some(VERSION_MARKER);

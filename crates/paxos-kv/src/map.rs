@@ -36,7 +36,7 @@ pub use self::{
 /// assert!(stock.keys().eq(&["apples", "plums"]));
 /// ```
 ///
-/// Clones share their entries until one of them is modified. As a result, [`retain`](Self::retain) and the mutable
+/// Clones share their entries, which are copied on write. As a result, [`retain`](Self::retain) and the mutable
 /// iterators copy every shared entry that they visit.
 #[derive(Clone)]
 pub struct Map<K, V> {

@@ -213,7 +213,7 @@ impl<S: State> SnapshotWriter<S> {
             None => return None,
         };
 
-        // Every chunk except the last must be a multiple of 8 bytes long.
+        // The hasher needs every chunk except the last to be a multiple of 8 bytes long.
         let end = hashed_len.saturating_add(chunk_bytes.max(8) & !7).min(buffer.len());
         let hasher = hasher.raw_bytes(&buffer[hashed_len..end]);
         self.checksum_progress = Some((hasher, end));

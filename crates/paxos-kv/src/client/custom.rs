@@ -9,7 +9,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::{Client, Error, Slot, link::Link};
 use crate::{
     Ask, Custom, Failure, Found, Operation, Outcome, Outdated, Reply, StateMachine,
-    custom::{NO_FIELD_NAMES_HINT, Refused},
+    custom::{NO_FIELD_NAMES_HINT, RejectionQuery},
     encoding_mistake,
 };
 
@@ -115,7 +115,7 @@ impl Client {
             result => return result.map(Ok),
         }
 
-        let diagnosis_request = Ask::Read(Refused::query_about::<M>(operation.clone()).ok_or(UNREADABLE)?);
+        let diagnosis_request = Ask::Read(RejectionQuery::query_about::<M>(operation.clone()).ok_or(UNREADABLE)?);
         match self.read(diagnosis_request).await.and_then(decode_response) {
             Ok(Some(outdated)) => Ok(Err(outdated)),
             // The new version may have taken effect since the rejection.

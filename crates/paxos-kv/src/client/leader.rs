@@ -303,8 +303,8 @@ impl Router {
         let not_sent = |error| FailedAttempt::from_error(&error, false);
         let connection = link.connection();
 
-        // A node that reports a run ID in its handshake supports membership requests. Skip the test for such a node,
-        // because it would cost another handshake.
+        // A node that reports its incarnation number in the handshake supports membership requests. Skip the test for
+        // such a node, because it would cost another handshake.
         if matches!(request, Ask::Members | Ask::Change(_) | Ask::Founding)
             && connection.is_some_and(|connection| connection.fingerprint().run().is_none())
             && !self.connections.supports_membership(node, deadline).await.map_err(not_sent)?

@@ -96,8 +96,8 @@ impl Client {
         addresses: &BTreeMap<NodeId, String>,
         timeout: Duration,
     ) -> Result<Report, ChangeError> {
-        let mut change = MovePlanner::new(addresses.clone());
-        self.change_members_by(|current| change.plan(current), timeout, |_, _| {}).await
+        let mut planner = MovePlanner::new(addresses.clone());
+        self.change_members_by(|current| planner.plan(current), timeout, |_, _| {}).await
     }
 
     /// Like [`change_members`](Self::change_members), but with your own `plan`. The plan receives the current
@@ -113,28 +113,28 @@ impl Client {
         mut on_progress: impl FnMut(&Report, Option<&Objection>),
     ) -> Result<Report, ChangeError> {
         let start = Instant::now();
-        let mut course = ChangeOperation::new(timeout, self.0.timeout);
+        let mut operation = ChangeOperation::new(timeout, self.0.timeout);
         let mut step = Step::FetchMembers;
 
         loop {
             step = match step {
                 Step::FetchMembers => match self.members_and_era().await {
-                    Ok((report, era)) => course.on_report(report, era),
-                    Err(error) => course.on_failure(error.into_failure()),
+                    Ok((report, era)) => operation.on_report(report, era),
+                    Err(error) => operation.on_failure(error.into_failure()),
                 },
                 Step::Plan(report) => {
                     on_progress(&report, None);
-                    course.on_plan(plan(&report.configuration), start.elapsed())
+                    operation.on_plan(plan(&report.configuration), start.elapsed())
                 }
                 Step::Propose { leader, next, era } => {
-                    course.on_proposal_outcome(self.propose_change(leader, next, era).await, start.elapsed())
+                    operation.on_proposal_outcome(self.propose_change(leader, next, era).await, start.elapsed())
                 }
-                Step::Wait { delay: time, report, obstacle } => {
+                Step::Wait { delay, report, obstacle } => {
                     on_progress(&report, obstacle.as_ref());
-                    if !time.is_zero() {
-                        sleep(time).await;
+                    if !delay.is_zero() {
+                        sleep(delay).await;
                     }
-                    course.resume()
+                    operation.resume()
                 }
                 Step::Finish(result) => return result.map_err(ChangeError::from_failure),
             };

@@ -38,8 +38,8 @@ impl Runtime {
         let (shutdown_sender, shutdown_receiver) = oneshot::channel();
         let (handle_sender, handle_receiver) = mpsc::channel();
 
-        // Build the runtime on the new thread. The caller may be async code, which couldn't drop a runtime after an
-        // error.
+        // Build the runtime on the new thread. Otherwise the caller would have to drop it if spawning the thread
+        // failed, which isn't allowed in async code.
         thread::Builder::new().name(name).spawn(move || {
             match Builder::new_current_thread().enable_all().build() {
                 Ok(runtime) => {

@@ -119,13 +119,13 @@ impl Switch {
 /// A query that asks the leader why it rejected an operation. The rejection itself can't carry the reason, because all
 /// clients must be able to decode it.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Refused {
+pub(crate) struct RejectionQuery {
     /// The client's version of the state machine.
     pub(super) version: u32,
     pub(super) operation: Operation,
 }
 
-impl Refused {
+impl RejectionQuery {
     const PREFIX: &[u8; 8] = b"refused:";
 
     #[cfg(feature = "client")]

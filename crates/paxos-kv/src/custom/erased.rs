@@ -52,7 +52,7 @@ pub(super) trait EarlierVersion<M>: AnyValue {
 /// A type-erased snapshot that is being written.
 pub trait AnySaving: AnyValue {
     /// Appends the next parts of the snapshot to `out`. See `State::write`.
-    fn write(&mut self, out: &mut Vec<u8>, end: usize) -> bool;
+    fn write(&mut self, out: &mut Vec<u8>, target_len: usize) -> bool;
     /// Returns a boxed clone.
     fn cloned(&self) -> Box<dyn AnySaving>;
 }

@@ -58,8 +58,8 @@ impl<'a, M: StateMachine> PartEffects<'a, M> {
     }
 
     /// Proposes a command if this node is the leader. The proposal can be lost at any point, or be applied under a
-    /// later leader. Keep proposing it until the state machine shows its effect, and make `apply` ignore late
-    /// duplicates.
+    /// later leader. Keep proposing it until the state machine shows its effect, and make `apply` ignore a proposal
+    /// that arrives late.
     ///
     /// # Panics
     ///

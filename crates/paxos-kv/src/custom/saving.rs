@@ -63,14 +63,15 @@ impl<M: StateMachine> SnapshotWriter<M> {
         (Self { pending_bytes: bytes, parts }, length)
     }
 
-    /// Appends parts until `out` has at least `end` bytes. Returns whether all parts have been written and verified.
-    pub(super) fn write(&mut self, out: &mut Vec<u8>, end: usize) -> bool {
+    /// Appends parts until `out` has at least `target_len` bytes. Returns whether all parts have been written and
+    /// verified.
+    pub(super) fn write(&mut self, out: &mut Vec<u8>, target_len: usize) -> bool {
         out.append(&mut self.pending_bytes);
         let Some(parts) = &mut self.parts else { return true };
 
         while let Some(part) = parts.next_part.take() {
             parts.write(part, out);
-            if out.len() >= end && parts.next_part.is_some() {
+            if out.len() >= target_len && parts.next_part.is_some() {
                 return false;
             }
         }
@@ -106,8 +107,8 @@ impl<M: StateMachine> PartWriter<M> {
         }
         self.next_part = self.original.part(Some(&part));
 
-        // If the decoded part equals the original, join the original, which is cheaper. The joined maps then share
-        // memory with the state, which leaves almost nothing to compare and free at the end.
+        // If `decoded` equals `part`, it is cheaper to join `part` itself. The joined maps then share memory with the
+        // state, which leaves almost nothing to compare and free at the end.
         let part = if decoded == part { part } else { decoded };
         match &mut self.restored {
             Some(restored) => restored.join(part),
@@ -180,5 +181,5 @@ const ALL_PARTS_HINT: &str =
 const NO_FIELD_NAMES_HINT: &str = "Snapshots don't contain field names, so remove the serde attributes `tag`, \
                                    `untagged`, `flatten` and `skip_serializing_if`, and types such as \
                                    `serde_json::Value`";
-/// A replica ignores a snapshot that is longer than this, and keeps its log.
+/// The maximum size of a snapshot. A replica ignores a longer one and keeps its log.
 const MAX_SNAPSHOT_BYTES: usize = 1 << 30;

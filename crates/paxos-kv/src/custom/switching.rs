@@ -6,7 +6,7 @@ use paxos_messages::Bytes;
 
 use super::{
     Custom, StateMachine,
-    encoding::{Refused, Switch, encode_value, strip_name_hash},
+    encoding::{RejectionQuery, Switch, encode_value, strip_name_hash},
     panics::catch_panic,
     survey::{Outdated, Survey},
     versioned::Versioned,
@@ -53,9 +53,9 @@ impl<M: StateMachine, P> Custom<M, P> {
         self.state.in_effect_mut().unwrap_or_else(|problem| panic!("{problem}"));
     }
 
-    /// Returns the reply to a command that the leader must not propose now, or `None` if it may be proposed. A switch
-    /// can still be chosen before the command's slot. This is harmless, because each version supports all earlier
-    /// commands.
+    /// Returns the response to a command that the leader must not propose now, or `None` if it may be proposed. A
+    /// switch can still be chosen before the command's slot. This is harmless, because each version supports all
+    /// earlier commands.
     pub(super) fn rejection_for(&self, command: &[u8], survey: &[u8]) -> Option<Reply> {
         let version = self.state.version;
 
@@ -83,16 +83,16 @@ impl<M: StateMachine, P> Custom<M, P> {
         if misreaders.is_empty() { None } else { Some(Reply::Failed(Failure::Unreadable)) }
     }
 
-    /// Tells a client which nodes caused its operation to be rejected. The reply contains an `Option<Outdated>`.
-    pub(super) fn explain_rejection(&self, Refused { version: wanted, operation }: &Refused, survey: &[u8]) -> Reply {
+    /// Tells a client which nodes caused its operation to be rejected. The response contains an `Option<Outdated>`.
+    pub(super) fn explain_rejection(&self, query: &RejectionQuery, survey: &[u8]) -> Reply {
         let in_effect = self.state.version;
-        let wanted = *wanted;
+        let wanted = query.version;
         if in_effect < wanted && self.due_switch(survey).is_some() {
             return Reply::Busy;
         }
 
-        let nodes = Survey::decode(survey).and_then(|survey| match operation.borrowed() {
-            Operation::Read(query) if self.can_decode_query(&query) => None,
+        let nodes = Survey::decode(survey).and_then(|survey| match query.operation.borrowed() {
+            Operation::Read(read) if self.can_decode_query(&read) => None,
             _ if in_effect < wanted => Some(survey.nodes_blocking(wanted)),
             Operation::Custom { command } => Some(survey.nodes_misreading(in_effect, strip_name_hash(command))),
             _ => None,

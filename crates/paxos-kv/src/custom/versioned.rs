@@ -203,8 +203,8 @@ impl<M: StateMachine> AnyMachine for M {
 }
 
 impl<M: StateMachine> AnySaving for SnapshotWriter<M> {
-    fn write(&mut self, out: &mut Vec<u8>, end: usize) -> bool {
-        self.write(out, end)
+    fn write(&mut self, out: &mut Vec<u8>, target_len: usize) -> bool {
+        self.write(out, target_len)
     }
 
     fn cloned(&self) -> Box<dyn AnySaving> {

@@ -9,12 +9,12 @@ impl<R: Log, S: State> Service<R, S> {
     /// Responds to a query, unless the node-local part takes over the response.
     pub(super) fn serve_read(&mut self, token: u64, query: &Query, is_confirmed: bool, out: &mut EffectsOf<Self>) {
         let query = query.borrowed();
-        let result = match query.check() {
-            Ok(()) => self
-                .with_part(out, |state, part, actions| state.read_on_node(&query, token, is_confirmed, part, actions)),
-            Err(failure) => Some(Err(failure)),
-        };
+        if let Err(failure) = query.check() {
+            return out.emit(Output::Answer { token, reply: Reply::Failed(failure) });
+        }
 
+        let result =
+            self.with_part(out, |state, part, actions| state.read_on_node(&query, token, is_confirmed, part, actions));
         if let Some(result) = result {
             out.emit(Output::Answer { token, reply: result.map_or_else(Reply::Failed, Reply::Found) });
         }

@@ -21,8 +21,8 @@ impl<R: Log, S: State> Service<R, S> {
         Status { digest: self.machine.digest(), ..self.counters() }
     }
 
-    /// Returns this node's status with the digest set to 0. Unlike [`status`](Self::status), its cost doesn't depend on
-    /// the size of the state.
+    /// Returns this node's status with the digest set to 0. Unlike [`status`](Self::status), it takes the same time
+    /// however many responses the sessions store.
     #[must_use]
     pub fn counters(&self) -> Status {
         let applied = self.machine.applied();

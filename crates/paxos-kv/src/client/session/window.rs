@@ -58,7 +58,7 @@ impl Window {
         let projected_bytes = self.response_bytes + self.unfinished_count * self.estimated_response_bytes;
         let is_full = position >= WINDOW
             || projected_bytes > MAX_SESSION_RESPONSE_BYTES
-            || self.command_bytes >= MAX_COMMAND_BYTES;
+            || self.command_bytes >= MAX_UNFINISHED_COMMAND_BYTES;
         if is_full {
             return None;
         }
@@ -104,4 +104,4 @@ impl Window {
 
 /// No new operation starts once the unfinished commands reach this size. It is the default size of a leader's queue, so
 /// further commands would be rejected as busy and then retried in arbitrary order.
-const MAX_COMMAND_BYTES: usize = 8 << 20;
+const MAX_UNFINISHED_COMMAND_BYTES: usize = 8 << 20;

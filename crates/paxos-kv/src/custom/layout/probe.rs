@@ -290,5 +290,5 @@ impl<'de> VariantAccess<'de> for &mut Probe<'_> {
     }
 }
 
-/// The layout of a type with more variants than this is only partly discovered.
+/// The maximum number of passes. The layout of a type with more variants than this is only partly discovered.
 const MAX_PASSES: usize = 2_000;
