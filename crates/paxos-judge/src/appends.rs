@@ -1,26 +1,26 @@
-//! Checks that each append was executed once. The check for linearizability finds such errors too, but this check needs
-//! no search, and it names the lost append.
+//! Checks that each append was executed exactly once. The linearizability checker detects these errors too, but this
+//! check needs no search and identifies the append that was lost.
 
 use std::collections::BTreeMap;
 
-use crate::{Action, Call, End, call::counted};
+use crate::{Action, Call, End, call::pluralise};
 
 /// The result of [`check_appends`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Appends {
     /// The number of acknowledged appends that were checked.
     pub checked: usize,
-    /// A description of each append that is lost, was executed twice, or was executed although it failed.
+    /// A description of each append that was lost, executed twice, or executed despite being reported as failed.
     pub wrong: Vec<String>,
 }
 
-/// Compares the appends to each key with the last value that was read.
+/// Checks the appends to each key against the value returned by the last read of that key.
 ///
-/// An append that was acknowledged before this read began must be in the value exactly once. A failed append must not
-/// be in the value. Any other append can be in the value once, or not at all.
+/// An append that was acknowledged before that read started must appear in the value exactly once. A failed append must
+/// not appear at all. Any other append may appear at most once.
 ///
-/// All appends to a key must be different, and must end with the same character, which occurs nowhere else in them.
-/// Keys that were never read, or that have other kinds of writes, do not count.
+/// All appends to a key must be distinct and must end with the same delimiter character, which may not occur anywhere
+/// else in them. Keys that were never read, or that have other kinds of writes, are skipped.
 ///
 /// ```
 /// use paxos_judge::{Action, Call, End, check_appends};
@@ -32,51 +32,63 @@ pub struct Appends {
 /// ```
 #[must_use]
 pub fn check_appends<'a>(history: impl IntoIterator<Item = &'a Call>) -> Appends {
-    let mut keys: BTreeMap<&str, Key<'_>> = BTreeMap::new();
+    let mut keys: BTreeMap<&str, KeyHistory<'_>> = BTreeMap::new();
     for call in history {
         let key = keys.entry(&call.key).or_default();
         match (&call.action, call.end) {
             (Action::Append { suffix, .. }, _) => key.appends.push((suffix, call)),
-            (Action::Get { result }, End::Returned(at)) if key.last.is_none_or(|(before, ..)| before <= at) => {
-                key.last = Some((at, call.invoke, result.as_deref().unwrap_or_default()));
+            (Action::Get { result }, End::Returned(end))
+                if key.last_read.is_none_or(|(last_end, ..)| end >= last_end) =>
+            {
+                key.last_read = Some((end, call.invoke, result.as_deref().unwrap_or_default()));
             }
             (Action::Get { .. }, _) => {}
-            (Action::Put { .. } | Action::Delete { .. } | Action::CompareAndSwap { .. }, _) => key.otherwise = true,
-        }
-    }
-    let mut found = Appends::default();
-    for Key { appends, otherwise, last } in keys.into_values() {
-        let Some((_, began, value)) = last.filter(|_| !otherwise) else { continue };
-        let Some(end) = appends.first().and_then(|(suffix, _)| suffix.chars().next_back()) else { continue };
-        let mut parts: BTreeMap<&str, usize> = BTreeMap::new();
-        value.split_inclusive(end).for_each(|part| *parts.entry(part).or_default() += 1);
-        for (suffix, call) in appends {
-            let times = parts.get(suffix).copied().unwrap_or(0);
-            let is_right = match call.end {
-                End::Returned(at) if at <= began => {
-                    found.checked += 1;
-                    times == 1
-                }
-                End::Failed(_) => times == 0,
-                End::Returned(_) | End::Unknown => times <= 1,
-            };
-            if !is_right {
-                let times = counted(times, "time");
-                found.wrong.push(format!("{call} appears {times} in the last read of {}", call.key));
+            (Action::Put { .. } | Action::Delete { .. } | Action::CompareAndSwap { .. }, _) => {
+                key.has_other_writes = true
             }
         }
     }
-    found
+
+    let mut report = Appends::default();
+    for KeyHistory { appends, has_other_writes, last_read } in keys.into_values() {
+        if has_other_writes {
+            continue;
+        }
+        let Some((_, read_start, value)) = last_read else { continue };
+        let Some(delimiter) = appends.first().and_then(|(suffix, _)| suffix.chars().next_back()) else { continue };
+
+        let mut occurrences: BTreeMap<&str, usize> = BTreeMap::new();
+        for part in value.split_inclusive(delimiter) {
+            *occurrences.entry(part).or_default() += 1;
+        }
+
+        for (suffix, call) in appends {
+            let count = occurrences.get(suffix).copied().unwrap_or(0);
+            let is_valid = match call.end {
+                End::Returned(end) if end <= read_start => {
+                    report.checked += 1;
+                    count == 1
+                }
+                End::Failed(_) => count == 0,
+                End::Returned(_) | End::Unknown => count <= 1,
+            };
+            if !is_valid {
+                let times = pluralise(count, "time");
+                report.wrong.push(format!("{call} appears {times} in the last read of {}", call.key));
+            }
+        }
+    }
+    report
 }
 
-/// The operations on a key.
+/// The parts of one key's history that [`check_appends`] needs.
 #[derive(Default)]
-struct Key<'a> {
+struct KeyHistory<'a> {
+    /// Each appended suffix, with the call that appended it.
     appends: Vec<(&'a str, &'a Call)>,
-    /// Whether there were other kinds of writes too.
-    otherwise: bool,
-    /// The last read that was answered: its end, its beginning and the value.
-    last: Option<(u64, u64, &'a str)>,
+    has_other_writes: bool,
+    /// The end time, start time and result of the read that returned last.
+    last_read: Option<(u64, u64, &'a str)>,
 }
 
 #[cfg(test)]
@@ -92,22 +104,23 @@ mod tests {
     }
 
     #[test]
-    fn an_acknowledged_append_is_there_once() {
-        let written = [
+    fn acknowledged_appends_must_appear_exactly_once() {
+        let appends = [
             call(Action::append("1;"), 1, End::Returned(2)),
             call(Action::append("2;"), 3, End::Unknown),
             call(Action::append("3;"), 5, End::Returned(6)),
             call(Action::append("4;"), 7, End::Failed(8)),
             call(Action::append("5;"), 9, End::Returned(99)),
         ];
-        let check = |value: &str, wrong: usize| {
-            let mut history = written.to_vec();
+        let check = |value: &str, expected_errors: usize| {
+            let mut history = appends.to_vec();
             history.extend([get("", 0), get(value, 10)]);
-            let found = check_appends(&history);
-            assert_eq!((found.checked, found.wrong.len()), (2, wrong), "{value}");
+            let report = check_appends(&history);
+            assert_eq!((report.checked, report.wrong.len()), (2, expected_errors), "{value}");
         };
+
         check("1;3;", 0);
-        check("1;2;3;5;", 0); // the second append may be executed, and the last one overlaps with the read
+        check("1;2;3;5;", 0); // "2;" may have been executed, and "5;" is concurrent with the read
         check("1;", 1);
         check("1;3;3;", 1);
         check("1;2;2;3;", 1);
@@ -116,9 +129,10 @@ mod tests {
     }
 
     #[test]
-    fn a_key_with_other_writes_or_without_a_read_does_not_count() {
+    fn keys_with_other_writes_or_no_read_are_skipped() {
         let append = call(Action::append("1;"), 1, End::Returned(2));
         assert_eq!(check_appends([&append]), Appends::default());
+
         let put = call(Action::put("2"), 3, End::Returned(4));
         assert_eq!(check_appends(&[append, put, get("2", 5)]), Appends::default());
     }

@@ -1,17 +1,19 @@
-//! One operation, as its client saw it.
+//! The entries of a history. Each [`Call`] describes one operation as its client saw it.
 
 use std::fmt;
 
-/// An operation of a client on one key, with its answer.
+/// A client's operation on a single key, together with its timing and response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// The client. It calls one operation at a time. After a call without an answer, it makes no further calls.
+    /// The ID of the client. A client runs one operation at a time, and must stop after a call whose outcome is
+    /// unknown.
     pub client: u64,
-    /// The key.
+    /// The key that the operation reads or writes.
     pub key: String,
     /// The operation, and its result if there is one.
     pub action: Action,
-    /// The start time in nanoseconds, before the request was sent. All times of a history come from the same clock.
+    /// The start time in nanoseconds, taken before the request was sent. All times in a history must come from the same
+    /// clock.
     pub invoke: u64,
     /// How the call ended.
     pub end: End,
@@ -20,80 +22,80 @@ pub struct Call {
 /// An operation and its result. The result is checked only if the call [returned](End::Returned).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Read the value.
+    /// Reads the key's value.
     Get {
-        /// The value that was read. `None` if the key had no value.
+        /// The value that was read, or `None` if the key was absent.
         result: Option<String>,
     },
-    /// Write a value.
+    /// Sets the key's value.
     Put {
         /// The new value.
         value: String,
-        /// The reported old value.
+        /// What the response reported about the previous value.
         before: Before,
     },
-    /// Remove the value.
+    /// Removes the key.
     Delete {
-        /// The reported old value.
+        /// What the response reported about the previous value.
         before: Before,
     },
-    /// Write a value if the key has the expected one.
+    /// Sets the key's value only if its current value is the expected one.
     CompareAndSwap {
-        /// The expected value. `None` if the key must have no value.
+        /// The expected value, or `None` if the key must be absent.
         expect: Option<String>,
         /// The new value.
         value: String,
         /// Whether the value was written.
         swapped: bool,
-        /// The reported old value.
+        /// What the response reported about the previous value.
         before: Before,
     },
-    /// Append to the value. A key without a value counts as empty.
+    /// Appends to the key's value. An absent key is treated as empty.
     Append {
-        /// The appended text.
+        /// The text to append.
         suffix: String,
-        /// The reported old value.
+        /// What the response reported about the previous value.
         before: Before,
     },
 }
 
-/// What the answer to a write reports about the old value. Fields that are `None` are not checked.
+/// What the response to a write reported about the key's previous value. Fields that are `None` are not checked.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Before {
-    /// Whether the key had a value. `None` if the answer does not report this.
+    /// Whether the key existed, or `None` if the response doesn't say.
     pub existed: Option<bool>,
-    /// The old value. `None` if the answer does not report it. `Some(None)` means that the key had no value.
+    /// The previous value, or `None` if the response doesn't include it. `Some(None)` means that the key was absent.
     pub value: Option<Option<String>>,
 }
 
-/// How a call ended.
+/// The outcome of a call and the time at which it ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// The answer was received completely at this time.
+    /// The client had received the complete response at this time.
     Returned(u64),
-    /// The call ended at this time. The operation was certainly not executed, and never will be.
+    /// The call failed at this time. The operation was definitely not executed, and never will be.
     Failed(u64),
-    /// The outcome is unknown. The operation may be executed at any time after its start, or never.
+    /// The outcome is unknown. The operation may take effect at any time after its start, or never.
     Unknown,
 }
 
 impl Call {
-    /// The end time, if the call was answered.
-    pub(crate) const fn returned(&self) -> Option<u64> {
+    /// The time at which the call returned, or `None` if it failed or its outcome is unknown.
+    pub(crate) const fn return_time(&self) -> Option<u64> {
         match self.end {
-            End::Returned(at) => Some(at),
+            End::Returned(time) => Some(time),
             End::Failed(_) | End::Unknown => None,
         }
     }
 }
 
-/// Shown as `client 3 [10..12]: get = "v"`, with the start time and the end time.
+/// Formats the call as `client 3 [10..12]: get = "v"`, with its start and end times in brackets.
 impl fmt::Display for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { client, action, invoke, end, .. } = self;
         match end {
-            End::Returned(at) => write!(f, "client {client} [{invoke}..{at}]: {action}"),
-            End::Failed(at) => write!(f, "client {client} [{invoke}..{at}]: {action}, failed"),
+            End::Returned(time) => write!(f, "client {client} [{invoke}..{time}]: {action}"),
+            End::Failed(time) => write!(f, "client {client} [{invoke}..{time}]: {action}, failed"),
             End::Unknown => write!(f, "client {client} [{invoke}..]: {action}, outcome unknown"),
         }
     }
@@ -102,14 +104,19 @@ impl fmt::Display for Call {
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Get { result } => write!(f, "get = {}", Shown(result.as_deref())),
-            Self::Put { value, before } => write!(f, "put {}{before}", Shown(Some(value))),
+            Self::Get { result } => write!(f, "get = {}", DisplayValue(result.as_deref())),
+            Self::Put { value, before } => write!(f, "put {}{before}", DisplayValue(Some(value))),
             Self::Delete { before } => write!(f, "delete{before}"),
             Self::CompareAndSwap { expect, value, swapped, before } => {
-                let done = if *swapped { "swapped" } else { "not swapped" };
-                write!(f, "cas {} to {} = {done}{before}", Shown(expect.as_deref()), Shown(Some(value)))
+                let outcome = if *swapped { "swapped" } else { "not swapped" };
+                write!(
+                    f,
+                    "cas {} to {} = {outcome}{before}",
+                    DisplayValue(expect.as_deref()),
+                    DisplayValue(Some(value))
+                )
             }
-            Self::Append { suffix, before } => write!(f, "append {}{before}", Shown(Some(suffix))),
+            Self::Append { suffix, before } => write!(f, "append {}{before}", DisplayValue(Some(suffix))),
         }
     }
 }
@@ -117,7 +124,7 @@ impl fmt::Display for Action {
 impl fmt::Display for Before {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.value, self.existed) {
-            (Some(value), _) => write!(f, ", was {}", Shown(value.as_deref())),
+            (Some(value), _) => write!(f, ", was {}", DisplayValue(value.as_deref())),
             (None, Some(true)) => f.write_str(", existed"),
             (None, Some(false)) => f.write_str(", was absent"),
             (None, None) => Ok(()),
@@ -125,25 +132,30 @@ impl fmt::Display for Before {
     }
 }
 
-/// Prints a value. Of a long value, it prints only the last characters, because values with appended text differ there.
-pub(crate) struct Shown<'a>(pub(crate) Option<&'a str>);
+/// Displays a value. A long value is truncated to its last characters, because that is where values built by appends
+/// differ.
+pub(crate) struct DisplayValue<'a>(pub(crate) Option<&'a str>);
 
-impl fmt::Display for Shown<'_> {
+impl fmt::Display for DisplayValue<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             None => f.write_str("absent"),
-            Some(value) => match value.char_indices().nth_back(SHOWN).filter(|_| value.chars().count() > SHOWN) {
+            Some(value) => match value
+                .char_indices()
+                .nth_back(MAX_DISPLAYED_CHARS)
+                .filter(|_| value.chars().count() > MAX_DISPLAYED_CHARS)
+            {
                 None => write!(f, "{value:?}"),
-                Some((start, first)) => write!(f, "…{:?}", &value[start + first.len_utf8()..]),
+                Some((offset, last_omitted)) => write!(f, "…{:?}", &value[offset + last_omitted.len_utf8()..]),
             },
         }
     }
 }
 
-/// A number followed by its noun, such as `1 key` or `2 keys`.
-pub(crate) fn counted(count: usize, noun: &str) -> String {
+/// Formats a count with the singular or plural form of `noun`, such as `1 key` or `2 keys`.
+pub(crate) fn pluralise(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
-/// The maximum number of characters of a value that are shown.
-const SHOWN: usize = 48;
+/// The number of characters to which [`DisplayValue`] truncates a value.
+const MAX_DISPLAYED_CHARS: usize = 48;

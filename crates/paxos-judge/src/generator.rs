@@ -1,7 +1,7 @@
-//! Generates the operations of clients, so that their history can be checked quickly.
+//! Generates client operations whose history can be checked quickly.
 //!
-//! The search for a valid order is short if all writes to a key have different values, and if a key has few operations.
-//! So every written value contains the number of its operation, and a key gets a new name after a number of uses.
+//! The search for a valid order is fast if a key has few operations and all of its writes have distinct values. Each
+//! written value therefore contains the operation's number, and each key is renamed after a certain number of uses.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,8 @@ pub enum Kind {
     Append,
 }
 
-/// Generates operations. The caller selects the keys and the kinds, usually with random numbers from a seed.
+/// Generates client operations that write unique values. The caller picks the key and the [`Kind`] of each operation,
+/// usually with a seeded random number generator.
 ///
 /// ```
 /// use paxos_judge::{Action, Generator, Kind};
@@ -31,110 +32,113 @@ pub enum Kind {
 #[derive(Clone, Debug)]
 pub struct Generator {
     value_size: usize,
-    renamed_at: Option<u64>,
-    /// How often each key was used. Empty if keys keep their names.
-    uses: BTreeMap<String, u64>,
-    /// How often all keys got new names at once.
-    renamed: u64,
-    found: BTreeMap<String, Option<String>>,
+    uses_per_name: Option<u64>,
+    /// The number of times that each key has been used. Empty if renaming is disabled.
+    use_counts: BTreeMap<String, u64>,
+    /// The number of calls to [`rename_keys`](Self::rename_keys).
+    forced_renames: u64,
+    /// The last value that was read or put for each key, which the next compare-and-swap will expect.
+    last_values: BTreeMap<String, Option<String>>,
 }
 
 impl Generator {
-    /// Creates a generator. A written value has at least `value_size` bytes. A key gets a new name with each use whose
-    /// number is a multiple of `renamed_at`, which must not be 0. With `None`, keys keep their names.
+    /// Creates a generator whose put and compare-and-swap values are at least `value_size` bytes long. A key is renamed
+    /// whenever its use count reaches a multiple of `uses_per_name`, which must not be 0. `None` disables renaming.
     #[must_use]
-    pub const fn new(value_size: usize, renamed_at: Option<u64>) -> Self {
-        Self { value_size, renamed_at, uses: BTreeMap::new(), renamed: 0, found: BTreeMap::new() }
+    pub const fn new(value_size: usize, uses_per_name: Option<u64>) -> Self {
+        Self { value_size, uses_per_name, use_counts: BTreeMap::new(), forced_renames: 0, last_values: BTreeMap::new() }
     }
 
-    /// Returns the current name of `key`, and an operation on it without an answer. No other operation may have the
-    /// same `number`.
+    /// Returns the current name of `key` and an operation on it, with the result not yet filled in. `number` must be
+    /// unique to this operation.
     pub fn next(&mut self, key: &str, kind: Kind, number: u64) -> (String, Action) {
-        let key = self.name(key);
+        let key = self.use_key(key);
         let action = match kind {
             Kind::Get => Action::get(),
-            Kind::Put => Action::put(self.value(number)),
+            Kind::Put => Action::put(self.unique_value(number)),
             Kind::Delete => Action::delete(),
             Kind::CompareAndSwap => {
-                Action::compare_and_swap(self.found.get(&key).cloned().flatten(), self.value(number))
+                Action::compare_and_swap(self.last_values.get(&key).cloned().flatten(), self.unique_value(number))
             }
-            Kind::Append => Action::append(format!("{number}{END}")),
+            Kind::Append => Action::append(format!("{number}{DELIMITER}")),
         };
         (key, action)
     }
 
-    /// Gives all keys new names, for example after some operations with an unknown outcome: they make the search longer
-    /// until the end of the history. Does nothing if keys keep their names.
+    /// Renames all keys, unless renaming is disabled. This is useful after operations with an unknown outcome, because
+    /// they slow down the search for the rest of a key's history.
     pub const fn rename_keys(&mut self) {
-        self.renamed += 1;
+        self.forced_renames += 1;
     }
 
-    /// Stores the value that a client has read or put. The next compare-and-swap on this key expects it. Without a
-    /// stored value, the key must be absent.
+    /// Remembers the value that a client has read or put, so that the next compare-and-swap on `key` expects it. If no
+    /// value has been remembered, the compare-and-swap expects the key to be absent.
     pub fn store(&mut self, key: &str, action: &Action) {
         match action {
-            Action::Get { result } => _ = self.found.insert(key.to_owned(), result.clone()),
-            Action::Put { value, .. } => _ = self.found.insert(key.to_owned(), Some(value.clone())),
+            Action::Get { result } => _ = self.last_values.insert(key.to_owned(), result.clone()),
+            Action::Put { value, .. } => _ = self.last_values.insert(key.to_owned(), Some(value.clone())),
             Action::Delete { .. } | Action::CompareAndSwap { .. } | Action::Append { .. } => {}
         }
     }
 
-    fn name(&mut self, key: &str) -> String {
-        let Some(renamed_at) = self.renamed_at else { return key.to_owned() };
-        let uses = self.uses.entry(key.to_owned()).or_default();
+    /// Counts a use of `key` and returns its current name.
+    fn use_key(&mut self, key: &str) -> String {
+        let Some(uses_per_name) = self.uses_per_name else { return key.to_owned() };
+        let uses = self.use_counts.entry(key.to_owned()).or_default();
         *uses += 1;
-        format!("{key}.{}", *uses / renamed_at + self.renamed)
+        format!("{key}.{}", *uses / uses_per_name + self.forced_renames)
     }
 
-    fn value(&self, number: u64) -> String {
-        let number = number.to_string();
-        let mut value = END.encode_utf8(&mut [0; 4]).repeat(self.value_size.max(number.len() + 1));
-        value.replace_range(..number.len(), &number);
+    /// Returns `number` followed by at least one delimiter, padded with more delimiters to `value_size` bytes.
+    fn unique_value(&self, number: u64) -> String {
+        let digits = number.to_string();
+        let mut value = DELIMITER.encode_utf8(&mut [0; 4]).repeat(self.value_size.max(digits.len() + 1));
+        value.replace_range(..digits.len(), &digits);
         value
     }
 }
 
 impl Action {
-    /// A read without an answer.
+    /// Creates a read whose result is not yet filled in.
     #[must_use]
     pub const fn get() -> Self {
         Self::Get { result: None }
     }
 
-    /// A put without an answer.
+    /// Creates a put whose result is not yet filled in.
     #[must_use]
     pub fn put(value: impl Into<String>) -> Self {
         Self::Put { value: value.into(), before: Before::default() }
     }
 
-    /// A deletion without an answer.
+    /// Creates a delete whose result is not yet filled in.
     #[must_use]
     pub const fn delete() -> Self {
         Self::Delete { before: Before { existed: None, value: None } }
     }
 
-    /// A compare-and-swap without an answer.
+    /// Creates a compare-and-swap whose result is not yet filled in.
     #[must_use]
     pub fn compare_and_swap(expect: Option<String>, value: impl Into<String>) -> Self {
         Self::CompareAndSwap { expect, value: value.into(), swapped: false, before: Before::default() }
     }
 
-    /// An append without an answer.
+    /// Creates an append whose result is not yet filled in.
     #[must_use]
     pub fn append(suffix: impl Into<String>) -> Self {
         Self::Append { suffix: suffix.into(), before: Before::default() }
     }
 }
 
-/// The last character of each value and each appended text.
-const END: char = '.';
+/// The last character of every generated value and suffix.
+const DELIMITER: char = '.';
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn values_contain_the_number_and_have_the_size() {
+    fn values_contain_the_operation_number_and_are_padded() {
         let mut generator = Generator::new(5, None);
         for (number, value) in [(7, "7...."), (1234, "1234."), (123_456, "123456.")] {
             assert_eq!(generator.next("k", Kind::Put, number), ("k".into(), Action::put(value)));
@@ -143,28 +147,32 @@ mod tests {
     }
 
     #[test]
-    fn keys_get_new_names_after_some_uses_or_on_request() {
+    fn keys_are_renamed_periodically_and_on_request() {
         let mut generator = Generator::new(0, Some(3));
         let names: Vec<_> = (0..7).map(|number| generator.next("k", Kind::Get, number).0).collect();
         assert_eq!(names, ["k.0", "k.0", "k.1", "k.1", "k.1", "k.2", "k.2"]);
+
         generator.rename_keys();
         assert_eq!(generator.next("k", Kind::Get, 7).0, "k.3");
         assert_eq!(generator.next("other", Kind::Get, 8).0, "other.1");
     }
 
     #[test]
-    fn a_swap_expects_the_stored_value() {
+    fn compare_and_swap_expects_the_last_stored_value() {
         let mut generator = Generator::new(0, None);
-        let mut expects = |stored: Option<Action>| {
-            stored.into_iter().for_each(|action| generator.store("k", &action));
+        let mut expected_after = |last_action: Option<Action>| {
+            if let Some(action) = last_action {
+                generator.store("k", &action);
+            }
             let Action::CompareAndSwap { expect, .. } = generator.next("k", Kind::CompareAndSwap, 1).1 else {
                 panic!()
             };
             expect
         };
-        assert_eq!(expects(None), None);
-        assert_eq!(expects(Some(Action::put("a"))), Some("a".into()));
-        assert_eq!(expects(Some(Action::Get { result: Some("b".into()) })), Some("b".into()));
-        assert_eq!(expects(Some(Action::get())), None);
+
+        assert_eq!(expected_after(None), None);
+        assert_eq!(expected_after(Some(Action::put("a"))), Some("a".into()));
+        assert_eq!(expected_after(Some(Action::Get { result: Some("b".into()) })), Some("b".into()));
+        assert_eq!(expected_after(Some(Action::get())), None);
     }
 }

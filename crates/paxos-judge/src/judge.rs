@@ -4,16 +4,17 @@ use std::{collections::BTreeMap, error::Error, fmt};
 
 use crate::{
     Action, Call, End, Explanation,
-    call::counted,
-    search::{Found, search},
+    call::pluralise,
+    search::{SearchResult, search},
 };
 
 /// The result of checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// The history is linearizable: each operation can have happened at one moment between its beginning and its end.
+    /// The history is linearizable: each operation could have taken effect at a single instant between its start and
+    /// its end.
     Linearizable {
-        /// The number of checked operations: reads with an answer, and writes that may have been executed.
+        /// The number of operations checked: the reads that returned, and the writes that may have been executed.
         calls: usize,
         /// The number of keys.
         keys: usize,
@@ -21,21 +22,21 @@ pub enum Verdict {
     /// The history is not linearizable.
     NotLinearizable(Explanation),
     /// The search for at least one key reached its memory limit, so it is unknown whether the history is linearizable.
-    /// Every search that ended has found a valid order.
+    /// All searches that finished found a valid order.
     Undecided {
-        /// The first key whose search reached the limit, in the order of the names.
+        /// The first key, in lexicographic order, whose search reached the limit.
         key: String,
     },
 }
 
-/// The result as text. If the history is not linearizable, the text has several lines and contains the reason.
+/// Formats the verdict on one line, or as a multi-line explanation if the history is not linearizable.
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Linearizable { calls, keys } => {
-                write!(f, "linearizable: {} on {}", counted(*calls, "operation"), counted(*keys, "key"))
+                write!(f, "linearizable: {} on {}", pluralise(*calls, "operation"), pluralise(*keys, "key"))
             }
-            Self::NotLinearizable(why) => why.fmt(f),
+            Self::NotLinearizable(explanation) => explanation.fmt(f),
             Self::Undecided { key } => write!(
                 f,
                 "undecided: the checker reached its memory limit, because too many operations on key {key:?} overlap"
@@ -44,51 +45,52 @@ impl fmt::Display for Verdict {
     }
 }
 
-/// Checks whether a history is linearizable. The operations can be in any order in `history`.
+/// Checks whether a history is linearizable. `history` may list the operations in any order.
 ///
-/// For each key, the judge searches for a valid order of its operations. It gives up when this search has used about 1
-/// GiB of memory. This is enough for some ten million search states, if a few dozen clients use the key at the same
-/// time.
+/// For each key, the checker searches for a valid order of that key's operations. It gives up once the search has used
+/// about 1 GiB of memory, which is enough for roughly ten million search states when a few dozen clients use the key
+/// concurrently.
 ///
 /// # Errors
 ///
-/// If two operations of the same client overlap, or if a client made a call after one without an answer. Then the
-/// recording is wrong, and a verdict would have no meaning.
+/// Returns an error if two operations of the same client overlap, or if a client made another call after one whose
+/// outcome is unknown. Such a history was recorded incorrectly, so a verdict would be meaningless.
 pub fn judge(history: &[Call]) -> Result<Verdict, MisuseError> {
-    judge_within(history, MOST_BYTES)
+    judge_within(history, DEFAULT_MAX_SEARCH_BYTES)
 }
 
-/// The same as [`judge`], but the search for each key may use `most_bytes` bytes. The keys are checked one after the
-/// other, so only one search uses memory at a time.
+/// Like [`judge`], but limits the search for each key to `max_bytes` of memory. Keys are checked one at a time, so only
+/// one search uses memory at any moment.
 ///
 /// # Errors
 ///
-/// The same as for [`judge`].
-pub fn judge_within(history: &[Call], most_bytes: usize) -> Result<Verdict, MisuseError> {
-    one_at_a_time(history)?;
-    let mut keys: BTreeMap<&str, Vec<Call>> = BTreeMap::new();
-    for call in history.iter().filter(|call| counts(call)) {
-        keys.entry(&call.key).or_default().push(call.clone());
+/// Returns an error in the same cases as [`judge`].
+pub fn judge_within(history: &[Call], max_bytes: usize) -> Result<Verdict, MisuseError> {
+    check_clients_are_sequential(history)?;
+
+    let mut calls_by_key: BTreeMap<&str, Vec<Call>> = BTreeMap::new();
+    for call in history.iter().filter(|call| is_relevant(call)) {
+        calls_by_key.entry(&call.key).or_default().push(call.clone());
     }
-    let mut undecided = None;
-    for (key, calls) in &keys {
-        match search(calls, most_bytes) {
-            Found::Order(..) => {}
-            // One key without a valid order is enough for this verdict, even if the search for an earlier key was given
-            // up.
-            Found::Nothing => return Ok(Verdict::NotLinearizable(Explanation::of(calls))),
-            Found::GivenUp => undecided = undecided.or_else(|| Some((*key).to_owned())),
+
+    let mut undecided_key = None;
+    for (key, calls) in &calls_by_key {
+        match search(calls, max_bytes) {
+            SearchResult::Order(..) => {}
+            // A single key without a valid order settles the verdict, even if an earlier key is undecided.
+            SearchResult::NoOrder => return Ok(Verdict::NotLinearizable(Explanation::new(calls))),
+            SearchResult::MemoryLimitReached => undecided_key = undecided_key.or_else(|| Some((*key).to_owned())),
         }
     }
-    if let Some(key) = undecided {
+
+    if let Some(key) = undecided_key {
         return Ok(Verdict::Undecided { key });
     }
-    Ok(Verdict::Linearizable { calls: keys.values().map(Vec::len).sum(), keys: keys.len() })
+    Ok(Verdict::Linearizable { calls: calls_by_key.values().map(Vec::len).sum(), keys: calls_by_key.len() })
 }
 
-/// Whether a call is part of the check. Failed calls and reads without an answer are left out, because they had no
-/// effect.
-const fn counts(call: &Call) -> bool {
+/// Whether a call matters to the check. Failed calls and reads without a response don't, because they had no effect.
+const fn is_relevant(call: &Call) -> bool {
     match call.end {
         End::Returned(_) => true,
         End::Failed(_) => false,
@@ -96,32 +98,35 @@ const fn counts(call: &Call) -> bool {
     }
 }
 
-/// Checks that every client makes one call at a time, and no call after a call of unknown outcome.
-fn one_at_a_time(history: &[Call]) -> Result<(), MisuseError> {
-    let mut sorted: Vec<&Call> = history.iter().collect();
-    sorted.sort_by_key(|call| (call.invoke, ends(call)));
-    let mut last: BTreeMap<u64, &Call> = BTreeMap::new();
-    for call in sorted {
-        if let Some(first) = last.insert(call.client, call)
-            && call.invoke < ends(first)
+/// Checks that each client makes one call at a time and stops after a call whose outcome is unknown.
+fn check_clients_are_sequential(history: &[Call]) -> Result<(), MisuseError> {
+    let mut sorted_calls: Vec<&Call> = history.iter().collect();
+    sorted_calls.sort_by_key(|call| (call.invoke, end_time(call)));
+
+    let mut last_call_by_client: BTreeMap<u64, &Call> = BTreeMap::new();
+    for call in sorted_calls {
+        if let Some(previous) = last_call_by_client.insert(call.client, call)
+            && call.invoke < end_time(previous)
         {
-            return Err(MisuseError { first: Box::new(first.clone()), second: Box::new(call.clone()) });
+            return Err(MisuseError { first: Box::new(previous.clone()), second: Box::new(call.clone()) });
         }
     }
     Ok(())
 }
 
-const fn ends(call: &Call) -> u64 {
+/// The time at which a call ended. A call with an unknown outcome never ends.
+const fn end_time(call: &Call) -> u64 {
     match call.end {
-        End::Returned(at) | End::Failed(at) => at,
+        End::Returned(time) | End::Failed(time) => time,
         End::Unknown => u64::MAX,
     }
 }
 
-/// Two operations of a client overlap, or a client made a call after one without an answer.
+/// The error for an incorrectly recorded history, in which two operations of one client overlap or a client made
+/// another call after one whose outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MisuseError {
-    /// The first operation.
+    /// The operation that started first.
     pub first: Box<Call>,
     /// The operation that started before the first one ended.
     pub second: Box<Call>,
@@ -141,4 +146,5 @@ impl fmt::Display for MisuseError {
 
 impl Error for MisuseError {}
 
-const MOST_BYTES: usize = 1 << 30;
+/// The memory limit that [`judge`] uses for each key's search.
+const DEFAULT_MAX_SEARCH_BYTES: usize = 1 << 30;

@@ -56,19 +56,19 @@
 
 mod call;
 
-mod lines;
+mod history_format;
 
 mod judge;
 
 mod search;
 
-mod meaning;
+mod transition;
 
-mod needs;
+mod call_counts;
 
 mod timeline;
 
-mod memory;
+mod visited;
 
 mod explanation;
 
@@ -84,7 +84,7 @@ pub use appends::{Appends, check_appends};
 pub use call::{Action, Before, Call, End};
 pub use explanation::Explanation;
 pub use generator::{Generator, Kind};
+pub use history_format::{read_history, write_history};
 pub use judge::{MisuseError, Verdict, judge, judge_within};
-pub use lines::{read_history, write_history};
 pub use paxos_text::{LineError, MAX_LINE};
 pub use trace::{TraceVerdict, judge_trace};

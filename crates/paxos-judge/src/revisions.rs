@@ -1,93 +1,95 @@
-//! Checks a store that has *revisions* and watches, as etcd has.
+//! Checks a store that has etcd-style *revisions* and watches.
 //!
-//! Each answer names a revision, so the order of the writes is known, and the check needs no search. It compares all
-//! that the clients saw with one list of changes. On a real cluster, this list comes from one watch of all keys. The
-//! rules for watches are those of etcd's "API guarantees", with the names that they have in its robustness tests.
+//! Every response includes a revision, so the order of the writes is known and no search is needed. The check compares
+//! everything that the clients observed with a single list of changes. On a real cluster, that list comes from a watch
+//! on all keys. The rules for watches follow etcd's "API guarantees" and are named as in its robustness tests.
 
 use std::{collections::BTreeMap, ops::Range};
 
 use crate::End;
 
-/// All that the clients saw in a run on a new store. Each put must have its own value, and all times come from one
-/// clock.
+/// The history of a run: everything that the clients observed, starting from an empty store. Every put must write a
+/// unique value, and all times must come from the same clock.
 #[derive(Clone, Debug, Default)]
 pub struct Seen {
-    /// All changes in their order, from revision 2 up to the last revision in any answer.
+    /// All changes in order, from revision 2 up to the highest revision in any response.
     pub changes: Vec<Version>,
-    /// The writes, with any outcome.
+    /// All writes, whatever their outcome.
     pub writes: Vec<Write>,
-    /// The reads that have an answer.
+    /// The reads that received a response.
     pub reads: Vec<Read>,
-    /// The watches.
+    /// The watches and the events that they delivered.
     pub watches: Vec<Watch>,
     /// The highest revision up to which a compaction was requested.
     pub compacted: i64,
 }
 
-/// A version of a key. A deletion has only `key` and `revision`.
+/// One version of a key. For a deletion, only `key` and `revision` are set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Version {
-    /// The key.
+    /// The key that changed.
     pub key: String,
-    /// The value.
+    /// The key's value in this version.
     pub value: String,
     /// The revision of this change.
     pub revision: i64,
-    /// The revision that has created the key.
+    /// The revision at which the key was created.
     pub created: i64,
     /// The number of puts since the key was last absent.
     pub version: i64,
 }
 
-/// A put, a deletion or a transaction.
+/// A put, delete or transaction.
 #[derive(Clone, Debug)]
 pub struct Write {
-    /// When the client sent it.
+    /// The time at which the client sent the request.
     pub begin: u64,
-    /// How it ended.
+    /// The outcome and the time at which the request ended.
     pub end: End,
-    /// The revision in the answer, if it has returned.
+    /// The revision in the response, if the write returned.
     pub revision: i64,
-    /// If it has returned: the keys that it has changed, in order, each with its new value. Otherwise all its puts.
+    /// If the write returned, the keys that it changed, in order, each with its new value (`None` for a deletion).
+    /// Otherwise, all the puts that it requested.
     pub changes: Vec<(String, Option<String>)>,
 }
 
 /// A read of a range of keys.
 #[derive(Clone, Debug)]
 pub struct Read {
-    /// When the client sent it, and when the answer came. `None` if any revision is allowed, as for a serializable
-    /// read.
+    /// The times at which the request was sent and the response arrived. `None` if the read may see any revision, as a
+    /// serializable read may.
     pub time: Option<(u64, u64)>,
     /// The revision that was read.
     pub revision: i64,
-    /// The keys that it asked for.
+    /// The requested range of keys.
     pub keys: Range<String>,
-    /// The answer, in the order of the keys.
+    /// The versions in the response, sorted by key.
     pub found: Vec<Version>,
 }
 
-/// A watch. When its client continues at another node, it is still the same watch.
+/// A watch and its responses. A watch that the client resumes on another node still counts as the same watch.
 #[derive(Clone, Debug, Default)]
 pub struct Watch {
-    /// The keys that it asked for.
+    /// The watched range of keys.
     pub keys: Range<String>,
-    /// The first revision that it asked for.
+    /// The revision from which the client requested events.
     pub start: i64,
-    /// Whether it asked only for deletions.
+    /// Whether the client requested only deletions.
     pub only_deletions: bool,
-    /// Whether it asked for the version before each change.
+    /// Whether the client requested the previous version with each change (`prev_kv` in etcd).
     pub with_before: bool,
-    /// The revision in the header of each response, and its events. A response without events reports progress.
-    /// Leave out the responses that only say that the watch was created or cancelled.
+    /// The header revision and the events of each response. A response without events is a progress notification. Omit
+    /// responses that only confirm that the watch was created or cancelled.
     pub responses: Vec<(i64, Vec<Event>)>,
-    /// The revision of the compaction, if the node has ended the watch for this reason.
+    /// The compaction revision, if the node cancelled the watch because of a compaction.
     pub compacted: Option<i64>,
 }
 
-/// A change, and the version before it.
+/// A watch event: a change, and the key's previous version if it was reported.
 pub type Event = (Version, Option<Version>);
 
-/// Returns the name of a rule and an explanation, unless the condition holds.
+/// Returns early with a formatted error unless the condition holds. By convention, the message starts with the name of
+/// the violated rule.
 macro_rules! require {
     ($condition:expr, $($text:tt)+) => {
         $condition.then_some(()).ok_or_else(|| format!($($text)+))?
@@ -95,157 +97,210 @@ macro_rules! require {
 }
 
 impl Seen {
-    /// Checks all rules.
+    /// Checks the watches, writes and reads against the list of changes, and checks that revisions respect real-time
+    /// order.
     ///
     /// # Errors
     ///
-    /// The first rule that is broken: its name, a colon and an explanation.
+    /// Returns the first violation found, formatted as the rule's name, a colon and an explanation.
     pub fn judge(&self) -> Result<(), String> {
-        let keys = Keys::of(&self.changes)?;
-        let last = self.changes.last().map_or(1, |change| change.revision);
+        let versions = VersionIndex::build(&self.changes)?;
+        let last_revision = self.changes.last().map_or(1, |change| change.revision);
+
         for (number, watch) in self.watches.iter().enumerate() {
-            self.judge_watch(watch, &keys, last).map_err(|problem| format!("{problem} (watch {number})"))?;
+            self.check_watch(watch, &versions, last_revision)
+                .map_err(|violation| format!("{violation} (watch {number})"))?;
         }
-        let mut timed = self.judge_writes(last)?;
+
+        let mut endpoints = self.check_writes(last_revision)?;
         for read in &self.reads {
-            let known = keys.0.keys().filter(|key| read.keys.contains(**key));
-            let right: Vec<_> = known.filter_map(|key| keys.at(key, read.revision)).collect();
-            require!(read.revision <= last, "read: {read:?} returned a revision beyond the last one, {last}");
-            require!(read.found.iter().eq(right.iter().copied()), "read: {read:?} should have found {right:?}");
-            if let Some((begin, end)) = read.time {
-                timed.extend([(begin, false, read.revision), (end, true, read.revision)]);
+            let keys_in_range = versions.0.keys().filter(|key| read.keys.contains(**key));
+            let expected: Vec<_> = keys_in_range.filter_map(|key| versions.version_at(key, read.revision)).collect();
+
+            require!(
+                read.revision <= last_revision,
+                "read: {read:?} returned a revision beyond the last one, {last_revision}"
+            );
+            require!(read.found.iter().eq(expected.iter().copied()), "read: {read:?} should have found {expected:?}");
+            if let Some((start, end)) = read.time {
+                endpoints.extend([(start, false, read.revision), (end, true, read.revision)]);
             }
         }
-        timed.sort_unstable();
-        let mut known = 0;
-        for (time, is_end, revision) in timed {
+
+        // A request must not see an older revision than one that was returned before the request started.
+        endpoints.sort_unstable();
+        let mut highest_returned = 0;
+        for (time, is_end, revision) in endpoints {
             require!(
-                is_end || known <= revision,
+                is_end || highest_returned <= revision,
                 "real time: a request that started at {time} saw revision {revision}, but an earlier response had \
-                 already shown revision {known}"
+                 already shown revision {highest_returned}"
             );
-            known = if is_end { known.max(revision) } else { known };
+            if is_end {
+                highest_returned = highest_returned.max(revision);
+            }
         }
         Ok(())
     }
 
-    /// Returns the time of each beginning with the revision that the write found, and of each end with the one that it
-    /// left.
-    fn judge_writes(&self, last: i64) -> Result<Vec<(u64, bool, i64)>, String> {
-        let (mut puts, mut timed) = (BTreeMap::new(), Vec::new());
+    /// Checks the writes against the list of changes.
+    ///
+    /// Returns `(time, is_end, revision)` entries for the real-time check. The start of a write is paired with the
+    /// revision just before it took effect, and its end with the revision in its response.
+    fn check_writes(&self, last_revision: i64) -> Result<Vec<(u64, bool, i64)>, String> {
+        let mut unmatched_puts = BTreeMap::new();
+        let mut endpoints = Vec::new();
         for change in self.changes.iter().filter(|change| change.version != 0) {
-            let earlier = puts.insert((&change.key, &change.value), change.revision);
-            require!(earlier.is_none(), "once: {change:?} duplicates an earlier write");
+            let duplicate = unmatched_puts.insert((&change.key, &change.value), change.revision);
+            require!(duplicate.is_none(), "once: {change:?} duplicates an earlier write");
         }
+
         for write in &self.writes {
-            let found: Vec<i64> =
-                write.changes.iter().filter_map(|(key, value)| puts.remove(&(key, value.as_ref()?))).collect();
+            let put_revisions: Vec<i64> = write
+                .changes
+                .iter()
+                .filter_map(|(key, value)| unmatched_puts.remove(&(key, value.as_ref()?)))
+                .collect();
             match write.end {
                 End::Returned(end) => {
-                    let from = self.changes.partition_point(|change| change.revision < write.revision);
-                    let there = self.changes[from..].iter().take_while(|change| change.revision == write.revision);
-                    let there = there.map(|it| (it.key.clone(), (it.version != 0).then(|| it.value.clone())));
-                    let is_empty = write.changes.is_empty();
-                    let is_there = write.revision <= last && (is_empty || there.eq(write.changes.iter().cloned()));
-                    require!(is_there, "durable: {write:?} was acknowledged, but is missing from its revision");
-                    timed.push((write.begin, false, write.revision - i64::from(!is_empty)));
-                    timed.push((end, true, write.revision));
+                    let first_change = self.changes.partition_point(|change| change.revision < write.revision);
+                    let stored_changes = self.changes[first_change..]
+                        .iter()
+                        .take_while(|change| change.revision == write.revision)
+                        .map(|change| (change.key.clone(), (change.version != 0).then(|| change.value.clone())));
+                    let is_no_op = write.changes.is_empty();
+                    let is_stored = write.revision <= last_revision
+                        && (is_no_op || stored_changes.eq(write.changes.iter().cloned()));
+                    require!(is_stored, "durable: {write:?} was acknowledged, but is missing from its revision");
+
+                    endpoints.push((write.begin, false, write.revision - i64::from(!is_no_op)));
+                    endpoints.push((end, true, write.revision));
                 }
                 End::Failed(_) => {
-                    require!(found.is_empty(), "refused: {write:?} was reported as failed, but was executed");
+                    require!(put_revisions.is_empty(), "refused: {write:?} was reported as failed, but was executed");
                 }
                 End::Unknown => {
                     require!(
-                        found.iter().min() == found.iter().max(),
-                        "once: {write:?} took effect in several revisions: {found:?}"
+                        put_revisions.iter().min() == put_revisions.iter().max(),
+                        "once: {write:?} took effect in several revisions: {put_revisions:?}"
                     );
-                    timed.extend(found.first().map(|revision| (write.begin, false, revision - 1)));
+                    endpoints.extend(put_revisions.first().map(|revision| (write.begin, false, revision - 1)));
                 }
             }
         }
-        require!(puts.is_empty(), "written: the store contains {:?}, which no client wrote", puts.keys().next());
-        Ok(timed)
+
+        require!(
+            unmatched_puts.is_empty(),
+            "written: the store contains {:?}, which no client wrote",
+            unmatched_puts.keys().next()
+        );
+        Ok(endpoints)
     }
 
-    fn judge_watch(&self, watch: &Watch, keys: &Keys<'_>, last: i64) -> Result<(), String> {
-        let wants =
+    /// Checks that a watch delivered exactly the changes that it requested, in order.
+    fn check_watch(&self, watch: &Watch, versions: &VersionIndex<'_>, last_revision: i64) -> Result<(), String> {
+        let matches_filter =
             |change: &Version| watch.keys.contains(&change.key) && (change.version == 0 || !watch.only_deletions);
-        let mut due = self.changes.iter().filter(|change| watch.start <= change.revision && wants(change)).peekable();
-        // The last event, and the revision after which the client would continue.
-        let (mut previous, mut reached) = (&Version::default(), 0);
-        for (header, events) in &watch.responses {
-            for (change, before) in events {
+        let mut expected_changes =
+            self.changes.iter().filter(|change| change.revision >= watch.start && matches_filter(change)).peekable();
+
+        // The last event delivered, and the revision after which the client would resume the watch.
+        let mut previous = &Version::default();
+        let mut progress = 0;
+
+        for (header_revision, events) in &watch.responses {
+            for (change, reported_before) in events {
                 let revision = change.revision;
-                require!(wants(change), "filter: the client did not ask for {change:?}");
-                require!(watch.start <= revision, "resumable: {change:?} precedes start revision {}", watch.start);
+                require!(matches_filter(change), "filter: the client did not ask for {change:?}");
+                require!(revision >= watch.start, "resumable: {change:?} precedes start revision {}", watch.start);
                 require!(previous != change, "unique: {change:?} was reported twice");
                 require!(previous.revision <= revision, "ordered: {change:?} was reported after {previous:?}");
-                let next = due.next();
-                require!(next == Some(change), "reliable: {change:?} was reported instead of {next:?}");
-                let right = keys.at(&change.key, revision - 1).filter(|_| watch.with_before);
-                let may_be_gone = before.is_none() && revision <= self.compacted;
+
+                let expected_change = expected_changes.next();
                 require!(
-                    may_be_gone || before.as_ref() == right,
-                    "prev_kv: {before:?} was reported instead of {right:?}"
+                    expected_change == Some(change),
+                    "reliable: {change:?} was reported instead of {expected_change:?}"
+                );
+
+                let expected_before = versions.version_at(&change.key, revision - 1).filter(|_| watch.with_before);
+                let may_be_compacted = reported_before.is_none() && revision <= self.compacted;
+                require!(
+                    may_be_compacted || reported_before.as_ref() == expected_before,
+                    "prev_kv: {reported_before:?} was reported instead of {expected_before:?}"
                 );
                 previous = change;
             }
-            let is_split = |next: &&Version| next.revision == previous.revision;
+
+            let is_same_revision = |next: &&Version| next.revision == previous.revision;
             require!(
-                due.peek().is_none_or(|next| !is_split(next)),
+                expected_changes.peek().is_none_or(|next| !is_same_revision(next)),
                 "atomic: revision {} was split across responses",
                 previous.revision
             );
-            let passed = due.peek().filter(|next| next.revision <= *header);
-            require!(passed.is_none(), "bookmarkable: progress up to revision {header} was reported before {passed:?}");
-            let least = previous.revision.max(reached);
+
+            let skipped_change = expected_changes.peek().filter(|next| next.revision <= *header_revision);
             require!(
-                (least..=last).contains(header),
-                "bookmarkable: progress revision {header} is not between {least} and {last}"
+                skipped_change.is_none(),
+                "bookmarkable: progress up to revision {header_revision} was reported before {skipped_change:?}"
             );
-            reached = *header;
+
+            let min_revision = previous.revision.max(progress);
+            require!(
+                (min_revision..=last_revision).contains(header_revision),
+                "bookmarkable: progress revision {header_revision} is not between {min_revision} and {last_revision}"
+            );
+            progress = *header_revision;
         }
-        let needed = watch.start.max(reached + 1);
-        let is_gone = |compacted| needed < compacted && compacted <= self.compacted;
+
+        let resume_revision = watch.start.max(progress + 1);
+        let justifies_cancellation = |compacted| resume_revision < compacted && compacted <= self.compacted;
         require!(
-            watch.compacted.is_none_or(is_gone),
-            "resumable: the watch was cancelled for a compaction, but revision {needed} wasn't compacted"
+            watch.compacted.is_none_or(justifies_cancellation),
+            "resumable: the watch was cancelled for a compaction, but revision {resume_revision} wasn't compacted"
         );
         Ok(())
     }
 }
 
-/// The versions of each key, in order.
-struct Keys<'a>(BTreeMap<&'a String, Vec<&'a Version>>);
+/// The versions of each key, oldest first.
+struct VersionIndex<'a>(BTreeMap<&'a String, Vec<&'a Version>>);
 
-impl<'a> Keys<'a> {
-    /// Checks that the changes are those of one store.
-    fn of(changes: &'a [Version]) -> Result<Self, String> {
-        let (mut keys, mut last) = (Self(BTreeMap::new()), 1);
+impl<'a> VersionIndex<'a> {
+    /// Indexes `changes` by key, and checks that they form a consistent history of a single store.
+    fn build(changes: &'a [Version]) -> Result<Self, String> {
+        let mut index = Self(BTreeMap::new());
+        let mut last_revision = 1;
+
         for change @ Version { key, revision, .. } in changes {
-            require!(last.max(2) <= *revision, "ordered: {change:?} was reported after revision {last}");
-            require!(*revision <= last + 1, "reliable: revision {} is missing", last + 1);
-            let newest = keys.0.get(key).and_then(|versions| versions.last());
-            require!(newest.is_none_or(|newest| newest.revision < *revision), "unique: {change:?} was reported twice");
-            let right = match (keys.at(key, *revision), change.version) {
+            require!(
+                *revision >= last_revision.max(2),
+                "ordered: {change:?} was reported after revision {last_revision}"
+            );
+            require!(*revision <= last_revision + 1, "reliable: revision {} is missing", last_revision + 1);
+
+            let latest = index.0.get(key).and_then(|versions| versions.last());
+            require!(latest.is_none_or(|latest| latest.revision < *revision), "unique: {change:?} was reported twice");
+
+            let expected = match (index.version_at(key, *revision), change.version) {
                 (Some(_), 0) => (0, 0),
                 (Some(old), _) => (old.created, old.version + 1),
                 (None, _) => (*revision, 1),
             };
             require!(
-                (change.created, change.version) == right,
-                "is-create: {change:?} should have (created, version) = {right:?}"
+                (change.created, change.version) == expected,
+                "is-create: {change:?} should have (created, version) = {expected:?}"
             );
-            keys.0.entry(key).or_default().push(change);
-            last = *revision;
+
+            index.0.entry(key).or_default().push(change);
+            last_revision = *revision;
         }
-        Ok(keys)
+        Ok(index)
     }
 
-    /// The version that a key had at a revision, if it existed then.
-    fn at(&self, key: &String, revision: i64) -> Option<&'a Version> {
+    /// The version of `key` as of `revision`, or `None` if the key was absent then.
+    fn version_at(&self, key: &String, revision: i64) -> Option<&'a Version> {
         let versions = self.0.get(key)?;
-        let until = versions.partition_point(|version| version.revision <= revision);
-        versions[..until].last().copied().filter(|version| version.version != 0)
+        let end = versions.partition_point(|version| version.revision <= revision);
+        versions[..end].last().copied().filter(|version| version.version != 0)
     }
 }

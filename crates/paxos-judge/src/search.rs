@@ -1,350 +1,404 @@
-//! The search for a valid order: the algorithm of Wing and Gong, with Lowe's memory of visited states.
+//! Searches for a valid order of one key's calls, using Wing and Gong's algorithm with Lowe's cache of visited states.
 //!
-//! At the beginning, no call is done. A call may be next if it began before the first remaining call ended, and if its
-//! answer fits the current value. The search tries one such call and continues. If no call fits, the search goes back
-//! and tries another one (Wing and Gong, *Testing and Verifying Concurrent Objects*, 1993). Which orders are possible
-//! for the remaining calls depends only on the set of calls that are done and on the value. So the search does not try
-//! the same pair again (Lowe, *Testing for Linearizability*, 2017).
+//! The search *linearizes* one call at a time by appending it to the order. A call is *eligible* if it started before
+//! any remaining call returned. The search picks an eligible call whose response matches the current value, and
+//! backtracks if there is none (Wing and Gong, *Testing and Verifying Concurrent Objects*, 1993). The valid orders of
+//! the remaining calls depend only on the current value and the set of linearized calls, so the search never explores
+//! the same combination twice (Lowe, *Testing for Linearizability*, 2017).
 //!
-//! This algorithm alone tries every order of overlapping writes, which takes too long if there are more than a few
-//! clients. So the search also uses the values that the remaining calls have found, according to their answers. This
-//! gives more rules. None of them changes a verdict:
+//! On its own, this algorithm tries every order of concurrent writes, which is too slow for more than a few clients. We
+//! therefore prune the search using the values that the remaining calls *observe*, meaning the values that their
+//! responses prove the key to have held. None of these rules changes a verdict:
 //!
-//! - A read that fits is done at once, and no other call is tried in its place. If an order has this read later, the
-//!   same order with the read here is also valid.
-//! - If no remaining call needs the current value, the search can do some writes at once: those that may be next and
-//!   whose value is read only by reads that may be next too ([`Search::free_write`]). Most writes are of this kind, and
-//!   they need no choice.
-//! - If remaining calls found the current value and no call can make it again, it must stay until they are done. Every
-//!   call that must come before them must keep it ([`Search::is_dead_end`]).
-//! - Some remaining calls fit only one value. Take the one of them that returns first, and its value V. If V is not the
-//!   current value, a call that may come before this call must make V. If all writes that may come before it are
-//!   appends, V must begin with the current value.
-//! - A call of unknown outcome is tried last, and only if a remaining call can detect its effect.
+//! - An eligible read that matches the current value is linearized immediately, and no alternative is tried. Any valid
+//!   order that places the read later stays valid when the read is moved here.
+//! - If no remaining call needs the current value, an eligible write can be linearized immediately as long as only
+//!   eligible reads observe its value ([`Search::find_free_write`]). Most writes are of this kind, so they cause no
+//!   branching.
+//! - If remaining calls observe the current value and no call can produce it again, the value must not change until
+//!   they are linearized. Every call that has to precede them must preserve it ([`Search::is_dead_end`]).
+//! - Among the remaining calls that observe a value, take the one that returns first, and let V be its value. Unless V
+//!   is the current value, some call that may precede that call must produce V. If all the writes that may precede it
+//!   are appends, the current value must be a prefix of V.
+//! - A call with an unknown outcome is tried last, and only if a remaining call could detect its effect.
 //!
-//! If all writes to a key have different values, and reads report their results, the search has hardly any choice. It
-//! takes long if many concurrent calls write the same few values, or append, and few calls read.
+//! If all writes to a key have distinct values and reads report their results, the search hardly ever branches. It is
+//! slow if many concurrent calls append or write the same few values while few calls read.
 
 use crate::{
     Call,
-    meaning::{Effect, Fits, Meaning, Values},
-    memory::Memory,
-    needs::Needs,
-    timeline::{Kind, Timeline},
+    call_counts::CallCounts,
+    timeline::{Event, Timeline},
+    transition::{Effect, Precondition, Transition, ValueTable},
+    visited::VisitedStates,
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Found {
-    /// A valid order, as positions in the input, and the value after these calls. The order contains all calls that
-    /// returned, and the calls of unknown outcome that it needs.
+pub(crate) enum SearchResult {
+    /// A valid order, given as positions in the input, and the key's final value. The order contains every call that
+    /// returned, plus those calls with an unknown outcome that it needs.
     Order(Vec<usize>, Option<String>),
     /// There is no valid order.
-    Nothing,
-    /// The search has reached its memory limit.
-    GivenUp,
+    NoOrder,
+    /// The search gave up because it reached its memory limit.
+    MemoryLimitReached,
 }
 
-/// Searches for a valid order of `calls`. All of them are calls on one key, and none has failed.
-pub(crate) fn search(calls: &[Call], most_bytes: usize) -> Found {
-    let Some(mut search) = Search::new(calls) else { return Found::Nothing };
-    if search.needs.cannot_be_met(search.state) {
-        return Found::Nothing;
+/// Searches for a valid order of `calls`, using at most about `max_bytes` of memory. The calls must all be on the same
+/// key, and none may have failed.
+pub(crate) fn search(calls: &[Call], max_bytes: usize) -> SearchResult {
+    let Some(mut search) = Search::new(calls) else { return SearchResult::NoOrder };
+    if search.counts.has_unreachable_observation(search.current_value) {
+        return SearchResult::NoOrder;
     }
-    let mut candidate = search.without_choice();
-    while search.memory.bytes() + search.values.bytes() <= most_bytes {
-        // Without a candidate, no call fits. So an earlier choice was wrong.
-        let Some(tried) = candidate.or_else(|| search.go_back()) else { return Found::Nothing };
-        candidate = match tried {
-            Candidate::Event(at) => match search.left.kind(at) {
-                Kind::Called(call) if search.attempt(call, Some(tried)) => search.without_choice(),
-                Kind::Called(_) => Some(Candidate::Event(search.left.next(at))),
-                // This call must be done before this event, but it is not. Perhaps a call of unknown outcome comes
-                // before it.
-                Kind::Returned(call) => Some(Candidate::Unknown { call: search.returned, before: call }),
-                // All calls that returned are done. Calls of unknown outcome need not be done.
-                Kind::End => return search.order(),
+
+    let mut next_candidate = search.take_forced_steps();
+    while search.visited.memory_bytes() + search.values.memory_bytes() <= max_bytes {
+        // Running out of candidates means that an earlier choice was wrong.
+        let Some(candidate) = next_candidate.or_else(|| search.backtrack()) else { return SearchResult::NoOrder };
+
+        next_candidate = match candidate {
+            Candidate::Event(position) => match search.timeline.event(position) {
+                Event::Called(call) if search.try_linearize(call, Some(candidate)) => search.take_forced_steps(),
+                Event::Called(_) => Some(Candidate::Event(search.timeline.next(position))),
+                // The search can't move past this return until the call is linearized. The only option left is that a
+                // call with an unknown outcome comes first.
+                Event::Returned(call) => Some(Candidate::Unknown { call: search.returned_count, blocking_call: call }),
+                // Every call that returned is linearized. Calls with an unknown outcome are optional.
+                Event::End => return search.current_order(),
             },
-            Candidate::Unknown { call, before } if search.may_precede(call, before) => {
-                match search.attempt(call, Some(tried)) {
-                    true => search.without_choice(),
-                    false => Some(Candidate::Unknown { call: call + 1, before }),
+            Candidate::Unknown { call, blocking_call } if search.may_precede(call, blocking_call) => {
+                if search.try_linearize(call, Some(candidate)) {
+                    search.take_forced_steps()
+                } else {
+                    Some(Candidate::Unknown { call: call + 1, blocking_call })
                 }
             }
             Candidate::Unknown { .. } => None,
         };
     }
-    Found::GivenUp
+    SearchResult::MemoryLimitReached
 }
 
-/// The next possibility to try.
+/// A cursor over the calls that the search can try to linearize next.
 #[derive(Clone, Copy)]
 enum Candidate {
-    /// The event at this place in the timeline.
+    /// The event at this position in the timeline.
     Event(usize),
-    /// The call number `call`, whose outcome is unknown. It is possible here only if it began before the call number
-    /// `before` returned.
-    Unknown { call: usize, before: usize },
+    /// A call with an unknown outcome. It can come next only if it started before `blocking_call` returned.
+    Unknown { call: usize, blocking_call: usize },
 }
 
-/// Calls are numbered: first those that returned, then those of unknown outcome, both in the order of their beginnings.
+/// The state of a search. Calls are identified by their index in `calls`.
 struct Search<'a> {
+    /// The calls that returned, followed by those with an unknown outcome. Each group is sorted by start time.
     calls: Vec<&'a Call>,
     /// The position of each call in the input.
     positions: Vec<usize>,
-    meanings: Vec<Meaning>,
-    /// The number of calls that returned.
-    returned: usize,
-    /// The remaining calls that returned, in the order of time.
-    left: Timeline,
-    values: Values,
-    needs: Needs,
-    state: usize,
-    /// The calls that are done, in order.
-    done: Vec<Done>,
-    /// One bit for each call: 1 if the call is done. The first list has the calls that returned, and the second list
-    /// has the calls of unknown outcome.
-    bits: [Vec<u64>; 2],
-    memory: Memory,
+    transitions: Vec<Transition>,
+    /// The number of calls that returned, which is also the index of the first call with an unknown outcome.
+    returned_count: usize,
+    /// The remaining calls that returned, in chronological order.
+    timeline: Timeline,
+    values: ValueTable,
+    counts: CallCounts,
+    /// The ID of the key's value after the calls in `steps`.
+    current_value: usize,
+    /// The linearized calls, in order.
+    steps: Vec<Step>,
+    /// One bit per call, set if the call is linearized. Bitset 0 covers the calls that returned, and bitset 1 those
+    /// with an unknown outcome.
+    linearized_bits: [Vec<u64>; 2],
+    visited: VisitedStates,
 }
 
-struct Done {
+/// A linearized call, with the information needed to undo it.
+struct Step {
     call: usize,
-    /// The value before this call.
-    state: usize,
-    /// The candidate that led to this call. If it was the wrong choice, the search continues with the next candidate.
-    /// `None` if there was no choice.
-    chosen: Option<Candidate>,
-    /// The number of words in each list of `bits`, up to the last one that is not empty, when this call is done.
-    words: [usize; 2],
+    previous_value: usize,
+    /// The candidate that led to this step, or `None` if the step was forced. After backtracking, the search resumes
+    /// with the following candidate.
+    choice: Option<Candidate>,
+    /// The length of each bitset in `linearized_bits` after this step, in words and without trailing zero words.
+    used_words: [usize; 2],
 }
 
 impl<'a> Search<'a> {
-    /// Prepares a search. Returns `None` if an answer contradicts itself.
+    /// Prepares a search. Returns `None` if a response contradicts itself.
     fn new(calls: &'a [Call]) -> Option<Self> {
-        let is_unknown = |position: &usize| calls[*position].returned().is_none();
+        let is_unknown = |position: &usize| calls[*position].return_time().is_none();
         let mut positions: Vec<usize> = (0..calls.len()).collect();
         positions.sort_by_key(|position| (is_unknown(position), calls[*position].invoke));
-        let returned = positions.partition_point(|position| !is_unknown(position));
+        let returned_count = positions.partition_point(|position| !is_unknown(position));
         let calls: Vec<&Call> = positions.iter().map(|position| &calls[*position]).collect();
-        let mut values = Values::new();
-        let meanings: Vec<Meaning> = calls.iter().map(|call| Meaning::of(call, &mut values)).collect::<Option<_>>()?;
-        let needs = Needs::new(&meanings[..returned], &meanings[returned..], &values);
-        let left = Timeline::new(&calls[..returned], &meanings[..returned]);
-        let bits = [returned, calls.len() - returned].map(|count| vec![0; count.div_ceil(64)]);
-        let (state, done, memory) = (Values::ABSENT, Vec::new(), Memory::new());
-        Some(Self { calls, positions, meanings, returned, left, values, needs, state, done, bits, memory })
-    }
 
-    fn order(&self) -> Found {
-        let order = self.done.iter().map(|done| self.positions[done.call]).collect();
-        Found::Order(order, self.values.text(self.state).map(str::to_owned))
-    }
+        let mut values = ValueTable::new();
+        let transitions: Vec<Transition> =
+            calls.iter().map(|call| Transition::from_call(call, &mut values)).collect::<Option<_>>()?;
+        let counts = CallCounts::new(&transitions[..returned_count], &transitions[returned_count..], &values);
+        let timeline = Timeline::new(&calls[..returned_count], &transitions[..returned_count]);
+        let linearized_bits = [returned_count, calls.len() - returned_count].map(|count| vec![0; count.div_ceil(64)]);
 
-    /// Whether there is a call of unknown outcome with this number, and it may come before `before` returns.
-    fn may_precede(&self, call: usize, before: usize) -> bool {
-        self.calls.get(call).is_some_and(|call| Some(call.invoke) <= self.calls[before].returned())
-    }
-
-    fn is_done(&self, call: usize) -> bool {
-        let (kind, word, bit) = self.bit(call);
-        self.bits[kind][word] & bit != 0
-    }
-
-    /// The place of a call in `bits`: the list, the word, and the bit.
-    const fn bit(&self, call: usize) -> (usize, usize, u64) {
-        let (kind, place) = if call < self.returned { (0, call) } else { (1, call - self.returned) };
-        (kind, place / 64, 1 << (place % 64))
-    }
-
-    /// The value after a call, or `None` if the call does not fit the current value.
-    fn after(&mut self, call: usize) -> Option<usize> {
-        let Meaning { fits, effect } = self.meanings[call];
-        fits.fits(self.state).then(|| match effect {
-            Effect::Become(value) => value,
-            Effect::Swap(expect, value) if expect == self.state => value,
-            Effect::Keep | Effect::Swap(..) => self.state,
-            Effect::Append(suffix) => self.values.appended(self.state, suffix),
+        Some(Self {
+            calls,
+            positions,
+            transitions,
+            returned_count,
+            timeline,
+            values,
+            counts,
+            current_value: ValueTable::ABSENT,
+            steps: Vec::new(),
+            linearized_bits,
+            visited: VisitedStates::new(),
         })
     }
 
-    /// Does every call that can be done now without losing a valid order, and returns the next candidate. `None` means
-    /// that no valid order begins with the calls that are done.
-    fn without_choice(&mut self) -> Option<Candidate> {
+    fn current_order(&self) -> SearchResult {
+        let order = self.steps.iter().map(|step| self.positions[step.call]).collect();
+        SearchResult::Order(order, self.values.text(self.current_value).map(str::to_owned))
+    }
+
+    /// Whether `call` started no later than `other` returned. Returns false if `call` is past the last index.
+    fn may_precede(&self, call: usize, other: usize) -> bool {
+        self.calls.get(call).is_some_and(|call| Some(call.invoke) <= self.calls[other].return_time())
+    }
+
+    fn is_linearized(&self, call: usize) -> bool {
+        let (bitset, word, mask) = self.bit_position(call);
+        self.linearized_bits[bitset][word] & mask != 0
+    }
+
+    /// Locates a call in `linearized_bits`. Returns the index of the bitset, the index of the word, and the bit mask.
+    const fn bit_position(&self, call: usize) -> (usize, usize, u64) {
+        let (bitset, offset) = if call < self.returned_count { (0, call) } else { (1, call - self.returned_count) };
+        (bitset, offset / 64, 1 << (offset % 64))
+    }
+
+    /// The value after `call`, or `None` if the current value violates the call's precondition.
+    fn value_after(&mut self, call: usize) -> Option<usize> {
+        let Transition { precondition, effect } = self.transitions[call];
+        if !precondition.allows(self.current_value) {
+            return None;
+        }
+
+        Some(match effect {
+            Effect::Set(value) => value,
+            Effect::Swap(expected, value) if expected == self.current_value => value,
+            Effect::Keep | Effect::Swap(..) => self.current_value,
+            Effect::Append(suffix) => self.values.intern_concatenation(self.current_value, suffix),
+        })
+    }
+
+    /// Linearizes every call that can go next without ruling out a valid order, then returns the first candidate to
+    /// branch on. Returns `None` if the order so far cannot be completed.
+    fn take_forced_steps(&mut self) -> Option<Candidate> {
         loop {
-            let read = self.left.may_be_next().find(|call| {
-                let Meaning { fits, effect } = self.meanings[*call];
-                effect == Effect::Keep && fits.fits(self.state)
+            let matching_read = self.timeline.eligible_calls().find(|call| {
+                let Transition { precondition, effect } = self.transitions[*call];
+                effect == Effect::Keep && precondition.allows(self.current_value)
             });
-            let Some(call) = read.or_else(|| self.free_write()) else {
-                return Some(Candidate::Event(self.left.first()));
+            let Some(call) = matching_read.or_else(|| self.find_free_write()) else {
+                return Some(Candidate::Event(self.timeline.first()));
             };
-            if !self.attempt(call, None) {
+
+            if !self.try_linearize(call, None) {
                 return None;
             }
         }
     }
 
-    /// A write that the search can do now without losing a valid order. There is none if a remaining call needs the
-    /// current value.
+    /// Finds a *free* write, which can be linearized now without ruling out a valid order. There is none if a remaining
+    /// call needs the current value.
     ///
-    /// Take any valid order of the remaining calls. It begins with a write, because no read fits the current value.
-    /// Move the free write to the front, with all reads of its value. They may be next too:
+    /// To see why this is safe, take any valid order of the remaining calls. It starts with a write, because no read
+    /// matches the current value. Move the free write to the front together with all reads of its value, which are
+    /// eligible too:
     ///
     /// ```text
     /// before:  write A, …, free write, its reads, write B, …
     /// after:   free write, its reads, write A, …, write B, …
     /// ```
     ///
-    /// Write A still fits. It does not depend on the current value, because no remaining call does. But a call can
-    /// *refuse* one value: it fits all others. So a delete is not a free write if a remaining call refuses an absent
-    /// key.
+    /// Write A is still valid, because no remaining call depends on the current value. The exception is a call that
+    /// *excludes* a value and allows all others, so a delete isn't free if a remaining call excludes an absent key.
     ///
-    /// Write B overwrites any value too, because only the moved reads use the value of the free write. But a call that
-    /// refuses one value may have come directly after the free write and its reads. Now it finds the value of an
-    /// earlier write, such as write A. So a write is free only if no remaining call refuses the value of another write
-    /// that may come before it.
-    fn free_write(&self) -> Option<usize> {
-        if self.needs.is_used(self.state) {
+    /// Write B is still valid too, because only the moved reads use the free write's value. However, a call that
+    /// excludes a value may have directly followed the free write and its reads, and would now see the value of an
+    /// earlier write such as A. A write is therefore free only if no remaining call excludes the value of another write
+    /// that may precede it.
+    fn find_free_write(&self) -> Option<usize> {
+        if self.counts.is_needed(self.current_value) {
             return None;
         }
-        self.left.may_be_next().find(|call| {
-            let meaning = self.meanings[*call];
-            let Some(value) = meaning.overwrites().filter(|_| meaning.fits.fits(self.state)) else { return false };
-            let is_read =
-                |other: &usize| self.meanings[*other] == Meaning { fits: Fits::Only(value), effect: Effect::Keep };
-            let must_be_there = value == Values::ABSENT && self.needs.is_refused(value);
-            !(must_be_there || self.needs.is_used_unseen(value))
-                && self.needs.finders(value) == self.left.may_be_next().filter(is_read).count()
-                && !self.is_refused_before(*call)
+
+        self.timeline.eligible_calls().find(|call| {
+            let transition = self.transitions[*call];
+            let Some(value) = transition.overwrite_value() else { return false };
+            if !transition.precondition.allows(self.current_value) {
+                return false;
+            }
+
+            let read_of_value = Transition { precondition: Precondition::Only(value), effect: Effect::Keep };
+            let reads_value = |other: &usize| self.transitions[*other] == read_of_value;
+            let deletes_required_key = value == ValueTable::ABSENT && self.counts.is_excluded(value);
+
+            !deletes_required_key
+                && !self.counts.is_needed_by_non_observer(value)
+                && self.counts.observer_count(value) == self.timeline.eligible_calls().filter(reads_value).count()
+                && !self.may_follow_excluded_value(*call)
         })
     }
 
-    /// Whether any other call that may come before `before` returns makes a value that a remaining call refuses.
-    fn is_refused_before(&self, before: usize) -> bool {
-        let refused = |call: usize| match self.meanings[call].effect {
-            Effect::Become(value) | Effect::Swap(_, value) => self.needs.is_refused(value),
+    /// Whether another remaining call that may precede `write` produces a value that some remaining call excludes.
+    fn may_follow_excluded_value(&self, write: usize) -> bool {
+        let writes_excluded_value = |call: usize| match self.transitions[call].effect {
+            Effect::Set(value) | Effect::Swap(_, value) => self.counts.is_excluded(value),
             Effect::Keep | Effect::Append(_) => false,
         };
-        let mut unknown = (self.returned..).take_while(|call| self.may_precede(*call, before));
-        self.left.called_before_end_of(before).any(|call| call != before && refused(call))
-            || unknown.any(|call| !self.is_done(call) && refused(call))
+
+        let mut unknown_calls = (self.returned_count..).take_while(|call| self.may_precede(*call, write));
+        self.timeline.calls_starting_before_end_of(write).any(|call| call != write && writes_excluded_value(call))
+            || unknown_calls.any(|call| !self.is_linearized(call) && writes_excluded_value(call))
     }
 
-    /// Does `call` next, and returns true, if the call is not done yet, fits the current value, and leads to a new
-    /// state that is not a dead end. Otherwise, nothing changes.
-    fn attempt(&mut self, call: usize, chosen: Option<Candidate>) -> bool {
-        let values = self.values.len();
-        let good = !self.is_done(call) && self.after(call).is_some_and(|state| self.step(call, state, chosen));
-        if !good {
-            self.values.forget(values);
+    /// Tries to linearize `call` next. Succeeds if the call still remains, matches the current value, and leads to a
+    /// new state that isn't a dead end. On failure, the search is left unchanged.
+    fn try_linearize(&mut self, call: usize, choice: Option<Candidate>) -> bool {
+        let value_count = self.values.len();
+        let succeeded = !self.is_linearized(call)
+            && self.value_after(call).is_some_and(|new_value| self.try_step(call, new_value, choice));
+        if !succeeded {
+            self.values.truncate(value_count);
         }
-        good
+        succeeded
     }
 
-    /// Does `call`, which changes the value to `state`. If this is useless, leads to a dead end, or leads to a visited
-    /// state, nothing changes, and the result is false. The state after a read is not stored, because the state after
-    /// the next write is.
-    fn step(&mut self, call: usize, state: usize, chosen: Option<Candidate>) -> bool {
-        let meaning = self.meanings[call];
-        if self.returned <= call && !self.needs.is_worth(meaning.effect, self.state, state) {
+    /// Linearizes `call`, which changes the value to `new_value`. Returns false and leaves the search unchanged if the
+    /// step is pointless or leads to a dead end or a visited state. The state after a read isn't cached, because the
+    /// state after the next write will be.
+    fn try_step(&mut self, call: usize, new_value: usize, choice: Option<Candidate>) -> bool {
+        let transition = self.transitions[call];
+        let has_returned = call < self.returned_count;
+        if !has_returned && !self.counts.is_detectable(transition.effect, self.current_value, new_value) {
             return false;
         }
-        let (kind, word, bit) = self.bit(call);
-        self.bits[kind][word] |= bit;
-        let mut words = self.done.last().map_or([0; 2], |done| done.words);
-        words[kind] = words[kind].max(word + 1);
-        self.needs.done(meaning, kind == 0);
-        self.done.push(Done { call, state: self.state, chosen, words });
-        let left = std::mem::replace(&mut self.state, state);
-        if kind == 0 {
-            self.left.take_out(call);
+
+        let (bitset, word, mask) = self.bit_position(call);
+        self.linearized_bits[bitset][word] |= mask;
+        let mut used_words = self.steps.last().map_or([0; 2], |step| step.used_words);
+        used_words[bitset] = used_words[bitset].max(word + 1);
+
+        self.counts.remove(transition, has_returned);
+        let previous_value = std::mem::replace(&mut self.current_value, new_value);
+        self.steps.push(Step { call, previous_value, choice, used_words });
+        if has_returned {
+            self.timeline.remove(call);
         }
-        let is_read = meaning.effect == Effect::Keep;
-        let good = !self.is_dead_end(left) && (is_read || self.is_new(words));
-        if !good {
-            self.undo();
+
+        let is_read = transition.effect == Effect::Keep;
+        let succeeded = !self.is_dead_end(previous_value) && (is_read || self.record_visit(used_words));
+        if !succeeded {
+            self.undo_step();
         }
-        good
+        succeeded
     }
 
-    fn is_new(&mut self, words: [usize; 2]) -> bool {
-        let Kind::Called(first) = self.left.kind(self.left.first()) else { return true };
-        // All values on which no remaining call depends count as one value.
-        let same = !(self.needs.is_used(self.state) || self.needs.is_refused(self.state));
-        let value = if same { usize::MAX } else { self.state };
-        let before = first / 64;
-        let window = self.bits[0].get(before..words[0]).unwrap_or_default();
-        self.memory.is_new(value, before, window, &self.bits[1][..words[1]])
+    /// Adds the current state to the cache and returns whether it is new.
+    fn record_visit(&mut self, used_words: [usize; 2]) -> bool {
+        let Event::Called(first_remaining) = self.timeline.event(self.timeline.first()) else { return true };
+
+        // Values that no remaining call depends on are interchangeable, so they share one ID in the cache.
+        let value_matters = self.counts.is_needed(self.current_value) || self.counts.is_excluded(self.current_value);
+        let value = if value_matters { self.current_value } else { usize::MAX };
+
+        let skipped_words = first_remaining / 64;
+        let window = self.linearized_bits[0].get(skipped_words..used_words[0]).unwrap_or_default();
+        self.visited.insert(value, skipped_words, window, &self.linearized_bits[1][..used_words[1]])
     }
 
-    /// Undoes the last choice and all calls after it, and returns the candidate to try instead.
-    fn go_back(&mut self) -> Option<Candidate> {
+    /// Undoes the most recent choice and the forced steps after it. Returns the candidate to try instead, or `None` if
+    /// there is no choice left to undo.
+    fn backtrack(&mut self) -> Option<Candidate> {
         loop {
-            match self.undo()? {
-                Some(Candidate::Event(event)) => return Some(Candidate::Event(self.left.next(event))),
-                Some(Candidate::Unknown { call, before }) => {
-                    return Some(Candidate::Unknown { call: call + 1, before });
+            match self.undo_step()? {
+                Some(Candidate::Event(position)) => return Some(Candidate::Event(self.timeline.next(position))),
+                Some(Candidate::Unknown { call, blocking_call }) => {
+                    return Some(Candidate::Unknown { call: call + 1, blocking_call });
                 }
                 None => {}
             }
         }
     }
 
-    fn undo(&mut self) -> Option<Option<Candidate>> {
-        let Done { call, state, chosen, .. } = self.done.pop()?;
-        self.state = state;
-        let (kind, word, bit) = self.bit(call);
-        self.bits[kind][word] &= !bit;
-        self.needs.undone(self.meanings[call], kind == 0);
-        if kind == 0 {
-            self.left.put_back(call);
+    /// Undoes the last step and returns its [`choice`](Step::choice), or `None` if there are no steps.
+    fn undo_step(&mut self) -> Option<Option<Candidate>> {
+        let Step { call, previous_value, choice, .. } = self.steps.pop()?;
+        self.current_value = previous_value;
+
+        let (bitset, word, mask) = self.bit_position(call);
+        self.linearized_bits[bitset][word] &= !mask;
+
+        let has_returned = call < self.returned_count;
+        self.counts.restore(self.transitions[call], has_returned);
+        if has_returned {
+            self.timeline.restore(call);
         }
-        Some(chosen)
+        Some(choice)
     }
 
-    /// Whether the remaining calls certainly have no valid order, after a step that changed the value from `left`.
-    fn is_dead_end(&self, left: usize) -> bool {
-        let (state, needs) = (self.state, &self.needs);
-        if left != state && needs.is_last_chance(left) {
+    /// Whether the remaining calls definitely have no valid order. `previous_value` is the value before the last step.
+    fn is_dead_end(&self, previous_value: usize) -> bool {
+        let value = self.current_value;
+        if previous_value != value && self.counts.is_irreplaceable(previous_value) {
             return true;
         }
-        // The first remaining call to return comes before all calls that begin after its return. So if one of those
-        // needs the current value, the first call to return must keep this value.
-        if needs.is_last_chance(state)
-            && let Some(call) = self.left.first_to_return()
+
+        // The remaining call that returns first precedes all calls that aren't eligible yet. If one of those observes
+        // the current value, which can't be produced again, then that first call must preserve it.
+        if self.counts.is_irreplaceable(value)
+            && let Some(first_call) = self.timeline.first_to_return()
         {
-            let finds = |call: &usize| self.meanings[*call].fits == Fits::Only(state);
-            if self.left.may_be_next().filter(finds).count() < needs.finders(state) && !self.keeps(call) {
+            let observes_value = |call: &usize| self.transitions[*call].precondition == Precondition::Only(value);
+            let eligible_observers = self.timeline.eligible_calls().filter(observes_value).count();
+            if eligible_observers < self.counts.observer_count(value) && !self.preserves_value(first_call) {
                 return true;
             }
         }
-        self.left.next_finder().is_some_and(|finder| match self.meanings[finder].fits {
-            Fits::Only(found) => found != state && !self.can_become(found, finder),
-            Fits::Any | Fits::AllBut(_) => false,
+
+        // The value of the next observer must either be current or be produced in time.
+        self.timeline.first_observer().is_some_and(|observer| match self.transitions[observer].precondition {
+            Precondition::Only(observed) => observed != value && !self.can_produce_before(observed, observer),
+            Precondition::Any | Precondition::AnyExcept(_) => false,
         })
     }
 
-    /// Whether a call fits the current value and keeps it.
-    fn keeps(&self, call: usize) -> bool {
-        let Meaning { fits, effect } = self.meanings[call];
-        let keeps = match effect {
-            Effect::Become(value) => value == self.state,
+    /// Whether `call` allows the current value and can leave it unchanged.
+    fn preserves_value(&self, call: usize) -> bool {
+        let Transition { precondition, effect } = self.transitions[call];
+        let can_keep_value = match effect {
+            Effect::Set(value) => value == self.current_value,
             Effect::Keep | Effect::Swap(..) => true,
             Effect::Append(suffix) => self.values.text(suffix) == Some(""),
         };
-        keeps && fits.fits(self.state)
+        can_keep_value && precondition.allows(self.current_value)
     }
 
-    /// Whether the calls that may come before `finder` can make `value`, which `finder` found.
-    fn can_become(&self, value: usize, finder: usize) -> bool {
-        if self.needs.unknown_only_append() && !self.left.is_overwritten_before_end_of(finder) {
-            let [text, found] = [self.state, value].map(|value| self.values.text(value));
-            if found.is_none() || !found.unwrap_or_default().starts_with(text.unwrap_or_default()) {
+    /// Whether the calls that may precede `observer` can produce the `value` that it observes.
+    fn can_produce_before(&self, value: usize, observer: usize) -> bool {
+        // If only appends can come first, the current value must be a prefix of the observed one.
+        if self.counts.all_unknown_calls_are_appends() && !self.timeline.is_overwritten_before_end_of(observer) {
+            let [current_text, observed_text] = [self.current_value, value].map(|value| self.values.text(value));
+            if observed_text.is_none()
+                || !observed_text.unwrap_or_default().starts_with(current_text.unwrap_or_default())
+            {
                 return false;
             }
         }
-        let is_left =
-            |calls: &[usize]| self.left.of_those_before_end_of(calls, finder).any(|call| !self.is_done(*call));
-        self.needs.is_made_by_unknown(value) || self.needs.makers(value).any(is_left)
+
+        let has_remaining_call = |calls: &[usize]| {
+            self.timeline.filter_starting_before_end_of(calls, observer).any(|call| !self.is_linearized(*call))
+        };
+        self.counts.can_be_produced_by_unknown(value) || self.counts.producers(value).any(has_remaining_call)
     }
 }

@@ -1,187 +1,206 @@
-//! The beginnings and ends of the calls that returned, as a list in the order of time. The search takes out the calls
-//! that are done, and puts them back in the opposite order.
+//! The start and end events of the calls that returned, in chronological order. The search removes a call's events when
+//! it linearizes the call, and restores them in reverse order when it backtracks.
 
 use crate::{
     Call,
-    meaning::{Effect, Fits, Meaning},
+    transition::{Effect, Precondition, Transition},
 };
 
-/// The list of events, and the part of it that remains. Calls are numbered in the order of their beginnings.
+/// The events of all calls that returned, and which of them remain. Calls are indexed in order of their start times.
 pub(crate) struct Timeline {
-    /// All events. The last one is the end of the list.
-    events: Vec<Kind>,
-    /// The events of the remaining calls, and the end of the list.
-    left: Row,
-    /// The events at which each call begins and returns.
-    places: Vec<(usize, usize)>,
-    /// The remaining calls that fit only one value, in the order of their ends.
-    finders: Row,
-    /// The remaining calls that overwrite a value, in the order of their beginnings.
-    writers: Row,
+    /// All events, followed by [`Event::End`].
+    events: Vec<Event>,
+    /// The positions in `events` of the remaining calls' events and of the end marker.
+    remaining: IndexList,
+    /// The positions of each call's start and end in `events`.
+    event_positions: Vec<(usize, usize)>,
+    /// The remaining calls that observe one particular value, ordered by end time.
+    observers: IndexList,
+    /// The remaining calls that overwrite the value, ordered by start time.
+    writers: IndexList,
 }
 
-/// An event of a call, or the end of the list.
+/// The start or end of the call with the given index, or the end of the timeline.
 #[derive(Clone, Copy)]
-pub(crate) enum Kind {
+pub(crate) enum Event {
     Called(usize),
     Returned(usize),
-    /// The end of the list.
+    /// Marks the end of the timeline and is never removed.
     End,
 }
 
 impl Timeline {
-    /// A list of calls that all returned, with their meanings.
-    pub(crate) fn new(calls: &[&Call], meanings: &[Meaning]) -> Self {
-        // Intervals are closed. So if one call begins at the moment when another one ends, the beginning comes first.
-        let times = calls.iter().enumerate().filter_map(|(call, Call { invoke, .. })| {
-            let returned = calls[call].returned()?;
-            Some([(*invoke, false, call), (returned, true, call)])
+    /// Builds the timeline for `calls`, all of which must have returned.
+    pub(crate) fn new(calls: &[&Call], transitions: &[Transition]) -> Self {
+        // Intervals are closed, so if one call starts at the instant when another ends, the start sorts first.
+        let endpoints = calls.iter().enumerate().filter_map(|(call, Call { invoke, .. })| {
+            let return_time = calls[call].return_time()?;
+            Some([(*invoke, false, call), (return_time, true, call)])
         });
-        let mut times: Vec<(u64, bool, usize)> = times.flatten().collect();
-        times.sort_unstable();
-        let (mut events, mut places) = (Vec::new(), vec![(0, 0); calls.len()]);
-        for (here, (_, is_end, call)) in times.into_iter().enumerate() {
-            events.push(if is_end { Kind::Returned(call) } else { Kind::Called(call) });
-            *(if is_end { &mut places[call].1 } else { &mut places[call].0 }) = here;
+        let mut endpoints: Vec<(u64, bool, usize)> = endpoints.flatten().collect();
+        endpoints.sort_unstable();
+
+        let mut events = Vec::new();
+        let mut event_positions = vec![(0, 0); calls.len()];
+        for (position, (_, is_end, call)) in endpoints.into_iter().enumerate() {
+            if is_end {
+                events.push(Event::Returned(call));
+                event_positions[call].1 = position;
+            } else {
+                events.push(Event::Called(call));
+                event_positions[call].0 = position;
+            }
         }
-        events.push(Kind::End);
-        let left = Row::new(events.len(), 0..events.len());
-        let ends = events.iter().filter_map(|event| match *event {
-            Kind::Returned(call) => Some(call),
-            Kind::Called(_) | Kind::End => None,
+        events.push(Event::End);
+        let remaining = IndexList::new(events.len(), 0..events.len());
+
+        let calls_by_end = events.iter().filter_map(|event| match *event {
+            Event::Returned(call) => Some(call),
+            Event::Called(_) | Event::End => None,
         });
-        let finders = Row::new(calls.len(), ends.filter(|call| matches!(meanings[*call].fits, Fits::Only(_))));
-        let writes = |call: &usize| matches!(meanings[*call].effect, Effect::Become(_) | Effect::Swap(..));
-        let writers = Row::new(calls.len(), (0..calls.len()).filter(writes));
-        Self { events, left, places, finders, writers }
+        let is_observer = |call: &usize| matches!(transitions[*call].precondition, Precondition::Only(_));
+        let observers = IndexList::new(calls.len(), calls_by_end.filter(is_observer));
+
+        let is_writer = |call: &usize| matches!(transitions[*call].effect, Effect::Set(_) | Effect::Swap(..));
+        let writers = IndexList::new(calls.len(), (0..calls.len()).filter(is_writer));
+
+        Self { events, remaining, event_positions, observers, writers }
     }
 
-    pub(crate) fn kind(&self, event: usize) -> Kind {
-        self.events[event]
+    pub(crate) fn event(&self, position: usize) -> Event {
+        self.events[position]
     }
 
+    /// The position of the first remaining event.
     pub(crate) fn first(&self) -> usize {
-        self.left.first().expect("the end is never taken out")
+        self.remaining.first().expect("the end is never taken out")
     }
 
-    /// The next event. `event` must not be the end of the list.
-    pub(crate) fn next(&self, event: usize) -> usize {
-        self.left.next(event).expect("the end is never taken out")
+    /// The position of the next remaining event. `position` must not be that of the end marker.
+    pub(crate) fn next(&self, position: usize) -> usize {
+        self.remaining.next(position).expect("the end is never taken out")
     }
 
-    /// The remaining events, each with its place.
-    pub(crate) fn left(&self) -> impl Iterator<Item = (usize, Kind)> {
-        std::iter::successors(Some(self.first()), |event| self.left.next(*event))
-            .map(|event| (event, self.kind(event)))
-            .take_while(|(_, kind)| !matches!(kind, Kind::End))
+    /// The remaining events with their positions, excluding the end marker.
+    pub(crate) fn remaining_events(&self) -> impl Iterator<Item = (usize, Event)> {
+        std::iter::successors(Some(self.first()), |position| self.remaining.next(*position))
+            .map(|position| (position, self.event(position)))
+            .take_while(|(_, event)| !matches!(event, Event::End))
     }
 
-    /// The calls that may be next: those that begin before the first remaining call returns.
-    pub(crate) fn may_be_next(&self) -> impl Iterator<Item = usize> {
-        self.left().map_while(|(_, kind)| called(kind))
+    /// The calls that real-time order allows to be linearized next: those that start before any remaining call returns.
+    pub(crate) fn eligible_calls(&self) -> impl Iterator<Item = usize> {
+        self.remaining_events().map_while(|(_, event)| started_call(event))
     }
 
     /// The remaining call that returns first.
     pub(crate) fn first_to_return(&self) -> Option<usize> {
-        self.left().find_map(|(_, kind)| if let Kind::Returned(call) = kind { Some(call) } else { None })
+        self.remaining_events().find_map(|(_, event)| if let Event::Returned(call) = event { Some(call) } else { None })
     }
 
-    /// The remaining calls that begin before `call` returns.
-    pub(crate) fn called_before_end_of(&self, call: usize) -> impl Iterator<Item = usize> {
-        let end = self.places[call].1;
-        self.left().take_while(move |(at, _)| *at != end).filter_map(|(_, kind)| called(kind))
+    /// The remaining calls that start before `call` returns.
+    pub(crate) fn calls_starting_before_end_of(&self, call: usize) -> impl Iterator<Item = usize> {
+        let end = self.event_positions[call].1;
+        self.remaining_events()
+            .take_while(move |(position, _)| *position != end)
+            .filter_map(|(_, event)| started_call(event))
     }
 
-    /// Of the remaining calls that fit only one value, the one that returns first.
-    pub(crate) fn next_finder(&self) -> Option<usize> {
-        self.finders.first()
+    /// The first to return among the remaining calls that observe one particular value.
+    pub(crate) fn first_observer(&self) -> Option<usize> {
+        self.observers.first()
     }
 
-    /// Whether a remaining call that overwrites the value begins before `call` returns.
+    /// Whether a remaining call that overwrites the value starts before `call` returns.
     pub(crate) fn is_overwritten_before_end_of(&self, call: usize) -> bool {
-        self.writers.first().is_some_and(|writer| self.begins_before_end_of(writer, call))
+        self.writers.first().is_some_and(|writer| self.starts_before_end_of(writer, call))
     }
 
-    /// The part of `calls` that begins before `call` returns, without most of the calls that are done. `calls` must be
-    /// in the order of their beginnings. The last call comes first, because it is the least likely to be done.
-    pub(crate) fn of_those_before_end_of<'a>(
+    /// Selects those of `calls` that start before `call` returns, skipping most of the ones already linearized. `calls`
+    /// must be sorted by start time. They are yielded in reverse, because the latest call is the most likely to remain.
+    pub(crate) fn filter_starting_before_end_of<'a>(
         &self,
         calls: &'a [usize],
         call: usize,
     ) -> impl Iterator<Item = &'a usize> {
-        let first = called(self.kind(self.first())).unwrap_or(usize::MAX);
-        let begun = calls.partition_point(|other| self.begins_before_end_of(*other, call));
-        calls[..begun].iter().rev().take_while(move |other| first <= **other)
+        let first_remaining = started_call(self.event(self.first())).unwrap_or(usize::MAX);
+        let started_count = calls.partition_point(|other| self.starts_before_end_of(*other, call));
+        calls[..started_count].iter().rev().take_while(move |other| **other >= first_remaining)
     }
 
-    fn begins_before_end_of(&self, other: usize, call: usize) -> bool {
-        self.places[other].0 < self.places[call].1
+    fn starts_before_end_of(&self, other: usize, call: usize) -> bool {
+        self.event_positions[other].0 < self.event_positions[call].1
     }
 
-    pub(crate) fn take_out(&mut self, call: usize) {
-        let (begins, returns) = self.places[call];
-        self.left.take_out(begins);
-        self.left.take_out(returns);
-        self.finders.take_out(call);
-        self.writers.take_out(call);
+    pub(crate) fn remove(&mut self, call: usize) {
+        let (start, end) = self.event_positions[call];
+        self.remaining.remove(start);
+        self.remaining.remove(end);
+        self.observers.remove(call);
+        self.writers.remove(call);
     }
 
-    /// Undoes the last [`take_out`](Self::take_out) that was not undone.
-    pub(crate) fn put_back(&mut self, call: usize) {
-        let (begins, returns) = self.places[call];
-        self.left.put_back(returns);
-        self.left.put_back(begins);
-        self.finders.put_back(call);
-        self.writers.put_back(call);
+    /// Undoes the most recent [`remove`](Self::remove) that hasn't been undone yet.
+    pub(crate) fn restore(&mut self, call: usize) {
+        let (start, end) = self.event_positions[call];
+        self.remaining.restore(end);
+        self.remaining.restore(start);
+        self.observers.restore(call);
+        self.writers.restore(call);
     }
 }
 
-/// A linked list of some numbers, in a given order. After each step, the search needs the first remaining event or call
-/// of a list. It must find this without looking at all others.
-struct Row {
-    /// The neighbours of each number: the place before it and the place after it. The number 0 has place 1. A number
-    /// that is not in the row is its own neighbour, so taking it out changes nothing.
-    beside: Vec<(usize, usize)>,
+/// A doubly linked list of indices. After each step, the search needs the first remaining event or call, and this list
+/// provides it without a scan. A removed entry keeps its own links, so removals can be undone in reverse order.
+struct IndexList {
+    /// The previous and next entry of each entry. Index `i` is stored in entry `i + 1`, after the sentinel. An index
+    /// that was never in the list links to itself, so removing it changes nothing.
+    links: Vec<(usize, usize)>,
 }
 
-impl Row {
-    /// A row of some of the numbers below `count`.
-    fn new(count: usize, numbers: impl Iterator<Item = usize>) -> Self {
-        let mut beside: Vec<(usize, usize)> = (0..=count).map(|place| (place, place)).collect();
-        let mut last = START;
-        for place in numbers.map(|number| number + 1) {
-            (beside[last].1, beside[place]) = (place, (last, START));
-            last = place;
+impl IndexList {
+    /// Creates a list that contains `indices` in the given order. All of them must be below `limit`.
+    fn new(limit: usize, indices: impl Iterator<Item = usize>) -> Self {
+        let mut links: Vec<(usize, usize)> = (0..=limit).map(|entry| (entry, entry)).collect();
+
+        let mut last = SENTINEL;
+        for entry in indices.map(|index| index + 1) {
+            links[last].1 = entry;
+            links[entry] = (last, SENTINEL);
+            last = entry;
         }
-        beside[START].0 = last;
-        Self { beside }
+        links[SENTINEL].0 = last;
+
+        Self { links }
     }
 
     fn first(&self) -> Option<usize> {
-        self.beside[START].1.checked_sub(1)
+        self.links[SENTINEL].1.checked_sub(1)
     }
 
-    fn next(&self, number: usize) -> Option<usize> {
-        self.beside[number + 1].1.checked_sub(1)
+    fn next(&self, index: usize) -> Option<usize> {
+        self.links[index + 1].1.checked_sub(1)
     }
 
-    fn take_out(&mut self, number: usize) {
-        let (before, after) = self.beside[number + 1];
-        (self.beside[before].1, self.beside[after].0) = (after, before);
+    fn remove(&mut self, index: usize) {
+        let (previous, next) = self.links[index + 1];
+        self.links[previous].1 = next;
+        self.links[next].0 = previous;
     }
 
-    fn put_back(&mut self, number: usize) {
-        let (before, after) = self.beside[number + 1];
-        (self.beside[before].1, self.beside[after].0) = (number + 1, number + 1);
-    }
-}
-
-const fn called(kind: Kind) -> Option<usize> {
-    match kind {
-        Kind::Called(call) => Some(call),
-        Kind::Returned(_) | Kind::End => None,
+    fn restore(&mut self, index: usize) {
+        let (previous, next) = self.links[index + 1];
+        self.links[previous].1 = index + 1;
+        self.links[next].0 = index + 1;
     }
 }
 
-/// The place before the first number of a row.
-const START: usize = 0;
+const fn started_call(event: Event) -> Option<usize> {
+    match event {
+        Event::Called(call) => Some(call),
+        Event::Returned(_) | Event::End => None,
+    }
+}
+
+/// The entry that precedes the first entry of an [`IndexList`] and follows its last.
+const SENTINEL: usize = 0;

@@ -1,15 +1,15 @@
-//! Checks the messages of the nodes: compares the trace of a run with Lamport's specification of Paxos.
+//! Checks a trace of the messages between nodes against Lamport's specification of Paxos.
 //!
-//! Each line of a `paxos-trace/1` file must be a step that the specification allows in the state after the lines before
-//! it. A ballot applies to all slots, and each slot has its own votes. This file implements the specification
-//! `Paxos.tla` in Rust. It knows only the format of traces, and shares no protocol code with the programs that write
-//! them.
+//! Each line of a `paxos-trace/1` file must be a step that the specification allows in the state reached by the
+//! preceding lines. A ballot covers all slots, while each slot has its own votes. This file is a Rust implementation of
+//! the specification `Paxos.tla`. It knows only the trace format and shares no protocol code with the programs that
+//! write traces.
 //!
-//! The specification does not describe what a node does with a chosen value, or whether a value is ever chosen. So this
-//! check does not cover these questions either. But it detects at once if a node has lost a promise or a vote: a
-//! `restart` without it is not allowed, even if the loss had no effect. The opposite is allowed: a node can crash when
-//! a promise or a vote is on disk, but its line is not in the trace yet. Then the promise or vote counts as a step at
-//! the `restart` that reports it, and the specification must allow this step.
+//! The specification says nothing about what a node does with a chosen value or whether a value is ever chosen, so
+//! neither does this check. It does detect a lost promise or vote immediately: a `restart` that omits one is rejected
+//! even if the loss had no consequences. The reverse is allowed, because a node can crash after syncing a promise or
+//! vote but before writing its trace line. That promise or vote is treated as a step taken at the `restart` that
+//! reports it, and the specification must allow that step.
 
 mod line;
 
@@ -21,145 +21,170 @@ use std::{
 use paxos_text::json_lines;
 use serde_json::Value as Json;
 
-use self::line::{Ballot, Event, Meta, Nodes, Report, Slot, Step, Vote, Votes};
-use crate::{LineError, lines::parsed};
+use self::line::{Ballot, Event, Meta, Nodes, Slot, Step, Vote, VoteReport, Votes};
+use crate::{LineError, history_format::parse_json_line};
 
 /// The result of checking a trace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TraceVerdict {
-    /// The specification allows the step of each line.
+    /// The specification allows every step in the trace.
     Allowed {
-        /// The number of checked lines.
+        /// The number of lines checked, excluding the `meta` line.
         lines: usize,
         /// The number of runs in the trace.
         runs: usize,
-        /// The number of slots that a node has reported as chosen, in all runs.
+        /// The number of slots that some node reported as chosen, summed over all runs.
         chosen: usize,
     },
-    /// The specification does not allow this step. Later lines were not checked.
+    /// The trace contains a step that the specification forbids. The lines after it were not checked.
     Forbidden {
-        /// The line number, from 1.
+        /// The step's line number, starting at 1.
         line: usize,
-        /// The reason.
+        /// The reason why the step is forbidden.
         what: String,
     },
 }
 
 /// Checks a trace of the nodes' messages against Lamport's specification of Paxos.
 ///
-/// Each line must be a step that the specification allows after the lines before it. If a node has lost a promise or a
-/// vote, the check detects this at the restart of the node, even if the loss had no effect. It does not check what the
-/// nodes do with a chosen value, or whether a value is ever chosen.
+/// Each line must be a step that the specification allows after the preceding lines. A lost promise or vote is detected
+/// when the node restarts, even if the loss had no consequences. The check doesn't cover what nodes do with a chosen
+/// value or whether a value is ever chosen.
 ///
 /// # Errors
 ///
-/// If the file is not a trace, or cannot be read.
-pub fn judge_trace(from: impl BufRead) -> Result<TraceVerdict, LineError> {
-    let (mut meta, mut runs, mut lines) = (None, BTreeMap::<u64, Spec>::new(), 0);
-    for text in json_lines(from) {
-        let (line, text) = text?;
-        let wrong = |what: String| LineError { line, what };
-        let event: Json = parsed(&text).map_err(wrong)?;
-        if has_null(&event) {
-            return Err(wrong("null is not allowed in a trace".to_owned()));
+/// Returns an error if the input cannot be read or is not a well-formed trace.
+pub fn judge_trace(source: impl BufRead) -> Result<TraceVerdict, LineError> {
+    let mut meta = None;
+    let mut runs = BTreeMap::<u64, SpecState>::new();
+    let mut checked_lines = 0;
+
+    for numbered_line in json_lines(source) {
+        let (line, text) = numbered_line?;
+        let line_error = |reason: String| LineError { line, what: reason };
+        let event: Json = parse_json_line(&text).map_err(line_error)?;
+        if contains_null(&event) {
+            return Err(line_error("null is not allowed in a trace".to_owned()));
         }
+
         let Some(meta) = &meta else {
-            meta = Some(Meta::read(&event).map_err(wrong)?);
+            meta = Some(Meta::parse(&event).map_err(line_error)?);
             continue;
         };
-        let step = Step::read(&event, meta).map_err(wrong)?;
-        lines += 1;
-        match runs.entry(step.run).or_default().take(&step, meta) {
-            Ok(()) => {}
-            Err(what) => return Ok(TraceVerdict::Forbidden { line, what }),
+
+        let step = Step::parse(&event, meta).map_err(line_error)?;
+        checked_lines += 1;
+        if let Err(reason) = runs.entry(step.run).or_default().apply(&step, meta) {
+            return Ok(TraceVerdict::Forbidden { line, what: reason });
         }
     }
+
     if meta.is_none() {
         return Err(LineError { line: 0, what: "the trace is empty".to_owned() });
     }
-    let chosen = runs.values().map(|spec| spec.told.len()).sum();
-    Ok(TraceVerdict::Allowed { lines, runs: runs.len(), chosen })
+
+    let chosen = runs.values().map(|spec| spec.reported_chosen.len()).sum();
+    Ok(TraceVerdict::Allowed { lines: checked_lines, runs: runs.len(), chosen })
 }
 
-/// The state of the specification for one run. `max_ballot` is its variable `maxBal`, and `max_vote` combines `maxVBal`
-/// and `maxVal`. `opened`, `promises`, `proposals` and `votes` contain the messages that were sent.
+/// The specification's state for one run. `max_ballot` is the variable `maxBal`, and `max_vote` combines `maxVBal` and
+/// `maxVal`. Both are keyed by acceptor. `ballot_owners`, `promises`, `proposals` and `votes` hold the messages sent so
+/// far.
 #[derive(Default)]
-struct Spec {
-    /// The node that has opened each ballot.
-    opened: BTreeMap<Ballot, String>,
+struct SpecState {
+    /// The node that opened each ballot.
+    ballot_owners: BTreeMap<Ballot, String>,
     max_ballot: BTreeMap<String, Ballot>,
     max_vote: BTreeMap<String, Votes>,
-    promises: BTreeMap<(Ballot, String), Report>,
+    /// The votes that each acceptor reported with its promise for a ballot.
+    promises: BTreeMap<(Ballot, String), VoteReport>,
+    /// The value of each proposal, and the quorum whose promises it was based on.
     proposals: BTreeMap<(Ballot, Slot), (String, Nodes)>,
+    /// The value voted for in each slot and ballot, and the acceptors that voted for it.
     votes: BTreeMap<(Slot, Ballot), (String, Nodes)>,
-    /// All slots below this one are chosen. Higher slots are checked only when this is needed.
-    settled: Slot,
-    /// The slots that a node has reported as chosen.
-    told: BTreeSet<Slot>,
+    /// All slots below this one are known to be chosen. It is advanced only on demand.
+    chosen_below: Slot,
+    /// The slots that some node has reported as chosen.
+    reported_chosen: BTreeSet<Slot>,
 }
 
-impl Spec {
-    /// Applies a step if the specification allows it. Otherwise, the error is the reason.
-    fn take(&mut self, step: &Step, meta: &Meta) -> Result<(), String> {
-        let Step { node, again, event, .. } = step;
+impl SpecState {
+    /// Applies a step if the specification allows it, and otherwise returns the reason why not. A retransmission
+    /// changes nothing, but must match an earlier message.
+    fn apply(&mut self, step: &Step, meta: &Meta) -> Result<(), String> {
+        let Step { node, is_retransmission, event, .. } = step;
         match event {
-            Event::Opens(ballot) => self.open(node, *ballot),
-            Event::Promises(ballot, report) if *again => {
-                let same = self.promises.get(&(*ballot, node.clone())) == Some(report);
-                ensure(same, || format!("{node} resends a promise for {} that it never made", shown(*ballot)))
+            Event::Prepare(ballot) => self.open(node, *ballot),
+            Event::Promise(ballot, report) if *is_retransmission => {
+                let was_sent = self.promises.get(&(*ballot, node.clone())) == Some(report);
+                ensure(was_sent, || {
+                    format!("{node} resends a promise for {} that it never made", format_ballot(*ballot))
+                })
             }
-            Event::Promises(ballot, report) => self.promise(node, *ballot, report, meta),
-            Event::Proposes { ballot, slot, value, quorum } if *again => {
-                let same = self.proposals.get(&(*ballot, *slot)) == Some(&(value.clone(), quorum.clone()));
-                ensure(same, || format!("{node} resends a proposal in {} that it never made", shown(*ballot)))
+            Event::Promise(ballot, report) => self.promise(node, *ballot, report, meta),
+            Event::Propose { ballot, slot, value, quorum } if *is_retransmission => {
+                let was_sent = self.proposals.get(&(*ballot, *slot)) == Some(&(value.clone(), quorum.clone()));
+                ensure(was_sent, || {
+                    format!("{node} resends a proposal in {} that it never made", format_ballot(*ballot))
+                })
             }
-            Event::Proposes { ballot, slot, value, quorum } => self.propose(node, *ballot, *slot, value, quorum, meta),
-            Event::Votes { ballot, slot, value } if *again => {
-                let same =
-                    self.votes.get(&(*slot, *ballot)).is_some_and(|(cast, by)| cast == value && by.contains(node));
-                ensure(same, || format!("{node} resends a vote in {} that it never cast", shown(*ballot)))
+            Event::Propose { ballot, slot, value, quorum } => self.propose(node, *ballot, *slot, value, quorum, meta),
+            Event::Vote { ballot, slot, value } if *is_retransmission => {
+                let was_sent = self
+                    .votes
+                    .get(&(*slot, *ballot))
+                    .is_some_and(|(voted_value, voters)| voted_value == value && voters.contains(node));
+                ensure(was_sent, || format!("{node} resends a vote in {} that it never cast", format_ballot(*ballot)))
             }
-            Event::Votes { ballot, slot, value } => {
-                let fresh =
+            Event::Vote { ballot, slot, value } => {
+                let is_new =
                     self.max_vote.get(node).and_then(|votes| votes.get(slot)) != Some(&(*ballot, value.clone()));
-                ensure(fresh, || format!("{node} casts the same vote again, but the line isn't marked `dup`"))?;
+                ensure(is_new, || format!("{node} casts the same vote again, but the line isn't marked `dup`"))?;
                 self.vote(node, *ballot, *slot, value)
             }
             Event::Chosen { slot, value, ballot } => {
-                let chosen =
-                    self.chosen(*slot, meta).any(|(at, chosen)| chosen == value && ballot.is_none_or(|b| b == at));
-                self.told.insert(*slot);
-                ensure(chosen, || {
-                    let ballot = ballot.map_or_else(|| "any one ballot".to_owned(), shown);
+                let is_chosen = self.chosen_values(*slot, meta).any(|(chosen_ballot, chosen_value)| {
+                    chosen_value == value && ballot.is_none_or(|reported| reported == chosen_ballot)
+                });
+                self.reported_chosen.insert(*slot);
+                ensure(is_chosen, || {
+                    let ballot = ballot.map_or_else(|| "any one ballot".to_owned(), format_ballot);
                     format!("{node} learns {value:?} in slot {slot}, but no quorum has voted for it in {ballot}")
                 })
             }
-            Event::Restarts(promised, report) => self.restart(node, *promised, report, meta),
+            Event::Restart(promised, report) => self.restart(node, *promised, report, meta),
         }
     }
 
-    /// Phase 1a. A proposer may open its ballot again, but no other proposer may open it.
+    /// Phase 1a. A proposer may reopen its own ballot, but not one that another proposer opened.
     fn open(&mut self, node: &str, ballot: Ballot) -> Result<(), String> {
-        let by = self.opened.entry(ballot).or_insert_with(|| node.to_owned());
-        ensure(by == node, || format!("{node} opens {}, but {by} has already opened that ballot", shown(ballot)))
+        let owner = self.ballot_owners.entry(ballot).or_insert_with(|| node.to_owned());
+        ensure(owner == node, || {
+            format!("{node} opens {}, but {owner} has already opened that ballot", format_ballot(ballot))
+        })
     }
 
-    /// Phase 1b. The ballot must be higher than every ballot that the node has promised, and the promise must report
-    /// all votes of the node.
-    fn promise(&mut self, node: &str, ballot: Ballot, report: &Report, meta: &Meta) -> Result<(), String> {
-        ensure(self.opened.contains_key(&ballot), || unopened(node, ballot))?;
+    /// Phase 1b. The ballot must be higher than any that the node has promised, and the promise must report all of the
+    /// node's votes.
+    fn promise(&mut self, node: &str, ballot: Ballot, report: &VoteReport, meta: &Meta) -> Result<(), String> {
+        ensure(self.ballot_owners.contains_key(&ballot), || unopened_ballot_error(node, ballot))?;
         if let Some(promised) = self.max_ballot.get(node).filter(|promised| ballot <= **promised) {
-            return Err(format!("{node} promises {}, but has already promised {}", shown(ballot), shown(*promised)));
+            return Err(format!(
+                "{node} promises {}, but has already promised {}",
+                format_ballot(ballot),
+                format_ballot(*promised)
+            ));
         }
-        self.remembers(node, report, meta)?;
+        self.check_report(node, report, meta)?;
+
         self.max_ballot.insert(node.to_owned(), ballot);
         self.promises.insert((ballot, node.to_owned()), report.clone());
         Ok(())
     }
 
-    /// Phase 2a. The value must be that of the highest vote in the promises of a quorum. If they report no vote, any
-    /// value is allowed. But if a promise reports only slots above this one, this slot is already chosen, and the
-    /// proposal must have the chosen value.
+    /// Phase 2a. The value must come from the highest vote in a quorum's promises. If they report no vote, any value is
+    /// allowed. However, if a promise covers only later slots, then this slot is already chosen and the proposal must
+    /// carry the chosen value.
     fn propose(
         &mut self,
         node: &str,
@@ -169,129 +194,159 @@ impl Spec {
         quorum: &Nodes,
         meta: &Meta,
     ) -> Result<(), String> {
-        ensure(self.opened.get(&ballot).is_some_and(|by| by == node), || {
-            format!("{node} proposes in {}, but has not opened that ballot", shown(ballot))
+        ensure(self.ballot_owners.get(&ballot).is_some_and(|owner| owner == node), || {
+            format!("{node} proposes in {}, but has not opened that ballot", format_ballot(ballot))
         })?;
         ensure(meta.is_quorum(1, quorum), || {
             let names = Vec::from_iter(quorum.iter().map(String::as_str)).join(", ");
             format!("{node} proposes without a phase 1 quorum (promises: {names})")
         })?;
+
         let promises = quorum.iter().map(|acceptor| {
             let promise = self.promises.get(&(ballot, acceptor.clone()));
-            promise.ok_or_else(|| format!("{node} proposes in {}, but {acceptor} has not promised it", shown(ballot)))
+            promise.ok_or_else(|| {
+                format!("{node} proposes in {}, but {acceptor} has not promised it", format_ballot(ballot))
+            })
         });
-        let promises: Vec<&Report> = promises.collect::<Result<_, _>>()?;
+        let promises: Vec<&VoteReport> = promises.collect::<Result<_, _>>()?;
+
         if promises.iter().any(|promise| slot < promise.from) {
-            let other = self.chosen(slot, meta).find(|(_, chosen)| *chosen != value);
-            ensure(other.is_none(), || {
+            let conflicting_value = self.chosen_values(slot, meta).find(|(_, chosen)| *chosen != value);
+            ensure(conflicting_value.is_none(), || {
                 format!("{node} proposes {value:?} in slot {slot}, where another value is already chosen")
             })?;
         }
-        if let Some((at, safe)) = promises.iter().filter_map(|promise| promise.votes.get(&slot)).max() {
-            ensure(safe == value, || {
+
+        if let Some((vote_ballot, safe_value)) = promises.iter().filter_map(|promise| promise.votes.get(&slot)).max() {
+            ensure(safe_value == value, || {
                 format!(
-                    "{node} proposes {value:?} in slot {slot}, but must propose {safe:?}, the value of the highest \
-                     reported vote (in {})",
-                    shown(*at)
+                    "{node} proposes {value:?} in slot {slot}, but must propose {safe_value:?}, the value of the \
+                     highest reported vote (in {})",
+                    format_ballot(*vote_ballot)
                 )
             })?;
         }
-        let before = self.proposals.insert((ballot, slot), (value.to_owned(), quorum.clone()));
-        ensure(before.is_none(), || format!("{node} makes a second proposal for slot {slot} in {}", shown(ballot)))
+
+        let earlier_proposal = self.proposals.insert((ballot, slot), (value.to_owned(), quorum.clone()));
+        ensure(earlier_proposal.is_none(), || {
+            format!("{node} makes a second proposal for slot {slot} in {}", format_ballot(ballot))
+        })
     }
 
     /// Phase 2b. The value must have been proposed in this ballot, and the node must not have promised a higher ballot.
     fn vote(&mut self, node: &str, ballot: Ballot, slot: Slot, value: &str) -> Result<(), String> {
-        let proposed = self.proposals.get(&(ballot, slot)).is_some_and(|(proposed, _)| proposed == value);
-        ensure(proposed, || {
-            format!("{node} votes for {value:?} in {}, but that value was not proposed in that ballot", shown(ballot))
+        let was_proposed = self.proposals.get(&(ballot, slot)).is_some_and(|(proposal, _)| proposal == value);
+        ensure(was_proposed, || {
+            format!(
+                "{node} votes for {value:?} in {}, but that value was not proposed in that ballot",
+                format_ballot(ballot)
+            )
         })?;
         if let Some(promised) = self.max_ballot.get(node).filter(|promised| ballot < **promised) {
-            return Err(format!("{node} votes in {}, but has already promised {}", shown(ballot), shown(*promised)));
+            return Err(format!(
+                "{node} votes in {}, but has already promised {}",
+                format_ballot(ballot),
+                format_ballot(*promised)
+            ));
         }
+
         self.max_ballot.insert(node.to_owned(), ballot);
         self.max_vote.entry(node.to_owned()).or_default().insert(slot, (ballot, value.to_owned()));
-        let (_, by) = self.votes.entry((slot, ballot)).or_insert_with(|| (value.to_owned(), Nodes::new()));
-        by.insert(node.to_owned());
+        let (_, voters) = self.votes.entry((slot, ballot)).or_insert_with(|| (value.to_owned(), Nodes::new()));
+        voters.insert(node.to_owned());
         Ok(())
     }
 
-    /// The disk must contain every promise and vote that the trace contains. It may contain more, if the specification
-    /// allows the missing steps now.
-    fn restart(&mut self, node: &str, promised: Option<Ballot>, report: &Report, meta: &Meta) -> Result<(), String> {
-        let known = self.max_vote.get(node).cloned().unwrap_or_default();
-        let missing = report.votes.iter().filter(|(slot, vote)| known.get(slot) < Some(vote));
-        let mut hidden: Vec<(&Vote, Slot)> = missing.map(|(slot, vote)| (vote, *slot)).collect();
-        hidden.sort_unstable();
-        for ((ballot, value), slot) in hidden {
+    /// Checks the state that a node recovered from disk. It must include every promise and vote that the trace shows
+    /// for this node. It may include more, provided that the specification allows those untraced steps now.
+    fn restart(
+        &mut self,
+        node: &str,
+        promised: Option<Ballot>,
+        report: &VoteReport,
+        meta: &Meta,
+    ) -> Result<(), String> {
+        let traced_votes = self.max_vote.get(node).cloned().unwrap_or_default();
+        let newer_votes = report.votes.iter().filter(|(slot, vote)| traced_votes.get(slot) < Some(vote));
+        let mut untraced_votes: Vec<(&Vote, Slot)> = newer_votes.map(|(slot, vote)| (vote, *slot)).collect();
+        untraced_votes.sort_unstable();
+        for ((ballot, value), slot) in untraced_votes {
             self.vote(node, *ballot, slot, value)?;
         }
-        let known = self.max_ballot.get(node).copied();
-        if let Some(known) = known.filter(|known| promised < Some(*known)) {
-            let found = promised.map_or("no promise".to_owned(), shown);
+
+        let traced_promise = self.max_ballot.get(node).copied();
+        if let Some(traced_ballot) = traced_promise.filter(|ballot| promised < Some(*ballot)) {
+            let recovered = promised.map_or("no promise".to_owned(), format_ballot);
             return Err(format!(
-                "amnesia: {node} had promised {}, but remembers {found} after its restart",
-                shown(known)
+                "amnesia: {node} had promised {}, but remembers {recovered} after its restart",
+                format_ballot(traced_ballot)
             ));
         }
-        self.remembers(node, report, meta).map_err(|what| format!("after a restart, {what}"))?;
-        if let Some(promised) = promised.filter(|promised| known < Some(*promised)) {
-            ensure(self.opened.contains_key(&promised), || unopened(node, promised))?;
+        self.check_report(node, report, meta).map_err(|reason| format!("after a restart, {reason}"))?;
+
+        if let Some(promised) = promised.filter(|promised| Some(*promised) > traced_promise) {
+            ensure(self.ballot_owners.contains_key(&promised), || unopened_ballot_error(node, promised))?;
             self.max_ballot.insert(node.to_owned(), promised);
             self.promises.insert((promised, node.to_owned()), report.clone());
         }
         Ok(())
     }
 
-    /// The chosen values of a slot, each with its ballot.
-    fn chosen<'a>(&'a self, slot: Slot, meta: &'a Meta) -> impl Iterator<Item = (Ballot, &'a String)> {
-        let there = self.votes.range((slot, (0, 0))..).take_while(move |((at, _), _)| *at == slot);
-        there.filter(|(_, (_, by))| meta.is_quorum(2, by)).map(|((_, ballot), (value, _))| (*ballot, value))
+    /// The values that a quorum has voted for in `slot`, each with its ballot.
+    fn chosen_values<'a>(&'a self, slot: Slot, meta: &'a Meta) -> impl Iterator<Item = (Ballot, &'a String)> {
+        let slot_votes = self.votes.range((slot, (0, 0))..).take_while(move |((vote_slot, _), _)| *vote_slot == slot);
+        slot_votes
+            .filter(|(_, (_, voters))| meta.is_quorum(2, voters))
+            .map(|((_, ballot), (value, _))| (*ballot, value))
     }
 
-    /// The report must contain exactly the votes that `node` has cast in the slots from `report.from` on. All slots
-    /// below must be chosen.
-    fn remembers(&mut self, node: &str, report: &Report, meta: &Meta) -> Result<(), String> {
-        while self.settled < report.from && self.chosen(self.settled, meta).next().is_some() {
-            self.settled += 1;
+    /// Checks that `report` contains exactly the node's latest vote in each slot from `report.from` on, and that all
+    /// earlier slots are chosen.
+    fn check_report(&mut self, node: &str, report: &VoteReport, meta: &Meta) -> Result<(), String> {
+        while self.chosen_below < report.from && self.chosen_values(self.chosen_below, meta).next().is_some() {
+            self.chosen_below += 1;
         }
-        let settled = self.settled;
-        ensure(report.from <= settled, || {
-            format!("{node} omits its votes below slot {}, although slot {settled} is not chosen yet", report.from)
+        let first_unchosen = self.chosen_below;
+        ensure(report.from <= first_unchosen, || {
+            format!(
+                "{node} omits its votes below slot {}, although slot {first_unchosen} is not chosen yet",
+                report.from
+            )
         })?;
-        let none = Votes::new();
-        let cast = self.max_vote.get(node).unwrap_or(&none);
-        if let Some(vote) = cast.range(report.from..).find(|(slot, vote)| report.votes.get(slot) != Some(vote)) {
-            return Err(format!("{node} does not report its vote {}", shown_vote(vote)));
+
+        let no_votes = Votes::new();
+        let cast_votes = self.max_vote.get(node).unwrap_or(&no_votes);
+        if let Some(vote) = cast_votes.range(report.from..).find(|(slot, vote)| report.votes.get(slot) != Some(vote)) {
+            return Err(format!("{node} does not report its vote {}", format_vote(vote)));
         }
-        match report.votes.iter().find(|(slot, vote)| cast.get(slot) != Some(vote)) {
-            Some(vote) => Err(format!("{node} reports a vote {} that it never cast", shown_vote(vote))),
+        match report.votes.iter().find(|(slot, vote)| cast_votes.get(slot) != Some(vote)) {
+            Some(vote) => Err(format!("{node} reports a vote {} that it never cast", format_vote(vote))),
             None => Ok(()),
         }
     }
 }
 
-fn ensure(holds: bool, what: impl FnOnce() -> String) -> Result<(), String> {
-    if holds { Ok(()) } else { Err(what()) }
+fn ensure(condition: bool, error_message: impl FnOnce() -> String) -> Result<(), String> {
+    if condition { Ok(()) } else { Err(error_message()) }
 }
 
-fn shown((round, proposer): Ballot) -> String {
+fn format_ballot((round, proposer): Ballot) -> String {
     format!("b{round}.{proposer}")
 }
 
-fn shown_vote((slot, (ballot, value)): (&Slot, &Vote)) -> String {
-    format!("for {value:?} in slot {slot} and ballot {}", shown(*ballot))
+fn format_vote((slot, (ballot, value)): (&Slot, &Vote)) -> String {
+    format!("for {value:?} in slot {slot} and ballot {}", format_ballot(*ballot))
 }
 
-fn unopened(node: &str, ballot: Ballot) -> String {
-    format!("{node} promises {}, but no proposer has opened that ballot", shown(ballot))
+fn unopened_ballot_error(node: &str, ballot: Ballot) -> String {
+    format!("{node} promises {}, but no proposer has opened that ballot", format_ballot(ballot))
 }
 
-fn has_null(json: &Json) -> bool {
+fn contains_null(json: &Json) -> bool {
     match json {
         Json::Null => true,
-        Json::Array(list) => list.iter().any(has_null),
-        Json::Object(fields) => fields.values().any(has_null),
+        Json::Array(list) => list.iter().any(contains_null),
+        Json::Object(fields) => fields.values().any(contains_null),
         Json::Bool(_) | Json::Number(_) | Json::String(_) => false,
     }
 }

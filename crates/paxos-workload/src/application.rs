@@ -1,8 +1,9 @@
-//! What [`Simulation`](crate::Simulation) adds to the clients: it updates the program, and checks each answer and each
-//! state.
+//! Extends the simulated clients for [`Simulation`](crate::Simulation): upgrades the nodes' program during a run, and
+//! checks every response and every state.
 //!
-//! A node applies many commands in one step, and answers only its own clients. So the checks use one more copy of the
-//! state machine, which gets the chosen commands one by one.
+//! A node applies many commands in one step and responds only to its own clients, so it doesn't expose every state and
+//! response. The checks therefore use a separate *shadow* copy of the state machine, which applies the chosen commands
+//! one at a time.
 
 use std::{any::type_name, panic::RefUnwindSafe, sync::Arc, time::Duration};
 
@@ -16,35 +17,37 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_sim::{Happening, World, timed::Load};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::custom::{CustomLoad, Node};
+use crate::clients::{CustomLoad, Node};
 
-/// The name of an invariant of the application, and whether it holds in a state.
+/// An invariant of the user's state machine: its name, and a predicate that returns whether it holds in a state.
 pub(crate) type Invariant<M> = (String, Arc<dyn Fn(&M) -> bool + Send + Sync + RefUnwindSafe>);
 
-/// The clients, the updates and the checks of one run.
-pub(crate) struct Application<M: StateMachine> {
+/// The workload for one run, which combines the clients with upgrades and checks.
+pub(crate) struct ApplicationLoad<M: StateMachine> {
     clients: CustomLoad<M>,
-    /// The programs that the nodes report. The last one is installed, and each update removes it.
+    /// The programs that the nodes will report, newest first. The last one is currently installed, and each upgrade
+    /// pops it.
     programs: Vec<Program>,
-    /// Whether the run begins with an earlier version, which refuses the requests that it does not know.
-    is_updated: bool,
-    /// The nodes that know all requests, because the last version is in effect there.
-    newest: NodeSet,
-    /// The number of client commands after which the next update is due.
+    /// Whether the run starts on an earlier version, which rejects requests that it doesn't recognise.
+    has_upgrades: bool,
+    /// The nodes on which the newest version is in effect, and which therefore recognise all requests.
+    upgraded_nodes: NodeSet,
+    /// The number of client commands after which the next upgrade is due.
     commands_per_version: u32,
-    /// The client commands that were chosen, and the refused requests, since the last update or change of the version.
-    commands: u32,
-    refusals: u32,
+    /// The number of client commands chosen since a program was last installed or the version last changed.
+    command_count: u32,
+    /// The number of requests rejected since a program was last installed.
+    rejection_count: u32,
     invariants: Vec<Invariant<M>>,
-    copy: Machine<Custom<M>>,
-    /// The first slot of the log that the copy has not seen.
-    next: Slot,
-    /// The first problem.
-    pub(crate) wrong: Option<String>,
+    shadow: Machine<Custom<M>>,
+    /// The first slot that the shadow hasn't applied.
+    next_slot: Slot,
+    /// The first failure that the checks detected.
+    pub(crate) failure: Option<String>,
 }
 
-impl<M: StateMachine> Application<M> {
-    /// `programs` are in descending order of their versions.
+impl<M: StateMachine> ApplicationLoad<M> {
+    /// Creates the workload. `programs` must be sorted by version, newest first.
     pub(crate) fn new(
         clients: CustomLoad<M>,
         programs: Vec<Program>,
@@ -53,31 +56,38 @@ impl<M: StateMachine> Application<M> {
     ) -> Self {
         Self {
             clients,
-            is_updated: 1 < programs.len(),
-            newest: NodeSet::EMPTY,
+            has_upgrades: programs.len() > 1,
+            upgraded_nodes: NodeSet::EMPTY,
             programs,
             commands_per_version,
-            commands: 0,
-            refusals: 0,
+            command_count: 0,
+            rejection_count: 0,
             invariants,
-            copy: Machine::with(Custom::default()),
-            next: Slot(0),
-            wrong: None,
+            shadow: Machine::with(Custom::default()),
+            next_slot: Slot(0),
+            failure: None,
         }
     }
 
-    /// Tells a leader that all nodes have the installed program.
-    fn survey(&self, leader: NodeId, members: NodeSet) -> Option<(NodeId, Request)> {
-        let program = self.programs.last().filter(|_| self.version() < M::VERSION)?;
+    /// Builds a request that tells `leader` that all members run the installed program. Returns `None` once the newest
+    /// version is in effect.
+    fn survey_request(&self, leader: NodeId, members: NodeSet) -> Option<(NodeId, Request)> {
+        if self.version() >= M::VERSION {
+            return None;
+        }
+
+        let program = self.programs.last()?;
         let programs = members.iter().map(|node| (node, program.clone())).collect();
         Some((leader, Survey::new(leader, programs, members).request()))
     }
 
+    /// The version that is in effect on the shadow.
     fn version(&self) -> u32 {
-        self.copy.state().version()
+        self.shadow.state().version()
     }
 
-    fn apply(&mut self, command: Command<&[u8]>) -> Result<(), String> {
+    /// Applies a chosen command to the shadow, then checks its response and the new state.
+    fn apply_and_check(&mut self, command: Command<&[u8]>) -> Result<(), String> {
         let command = match command {
             Command::Open { nonce } => Command::Open { nonce },
             Command::Do { session, sequence, acknowledged, operation: Operation::Custom { command } } => Command::Do {
@@ -88,47 +98,62 @@ impl<M: StateMachine> Application<M> {
             },
             Command::Do { .. } => unreachable!("the clients and the nodes propose only custom commands"),
         };
-        let has_client = matches!(command, Command::Do { session, .. } if session != SessionId::NONE);
-        let (version, mut outcome) = (self.version(), None);
-        self.copy.apply(self.copy.applied(), &Entry::Command(Batch::of(&[command])), |it| outcome = Some(it));
-        self.commands = if version < self.version() { 0 } else { self.commands + u32::from(has_client) };
-        if let Some(Outcome::Found(Found::Value(answer))) = outcome.filter(|_| has_client) {
-            check_answer::<M>(answer.as_ref(), "command")?;
+
+        let is_from_client = matches!(command, Command::Do { session, .. } if session != SessionId::NONE);
+
+        let previous_version = self.version();
+        let mut outcome = None;
+        self.shadow
+            .apply(self.shadow.applied(), &Entry::Command(Batch::of(&[command])), |result| outcome = Some(result));
+        self.command_count =
+            if self.version() > previous_version { 0 } else { self.command_count + u32::from(is_from_client) };
+
+        if let Some(Outcome::Found(Found::Value(response))) = outcome.filter(|_| is_from_client) {
+            check_response::<M>(response.as_ref(), "command")?;
         }
         self.check_state()
     }
 
-    /// The version can change after any command. So an earlier state is checked as it would be after its upgrade.
+    /// Checks the invariants on the shadow. An upgrade can follow any command, so the state of an earlier version is
+    /// checked as it would be after upgrading.
     fn check_state(&self) -> Result<(), String> {
-        let (name, slot, state) = (M::NAME, self.next, self.copy.state().view());
-        let is_earlier = self.version() < M::VERSION;
-        if is_earlier && state != self.copy.state().view() {
+        let name = M::NAME;
+        let slot = self.next_slot;
+        let state = self.shadow.state().view();
+        let is_old_version = self.version() < M::VERSION;
+
+        // Each call to `view` upgrades the old state again, so a difference means that `upgrade` isn't deterministic.
+        if is_old_version && state != self.shadow.state().view() {
             return Err(format!(
                 "`upgrade` of {name} must depend only on the old state, but gave two different results for the same \
                  state"
             ));
         }
+
         let Some((invariant, _)) = self.invariants.iter().find(|(_, holds)| !holds(&state)) else { return Ok(()) };
-        let after = if is_earlier && self.is_updated { "an upgrade in" } else { "a command in" };
-        Err(format!("the invariant \"{invariant}\" does not hold after {after} slot {slot}. The state is {state:?}"))
+        let cause = if is_old_version && self.has_upgrades { "an upgrade in" } else { "a command in" };
+        Err(format!("the invariant \"{invariant}\" does not hold after {cause} slot {slot}. The state is {state:?}"))
     }
 
-    fn check(&mut self, node: NodeId, output: &Output) -> Result<(), String> {
+    /// Checks one output of `node`. The shadow applies each slot when the first node reports it.
+    fn check_output(&mut self, node: NodeId, output: &Output) -> Result<(), String> {
         match output {
-            Output::Applied { slot, entry } if *slot == self.next => {
+            Output::Applied { slot, entry } if *slot == self.next_slot => {
                 let result = match entry {
-                    Entry::Command(batch) => batch.commands().flatten().try_for_each(|command| self.apply(command)),
+                    Entry::Command(batch) => {
+                        batch.commands().flatten().try_for_each(|command| self.apply_and_check(command))
+                    }
                     Entry::Noop => Ok(()),
                 };
-                self.next = slot.next();
+                self.next_slot = slot.next();
                 result
             }
-            Output::Answer { reply: Reply::Found(Found::Value(answer)), .. } => {
-                check_answer::<M>(answer.as_ref(), "query")
+            Output::Answer { reply: Reply::Found(Found::Value(response)), .. } => {
+                check_response::<M>(response.as_ref(), "query")
             }
             Output::Answer { reply: Reply::Failed(Failure::Unreadable), .. } => {
-                self.refusals += 1;
-                if self.is_updated && !self.newest.contains(node) {
+                self.rejection_count += 1;
+                if self.has_upgrades && !self.upgraded_nodes.contains(node) {
                     Ok(())
                 } else {
                     Err(format!("a query of {} panicked", M::NAME))
@@ -139,45 +164,56 @@ impl<M: StateMachine> Application<M> {
     }
 }
 
-impl<M: StateMachine, P: NodePart<M>> Load<Node<M, P>> for Application<M> {
+impl<M: StateMachine, P: NodePart<M>> Load<Node<M, P>> for ApplicationLoad<M> {
     fn ask(
         &mut self,
         now: Duration,
         world: &World<Node<M, P>>,
         requests: &mut Vec<(NodeId, Request)>,
     ) -> Option<Duration> {
-        if 1 < self.programs.len() && (self.commands_per_version <= self.commands || REFUSALS <= self.refusals) {
+        let is_upgrade_due =
+            self.command_count >= self.commands_per_version || self.rejection_count >= MAX_REJECTIONS_PER_VERSION;
+        if self.programs.len() > 1 && is_upgrade_due {
             self.programs.pop();
-            (self.commands, self.refusals) = (0, 0);
+            self.command_count = 0;
+            self.rejection_count = 0;
         }
-        let next = self.clients.ask(now, world, requests);
-        // A node forgets the survey when it crashes, so one comes before each command.
-        let commands = requests.iter().filter(|(_, it)| matches!(it, Request::Client { ask: Ask::Execute(_), .. }));
+
+        let next_request_time = self.clients.ask(now, world, requests);
         let members = world.setting().quorums.members();
-        self.newest = members.iter().filter(|node| is_newest(world.process(*node))).collect();
-        let surveys: Vec<_> = commands.filter_map(|(leader, _)| self.survey(*leader, members)).collect();
+        self.upgraded_nodes = members.iter().filter(|node| runs_newest_version(world.process(*node))).collect();
+
+        // A node forgets the survey when it crashes, so send one before every command.
+        let commands =
+            requests.iter().filter(|(_, request)| matches!(request, Request::Client { ask: Ask::Execute(_), .. }));
+        let surveys: Vec<_> = commands.filter_map(|(leader, _)| self.survey_request(*leader, members)).collect();
         requests.splice(..0, surveys);
-        next
+        next_request_time
     }
 
     fn see(&mut self, now: Duration, happening: &Happening<'_, Node<M, P>>) {
         self.clients.see(now, happening);
         match *happening {
-            Happening::Told(node, output) if self.wrong.is_none() => self.wrong = self.check(node, output).err(),
-            // The node may return with an earlier state.
-            Happening::Crashed(node, _) | Happening::Lost(node) => self.newest = self.newest.without(node),
+            Happening::Told(node, output) if self.failure.is_none() => {
+                self.failure = self.check_output(node, output).err()
+            }
+            // The node may restart with the state of an earlier version.
+            Happening::Crashed(node, _) | Happening::Lost(node) => {
+                self.upgraded_nodes = self.upgraded_nodes.without(node)
+            }
             _ => {}
         }
     }
 
     fn mended(&mut self, now: Duration) {
-        self.commands_per_version = 1; // all remaining versions must fit into the time for healing
+        self.commands_per_version = 1; // the remaining upgrades must all fit into the recovery period
         Load::<Node<M, P>>::mended(&mut self.clients, now);
     }
 
     fn has_recovered(&self, nodes: NodeSet, world: &World<Node<M, P>>) -> bool {
-        let has_worked = nodes.iter().all(|node| is_newest(world.process(node))) && LAST_COMMANDS <= self.commands;
-        self.wrong.is_some() || has_worked && self.clients.has_recovered(nodes, world)
+        let is_newest_version_tested = nodes.iter().all(|node| runs_newest_version(world.process(node)))
+            && self.command_count >= MIN_COMMANDS_ON_NEWEST_VERSION;
+        self.failure.is_some() || is_newest_version_tested && self.clients.has_recovered(nodes, world)
     }
 
     fn complaint(&mut self, world: &World<Node<M, P>>) -> Option<String> {
@@ -185,32 +221,39 @@ impl<M: StateMachine, P: NodePart<M>> Load<Node<M, P>> for Application<M> {
     }
 }
 
-fn is_newest<M: StateMachine, P: NodePart<M>>(node: &Node<M, P>) -> bool {
+fn runs_newest_version<M: StateMachine, P: NodePart<M>>(node: &Node<M, P>) -> bool {
     node.machine().state().version() == M::VERSION
 }
 
-/// Returns a command or a query that was made from `number`.
+/// Returns `request`, a command or query generated from `number`, after checking that a node could decode it.
 ///
 /// # Panics
 ///
-/// If a node could not decode it.
-pub(crate) fn readable<T: Serialize + DeserializeOwned>(request: T, what: &str, number: u64) -> T {
-    if let Some(mistake) = encoding_mistake(&request) {
-        panic!("the {what} generated from the number {number} is invalid: {mistake}");
+/// Panics if the request doesn't survive encoding and decoding.
+pub(crate) fn assert_decodable<T: Serialize + DeserializeOwned>(request: T, request_kind: &str, number: u64) -> T {
+    if let Some(error) = encoding_mistake(&request) {
+        panic!("the {request_kind} generated from the number {number} is invalid: {error}");
     }
     request
 }
 
-fn check_answer<M: StateMachine>(answer: Option<&Bytes>, what: &str) -> Result<(), String> {
+/// Checks that the response to a command or query was encoded successfully and can be decoded.
+fn check_response<M: StateMachine>(response: Option<&Bytes>, request_kind: &str) -> Result<(), String> {
     let name = type_name::<M::Answer>();
-    let answer = answer.ok_or_else(|| format!("the answer to a {what} is longer than 256 KiB or cannot be encoded"))?;
-    let decoded = decode::<M::Answer>(answer.as_slice());
-    decoded.map(drop).map_err(|error| format!("the answer to a {what} cannot be decoded as {name}: {error}. {ADVICE}"))
+    let response = response
+        .ok_or_else(|| format!("the answer to a {request_kind} is longer than 256 KiB or cannot be encoded"))?;
+    let decoded = decode::<M::Answer>(response.as_slice());
+    decoded.map(drop).map_err(|error| {
+        format!("the answer to a {request_kind} cannot be decoded as {name}: {error}. {ENCODING_HELP}")
+    })
 }
 
-const ADVICE: &str = "The encoding doesn't store field or type names, so it can't support `skip_serializing_if`, \
-                      `flatten`, untagged or internally tagged enums, or `serde_json::Value`";
-/// After this many refusals, the next update is due, because a version may know none of the commands.
-const REFUSALS: u32 = 100;
-/// A run lasts until the newest version has had this many commands.
-const LAST_COMMANDS: u32 = 20;
+const ENCODING_HELP: &str = "The encoding doesn't store field or type names, so it can't support \
+                             `skip_serializing_if`, `flatten`, untagged or internally tagged enums, or \
+                             `serde_json::Value`";
+
+/// After this many rejections, the next upgrade is due anyway, because a version may not recognise any of the commands.
+const MAX_REJECTIONS_PER_VERSION: u32 = 100;
+
+/// A run continues until the newest version has applied this many commands.
+const MIN_COMMANDS_ON_NEWEST_VERSION: u32 = 20;

@@ -1,4 +1,4 @@
-//! A simulated cluster: the processes on its nodes, and the requests that they get.
+//! Describes a cluster to the simulator: the process that each node runs, the workload, and the faults to inject.
 
 use std::{collections::BTreeMap, hash::Hash, ops::RangeInclusive, panic::RefUnwindSafe, sync::Arc, time::Duration};
 
@@ -13,86 +13,95 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use serde::{Serialize, de::DeserializeOwned};
 
-/// A cluster whose nodes get the requests of the load `L`. `F` creates each node.
+/// A simulated cluster. `F` creates each node's process, and the workload `L` sends requests to the nodes.
 #[derive(Clone)]
 pub struct Cluster<F, L> {
-    /// The first members.
+    /// The initial members and their quorums.
     pub quorums: Quorums,
-    /// The number of further nodes, which can become members.
+    /// The number of spare nodes, which can become members later.
     pub spare: u8,
-    /// Creates a node.
+    /// Creates a node's process.
     pub make: F,
-    /// Creates the load for the members, with random numbers from the seed of a run.
+    /// Creates the workload for the given nodes, using a random number generator derived from the run's seed.
     pub load: Arc<dyn Fn(ChaCha8Rng, NodeSet) -> L + Send + Sync + RefUnwindSafe>,
-    /// Adapts a new load to `mix`.
+    /// Adjusts a newly created workload to `mix`.
     pub adapt: fn(&mut L, &Mix),
-    /// See [`mixed`](Self::mixed).
+    /// The optional features of each run. See [`mixed`](Self::mixed).
     pub mix: Mix,
-    /// The length of a run.
+    /// The limits on the length of a run.
     pub limits: Limits,
-    /// See [`on`](Self::on).
+    /// The rules for storage on disk. See [`on`](Self::on).
     pub storage: Storage,
-    /// What is checked after each step.
+    /// The invariants that are checked after each step.
     pub invariants: Vec<Invariant>,
 }
 
-/// What a run has besides its processes and its random faults. By default, it has none of this.
+/// Optional features of a run, in addition to its processes and random faults. All are disabled by default.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Mix {
-    /// The nodes handle several requests at once, and join their messages.
+    /// Whether nodes handle several requests in one step and combine the resulting messages.
     pub joined: bool,
-    /// The election timeouts of the nodes that do not have the default one. None may be shorter than the default.
+    /// Per-node overrides of the election timeout. None may be shorter than the default.
     pub elections: BTreeMap<NodeId, RangeInclusive<Duration>>,
-    /// The load asks for no snapshots.
+    /// Whether the workload refrains from requesting snapshots.
     pub without_snapshots: bool,
-    /// Each node of a log encodes its snapshots differently, and they have several parts.
+    /// Whether each node of a log encodes its snapshots differently. These snapshots also span several chunks.
     pub unlike: bool,
-    /// The faults that aim at rare moments. The load then aims its requests too.
+    /// Targeted faults, which strike at rare moments. If there are any, the workload targets its requests too.
     pub aims: Vec<Aim>,
-    /// The run judges how long its outages last. This needs a log with a leader.
+    /// Whether the run checks how long its outages last. This requires a leader-based log.
     pub judges_outages: bool,
 }
 
 impl<F, L> Cluster<F, L> {
-    /// A cluster with all invariants, and with disks that keep what they have synced.
+    /// Creates a cluster that checks all invariants and whose disks keep everything that they have synced.
     pub fn new(
         quorums: Quorums,
         make: F,
         load: impl Fn(ChaCha8Rng, NodeSet) -> L + Send + Sync + RefUnwindSafe + 'static,
     ) -> Self {
         let limits = Limits { faults: Duration::from_secs(4), healing: Duration::from_secs(20), choices: 4_000 };
-        let (mix, storage, invariants) = (Mix::default(), Storage::SOUND, Invariant::ALL.to_vec());
-        Self { quorums, spare: 0, make, load: Arc::new(load), adapt: |_, _| {}, mix, limits, storage, invariants }
+        Self {
+            quorums,
+            spare: 0,
+            make,
+            load: Arc::new(load),
+            adapt: |_, _| {},
+            mix: Mix::default(),
+            limits,
+            storage: Storage::SOUND,
+            invariants: Invariant::ALL.to_vec(),
+        }
     }
 
-    /// Adds `mix` to all runs. With aimed faults, a run can have more choices, because these faults wait for their
-    /// moments.
+    /// Enables the features in `mix` for all runs. Targeted faults have to wait for the right moment, so they double
+    /// the number of choices that a run may make.
     #[must_use]
     pub fn mixed(self, mix: Mix) -> Self {
         let choices = self.limits.choices * if mix.aims.is_empty() { 1 } else { 2 };
         Self { mix, limits: Limits { choices, ..self.limits }, ..self }
     }
 
-    /// Changes the rules for storage on disk.
+    /// Sets the rules for storage on disk.
     #[must_use]
     pub fn on(self, storage: Storage) -> Self {
         Self { storage, ..self }
     }
 
-    /// Changes the quorums of the cluster.
+    /// Sets the initial members and their quorums.
     #[must_use]
     pub fn with(self, quorums: Quorums) -> Self {
         Self { quorums, ..self }
     }
 
-    /// Adds spare nodes to a cluster that keeps a log or a store. An operator then changes the members during the
-    /// faults. The replicas must be changeable.
+    /// Adds spare nodes to a cluster that runs a log or a store. A simulated operator then changes the membership while
+    /// faults are injected, so the replicas must support membership changes.
     #[must_use]
     pub fn spare(self, spare: u8) -> Self {
         Self { spare, ..self }
     }
 
-    /// Checks no invariants, and lets the faults end after this number of choices.
+    /// Disables all invariant checks and ends the faults after the given number of choices.
     #[must_use]
     pub fn without_invariants(self, choices: usize) -> Self {
         Self { invariants: Vec::new(), limits: Limits { choices, ..self.limits }, ..self }
@@ -109,8 +118,8 @@ where
     type Load = L;
 
     fn setting(&self) -> Setting {
-        let all = NodeSet::first(self.quorums.members().len() as u8 + self.spare);
-        Setting::new(Quorums::majority(all).ok().filter(|_| 0 < self.spare).unwrap_or(self.quorums))
+        let all_nodes = NodeSet::first(self.quorums.members().len() as u8 + self.spare);
+        Setting::new(Quorums::majority(all_nodes).ok().filter(|_| self.spare > 0).unwrap_or(self.quorums))
     }
 
     fn make(&self, id: NodeId) -> P {
@@ -121,7 +130,8 @@ where
         timer.takes()
     }
 
-    /// A lease is as short as the shortest election timeout of all nodes, as on a real node.
+    /// Applies the node's own election timeout, except to leases. As on a real node, a lease is bounded by the shortest
+    /// election timeout in the cluster, so it uses the default.
     fn clock_of(&self, node: NodeId, timer: P::Timer) -> RangeInclusive<Duration> {
         let mut timeouts = Timeouts::default();
         if let Some(election) = self.mix.elections.get(&node).filter(|_| !timer.is_lease()) {
@@ -134,14 +144,18 @@ where
         &self.mix.aims
     }
 
-    /// Longer timers make elections rarer, so only the runs that test them have them.
+    /// Adaptive timers grow longer and make elections rarer, so they are enabled only in the runs that test them.
     fn measures_delays(&self) -> bool {
         self.mix.aims.contains(&Aim::DiskStall)
     }
 
     fn election_timeout(&self) -> Option<Duration> {
+        if !self.mix.judges_outages {
+            return None;
+        }
+
         let timeouts = self.mix.elections.values().map(|election| *election.end());
-        Some(timeouts.fold(*Timeouts::default().election.end(), Duration::max)).filter(|_| self.mix.judges_outages)
+        Some(timeouts.fold(*Timeouts::default().election.end(), Duration::max))
     }
 
     fn joins(&self) -> bool {
@@ -150,7 +164,8 @@ where
 
     fn load(&self, seed: u64) -> L {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        rng.set_stream(LOAD);
+        rng.set_stream(LOAD_RNG_STREAM);
+
         let mut load = (self.load)(rng, self.setting().quorums.members());
         (self.adapt)(&mut load, &self.mix);
         load
@@ -169,10 +184,10 @@ where
     }
 }
 
-/// A timer whose shortest and longest time are the same in every simulation. For the timers of a log, these are the
-/// default values of `paxos node`.
+/// A timer whose range of durations is the same in every simulation. The timers of a log use the defaults of
+/// `paxos node`.
 pub trait Clocked: Timed {
-    /// The shortest and the longest time after which the timer fires.
+    /// The minimum and maximum delay before the timer fires.
     fn takes(self) -> RangeInclusive<Duration> {
         self.length(&Timeouts::default())
     }
@@ -180,6 +195,6 @@ pub trait Clocked: Timed {
 
 impl<T: Timed> Clocked for T {}
 
-/// The stream of the random number generator for the load. The simulation uses other streams, so the same seed gives it
-/// other numbers.
-const LOAD: u64 = 8;
+/// The random number generator's stream for the workload. The simulator uses other streams, so the two get different
+/// numbers from the same seed.
+const LOAD_RNG_STREAM: u64 = 8;

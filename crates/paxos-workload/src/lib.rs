@@ -23,12 +23,12 @@
 //! paxos_workload::Simulation::<Sum>::new(|number| number % 10).run(0..2);
 //! ```
 //!
-//! `cluster.rs` describes a simulated cluster, `custom.rs` implements its clients, and `operator.rs` changes its
+//! `cluster.rs` describes a simulated cluster, `clients.rs` implements its clients, and `operator.rs` changes its
 //! membership. `application.rs` upgrades the program and checks the responses and invariants.
 
 mod application;
+mod clients;
 mod cluster;
-mod custom;
 mod operator;
 
 use std::{iter::successors, ops::Range, panic::RefUnwindSafe, sync::Arc};
@@ -39,24 +39,25 @@ use paxos_sim::timed::simulate;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use application::{Application, Invariant, readable};
-use custom::Draw;
+use application::{ApplicationLoad, Invariant, assert_decodable};
+use clients::RequestGenerator;
 use parts::{Cluster, OPTIONS, STORE, own_cluster, random_node};
 
-/// A simulated cluster of three nodes with Multi-Paxos and the state machine `M`. Its clients send random commands,
-/// some of them twice. Its nodes crash, lose messages, and install snapshots.
+/// Tests the state machine `M` on a simulated three-node Multi-Paxos cluster. Clients send random commands and retry
+/// some of them, while the nodes crash, lose messages and install snapshots.
 ///
-/// If `M` has an [`upgrade`](StateMachine::upgrade), each seed also runs a cluster that begins with the oldest version,
-/// and changes to each later one during the faults. The old states come from those commands that their versions know.
+/// If `M` has an [`upgrade`](StateMachine::upgrade), each seed also runs a cluster that starts on the oldest version
+/// and upgrades through every later one while faults are injected. Each old version builds its state from the commands
+/// that it recognises.
 #[must_use]
 pub struct Simulation<M: StateMachine> {
-    command: Draw<M::Command>,
-    query: Draw<Option<M::Query>>,
+    make_command: RequestGenerator<M::Command>,
+    make_query: RequestGenerator<Option<M::Query>>,
     invariants: Vec<Invariant<M>>,
     tuning: Tuning,
 }
 
-/// By default, the simulated nodes have the tuning of real ones.
+/// By default, the simulated nodes use the same tuning as real ones.
 impl<M: StateMachine> Tunable for Simulation<M> {
     fn tuned(self, tuning: Tuning) -> Self {
         Self { tuning, ..self }
@@ -64,15 +65,16 @@ impl<M: StateMachine> Tunable for Simulation<M> {
 }
 
 impl<M: StateMachine> Simulation<M> {
-    /// `command` turns a random number into a command. Equal numbers must give equal commands.
+    /// Creates a simulation whose clients call `command` to turn a random number into a command. The function must
+    /// always return the same command for the same number.
     pub fn new(command: impl Fn(u64) -> M::Command + Send + Sync + RefUnwindSafe + 'static) -> Self {
-        let command = Arc::new(move |number| readable(command(number), "command", number));
-        Self { command, query: Arc::new(|_| None), invariants: Vec::new(), tuning: Tuning::SHIPPED }
+        let make_command = Arc::new(move |number| assert_decodable(command(number), "command", number));
+        Self { make_command, make_query: Arc::new(|_| None), invariants: Vec::new(), tuning: Tuning::SHIPPED }
     }
 
-    /// Lets the clients send queries too. `query` turns a random number into one.
+    /// Makes the clients send queries as well. `query` turns a random number into a query.
     pub fn queries(self, query: impl Fn(u64) -> M::Query + Send + Sync + RefUnwindSafe + 'static) -> Self {
-        Self { query: Arc::new(move |number| Some(readable(query(number), "query", number))), ..self }
+        Self { make_query: Arc::new(move |number| Some(assert_decodable(query(number), "query", number))), ..self }
     }
 
     /// Adds a condition that must hold after every command and every upgrade. A failure reports `name` and the state.
@@ -85,68 +87,82 @@ impl<M: StateMachine> Simulation<M> {
         self
     }
 
-    /// Simulates each seed. The same seed gives the same runs.
+    /// Runs the simulation for each seed. A given seed always produces the same runs.
     ///
     /// # Panics
     ///
-    /// With a message that names the seed, if:
+    /// Panics with a message that includes the seed if:
     ///
-    /// - two nodes have different states after the same slots, or `upgrade` has two results for one state,
+    /// - two nodes have different states after applying the same slots, or `upgrade` gives two different results for
+    ///   the same state,
     /// - `apply`, `read` or `upgrade` panics,
     /// - a snapshot does not restore the state,
-    /// - a command, a query or an answer is too long, or cannot be encoded and decoded,
+    /// - a command, query or response is too long, or cannot be encoded and decoded,
     /// - an [invariant](Self::invariant) does not hold.
     ///
-    /// It also panics if a version does not keep the commands, queries and answers of the previous one.
+    /// It also panics if a version is incompatible with the previous version's commands, queries or responses.
     #[track_caller]
     pub fn run(&self, seeds: Range<u64>) {
         self.run_with_part::<()>(seeds);
     }
 
-    /// The same as [`run`](Self::run), for nodes that have the [`NodePart`] `P`. Its timers fire, too.
+    /// Like [`run`](Self::run), but each node also runs the [`NodePart`] `P`, including its timers.
     #[track_caller]
     pub fn run_with_part<P: NodePart<M>>(&self, seeds: Range<u64>) {
         let programs: Vec<_> = successors(Some(Program::of::<M>()), Program::earlier).collect();
-        if let Some(mistake) = programs[0].mistake() {
-            panic!("{mistake}");
+        if let Some(incompatibility) = programs[0].mistake() {
+            panic!("{incompatibility}");
         }
+
         for seed in seeds {
-            if let Some(problem) = self.problem::<P>(seed, &programs[..1]) {
-                panic!("seed {seed}: {problem}");
+            if let Some(failure) = self.find_failure::<P>(seed, &programs[..1]) {
+                panic!("seed {seed}: {failure}");
             }
+
             if let [_, .., oldest] = &programs[..]
-                && let Some(problem) = self.problem::<P>(seed, &programs)
+                && let Some(failure) = self.find_failure::<P>(seed, &programs)
             {
-                panic!("seed {seed}, with `upgrade` from version {}: {problem}", oldest.version());
+                panic!("seed {seed}, with `upgrade` from version {}: {failure}", oldest.version());
             }
         }
     }
 
-    /// Runs a cluster that begins with the last of these programs, and ends with the first.
-    fn problem<P: NodePart<M>>(&self, seed: u64, programs: &[Program]) -> Option<String> {
+    /// Simulates one run and returns its failure, if any. The cluster starts on the last of `programs` and is upgraded
+    /// step by step to the first.
+    fn find_failure<P: NodePart<M>>(&self, seed: u64, programs: &[Program]) -> Option<String> {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        // The clients have the same numbers for their commands in all runs.
-        let (command, offset) = (Arc::clone(&self.command), rng.random::<u64>() >> 16);
-        let command = Arc::new(move |number| command(number ^ offset));
-        let make = |id, quorums| {
+
+        // The clients derive the same numbers for their commands in every run, so mix in bits that depend on the seed.
+        let make_command = Arc::clone(&self.make_command);
+        let salt = rng.random::<u64>() >> 16;
+        let command = Arc::new(move |number| make_command(number ^ salt));
+        let make_node = |id, quorums| {
             Service::<_, Custom<M, P>>::of(Replica::new(id, quorums, OPTIONS).with_equal_snapshots(true), STORE)
                 .tuned(self.tuning)
         };
-        let plain = own_cluster::<M, _>(3, make, command, Arc::clone(&self.query));
+        let base_cluster = own_cluster::<M, _>(3, make_node, command, Arc::clone(&self.make_query));
 
-        // Some runs upgrade at once, and others a large state.
-        let commands = 1 << rng.random_range(0..=9);
-        let (programs, invariants) = (programs.to_vec(), self.invariants.clone());
-        let load = move |rng, members| {
-            Application::new((plain.load)(rng, members), programs.clone(), commands, invariants.clone())
+        // Vary when upgrades happen, so that some runs upgrade almost immediately and others upgrade a large state.
+        let commands_per_version = 1 << rng.random_range(0..=9);
+        let programs = programs.to_vec();
+        let invariants = self.invariants.clone();
+        let make_load = move |rng, members| {
+            ApplicationLoad::new(
+                (base_cluster.load)(rng, members),
+                programs.clone(),
+                commands_per_version,
+                invariants.clone(),
+            )
         };
-        let cluster = Cluster { invariants: plain.invariants, ..Cluster::new(plain.quorums, make, load) };
+
+        let cluster =
+            Cluster { invariants: base_cluster.invariants, ..Cluster::new(base_cluster.quorums, make_node, make_load) };
         let run = simulate(&cluster, seed, &mut ());
-        run.load.wrong.or(run.violation.map(|violation| violation.to_string()))
+        run.load.failure.or(run.violation.map(|violation| violation.to_string()))
     }
 }
 
-/// What `paxos-models` shares with this crate. These items can change in any release.
+/// Building blocks that this crate shares with `paxos-models`. They may change in any release.
 #[doc(hidden)]
 pub mod parts {
     use paxos_process::{NodeId, NodeSet};
@@ -154,21 +170,23 @@ pub mod parts {
     use rand_chacha::ChaCha8Rng;
 
     pub use crate::{
+        clients::{CustomLoad, OwnNode, own_cluster},
         cluster::{Clocked, Cluster, Mix},
-        custom::{CustomLoad, OwnNode, own_cluster},
         operator::Operator,
     };
 
-    /// One of the members, each with the same probability.
+    /// Picks one of `members` uniformly at random.
     pub fn random_node(members: NodeSet, rng: &mut ChaCha8Rng) -> NodeId {
         let position = rng.random_range(0..members.len());
         members.iter().nth(position).expect("one of the members")
     }
 
-    /// Small limits for the slots in flight and for the slots that are kept, so that few runs are enough to reach them.
+    /// Replica options with small limits on the slots in flight and the slots retained, so that a few runs are enough
+    /// to reach them.
     pub const OPTIONS: paxos_multi::Options = paxos_multi::Options { window: 8, retain: 8 };
 
-    /// Small batches, a short queue and many snapshots, so that few runs are enough to test the limits.
+    /// Store options with small batches, a short queue and frequent snapshots, so that a few runs are enough to
+    /// exercise these limits.
     pub const STORE: paxos_kv::Options = paxos_kv::Options {
         pipeline: 2,
         batch_bytes: 1 << 10,

@@ -1,5 +1,5 @@
-//! An operator who adds, replaces and removes members during the faults, and changes their quorums. It acts only in a
-//! cluster with [spare](crate::parts::Cluster::spare) nodes.
+//! A simulated operator that adds, replaces and removes members and changes their quorums while faults are injected. It
+//! acts only in a cluster with [spare](crate::parts::Cluster::spare) nodes.
 
 use std::hash::Hash;
 
@@ -13,100 +13,124 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::random_node;
 
-/// Plans the changes of the members in one run.
+/// Plans the membership changes of one run.
 #[derive(Clone, Debug, Default)]
 pub struct Operator {
-    /// The configuration after the first `read` slots. `None` if there are no spare nodes.
-    now: Option<Configuration>,
-    read: u64,
+    /// The configuration after all slots below `next_slot`, or `None` if there are no spare nodes.
+    configuration: Option<Configuration>,
+    /// The first slot that hasn't been scanned for membership changes.
+    next_slot: u64,
     goal: Goal,
-    habits: Habits,
-    /// Whether a voter is down or a link is cut.
-    misses_voter: bool,
-    /// The number of settled changes of the voters.
+    strategy: Strategy,
+    /// Whether a voter is down or a link is cut. Tracked only if the strategy waits for faults.
+    is_fault_active: bool,
+    /// The number of changes to the set of voters that have settled.
     pub settled: u64,
 }
 
-/// How an operator acts in one run.
+/// How the operator behaves in one run.
 #[derive(Clone, Copy, Debug, Default)]
-struct Habits {
-    /// It only adds the spare nodes. Otherwise it removes nodes so often that the cluster is hardly ever large.
-    grows: bool,
-    /// It changes the members only during a fault, so that a voter can miss the change.
-    waits: bool,
-    /// It also selects weights, and quorums with which few outdated voters can elect a leader.
-    has_all_rules: bool,
+struct Strategy {
+    /// Whether to only add spare nodes. Otherwise nodes are removed so often that the cluster is rarely large.
+    only_grows: bool,
+    /// Whether to change the membership only during a fault, so that a voter can miss the change.
+    waits_for_fault: bool,
+    /// Whether to also pick weighted quorums, and quorums that let a few outdated voters elect a leader.
+    uses_all_rules: bool,
 }
 
 impl Operator {
-    /// Draws the habits of this operator, for a run with aimed faults.
+    /// Picks a random strategy for a run with targeted faults.
     pub fn aim(&mut self, rng: &mut ChaCha8Rng) {
-        self.habits = Habits { grows: rng.random_bool(0.6), waits: rng.random_bool(0.7), has_all_rules: true };
+        self.strategy =
+            Strategy { only_grows: rng.random_bool(0.6), waits_for_fault: rng.random_bool(0.7), uses_all_rules: true };
     }
 
-    /// Applies the changes that any node has learned since the last call.
+    /// Updates the operator's view of the cluster with the membership changes that any node has learned since the last
+    /// call.
     pub fn follow<P: Observed + Clone + Hash>(&mut self, world: &World<P>) {
         let process = world.process(NodeId(1));
-        if let (None, Some(first)) = (&self.now, world.history().first_members()) {
-            self.now = Some(Configuration::first(first.quorums, first.window));
+        if let (None, Some(initial_members)) = (&self.configuration, world.history().first_members()) {
+            self.configuration = Some(Configuration::first(initial_members.quorums, initial_members.window));
         }
-        let (Some(now), learned) = (&mut self.now, world.history().learned()) else { return };
-        for (slot, value) in &learned[learned.partition_point(|(slot, _)| slot.0 < self.read)..] {
-            self.read = slot.0 + 1;
+
+        let Some(configuration) = &mut self.configuration else { return };
+        let learned = world.history().learned();
+        let first_new = learned.partition_point(|(slot, _)| slot.0 < self.next_slot);
+        for (slot, value) in &learned[first_new..] {
+            self.next_slot = slot.0 + 1;
             if let Some(change) = process.change_of_members(value).and_then(|text| text.parse::<Change>().ok())
-                && let Some(next) = now.after(*slot, &change)
+                && let Some(next) = configuration.after(*slot, &change)
             {
                 self.settled += u64::from(matches!(change, Change::Settle(_)));
-                *now = next;
+                *configuration = next;
             }
         }
-        self.misses_voter = self.habits.waits
-            && (now.members.voters().iter().any(|id| !world.is_up(id)) || !world.cut_links().is_empty());
+
+        self.is_fault_active = self.strategy.waits_for_fault
+            && (configuration.members.voters().iter().any(|id| !world.is_up(id)) || !world.cut_links().is_empty());
     }
 
-    /// Sometimes returns the next change. `all` are the members and the spare nodes.
-    pub fn next(&mut self, all: NodeSet, rng: &mut ChaCha8Rng) -> Option<Members> {
-        let Habits { grows, waits, has_all_rules } = self.habits;
-        let now = self.now.as_ref().filter(|_| rng.random_bool(0.5) && (!waits || self.misses_voter))?;
-        let (voters, unused) = (now.members.voters(), all.difference(now.removed));
-        let next = if rng.random_bool(0.2) && !grows {
-            // Any voters can follow any others, without learning first. A store refuses most of these changes.
-            let voters = unused.iter().filter(|_| rng.random_bool(0.6)).collect();
-            let (number, quorums) = (now.members.number + 1, Rule::Majority.of(voters).ok()?);
-            Members { number, quorums, learners: NodeSet::EMPTY, ..now.members.clone() }
-        } else if let (true, Ok(Some(next))) = (rng.random_bool(0.9), self.goal.next(now)) {
-            next
-        } else if grows {
-            let node = unused.difference(voters).iter().next()?;
+    /// Randomly decides whether to request a membership change now, and if so returns the new members. `all_nodes`
+    /// contains the members and the spare nodes.
+    pub fn next(&mut self, all_nodes: NodeSet, rng: &mut ChaCha8Rng) -> Option<Members> {
+        let Strategy { only_grows, waits_for_fault, uses_all_rules } = self.strategy;
+        let configuration = self.configuration.as_ref()?;
+        let should_act = rng.random_bool(0.5) && (!waits_for_fault || self.is_fault_active);
+        if !should_act {
+            return None;
+        }
+
+        let voters = configuration.members.voters();
+        let usable_nodes = all_nodes.difference(configuration.removed);
+        let next_members = if rng.random_bool(0.2) && !only_grows {
+            // Jump to an arbitrary set of voters that haven't been learners first. A store rejects most such changes.
+            let new_voters = usable_nodes.iter().filter(|_| rng.random_bool(0.6)).collect();
+            let number = configuration.members.number + 1;
+            let quorums = Rule::Majority.of(new_voters).ok()?;
+            Members { number, quorums, learners: NodeSet::EMPTY, ..configuration.members.clone() }
+        } else if let (true, Ok(Some(next_step))) = (rng.random_bool(0.9), self.goal.next(configuration)) {
+            // Continue towards the current goal.
+            next_step
+        } else if only_grows {
+            let node = usable_nodes.difference(voters).iter().next()?;
             self.goal = Goal { joins: Some((node, node.to_string())), ..Goal::default() };
-            self.goal.next(now).ok()??
+            self.goal.next(configuration).ok()??
         } else {
-            let joins = Some(random_node(unused, rng)).filter(|node| !voters.contains(*node));
+            // Pick a new goal, which may add a node, remove a voter and change the quorum rule.
+            let joins = Some(random_node(usable_nodes, rng)).filter(|node| !voters.contains(*node));
             let leaves = Some(random_node(voters, rng)).filter(|_| rng.random_bool(0.6));
-            let rules = if has_all_rules { &RULES[..] } else { &RULES[..USUAL_RULES] };
+            let rules = if uses_all_rules { &QUORUM_RULES[..] } else { &QUORUM_RULES[..BASIC_RULE_COUNT] };
             let rule = rules[rng.random_range(0..rules.len())].parse().expect("a rule");
             let joins = joins.map(|node| (node, node.to_string()));
             self.goal = Goal { joins, only_learns: false, leaves, rule: Some(rule) };
-            self.goal.next(now).ok()??
+            self.goal.next(configuration).ok()??
         };
-        // One disk can be lost in each run, so all voters must tolerate one failure.
-        let mut rests = next.voters().iter().map(|node| next.voters().without(node));
-        rests.all(|rest| next.quorums.is_phase1(rest) && next.quorums.is_phase2(rest)).then_some(next)
+
+        // Each run can lose one disk, so the new voters must tolerate the failure of any one node.
+        let tolerates_one_failure = next_members.voters().iter().all(|node| {
+            let survivors = next_members.voters().without(node);
+            next_members.quorums.is_phase1(survivors) && next_members.quorums.is_phase2(survivors)
+        });
+        tolerates_one_failure.then_some(next_members)
     }
 
     /// The removed nodes that the log no longer needs. The simulation stops them permanently.
     pub fn may_stop(&self) -> NodeSet {
-        self.now.as_ref().map_or(NodeSet::EMPTY, Configuration::may_stop)
+        self.configuration.as_ref().map_or(NodeSet::EMPTY, Configuration::may_stop)
     }
 
-    /// The members among `nodes`. `None` while a change is not settled, because the cluster has not recovered then.
+    /// Returns those of `nodes` that are members, or `None` while a change is unsettled, because the cluster hasn't
+    /// recovered until then.
     pub fn members(&self, nodes: NodeSet) -> Option<NodeSet> {
-        self.now.as_ref().map_or(Some(nodes), |now| now.old.is_none().then(|| now.nodes().intersection(nodes)))
+        let Some(configuration) = &self.configuration else { return Some(nodes) };
+        configuration.old.is_none().then(|| configuration.nodes().intersection(nodes))
     }
 }
 
-/// The rules for the quorums of new voters. If a rule does not fit their number, the operator selects another goal.
-const RULES: [&str; 9] = [
+/// The quorum rules to pick from for new voters. If a rule doesn't suit the number of voters, the operator picks
+/// another goal.
+const QUORUM_RULES: [&str; 9] = [
     "majority",
     "majority",
     "majority",
@@ -117,5 +141,6 @@ const RULES: [&str; 9] = [
     "flexible 2 4",
     "weighted 3 3:2,1,1,1",
 ];
-/// Every operator selects among this many of the first rules.
-const USUAL_RULES: usize = 6;
+
+/// The number of entries at the start of [`QUORUM_RULES`] that every strategy uses.
+const BASIC_RULE_COUNT: usize = 6;

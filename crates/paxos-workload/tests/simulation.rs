@@ -1,4 +1,4 @@
-//! The simulation passes a correct state machine. It finds a wrong one, and names the seed.
+//! Tests that [`Simulation`] passes correct state machines, and that it catches buggy ones and reports the seed.
 
 use std::{
     collections::BTreeSet,
@@ -12,25 +12,28 @@ use paxos_kv::{StateMachine, Upgrade};
 use paxos_workload::Simulation;
 use serde::{Deserialize, Serialize};
 
+/// A state machine that adds up numbers and misbehaves on request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Sum(u64);
 
+/// Serves as both command and query. Every variant except `Add` triggers a different bug.
 #[derive(Serialize, Deserialize)]
 enum Request {
     Add(u64),
-    Stamp,
+    ReadClock,
     Panic,
-    Long,
-    /// The answer cannot be decoded.
-    Skip,
+    OversizedResponse,
+    UndecodableResponse,
+    /// Makes the request itself undecodable if the text is `None`.
     Text(Text),
 }
 
-/// Without a text, this cannot be decoded.
+/// An optional text. `None` is skipped during encoding, so it cannot be decoded.
 #[derive(Serialize, Deserialize)]
 struct Text(#[serde(skip_serializing_if = "Option::is_none")] Option<String>, ());
 
-fn clock() -> u64 {
+/// A source of nondeterminism that returns a different number on every call.
+fn read_clock() -> u64 {
     static CLOCK: AtomicU64 = AtomicU64::new(0);
     CLOCK.fetch_add(1, Relaxed)
 }
@@ -44,7 +47,7 @@ impl StateMachine for Sum {
     fn apply(&mut self, command: Request) -> Text {
         match command {
             Request::Add(number) => self.0 += number,
-            Request::Stamp => self.0 = clock(),
+            Request::ReadClock => self.0 = read_clock(),
             _ => {}
         }
         self.read(command)
@@ -53,81 +56,85 @@ impl StateMachine for Sum {
     fn read(&self, query: Request) -> Text {
         match query {
             Request::Panic => panic!("a mistake"),
-            Request::Long => Text(Some("x".repeat(300_000)), ()),
-            Request::Skip => Text(None, ()),
+            Request::OversizedResponse => Text(Some("x".repeat(300_000)), ()),
+            Request::UndecodableResponse => Text(None, ()),
             _ => Text(Some(String::new()), ()),
         }
     }
 }
 
-fn adding<M: StateMachine<Command = Request>>() -> Simulation<M> {
+/// A simulation in which every command adds 1.
+fn increment_simulation<M: StateMachine<Command = Request>>() -> Simulation<M> {
     Simulation::new(|_| Request::Add(1))
 }
 
 #[test]
 #[should_panic(expected = "must depend only on the state")]
 fn a_state_machine_that_reads_a_clock_fails() {
-    Simulation::<Sum>::new(|_| Request::Stamp).run(0..5);
+    Simulation::<Sum>::new(|_| Request::ReadClock).run(0..5);
 }
 
 #[test]
 #[should_panic(expected = "seed 3")]
-fn a_panic_names_its_seed() {
+fn a_panic_is_reported_with_its_seed() {
     Simulation::<Sum>::new(|_| Request::Panic).run(3..4);
 }
 
 #[test]
 #[should_panic(expected = "seed 0: a query of sum panicked")]
 fn a_query_that_panics_fails() {
-    adding::<Sum>().queries(|_| Request::Panic).run(0..1);
+    increment_simulation::<Sum>().queries(|_| Request::Panic).run(0..1);
 }
 
 #[test]
 #[should_panic(expected = "seed 0: the answer to a command cannot be decoded")]
-fn an_unreadable_answer_to_a_command_fails() {
-    Simulation::<Sum>::new(|_| Request::Skip).run(0..1);
+fn an_undecodable_response_to_a_command_fails() {
+    Simulation::<Sum>::new(|_| Request::UndecodableResponse).run(0..1);
 }
 
 #[test]
 #[should_panic(expected = "seed 0: the answer to a query cannot be decoded")]
-fn an_unreadable_answer_to_a_query_fails() {
-    adding::<Sum>().queries(|_| Request::Skip).run(0..1);
+fn an_undecodable_response_to_a_query_fails() {
+    increment_simulation::<Sum>().queries(|_| Request::UndecodableResponse).run(0..1);
 }
 
 #[test]
 #[should_panic(expected = "seed 0: the answer to a command is longer than 256 KiB")]
-fn a_long_answer_fails() {
-    Simulation::<Sum>::new(|_| Request::Long).run(0..1);
+fn an_oversized_response_fails() {
+    Simulation::<Sum>::new(|_| Request::OversizedResponse).run(0..1);
 }
 
 #[test]
 #[should_panic(expected = "cannot be encoded and decoded again")]
-fn an_unreadable_command_fails() {
+fn an_undecodable_command_fails() {
     Simulation::<Sum>::new(|_| Request::Text(Text(None, ()))).run(0..1);
 }
 
 #[test]
 #[should_panic(expected = "seed 0: the invariant \"not 3\" does not hold after a command")]
 fn an_invariant_is_checked_after_each_command() {
-    adding::<Sum>().invariant("true", |_| true).invariant("not 3", |sum| sum.0 != 3).run(0..1);
+    increment_simulation::<Sum>().invariant("true", |_| true).invariant("not 3", |sum| sum.0 != 3).run(0..1);
 }
 
 #[test]
-fn each_seed_has_other_commands() {
-    static NUMBERS: Mutex<BTreeSet<u64>> = Mutex::new(BTreeSet::new());
+fn different_seeds_generate_different_commands() {
+    static USED_NUMBERS: Mutex<BTreeSet<u64>> = Mutex::new(BTreeSet::new());
     let simulation = Simulation::<Sum>::new(|number| {
-        NUMBERS.lock().unwrap().insert(number);
+        USED_NUMBERS.lock().unwrap().insert(number);
         Request::Add(1)
     });
-    let [first, second] = [0, 1].map(|seed| {
+
+    let [first_numbers, second_numbers] = [0, 1].map(|seed| {
         simulation.run(seed..seed + 1);
-        std::mem::take(&mut *NUMBERS.lock().unwrap())
+        std::mem::take(&mut *USED_NUMBERS.lock().unwrap())
     });
-    assert!(!first.is_empty() && first.is_disjoint(&second));
+
+    assert!(!first_numbers.is_empty() && first_numbers.is_disjoint(&second_numbers));
 }
 
-/// A later version of `Sum`. It also has the number of its upgrades.
-macro_rules! version {
+/// Defines a later version of `Sum`, whose second field is set by the upgrade and normally counts the upgrades.
+/// `Add(2)` panics as a command after two upgrades, and as a query after one.
+macro_rules! sum_version {
     ($name:ident, $version:literal, $upgrade:expr) => {
         #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         struct $name(Sum, u64);
@@ -156,48 +163,51 @@ macro_rules! version {
     };
 }
 
-version!(Second, 2, Upgrade::with(|old| Self(old, 1)));
-version!(Third, 3, Upgrade::with(|old: Second| Self(old.0, old.1 + 1)));
-version!(Stamped, 2, Upgrade::with(|old| Self(old, clock())));
-version!(Dividing, 2, Upgrade::with(|old: Sum| Self(Sum(10 / (old.0 - 1)), 1)));
+sum_version!(SumV2, 2, Upgrade::with(|old| Self(old, 1)));
+sum_version!(SumV3, 3, Upgrade::with(|old: SumV2| Self(old.0, old.1 + 1)));
+sum_version!(ClockReadingUpgrade, 2, Upgrade::with(|old| Self(old, read_clock())));
+sum_version!(PanickingUpgrade, 2, Upgrade::with(|old: Sum| Self(Sum(10 / (old.0 - 1)), 1)));
 
 #[test]
-fn correct_versions_pass() {
-    adding::<Third>().queries(|_| Request::Add(1)).invariant("few upgrades", |third| third.1 <= 2).run(0..10);
+fn correct_upgrades_pass() {
+    increment_simulation::<SumV3>()
+        .queries(|_| Request::Add(1))
+        .invariant("few upgrades", |state| state.1 <= 2)
+        .run(0..10);
 }
 
 #[test]
 #[should_panic(expected = "seed 0, with `upgrade` from version 1: Panicked: executed after two upgrades")]
 fn the_newest_version_runs_after_all_upgrades() {
-    Simulation::<Third>::new(|_| Request::Add(2)).run(0..1);
+    Simulation::<SumV3>::new(|_| Request::Add(2)).run(0..1);
 }
 
 #[test]
 #[should_panic(expected = "with `upgrade` from version 1: a query of sum panicked")]
 fn a_query_that_panics_only_after_an_upgrade_fails() {
-    adding::<Second>().queries(|_| Request::Add(2)).run(0..3);
+    increment_simulation::<SumV2>().queries(|_| Request::Add(2)).run(0..3);
 }
 
 #[test]
 #[should_panic(expected = "`upgrade` of sum must depend only on the old state")]
 fn an_upgrade_that_reads_a_clock_fails() {
-    adding::<Stamped>().run(0..1);
+    increment_simulation::<ClockReadingUpgrade>().run(0..1);
 }
 
 #[test]
 #[should_panic(expected = "seed 0, with `upgrade` from version 1: Panicked")]
 fn an_upgrade_that_panics_for_one_state_fails() {
-    adding::<Dividing>().run(0..1);
+    increment_simulation::<PanickingUpgrade>().run(0..1);
 }
 
 #[test]
 #[should_panic(expected = "the invariant \"new\" does not hold after an upgrade")]
 fn an_upgrade_that_breaks_an_invariant_fails() {
-    adding::<Second>().invariant("new", |second| second.1 == 0).run(0..1);
+    increment_simulation::<SumV2>().invariant("new", |state| state.1 == 0).run(0..1);
 }
 
-/// A version with other commands than the previous one, and perhaps without that version.
-macro_rules! counter {
+/// Defines a version of a counter with its own command type, and optionally an upgrade from the version `$old`.
+macro_rules! counter_version {
     ($name:ident, $version:literal, $command:ty $(, $old:ty)?) => {
         #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         struct $name(u64);
@@ -223,34 +233,36 @@ macro_rules! counter {
 }
 
 #[derive(Serialize, Deserialize)]
-enum Few {
+enum OriginalCommand {
     Old,
 }
 
 #[derive(Serialize, Deserialize)]
-enum More {
+enum ExtendedCommand {
     Old,
     New,
 }
 
-counter!(Fourth, 4, Few);
-counter!(Fifth, 5, More, Fourth);
-counter!(Shrunk, 6, Few, Fifth);
+counter_version!(CounterV4, 4, OriginalCommand);
+counter_version!(CounterV5, 5, ExtendedCommand, CounterV4);
+// This version drops the command `New`, which makes it incompatible with version 5.
+counter_version!(CounterV6, 6, OriginalCommand, CounterV5);
 
 #[test]
-fn an_earlier_version_may_know_some_commands_or_none() {
-    Simulation::<Fifth>::new(|number| if number % 2 == 0 { More::Old } else { More::New }).run(0..3);
-    Simulation::<Fifth>::new(|_| More::New).run(0..3);
+fn an_earlier_version_may_reject_some_or_all_commands() {
+    Simulation::<CounterV5>::new(|number| if number % 2 == 0 { ExtendedCommand::Old } else { ExtendedCommand::New })
+        .run(0..3);
+    Simulation::<CounterV5>::new(|_| ExtendedCommand::New).run(0..3);
 }
 
 #[test]
 #[should_panic(expected = "with `upgrade` from version 4: the invariant")]
-fn the_oldest_version_need_not_be_the_first() {
-    Simulation::<Fifth>::new(|_| More::Old).invariant("small", |fifth| fifth.0 < 1_000).run(0..1);
+fn the_oldest_version_need_not_be_version_1() {
+    Simulation::<CounterV5>::new(|_| ExtendedCommand::Old).invariant("small", |state| state.0 < 1_000).run(0..1);
 }
 
 #[test]
 #[should_panic(expected = "`New` was removed")]
 fn a_version_that_drops_a_command_fails() {
-    Simulation::<Shrunk>::new(|_| Few::Old).run(0..1);
+    Simulation::<CounterV6>::new(|_| OriginalCommand::Old).run(0..1);
 }

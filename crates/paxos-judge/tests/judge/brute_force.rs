@@ -1,4 +1,4 @@
-//! The judge must agree with a slow check that tries every order of the calls.
+//! Compares the checker with a brute-force search that tries every order of the calls.
 
 use std::collections::HashSet;
 
@@ -8,84 +8,105 @@ use paxos_judge::{
     Verdict, judge,
 };
 
-use crate::random::{Load, Rng, applied};
+use crate::random_histories::{HistoryConfig, Rng, apply_call};
 
-/// Whether all calls that returned, with some of unknown outcome, have an order that fits their times and answers.
-fn has_order(calls: &[Call]) -> bool {
-    continues(calls, 0, None, &mut HashSet::new())
+/// Whether the calls that returned, plus some of those with an unknown outcome, have an order that is consistent with
+/// their times and responses.
+fn has_valid_order(calls: &[Call]) -> bool {
+    can_complete_order(calls, 0, None, &mut HashSet::new())
 }
 
-/// Whether the remaining calls have such an order, beginning with `value`. `done` has a bit for each call that is done.
-/// `vain` contains the states that were already tried, so a state is never tried twice.
-fn continues(calls: &[Call], done: u32, value: Option<&str>, vain: &mut HashSet<(u32, Option<String>)>) -> bool {
-    let is_done = |position: usize| done & 1 << position != 0;
-    let is_due = |position: usize| matches!(calls[position].end, End::Returned(_)) && !is_done(position);
-    if !(0..calls.len()).any(is_due) {
+/// Whether the remaining calls have a valid order, starting from `value`. `linearized` has a bit set for each call that
+/// is already in the order, and `visited` prevents any state from being explored twice.
+fn can_complete_order(
+    calls: &[Call],
+    linearized: u32,
+    value: Option<&str>,
+    visited: &mut HashSet<(u32, Option<String>)>,
+) -> bool {
+    let is_linearized = |position: usize| linearized & 1 << position != 0;
+    let is_pending = |position: usize| matches!(calls[position].end, End::Returned(_)) && !is_linearized(position);
+
+    if !(0..calls.len()).any(is_pending) {
         return true;
     }
-    if !vain.insert((done, value.map(String::from))) {
+    if !visited.insert((linearized, value.map(String::from))) {
         return false;
     }
+
     (0..calls.len()).any(|next| {
-        let too_late = |other: usize| {
-            is_due(other) && other != next && matches!(calls[other].end, End::Returned(at) if at < calls[next].invoke)
+        let must_come_first = |other: usize| {
+            is_pending(other)
+                && other != next
+                && matches!(calls[other].end, End::Returned(end) if end < calls[next].invoke)
         };
-        let failed = matches!(calls[next].end, End::Failed(_));
-        if failed || is_done(next) || (0..calls.len()).any(too_late) {
+        let has_failed = matches!(calls[next].end, End::Failed(_));
+        if has_failed || is_linearized(next) || (0..calls.len()).any(must_come_first) {
             return false;
         }
-        applied(&calls[next], value).is_some_and(|after| continues(calls, done | 1 << next, after.as_deref(), vain))
+
+        apply_call(&calls[next], value)
+            .is_some_and(|new_value| can_complete_order(calls, linearized | 1 << next, new_value.as_deref(), visited))
     })
 }
 
-/// A random history of at most 14 calls. In some histories all answers are right, and in others many answers are wrong.
-fn history(rng: &mut Rng) -> Vec<Call> {
-    let kinds = [Get, Get, Get, Get, Put, Put, Delete, Append, CompareAndSwap, CompareAndSwap];
-    let kinds: Vec<Kind> = (0..=rng.below(4)).map(|_| kinds[rng.below(10) as usize]).collect();
-    let says = rng.below(60);
-    let load = Load {
-        calls: 1 + rng.below(14),
-        width: 2 + rng.below(24),
+/// Generates a history of at most 14 calls. The share of incorrect responses varies from none to most.
+fn random_history(rng: &mut Rng) -> Vec<Call> {
+    let weighted_kinds = [Get, Get, Get, Get, Put, Put, Delete, Append, CompareAndSwap, CompareAndSwap];
+    let kinds: Vec<Kind> = (0..=rng.below(4)).map(|_| weighted_kinds[rng.below(10) as usize]).collect();
+    let report_percent = rng.below(60);
+
+    let config = HistoryConfig {
+        call_count: 1 + rng.below(14),
+        jitter: 2 + rng.below(24),
         kinds: &kinds,
         values: &["a", "b", "ab", "", "c", "ba"][..1 + rng.below(6) as usize],
-        unknown: rng.below(30),
-        lies: rng.below(80),
-        reports: [says, says / 2],
+        unknown_percent: rng.below(30),
+        corrupt_percent: rng.below(80),
+        report_percents: [report_percent, report_percent / 2],
     };
-    load.history(rng)
+    config.generate(rng)
 }
 
 #[test]
-fn the_judge_and_brute_force_agree() {
-    let mut verdicts = [0, 0];
-    for seed in 0..SEEDS {
-        let calls = history(&mut Rng(seed));
-        let expected = has_order(&calls);
-        verdicts[usize::from(expected)] += 1;
-        check(seed, &calls, expected);
+fn checker_agrees_with_brute_force() {
+    let mut verdict_counts = [0, 0];
+    for seed in 0..SEED_COUNT {
+        let calls = random_history(&mut Rng(seed));
+        let expected = has_valid_order(&calls);
+        verdict_counts[usize::from(expected)] += 1;
+        assert_verdict(seed, &calls, expected);
     }
-    let [no, yes] = verdicts;
-    assert!(SEEDS / 5 < no && SEEDS / 5 < yes, "{no} histories are not linearizable and {yes} are");
+
+    // The test is meaningful only if both verdicts are common.
+    let [invalid_count, valid_count] = verdict_counts;
+    assert!(
+        invalid_count > SEED_COUNT / 5 && valid_count > SEED_COUNT / 5,
+        "{invalid_count} histories are not linearizable and {valid_count} are"
+    );
 }
 
-/// The verdict of the judge must be as expected, and its explanation must be right.
-fn check(seed: u64, calls: &[Call], expected: bool) {
+/// Asserts that the checker reaches the expected verdict and that its explanation, if any, is correct.
+fn assert_verdict(seed: u64, calls: &[Call], expected: bool) {
     let verdict = judge(calls).unwrap();
     let is_linearizable = matches!(verdict, Verdict::Linearizable { .. });
     assert_eq!(is_linearizable, expected, "seed {seed}: {verdict:?}\n{calls:#?}");
-    if let Verdict::NotLinearizable(why) = verdict {
-        // The calls of the prefix must fit in their order. And the calls must have no valid order if only the answers
-        // up to the end of the misfit are known.
-        let value = why.prefix.iter().try_fold(None, |value: Option<String>, call| applied(call, value.as_deref()));
-        assert_eq!(value, Some(why.value), "seed {seed}: the last value\n{calls:#?}");
-        let End::Returned(now) = why.misfit.end else { panic!("an answer does not fit") };
-        let until = |call: &Call| match call.end {
-            End::Returned(at) if now < at => Call { end: End::Unknown, ..call.clone() },
+
+    if let Verdict::NotLinearizable(explanation) = verdict {
+        // Replaying the prefix must succeed and end with the reported value.
+        let value =
+            explanation.prefix.iter().try_fold(None, |value: Option<String>, call| apply_call(call, value.as_deref()));
+        assert_eq!(value, Some(explanation.value), "seed {seed}: the last value\n{calls:#?}");
+
+        // The history must already be invalid at the moment when the offending call returns.
+        let End::Returned(now) = explanation.misfit.end else { panic!("an answer does not fit") };
+        let as_of_now = |call: &Call| match call.end {
+            End::Returned(end) if end > now => Call { end: End::Unknown, ..call.clone() },
             _ => call.clone(),
         };
-        let known: Vec<Call> = calls.iter().filter(|call| call.invoke <= now).map(until).collect();
-        assert!(!has_order(&known), "seed {seed}: the calls up to the misfit have an order\n{calls:#?}");
+        let calls_so_far: Vec<Call> = calls.iter().filter(|call| call.invoke <= now).map(as_of_now).collect();
+        assert!(!has_valid_order(&calls_so_far), "seed {seed}: the calls up to the misfit have an order\n{calls:#?}");
     }
 }
 
-const SEEDS: u64 = 30_000;
+const SEED_COUNT: u64 = 30_000;

@@ -1,22 +1,24 @@
-//! Tests the checker on histories with known verdicts, and on small histories that are also checked by trying every
-//! order.
+//! Tests the checker on histories with known verdicts, and compares it with a brute-force search on small random ones.
+//! This file holds the shorthand for building histories.
 
 mod brute_force;
 mod format;
-mod known;
-mod long;
-mod random;
+mod known_verdicts;
+mod long_histories;
+mod many_clients;
+mod random_histories;
 mod revisions;
-mod wide;
 
 use paxos_judge::{Action, Before, Call, End};
 
+/// A call on the key `k`.
 fn call(client: u64, invoke: u64, end: End, action: Action) -> Call {
     Call { client, key: "k".into(), action, invoke, end }
 }
 
-fn ok(client: u64, invoke: u64, at: u64, action: Action) -> Call {
-    call(client, invoke, End::Returned(at), action)
+/// A call on the key `k` that returned successfully.
+fn ok(client: u64, invoke: u64, return_time: u64, action: Action) -> Call {
+    call(client, invoke, End::Returned(return_time), action)
 }
 
 fn get(result: Option<&str>) -> Action {

@@ -1,22 +1,23 @@
-//! The format of a history, `paxos-history/1`: one JSON object per line, in any order.
+//! Reads and writes histories in the `paxos-history/1` format. Each line is a JSON object that describes one call, and
+//! the lines may be in any order.
 //!
 //! ```text
 //! {"client":1,"op":"get|put|cas|delete|append","key":"k","value":"v","expect":null,"invoke_ns":1,"return_ns":2,
 //!  "outcome":"ok|fail|unknown","result":null,"swapped":true,"existed":true,"has_prev":false}
 //! ```
 //!
-//! - `value`: the value that a put or cas writes, or the text that an append adds.
+//! - `value`: the value that a put or cas (compare-and-swap) writes, or the text that an append adds.
 //! - `expect`: the value that a cas expects. `null` means that the key must be absent.
 //! - `swapped`: whether a cas found the expected value.
-//! - `result`: the value that a get found. `null` means that the key was absent. For all other operations, this is the
-//!   old value, and it counts only if `has_prev` is true.
-//! - `existed`: whether there was an old value. `null` means that this is not known.
+//! - `result`: the value that a get returned. `null` means that the key was absent. For all other operations, this is
+//!   the previous value, and it is ignored unless `has_prev` is true.
+//! - `existed`: whether the key existed before the operation. `null` means unknown.
 //!
-//! A field that does not apply can be missing, and so can `return_ns` if the outcome is unknown. These fields can also
-//! be null, except `has_prev`. Empty lines are skipped.
+//! Fields that don't apply may be omitted, as may `return_ns` if the outcome is unknown. Except for `has_prev`, they
+//! may also be null. Empty lines are skipped.
 //!
-//! A get with the outcome `ok` that has a `value` but no `result` is refused. Its writer has probably put the found
-//! value into the wrong field. Without this rule, the get would count as a read of an absent key.
+//! A get with the outcome `ok` is rejected if it has a `value` but no `result`, because the recorder has probably put
+//! the result in the wrong field. Without this rule, the line would be treated as a read of an absent key.
 
 use std::io::{self, BufRead, Write};
 
@@ -28,24 +29,24 @@ use crate::{
     call::{Action, Before},
 };
 
-/// Reads a history.
+/// Reads a history in the `paxos-history/1` format.
 ///
 /// # Errors
 ///
-/// If a line cannot be read, has another format, or is incomplete. The error contains the line number.
+/// Returns an error with the line number if a line cannot be read, is malformed, or is missing a required field.
 pub fn read_history(source: impl BufRead) -> Result<Vec<Call>, LineError> {
     let mut calls = Vec::new();
-    for text in json_lines(source) {
-        let (line, text) = text?;
-        let wrong = |what: String| LineError { line, what };
-        let line: Line = parsed(&text).map_err(wrong)?;
-        calls.push(line.try_into().map_err(wrong)?);
+    for numbered_line in json_lines(source) {
+        let (line_number, text) = numbered_line?;
+        let line_error = |reason: String| LineError { line: line_number, what: reason };
+        let line: Line = parse_json_line(&text).map_err(line_error)?;
+        calls.push(line.try_into().map_err(line_error)?);
     }
     Ok(calls)
 }
 
-/// Parses the JSON object of a line. The error has no line number, because only the caller knows it.
-pub(crate) fn parsed<T: DeserializeOwned>(line: &[u8]) -> Result<T, String> {
+/// Parses a line that contains one JSON object. The caller adds the line number to the error.
+pub(crate) fn parse_json_line<T: DeserializeOwned>(line: &[u8]) -> Result<T, String> {
     let text = utf8(line).map_err(|error| error.what)?;
     if text.starts_with('[') {
         return Err(json_problem(line, "invalid type: list"));
@@ -53,11 +54,11 @@ pub(crate) fn parsed<T: DeserializeOwned>(line: &[u8]) -> Result<T, String> {
     serde_json::from_str(text).map_err(|error| json_problem(line, error))
 }
 
-/// Writes a history.
+/// Writes a history in the `paxos-history/1` format.
 ///
 /// # Errors
 ///
-/// If `target` cannot be written.
+/// Returns an error if writing to `target` fails.
 pub fn write_history<'a>(calls: impl IntoIterator<Item = &'a Call>, target: &mut impl Write) -> io::Result<()> {
     for call in calls {
         serde_json::to_writer(&mut *target, &Line::from(call))?;
@@ -66,7 +67,7 @@ pub fn write_history<'a>(calls: impl IntoIterator<Item = &'a Call>, target: &mut
     Ok(())
 }
 
-/// The JSON object of one line.
+/// A [`Call`] as it appears in a history file. The module documentation describes the fields.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Line {
@@ -112,6 +113,7 @@ impl TryFrom<Line> for Call {
         if matches!((op, outcome), (Op::Get, Outcome::Ok)) && value.is_some() && result.is_none() {
             return Err("`result` is missing: a get must report what it read in `result`, not in `value`".to_owned());
         }
+
         let before = Before { existed, value: has_prev.then(|| result.clone()) };
         let value = value.ok_or("`value` is missing");
         let action = match op {
@@ -120,19 +122,24 @@ impl TryFrom<Line> for Call {
             Op::Delete => Action::Delete { before },
             Op::Append => Action::Append { suffix: value?, before },
             Op::Cas => {
-                let said = swapped.or((outcome != Outcome::Ok).then_some(false));
-                let swapped = said.ok_or("`swapped` is missing: it is required for a cas whose outcome is `ok`")?;
+                let swapped_or_default = swapped.or((outcome != Outcome::Ok).then_some(false));
+                let swapped =
+                    swapped_or_default.ok_or("`swapped` is missing: it is required for a cas whose outcome is `ok`")?;
                 Action::CompareAndSwap { expect, value: value?, swapped, before }
             }
         };
-        let returned = return_ns.ok_or("`return_ns` is missing: it is required unless the outcome is `unknown`");
+
+        let return_time = return_ns.ok_or("`return_ns` is missing: it is required unless the outcome is `unknown`");
         let end = match outcome {
-            Outcome::Ok => End::Returned(returned?),
-            Outcome::Fail => End::Failed(returned?),
+            Outcome::Ok => End::Returned(return_time?),
+            Outcome::Fail => End::Failed(return_time?),
             Outcome::Unknown => End::Unknown,
         };
+
         match end {
-            End::Returned(at) | End::Failed(at) if at < invoke_ns => Err("`return_ns` is before `invoke_ns`".into()),
+            End::Returned(time) | End::Failed(time) if time < invoke_ns => {
+                Err("`return_ns` is before `invoke_ns`".into())
+            }
             end => Ok(Self { client, key, action, invoke: invoke_ns, end }),
         }
     }
@@ -141,10 +148,11 @@ impl TryFrom<Line> for Call {
 impl From<&Call> for Line {
     fn from(call: &Call) -> Self {
         let (return_ns, outcome) = match call.end {
-            End::Returned(at) => (Some(at), Outcome::Ok),
-            End::Failed(at) => (Some(at), Outcome::Fail),
+            End::Returned(time) => (Some(time), Outcome::Ok),
+            End::Failed(time) => (Some(time), Outcome::Fail),
             End::Unknown => (None, Outcome::Unknown),
         };
+
         let (op, value, expect, swapped, before) = match &call.action {
             Action::Get { .. } => (Op::Get, None, None, None, None),
             Action::Put { value, before } => (Op::Put, Some(value), None, None, Some(before)),
@@ -154,12 +162,14 @@ impl From<&Call> for Line {
                 (Op::Cas, Some(value), expect.as_ref(), Some(*swapped), Some(before))
             }
         };
-        let previous = before.and_then(|before| before.value.clone());
-        let has_prev = previous.is_some();
+
+        let previous_value = before.and_then(|before| before.value.clone());
+        let has_prev = previous_value.is_some();
         let result = match &call.action {
             Action::Get { result } => result.clone(),
-            _ => previous.flatten(),
+            _ => previous_value.flatten(),
         };
+
         Self {
             client: call.client,
             op,
