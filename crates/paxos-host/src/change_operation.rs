@@ -236,7 +236,7 @@ impl MovePlanner {
 
     /// Plans the move, or returns `None` once it is done.
     ///
-    /// A report can contain addresses that aren't in the log yet, so matching addresses prove nothing. The move is done
+    /// A report can contain addresses that aren't in the log, so matching addresses prove nothing. The move is done
     /// only when the members are exactly the ones that were last planned.
     ///
     /// # Errors

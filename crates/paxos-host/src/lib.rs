@@ -21,8 +21,8 @@
 //! | Which cluster should a client or tool trust? | [`trust`] |
 //! | Which node should a client try next? | [`leader_search`] |
 //!
-//! For example, a node started with `--new-cluster` and an empty log doesn't count as new if it already has a file of
-//! known nodes:
+//! For example, a node started with `--new-cluster` and an empty log doesn't count as new if it already has a
+//! `known-nodes` file:
 //!
 //! ```toml
 //! [dependencies]

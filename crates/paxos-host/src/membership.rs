@@ -1,6 +1,6 @@
 //! Decides what a running node does when the membership changes, and which addresses it reports to clients.
 //!
-//! # How to drive it
+//! # Usage
 //!
 //! 1. Create a [`MembershipTracker`] each time the node starts. After each batch of the process, call
 //!    [`MembershipTracker::update`] and perform the [`Tasks`] that it returns.
@@ -43,7 +43,8 @@ type ConfigurationVersion = (u64, Slot, bool);
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use]
 pub struct Tasks {
-    /// Whether the node must call [`members_have_changed`](crate::peers::Known::members_have_changed).
+    /// Whether the configuration in use has changed. If so, the node must call
+    /// [`KnownIds::on_membership_change`](crate::peers::KnownIds::on_membership_change).
     pub has_changed: bool,
     /// A newly chosen configuration, which the node must write to the `members` file.
     pub to_store: Option<Configuration>,

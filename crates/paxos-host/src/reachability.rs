@@ -6,7 +6,7 @@
 //! moves, the voters call that member. A node that no voter is connected to counts as down and doesn't block the
 //! change, so that a dead voter can be replaced.
 //!
-//! # How to drive it
+//! # Usage
 //!
 //! Throughout this module, `connected` is the set of peers to which the node has an outgoing connection.
 //!
@@ -61,6 +61,7 @@ pub type MisaddressedNodes = BTreeMap<NodeId, String>;
 pub struct CallResults {
     /// The peers to which the node is connected, at any address.
     linked: NodeSet,
+    /// The members whose test calls failed.
     failed: BTreeMap<NodeId, Failure>,
     /// Whether the new addresses would make the node [take itself for a copy](Roster::is_elsewhere).
     would_be_elsewhere: bool,

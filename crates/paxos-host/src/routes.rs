@@ -8,7 +8,7 @@
 //! yet. For that reason, it accepts connections from any peer in its cluster, and replies at the address that the peer
 //! claims.
 //!
-//! # How to drive it
+//! # Usage
 //!
 //! Create a [`Roster`] each time the node starts. [`membership`](crate::membership) and the handshakes in
 //! [`peers`](crate::peers) update it. Connect to each of the [`Roster::peers`] at its [`Roster::addresses_to_try`].
@@ -112,8 +112,7 @@ impl<A: Address> Roster<A> {
         }
     }
 
-    /// Names the `peers` that are known to be running. For its first few seconds, a node without data connects only to
-    /// them.
+    /// Makes a node without data connect only to `peers`, which are known to be running, for its first few seconds.
     ///
     /// Such a node takes its cluster ID from the first peer that it reaches, and a dead member's address may by now
     /// belong to another cluster.
@@ -160,7 +159,7 @@ impl<A: Address> Roster<A> {
     }
 
     /// Returns the address of `node` to give to clients, which is normally the one in the log. If the log has none, or
-    /// if this node [is elsewhere](Self::is_elsewhere), it is the address that this node uses itself.
+    /// if this node [is elsewhere](Self::is_elsewhere), it is the address at which this node connects to `node`.
     pub fn published_address(&self, node: NodeId) -> Option<A> {
         self.log_address(node).cloned().or_else(|| self.address(node))
     }
@@ -173,8 +172,8 @@ impl<A: Address> Roster<A> {
         self.address(node).filter(|address| !address.is_unspecified()).or_else(|| self.published_address(node))
     }
 
-    /// Whether this node seems to run somewhere other than where its log says: a configured address contradicts the log
-    /// for some member, and agrees with it for none.
+    /// Whether this node seems to run somewhere other than where its log says: at least one configured address differs
+    /// from the one in the log, and none matches.
     ///
     /// The node may then be part of a copy of the cluster, which no handshake can distinguish from the original, so it
     /// ignores the addresses in the log.
@@ -235,6 +234,7 @@ impl<A: Address> Roster<A> {
         self.removed.contains(self.node)
     }
 
+    /// Whether `peer` was passed to [`call_first`](Self::call_first). True for every peer if none is preferred.
     pub(crate) fn is_called_first(&self, peer: NodeId) -> bool {
         self.preferred_peers.is_empty() || self.preferred_peers.contains(peer)
     }

@@ -60,7 +60,7 @@ impl TrustedCluster {
             return claims.first().map(Self::from_claim);
         }
 
-        // The founding members of a new cluster have no mark in common until they have connected to each other.
+        // The initial members of a new cluster have no mark in common until they have connected to each other.
         let may_be_one_cluster = ids.iter().all(|id| ids.iter().all(|other| id.may_be_same_cluster(other)));
         majority_cluster(&ids, ids.len()).or_else(|| {
             may_be_one_cluster
@@ -84,8 +84,8 @@ impl TrustedCluster {
 
     /// Explains why [`choose_initial`](Self::choose_initial) found no cluster even though some nodes responded.
     fn tie_error(claims: &[ClusterClaim]) -> String {
-        let seeds: BTreeSet<_> = claims.iter().filter_map(|claim| claim.marks()?.backup_mark()).collect();
-        let origins: String = seeds.iter().map(|seed| format!("; one was restored from the backup {seed}")).collect();
+        let backups: BTreeSet<_> = claims.iter().filter_map(|claim| claim.marks()?.backup_mark()).collect();
+        let origins: String = backups.iter().map(|mark| format!("; one was restored from the backup {mark}")).collect();
         format!("the addresses belong to different clusters{origins}. Specify the addresses of only one cluster")
     }
 

@@ -161,8 +161,8 @@ impl<A: Address, D: DataDirectory> Handshake<'_, A, D> {
             ids.check_peer(&contact, &mut self.notices)?;
         }
 
-        // The removal check comes after the identity check because a removed node stops, and a node from another
-        // cluster with the same name must not.
+        // Check for removal only after the data IDs and the cluster ID. A node stops when it is told that it has been
+        // removed, and that must not happen to a node from another cluster with the same name.
         if let Some(roster) = &self.roster {
             roster.check_peer(peer, info.supports_membership_changes).map_err(HandshakeError::Rejected)?;
         }

@@ -208,8 +208,9 @@ impl PastTracker {
         self.newest_entry
     }
 
-    /// Returns something that `testimony` proves but this node is missing, given that its past at startup was
-    /// `own_past`. `proved_past` is updated before a message is sent, so it is never older than the testimony.
+    /// Looks for something that this node has stored according to `testimony`, but that is missing from its data.
+    /// `own_past` is its past at startup. `proved_past` is updated before a message is sent, so it is never older than
+    /// the testimony.
     fn find_missing(&self, own_past: Past, peer: NodeId, testimony: &Testimony) -> Option<MissingPast> {
         let current_past = if self.contacted_peers.is_empty() { own_past } else { own_past.merge(self.proved_past) };
 
@@ -227,8 +228,8 @@ impl Testimony {
     }
 
     /// Restores the [`entries`](Self::entries) of a deserialised testimony.
-    pub fn with_entries(self, [own_entry, heard]: TestimonyEntries) -> Self {
-        Self { own: with_entry(self.own, own_entry), heard: with_entry(self.heard, heard), ..self }
+    pub fn with_entries(self, [own_entry, heard_entry]: TestimonyEntries) -> Self {
+        Self { own: with_entry(self.own, own_entry), heard: with_entry(self.heard, heard_entry), ..self }
     }
 }
 

@@ -44,7 +44,8 @@ pub fn is_settled(verdict: Verdict, request_age: Duration) -> bool {
 
 /// Records when slots were chosen, as far as this node knows.
 pub(super) struct Timeline {
-    /// Oldest first. An entry `(time, end)` means that more slots were chosen after `time`, up to but excluding `end`.
+    /// An entry `(time, end)` means that more slots were chosen after `time`, up to but excluding `end`. The entries
+    /// are in chronological order.
     entries: VecDeque<(Duration, Slot)>,
     /// When this node last heard which slots are chosen.
     pub(super) updated_at: Duration,
@@ -86,7 +87,7 @@ pub(super) struct LagTracker {
     /// When the measurement started.
     started_at: Duration,
     last_report_at: Duration,
-    /// The latest time for which the node has every slot that was chosen by then.
+    /// The node has every slot that had been chosen by this time. `None` if it hasn't caught up yet.
     up_to_date_at: Option<Duration>,
 }
 

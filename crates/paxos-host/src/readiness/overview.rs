@@ -9,7 +9,8 @@ use super::report::{Obstacle, Readiness};
 /// The report of each node that responded.
 pub type Reports = BTreeMap<NodeId, Readiness>;
 
-/// Returns a leader that has a quorum, if there is one. If there are several, `newest` is preferred.
+/// Returns a leader that has a quorum, if there is one. If there are several, prefers `newest`, the one with the
+/// highest ballot.
 pub fn working_leader(reports: &Reports, newest: Option<NodeId>) -> Option<NodeId> {
     let is_working =
         |node: &NodeId| reports.get(node).is_some_and(|report| report.leads() && report.obstacle.is_none());

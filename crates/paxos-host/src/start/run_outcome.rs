@@ -25,8 +25,8 @@ pub enum NextAction {
     Exit,
     /// Exit with this error.
     Refuse(Refusal),
-    /// Write this text to a marker file, because a service manager would otherwise restart the node immediately. Then
-    /// exit with [`Refusal::SecondCluster`].
+    /// Write this text to a marker file, then exit with [`Refusal::SecondCluster`]. A service manager would restart the
+    /// node immediately, so the marker makes later starts refuse to run too.
     MarkSecondCluster(String),
     /// Log this explanation, call [`note_loss`](super::StepResults::note_loss) and restart.
     Recover(String),
