@@ -10,12 +10,12 @@
 //! documentation, and the mutants are in `paxos-mutants`:
 //!
 //! - Rule 1 (a vote waits for all earlier records): [`a_driver_keeps_the_order`], which can also test your own driver;
-//!   the tests of `drive.rs` in `paxos-node`; `repeated_prepare.script` in `paxos-basic`; and mutants B1 and B2.
+//!   `drive/tests.rs` in `paxos-node`; `repeated_prepare.script` in `paxos-basic`; and mutants B1 and B2.
 //! - Rule 2 (unique numbers are recorded first): `no_ballot_is_used_twice_across_restarts` in `paxos-proposer`, and
 //!   mutant M6b.
-//! - Rules 3, 5 and 6 (messages to self, batching and storage errors): the tests of `drive.rs`, and the `paxos-node`
-//!   tests that use a failing disk.
-//! - Rule 4 (timers are only names): the tests of `clock.rs` in `paxos-node`.
+//! - Rules 3, 5 and 6 (messages to self, batching and storage errors): `drive/tests.rs` in `paxos-node`, and that
+//!   crate's tests that use a failing disk.
+//! - Rule 4 (timers are only names): the unit tests in `paxos-node`'s `clock.rs`.
 //! - Rule 7 (a process never returns an error): the roles' tests, which try every message in every state.
 
 mod checkpoint;

@@ -127,8 +127,8 @@ impl Invariant {
             Self::Agreement => {
                 // Chosen values are sorted by slot, so it is enough to compare neighbours.
                 let all_chosen = || chosen_values(history, votes, quorums);
-                let mut neighbours = all_chosen().zip(all_chosen().skip(1));
-                neighbours.all(|((slot, _, value), (next_slot, _, next_value))| slot != next_slot || value == next_value)
+                let mut pairs = all_chosen().zip(all_chosen().skip(1));
+                pairs.all(|((slot, _, value), (next_slot, _, next_value))| slot != next_slot || value == next_value)
                     // An owner's commit is a decision in itself, even if the owner miscounted the votes.
                     && (!history.voters.slots_have_owners || learned.windows(2).all(|pair| pair[0].0 != pair[1].0))
                     && history.graph.has_unique_commits(range)
@@ -285,8 +285,10 @@ mod tests {
             &after_choosing_a(&[(3, proposed(0, 2, 'a')), (1, voted(0, 2, 'a')), (3, voted(0, 2, 'a'))]),
             &[],
         );
-        assert_violations(&after_choosing_a(&[(1, voted(1, 2, 'b')), (2, voted(1, 2, 'b'))]), &[]); // another slot is a separate decision
-        assert_violations(&after_choosing_a(&[(1, voted(0, 2, 'b'))]), &[]); // one vote chooses nothing, and no proposal is recorded
+        // Another slot is a separate decision.
+        assert_violations(&after_choosing_a(&[(1, voted(1, 2, 'b')), (2, voted(1, 2, 'b'))]), &[]);
+        // A single vote chooses nothing, and no proposal has been recorded.
+        assert_violations(&after_choosing_a(&[(1, voted(0, 2, 'b'))]), &[]);
 
         // Each invariant in turn, along with similar histories that are legal.
         assert_violations(&after_choosing_a(&[(1, voted(0, 2, 'b')), (3, voted(0, 2, 'b'))]), &[Agreement]);

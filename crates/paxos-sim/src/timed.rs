@@ -12,7 +12,7 @@
 //! A run has two phases:
 //!
 //! 1. Faults are injected. The seed selects [`Conditions`], which determine the kinds of faults and their rates. On
-//!    average, a seed disables more than half of the kinds (swarm testing; Groce and others, ISSTA 2012).
+//!    average, a seed disables more than half of the kinds (swarm testing; Groce et al., ISSTA 2012).
 //! 2. All faults end, and the cluster must make progress within [`Limits::healing`] of virtual time. Earlier faults may
 //!    delay its progress, but must not prevent it.
 //!

@@ -124,7 +124,7 @@ impl<W: Write> Trace<W> {
             None => _ = self.written_events.insert(key, event.clone()),
             Some(_) if kind == "chosen" => return, // a restarted learner has relearned the value
             Some(original) if kind == "1b" && *original != event => {
-                if report_same_votes(original, &event) {
+                if have_same_votes(original, &event) {
                     return;
                 }
                 // This promise reports different votes from the first one. The specification forbids that, so the trace
@@ -207,7 +207,7 @@ fn event_key(event: &Json) -> String {
 /// Whether two promises for the same ballot report the same votes in the slots that both cover. They can cover
 /// different slots, because in between the acceptor may have learned that more slots are chosen, or forgotten that in a
 /// restart.
-fn report_same_votes(first: &Json, second: &Json) -> bool {
+fn have_same_votes(first: &Json, second: &Json) -> bool {
     let first_shared_slot = first["from"].as_u64().max(second["from"].as_u64());
     let shared_votes = |promise: &Json| -> Vec<Json> {
         let votes = promise["votes"].as_array().into_iter().flatten();

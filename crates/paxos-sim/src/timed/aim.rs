@@ -27,9 +27,9 @@ pub enum Aim {
     /// that node or the whole cluster loses power. In a protocol without a leader, the target is the node that proposed
     /// last, or else any node.
     PowerCut,
-    /// Messages to the leader are held back, and shortly afterwards its outgoing messages are lost as well. The held
-    /// messages arrive just after its successor gets a slot chosen, so the old leader receives replies from the time
-    /// when it really was the leader.
+    /// Messages to the leader are held back, and shortly afterwards its outgoing links are cut. The held messages
+    /// arrive just after its successor gets a slot chosen, so the old leader receives replies from the time when it
+    /// really was the leader.
     HeldAnswers,
     /// The disks of several nodes stop completing syncs for up to a few seconds, as can happen on shared storage. The
     /// stall often affects all nodes, all nodes except the leader, or only the leader.

@@ -174,7 +174,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
             return inbox.len();
         }
 
-        // Split the inbox into the events that may run now and those that have to wait.
+        // Split the inbox into the events that may run now and those that have to wait. An input may run only if it was
+        // collected before the node last read its clock.
         let mut batch = VecDeque::new();
         let mut postponed = VecDeque::new();
         let mut remaining_timers = timer_count;

@@ -40,46 +40,51 @@ macro_rules! kinds {
 
 kinds! {
     Lost, "messages lost", "A message was lost.";
-    Copied, "messages twice", "A message arrived and a copy stayed in flight.";
-    Late, "messages very late", "A message took much longer than others, so later messages overtook it.";
-    Isolated, "one node cut off", "All links of a node were cut.";
-    OneWay, "one direction cut", "A node could send messages and not receive any, or receive messages and not send any.";
-    Halves, "two sides", "The cluster was split into two parts.";
-    Bridge, "two sides and a bridge", "The cluster was split into two parts, but one node could still reach both.";
-    Chain, "a chain", "Each node could only reach its neighbours in a line.";
-    Ring, "a ring", "Each node could only reach its neighbours in a ring. With three nodes, only in one direction.";
-    Flapped, "flapping links", "A link was cut and restored many times.";
-    Clogged, "clogged links", "The messages on a link waited, and then all of them arrived.";
-    Swizzled, "swizzle-clogs", "The links of some nodes were blocked one after the other, and restored in another order.";
-    Paused, "pauses", "A node was paused for a while, without noticing it.";
-    Slowed, "slow nodes", "Each step of a node took a long time for a while.";
-    Drifted, "clocks that drift", "A node's clock ran too fast or too slow in a run.";
+    Copied, "messages twice", "A message was duplicated: it was delivered, and a copy stayed in flight.";
+    Late, "messages very late", "A message was delayed for much longer than usual, so later messages overtook it.";
+    Isolated, "one node cut off", "A node was isolated by cutting all its links.";
+    OneWay, "one direction cut", "A node could send messages but not receive them, or the other way round.";
+    Halves, "two sides", "The cluster was partitioned into two sides.";
+    Bridge, "two sides and a bridge",
+        "The cluster was partitioned into two sides, but one node could still reach both.";
+    Chain, "a chain", "The nodes formed a chain in which each could reach only its neighbours.";
+    Ring, "a ring",
+        "The nodes formed a ring in which each could reach only its neighbours. A ring of three is one-way.";
+    Flapped, "flapping links", "A link was repeatedly cut and restored.";
+    Clogged, "clogged links", "Links held their messages back for a while, and then delivered them all at once.";
+    Swizzled, "swizzle-clogs", "Some nodes' links were clogged one after another and unclogged in a different order.";
+    Paused, "pauses", "A node was paused for a while without noticing.";
+    Slowed, "slow nodes", "A node took longer over each step for a while.";
+    Drifted, "clocks that drift", "The nodes' clocks ran too fast or too slow. This is counted once per run.";
     TimerLate, "timers late", "A timer fired late.";
     Crashed, "crashes", "A node crashed.";
-    AtBoundary, "crashes between effects", "A node crashed right after a step: its questions have left, its records are not stable, and its votes wait.";
+    AtBoundary, "crashes between effects",
+        "A node crashed right after a step, once its requests had been sent but before its records were durable. \
+         The votes that were waiting for those records were lost.";
     AllCrashed, "all crashed at once", "All nodes crashed at once.";
-    Looped, "restart loops", "A node crashed again soon after its restart.";
-    SyncFailed, "failed syncs", "A sync failed, and the process ended.";
-    DiskFull, "full disks", "The disk was full, and the process ended.";
-    Kept, "unsynced records kept", "A crash found unsynced records on the disk.";
-    Torn, "torn writes", "A crash interrupted a write inside a record.";
-    Zeroed, "zero-filled tails", "A crash left zeros in the place of unsynced records.";
-    Hole, "holes in a write", "After a crash, a later part of a write was on disk, but not an earlier one.";
-    Flipped, "flipped bits", "A bit of a synced record changed on disk.";
-    Misdirected, "misdirected blocks", "A block was written in the place of another one.";
-    Truncated, "logs cut to nothing", "A log lost nearly all of its bytes.";
-    CutShort, "logs cut short", "A log lost its end, including records that its note covers.";
-    Refused, "logs refused", "A log could not be opened when its node restarted.";
-    Replaced, "disks replaced", "A node restarted with an empty disk, and knew this.";
-    Recovered, "recoveries", "A log was opened again, and its records were read.";
-    Checkpoint, "checkpoints", "A log was replaced by a shorter one.";
+    Looped, "restart loops", "A node crashed again soon after restarting.";
+    SyncFailed, "failed syncs", "A sync failed, which terminated the process.";
+    DiskFull, "full disks", "A disk ran out of space, which terminated the process.";
+    Kept, "unsynced records kept", "Some unsynced records survived a crash.";
+    Torn, "torn writes", "A crash interrupted a write in the middle of a record.";
+    Zeroed, "zero-filled tails", "A crash left zeros in place of unsynced records.";
+    Hole, "holes in a write", "A crash left the later part of a write on disk, but not an earlier part.";
+    Flipped, "flipped bits", "A bit of synced data was flipped on disk.";
+    Misdirected, "misdirected blocks", "A block of the log was overwritten with another one.";
+    Truncated, "logs cut to nothing", "A log was truncated to a few bytes.";
+    CutShort, "logs cut short",
+        "A log was truncated, losing records that it contained when it was last opened or replaced.";
+    Refused, "logs refused", "Recovery rejected a damaged log, so its node couldn't restart from it.";
+    Replaced, "disks replaced", "A node restarted with an empty disk, knowing that it had lost its data.";
+    Recovered, "recoveries", "A log was reopened after a crash, and its records were read back.";
+    Checkpoint, "checkpoints", "A log was replaced with a checkpoint.";
     Opened, "ballots opened", "A proposer opened a ballot.";
     Promised, "promises", "An acceptor promised a ballot.";
     Proposed, "proposals", "An elected proposer proposed a value.";
     Voted, "votes", "An acceptor voted.";
     Learned, "values learned", "A learner reported a chosen value.";
     Installed, "snapshots taken over", "A learner installed a snapshot.";
-    Answered, "reads answered", "A node reported that a read may be answered.";
+    Answered, "reads answered", "A node reported that a read may be served.";
 }
 
 impl Kind {

@@ -88,7 +88,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
 
         let members = setting.quorums.members();
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let has_rule = members.iter().next().is_some_and(|id| system.make(id).without_memory(0).is_some());
+        let has_recovery_rule = members.iter().next().is_some_and(|id| system.make(id).without_memory(0).is_some());
         let mut counts = Counts::new();
         let drift = conditions.drift;
         if drift > 0 {
@@ -154,7 +154,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             steps: Vec::new(),
             counts,
             observed: Observations::new(),
-            has_recovery_rule: has_rule,
+            has_recovery_rule,
             lost_disks: 0,
             returned_node: None,
             held_messages: None,

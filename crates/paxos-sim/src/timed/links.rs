@@ -114,8 +114,8 @@ impl<M> Links<M> {
         now < self.links[from * self.nodes.len() + to].cut_until
     }
 
-    /// Queues a message. Returns any messages that are dropped, either because the backlog is full or because the same
-    /// data is already queued.
+    /// Queues a message. Returns any messages that the [`Backlog`] drops, for example because it is full or because the
+    /// same data is already queued.
     pub(super) fn push(&mut self, from: usize, to: usize, waiting: Waiting<M>) -> Vec<M> {
         let mut lost = Vec::new();
         let duplicate = self.link_mut(from, to).backlog.push(waiting, |message| lost.push(message));

@@ -37,7 +37,7 @@ pub struct Storage {
     /// Opens a log from the bytes found on disk, and returns the new log and its records.
     pub reopen: Reopen,
     /// Whether a process exits when a sync fails. If false, it keeps running although its disk is missing data, because
-    /// the operating system marks the pages as written even after a failed sync (Rebello and others, *Can Applications
+    /// the operating system marks the pages as written even after a failed sync (Rebello et al., *Can Applications
     /// Recover from fsync Failures?*, ATC 2020).
     pub ends_with_its_disk: bool,
     /// Whether the directory is synced after a new log replaces the old one. If false, a crash can bring the old log

@@ -124,6 +124,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             "a sync releases the votes that it covers"
         );
 
+        // If votes missed this sync, wake the node when the writer's pause before the next one ends.
         if let Some(end_of_pause) = node.writer.next_wakeup(now)
             && node.writer.waiting_votes() > 0
         {
@@ -203,7 +204,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.nodes[position].is_idle_sync_scheduled = false;
         let is_paused = self.now < self.nodes[position].paused_until;
         match self.idle_sync_time(position).filter(|_| !is_paused) {
-            // The node is busy or paused, or has nothing to sync.
+            // The node has nothing to sync, or it is busy or paused and will call `continue_or_idle` later.
             None => {}
             // These records are newer, so they have to wait longer.
             Some(at) if self.now < at => self.continue_or_idle(position),

@@ -66,7 +66,7 @@ fn minimised_run_still_fails_and_needs_every_choice() {
         assert_minimal(seed, invariant, &minimal.path);
         minimise_within_len += minimal.path.len();
 
-        // Without any effort to spend, the path stays as it is.
+        // With a budget of zero, the path stays as it is.
         let unchanged = minimise_within(&split_brain_world(), invariant, &path, 0, &mut |_| true);
         assert_eq!((unchanged.is_least, unchanged.path.len()), (false, path.len()));
 
