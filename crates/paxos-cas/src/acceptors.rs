@@ -88,8 +88,8 @@ impl<K: Value, R: Value> Acceptors<K, R> {
         let mut effects = single::Effects::new();
         acceptor.step(Event::Receive { from, message: request }, &mut effects);
 
-        let has_voted = !effects.sends_after_sync.is_empty();
-        if has_voted && let Some(ballot) = next {
+        let is_granted = !effects.sends_after_sync.is_empty();
+        if is_granted && let Some(ballot) = next {
             // This `Accept` doubles as the next `Prepare` (§2.2.1). No `Promise` is sent, because the proposer already
             // knows the vote that it would report. All that matters is that the promise is written to disk along with
             // the vote.

@@ -1,9 +1,8 @@
 //! Summarises what a node has stored on disk as a [`Past`], which drivers compare to detect a node that is running on
 //! an old copy of its data.
 //!
-//! Each register has its own ballots, but a [`Past`] holds only one. We use the highest promise or vote across all
-//! registers, including removed ones. As a result, a vote that is missing from a register with lower ballots goes
-//! undetected.
+//! Each register has its own ballots, but a [`Past`] holds only one: the highest promise or vote across all registers,
+//! including removed ones. As a result, a vote that is missing from a register with lower ballots goes undetected.
 
 use paxos_acceptor::single::Acceptor;
 use paxos_messages::{Ballot, Slot};

@@ -56,7 +56,7 @@
 //! - `failure_detector.rs` detects unresponsive nodes.
 //! - `learning.rs` manages the chosen values and their records.
 //! - `reads.rs` implements reads.
-//! - `past.rs` provides the numbers that nodes use to detect an outdated copy of their data.
+//! - `past.rs` summarises what a node has stored, so that a node running on an old copy of its data can be detected.
 //!
 //! The learner is the same as in `paxos-multi`, including its snapshots and its transfer of missing slots.
 //!
@@ -86,7 +86,7 @@
 //! for event in [Event::Start, Event::Request(Request::Propose("red")), Event::Request(Request::Propose("green"))] {
 //!     replica.step(event, &mut out);
 //!     while !(out.sends.is_empty() && out.sends_after_sync.is_empty()) {
-//!         let mut now = std::mem::take(&mut out.sends); // these messages may leave at once
+//!         let mut now = std::mem::take(&mut out.sends); // these messages can be sent immediately
 //!         out.records.clear(); // a real driver writes and syncs the records here ...
 //!         now.append(&mut out.sends_after_sync); // ... and only then sends the votes
 //!         for sent in now {

@@ -101,8 +101,8 @@ pub enum Record<V> {
     /// All slots below this one are chosen. Each slot's value is in an earlier record, either as a value that this node
     /// learned or as its latest vote in that slot.
     Chosen(Slot),
-    /// The value chosen in the next slot of the log. It is recorded only if it differs from this node's latest vote in
-    /// that slot.
+    /// The value chosen in the next slot of the log. Except in a checkpoint, it is recorded only if it isn't the value
+    /// of this node's latest vote in that slot.
     Learned(Slot, Entry<V>),
     /// One chunk of a snapshot. After the last chunk, the snapshot replaces all slots below its `upto`.
     Snapshot(SnapshotPart),

@@ -195,8 +195,8 @@ impl Detector {
         self.may_vote_without(NodeSet::EMPTY)
     }
 
-    /// Like [`may_vote`](Self::may_vote), but ignores the nodes in `without_lease`, which the protocol knows no longer
-    /// hold a lease.
+    /// Like [`may_vote`](Self::may_vote), but ignores the nodes in `without_lease`. The protocol must know that they no
+    /// longer hold a lease.
     #[must_use]
     pub fn may_vote_without(&self, without_lease: NodeSet) -> bool {
         !self.started && self.followed.is_subset(without_lease)

@@ -14,7 +14,8 @@ use paxos_process::{MissingPast, NodeId, Past};
 use crate::{Command, Content, Deps, Message, Replica, Report};
 
 impl<C: Command> Replica<C> {
-    /// Returns what this node knows `node` to have stored. For a peer, that is only the highest command it proposed.
+    /// Returns what this node knows `node` to have stored. For a peer, that is only the highest of the peer's
+    /// commands that this node has seen.
     pub(crate) fn past_of(&self, node: NodeId) -> Past {
         let proposed = Past::proposed(self.keys.highest_seen.of(node));
         if node != self.id {
@@ -93,7 +94,7 @@ impl<C: Command> Message<C> {
             | Self::AcceptOk { id, .. }
             | Self::RecoverOk { id, .. }
             | Self::ValidateOk { id, .. } => Past::answered(id.number),
-            Self::Heartbeat { committed: commands, .. } => committed_past(commands),
+            Self::Heartbeat { committed, .. } => committed_past(committed),
             // These messages either don't always wait for a sync or prove nothing that a heartbeat doesn't.
             Self::Accept { .. }
             | Self::Commit { .. }

@@ -86,7 +86,8 @@ impl<C: Command> LocalCommands<C> {
         self.queues.entry(key).or_default()
     }
 
-    /// Frees a place in the pipeline for `key`, so that the next queued command can start.
+    /// Called when one of this node's commands on `key` is no longer open, which frees a place in the pipeline. Marks
+    /// the key as ready if another command is queued on it.
     pub(crate) fn release(&mut self, key: Option<C::Key>) {
         if self.queues.contains_key(&key) {
             self.ready_keys.push(key);

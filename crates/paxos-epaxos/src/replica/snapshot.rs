@@ -180,7 +180,7 @@ impl<C: Command> Replica<C> {
         self.transfers.pending_pages.push(page);
         let Some((executed_prefix, global_numbers)) = end else { return };
 
-        // Everything that the sender had seen now counts as seen here too.
+        // The commands that the snapshot lists as seen now count as seen here too.
         let pages = self.transfers.pending_pages.iter();
         let key_numbers = pages.flat_map(|page| &page.keys).map(|(_, cell)| &cell.numbers);
         for deps in key_numbers.chain([&global_numbers]).flat_map(|numbers| numbers.seen.reads_and_writes()) {
