@@ -231,8 +231,11 @@ fn has_conflict(writes: &[&Operation], origins: &[usize]) -> bool {
 pub const MAX_CALL: usize = 3 << 19;
 /// The maximum number of bytes that a [`Request`] adds to the message inside its call.
 const MAX_REQUEST_OVERHEAD_BYTES: usize = 18;
-/// The maximum length of a request that fits in one command. Nodes exchange frames of up to 1 MiB, which must also hold
-/// ballots and slots. A larger write is split into two [commands](Request::commands).
+/// The maximum length of a request that a [`Member`](crate::Member) sends as one command. It splits a larger write into
+/// two, because nodes exchange frames of up to 1 MiB, which must also hold ballots and slots.
+///
+/// The log accepts commands that are up to 1 KiB longer than this, and [`Request::commands`] splits a write only above
+/// that length.
 pub const MAX_REQUEST: usize = (1 << 20) - 4_096;
 /// The maximum length of a command in the log.
 pub(crate) const MAX_COMMAND_BYTES: usize = MAX_REQUEST + 1_024;

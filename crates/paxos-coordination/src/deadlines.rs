@@ -4,9 +4,9 @@
 //!
 //! - **Ticks.** The driver schedules each tick after it has handled the previous one, so the count falls behind on a
 //!   busy node.
-//! - **Clock readings**, if the driver sends any. A reading can be delayed in a queue, so it may be older than a
-//!   renewal that arrived before it. However, the driver takes the following reading only after it gets the reply to
-//!   that one, so a lease is timed from the second reading after its renewal.
+//! - **Clock readings**, if the driver sends any. The first reading that arrives after a renewal may have been taken
+//!   before the renewal, and then delayed in a queue. The driver takes the second reading only once it has the reply to
+//!   the first, so a lease is timed from the second reading after its renewal.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::{

@@ -39,7 +39,7 @@ messages! {
     /// An instruction from a driver to its own member about a request (see `member/withdrawals.rs`). It is never sent
     /// to another node.
     Notice {
-        /// The ID of a request to cancel.
+        /// The ID of a request to withdraw.
         withdrawn_id: Option<u64> = [fixed64, optional, tag = "110"],
         /// The ID of a followed write whose late response the driver wants.
         late_response_id: Option<u64> = [fixed64, optional],
@@ -97,8 +97,10 @@ impl Request {
     }
 }
 
-/// Cancels the request with this ID, because its caller has gone away. The [`Member`](crate::Member) stops sending the
-/// request to any node and responds to it soon.
+/// Returns a notice that withdraws the request with this ID, because its caller has gone away.
+///
+/// The [`Member`](crate::Member) stops sending the request to any node and responds to it soon. A write that it has
+/// already sent may still be executed.
 #[must_use]
 pub fn withdrawal(id: u64) -> Ask {
     wrap_payload(Notice { withdrawn_id: Some(id), ..Notice::default() }.encode_to_vec())

@@ -7,7 +7,7 @@
 //! - `member/clients.rs` receives the calls from this node's clients.
 //! - `member/leader.rs` handles relayed requests on the leader.
 //! - `member/backlog.rs` makes expensive work wait for its turn.
-//! - `member/withdrawals.rs` finishes requests, including those that were cancelled or timed out.
+//! - `member/withdrawals.rs` finishes requests, including those that were withdrawn or timed out.
 
 mod backlog;
 mod clients;
@@ -108,7 +108,7 @@ impl<S: Hosted> Member<S> {
     #[must_use]
     pub fn new(replica: Replica<Batch>, options: Options, keeps_history: bool) -> Self {
         let mut tuning = replica.tuning();
-        tuning.shrinking = true; // a replica doesn't store this option
+        tuning.shrinking = true; // this option belongs to the service, so a replica never reports it
         let service = Service::of(replica.changeable(Batch::CHANGES).with_equal_snapshots(true), options).tuned(tuning);
         let settings =
             Settings { keeps_history, max_unsplit_bytes: MAX_REQUEST, progress_interval: DEFAULT_PROGRESS_INTERVAL };

@@ -116,8 +116,8 @@ impl Store {
             }
             // ANCHOR_END: expire
             Call::Publish(member) => {
-                let default = Member { is_learner: true, ..member.clone() };
-                let stored = self.published_members.entry(member.id).or_insert(default);
+                let new_entry = Member { is_learner: true, ..member.clone() };
+                let stored = self.published_members.entry(member.id).or_insert(new_entry);
                 if member.client_urls.is_empty() {
                     stored.is_learner = member.is_learner;
                 } else {

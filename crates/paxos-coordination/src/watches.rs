@@ -196,7 +196,7 @@ impl Watches {
         WatchCounts { streams, watches, behind: watches - self.synced.len(), events: self.events_sent }
     }
 
-    /// Creates a watch, or queues a response that explains why it was cancelled.
+    /// Creates a watch, or queues a response that explains why it can't be created.
     fn create(&mut self, stream_id: u64, mut request: WatchCreateRequest, store: &Store) {
         if request.key.is_empty() {
             request.key = Bytes::from_static(&[0]);
@@ -268,7 +268,7 @@ fn schedule(ready_streams: &mut VecDeque<u64>, stream_id: u64, stream: &mut Watc
     }
 }
 
-/// Returns the connection that a stream belongs to. See [crate::Stream].
+/// Returns the connection that a stream belongs to. See [`crate::Stream`].
 const fn connection_id(stream_id: u64) -> u64 {
     stream_id >> 32
 }

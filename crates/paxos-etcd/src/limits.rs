@@ -166,7 +166,7 @@ pub(crate) const CALL_OVERHEAD_BYTES: usize = 4 << 10;
 /// The number of calls that one connection can have in the process at once. This is enough to fill the process's
 /// batches, but leaves capacity for other connections.
 pub(crate) const PERMITS_PER_CONNECTION: usize = 1 << 10;
-/// A request takes one permit, plus another each time its size reaches a multiple of this.
+/// A request takes one permit, plus one for each full block of this many bytes.
 pub(crate) const BYTES_PER_PERMIT: usize = 4 << 10;
 /// How much more the server reads from a client that has stopped reading its responses.
 pub(crate) const MAX_READ_AHEAD_BYTES: usize = 4 << 20;

@@ -72,10 +72,10 @@ pub(crate) async fn add(
     let mut addition = Addition::new(address.into(), !is_learner, call_id);
 
     let (id, configuration) = match run_plan(node, |current| addition.next(current), budget).await {
-        // The leader rejected the note that carries the role, rather than the address itself.
+        // The address is fine, but the note that carries the role was rejected.
         Err(ChangeError::Refused(Objection::InvalidAddress(note))) if note != address => {
-            // The role must be stored even if the client disconnects after the change, so a separate task does
-            // both.
+            // The role must be stored even if the client disconnects after the change, so a separate task makes the
+            // change and then stores the role.
             let (sender, receiver) = oneshot::channel();
             let node = node.clone();
             let address = address.to_owned();
@@ -185,7 +185,8 @@ pub(crate) async fn move_leader(node: &NodeHandle, member: Id, budget: TimeBudge
         }
 
         // A follower forwards the request inside its process, and on that path the leader doesn't check whether the
-        // target can vote. The request is therefore only sent while the target is alive.
+        // target can vote. The request is therefore only sent if `alive`, the set of nodes that can vote now,
+        // contains the target.
         if report.alive.contains(target)
             && requested_at.is_none_or(|instant| instant.elapsed() >= TRANSFER_RETRY_INTERVAL)
             && let Ok(leader) = client.status(report.node).await
@@ -312,7 +313,7 @@ fn change_error_status(error: ChangeError) -> Status {
     objection_status(if let ChangeError::Refused(objection) = error { Some(objection) } else { None })
 }
 
-/// Converts an objection to the matching etcd error, if there is one. `None` means that the request timed out.
+/// Converts an objection to a status, using etcd's error where etcd has one. `None` means that the request timed out.
 fn objection_status(objection: Option<Objection>) -> Status {
     Status::failed_precondition(match objection {
         None | Some(Objection::InProgress | Objection::Outdated) => return error_status(Error::TimedOut),

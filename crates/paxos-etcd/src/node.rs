@@ -107,8 +107,8 @@ impl NodeHandle {
         let attempt = || self.withdraw_on_drop(request.id, self.send(request.ask_with(kind, message)));
         let mut result = decode(&attempt().await?);
 
-        // A long write is rejected until all members have been upgraded. If the message is far below that limit, the
-        // rejection is for a transaction's ranges instead.
+        // A write above `MAX_REQUEST` is rejected until all members have been upgraded. If the message is far smaller
+        // than that, the rejection is for a transaction's ranges instead.
         if matches!(result, Err(Error::TooLarge)) && message.len() > MAX_REQUEST / 2 {
             Box::pin(self.check_members_upgraded()).await?;
             result = decode(&attempt().await?);
@@ -116,7 +116,7 @@ impl NodeHandle {
         result.map_err(error_status)
     }
 
-    /// Fails if any member runs a version that can't read long writes. Waits briefly for nodes that are still starting.
+    /// Fails if a member runs a version that can't read large writes. Waits briefly for nodes that are still starting.
     async fn check_members_upgraded(&self) -> Result<(), Status> {
         let deadline = Instant::now() + UPGRADE_CHECK_TIMEOUT;
         loop {
@@ -157,7 +157,7 @@ impl NodeHandle {
     }
 
     /// Like [`call`](Self::call), but retries while the node is busy. Streams need this, because clients don't reopen a
-    /// stream after such an error.
+    /// stream after a "too many requests" error.
     pub(crate) fn call_with_retry<T: Message + Default>(
         &self,
         call: Call,

@@ -75,8 +75,7 @@ impl RequestReader {
         Ok(())
     }
 
-    /// Returns the next message, if the client hasn't already sent its last one. No message is lost if the future is
-    /// dropped.
+    /// Returns the next message, or `None` after the last one. No message is lost if the future is dropped.
     pub(crate) async fn next_message(&self) -> Result<Option<Bytes>, Status> {
         poll_fn(|_| self.lock().poll_message()).await // `buffer_frames` has registered the waker with h2
     }

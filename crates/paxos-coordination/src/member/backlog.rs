@@ -46,8 +46,8 @@ struct QueuedWrite {
 }
 
 impl<S: Hosted> Member<S> {
-    /// Serves a cheap read immediately. An expensive read is queued instead, which returns `None` unless the backlog is
-    /// full.
+    /// Serves a cheap read immediately, or queues an expensive one and returns `None`. If the backlog is full, it
+    /// returns an error instead.
     pub(super) fn read_or_defer(&mut self, token: u64, id: u64, call: Call, ttl: i64) -> Option<Answer> {
         if let Some((result, _)) = self.read_within_limit(&call, ttl, Cost::CHEAP) {
             return Some(result);
@@ -135,7 +135,8 @@ impl<S: Hosted> Member<S> {
         }
     }
 
-    /// Ages the queued writes by one tick, and fails those that have timed out or that require a missing leader.
+    /// Ages the queued writes by one tick and fails those that have timed out. Without a leader, it also fails those
+    /// that require one.
     pub(super) fn tick_backlog(&mut self, has_leader: bool, out: &mut EffectsOf<Self>) {
         self.backlog.writes.retain_mut(|write| {
             write.age_ticks += 1;

@@ -303,7 +303,7 @@ fn a_lease_expires_on_time_despite_late_ticks_and_readings() {
 #[test]
 fn automatic_compaction_keeps_just_over_64_mib_of_history() {
     const MIB: usize = 1 << 20;
-    // Keeping the value makes all the versions share its memory.
+    // With `ignore_value`, all the versions share the memory of one value.
     let rewrite_key = || Call::Put(PutRequest { key: "key".into(), ignore_value: true, ..PutRequest::default() });
 
     for keeps_history in [false, true] {

@@ -33,7 +33,7 @@ pub(crate) async fn publish_and_promote(node: NodeHandle) {
     let url = node.shared.running.advertised.clone();
 
     let publish = async || {
-        // Publish even during a restore, which can't load a large value until all nodes have done so.
+        // Publish even during a restore, because a restore can't load a large value until every node has published.
         if let Err(failure) = node.catch_up().await
             && !failure.has_cause(Cause::Restoring)
         {
