@@ -32,7 +32,8 @@ mod tests {
 
     #[test]
     fn finds_the_executable_in_cargo_messages() {
-        let messages = "{\"reason\":\"compiler-artifact\",\"executable\":null}\n{\"executable\":\"/labs/target/x/vote\"}\n\
+        let messages = "{\"reason\":\"compiler-artifact\",\"executable\":null}\n\
+                        {\"executable\":\"/labs/target/x/vote\"}\n\
                         {\"reason\":\"build-finished\",\"success\":true}\n";
 
         assert_eq!(built_executable(messages), Some(PathBuf::from("/labs/target/x/vote")));

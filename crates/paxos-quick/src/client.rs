@@ -36,7 +36,7 @@ pub(crate) struct Propose {
     /// Value to propose, at most 64 KiB; - reads it from stdin
     value: String,
     #[command(flatten)]
-    asking: RequestOptions,
+    options: RequestOptions,
 }
 
 /// Print the value that a `node basic` cluster has chosen, without proposing one
@@ -49,7 +49,7 @@ pub(crate) struct Learn {
     #[arg(long = "to", alias = "from", value_name = "ADDR")]
     from: Address,
     #[command(flatten)]
-    asking: RequestOptions,
+    options: RequestOptions,
 }
 
 /// The options of both commands.
@@ -99,12 +99,12 @@ impl Propose {
             output::called()
         );
         output::may_change_cluster();
-        let chosen = match self.asking.send(&self.to, &Request::Propose(value.clone()), &unknown_outcome)? {
+        let chosen = match self.options.send(&self.to, &Request::Propose(value.clone()), &unknown_outcome)? {
             Output::Learned(chosen) => chosen,
             other => bail!(output::failed(
                 format!("the node sent the unexpected response `{other}`, so {unknown_outcome}"),
                 true,
-                self.asking.json
+                self.options.json
             )),
         };
 
@@ -115,7 +115,7 @@ impl Propose {
             "That is not the value you proposed. Yours was not chosen, and never will be."
         };
         let text = format!("chosen: {}\n{explanation}", chosen.as_str());
-        tell(self.asking.json, &json!({ "chosen": chosen, "ours": is_ours }), text);
+        tell(self.options.json, &json!({ "chosen": chosen, "ours": is_ours }), text);
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -123,7 +123,7 @@ impl Propose {
 impl Learn {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
         let unknown_outcome = "it is unknown whether a value has been chosen";
-        let (fields, text) = match self.asking.send(&self.from, &Request::Learn, unknown_outcome)? {
+        let (fields, text) = match self.options.send(&self.from, &Request::Learn, unknown_outcome)? {
             Output::Learned(chosen) => (json!({ "chosen": chosen }), format!("chosen: {}", chosen.as_str())),
             Output::NothingChosen { below } => {
                 let text = format!(
@@ -134,7 +134,7 @@ impl Learn {
             }
         };
 
-        tell(self.asking.json, &fields, text);
+        tell(self.options.json, &fields, text);
         Ok(ExitCode::SUCCESS)
     }
 }

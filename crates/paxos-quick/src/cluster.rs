@@ -72,7 +72,7 @@ pub(crate) struct Cluster {
     pub(crate) stop_with_stdin: bool,
     #[command(flatten)]
     tls: NodeFlags,
-    /// For the command `etcd`.
+    /// The extra node settings when `paxos etcd` runs the cluster, or `None` for `paxos cluster`.
     #[arg(skip)]
     pub(crate) etcd: Option<etcd::NodeSettings>,
 }

@@ -11,10 +11,8 @@ use paxos_server::cluster::{Cause, Interrupted};
 
 use crate::output::{OutputDirectory, on_stderr};
 
-mod log;
-
 mod basic;
-
+mod log;
 mod screen;
 
 /// Show that a replicated store loses no writes when its leader is killed

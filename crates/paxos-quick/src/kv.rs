@@ -42,7 +42,7 @@ pub(crate) use paxos_server::tools::target::{Named, Purpose, Target, client};
 #[command(after_help = KV_HELP)]
 pub(crate) struct Kv {
     #[command(subcommand)]
-    what: KvCommand,
+    command: KvCommand,
 }
 
 #[derive(clap::Subcommand)]
@@ -154,13 +154,13 @@ nothing was written.";
 impl Kv {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
         if matches!(
-            self.what,
+            self.command,
             KvCommand::Put { .. } | KvCommand::Cas { .. } | KvCommand::Append { .. } | KvCommand::Delete { .. }
         ) {
             output::may_change_cluster();
         }
 
-        match self.what {
+        match self.command {
             KvCommand::Range(command) => command.run(),
             KvCommand::Status(command) => command.run(),
             KvCommand::Transfer(command) => command.run(),

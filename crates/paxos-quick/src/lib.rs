@@ -8,8 +8,8 @@
 //! - The full `paxos` binary is built by the `paxos-cli` crate. It adds the labs, the [`Laboratory`] commands and the
 //!   nodes that the `etcd` command runs, so it works without the source tree.
 //! - `paxos-course`, `paxos-play`, `paxos-problems` and `paxos-compare` each contain a few of those commands. The quick
-//!   program builds and launches them in `whole.rs`. It does the same for `paxos-etcd`, which provides the nodes for
-//!   the `etcd` command.
+//!   program builds and launches them in `launcher.rs`. It does the same for `paxos-etcd`, which provides the nodes
+//!   for the `etcd` command.
 //!
 //! Every program knows the flags of every command, so they all reject an invalid command line with the same message.
 //!
@@ -90,7 +90,7 @@ enum StoreCommand {
 #[allow(clippy::large_enum_variant, reason = "a process has only one value of this type")]
 enum Command {
     #[command(flatten)]
-    First(IntroCommand),
+    Intro(IntroCommand),
     #[command(flatten)]
     Store(StoreCommand),
     #[command(flatten)]
@@ -178,13 +178,13 @@ fn execute(
     etcd: EtcdLocation,
 ) -> anyhow::Result<ExitCode> {
     match command {
-        Command::First(IntroCommand::Demo(command)) => command.run(),
-        Command::First(IntroCommand::Play(flags)) => {
+        Command::Intro(IntroCommand::Demo(command)) => command.run(),
+        Command::Intro(IntroCommand::Play(flags)) => {
             flags.check().map_err(invalid)?;
             (laboratory.play)(&flags)
         }
-        Command::First(IntroCommand::Lab(flags)) => run_lab(&flags),
-        Command::First(IntroCommand::Run(command)) => command.run(laboratory),
+        Command::Intro(IntroCommand::Lab(flags)) => run_lab(&flags),
+        Command::Intro(IntroCommand::Run(command)) => command.run(laboratory),
         Command::Store(StoreCommand::Cluster(command)) => command.run(),
         Command::Store(StoreCommand::Node(command)) => {
             ending::collect_orphans();

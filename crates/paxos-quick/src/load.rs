@@ -339,11 +339,11 @@ mod tests {
                 false,
             );
         };
-        let swap = |swapped| {
-            let expect = None;
-            let value = "v".to_owned();
-            let before = Before::default();
-            Action::CompareAndSwap { expect, value, swapped, before }
+        let swap = |swapped| Action::CompareAndSwap {
+            expect: None,
+            value: "v".to_owned(),
+            swapped,
+            before: Before::default(),
         };
 
         for action in [Action::get(), swap(false), swap(true), Action::put("v")] {

@@ -34,9 +34,9 @@ mod show;
 #[command(after_help = format!("{}.\n\n{EXAMPLES_HELP}", needs_leader("Membership changes require a leader")), args_conflicts_with_subcommands = true)]
 pub(crate) struct Members {
     #[command(subcommand)]
-    what: Option<MembersCommand>,
+    command: Option<MembersCommand>,
     #[command(flatten)]
-    how: How,
+    options: ChangeOptions,
 }
 
 #[derive(clap::Subcommand)]
@@ -51,7 +51,7 @@ enum MembersCommand {
         #[arg(long)]
         learner: bool,
         #[command(flatten)]
-        how: How,
+        options: ChangeOptions,
     },
     /// Promote a learner to a voter once it has caught up
     #[command(after_help = EXAMPLES_HELP)]
@@ -60,7 +60,7 @@ enum MembersCommand {
         #[arg(value_name = "ID", value_parser = args::node_id)]
         node: NodeId,
         #[command(flatten)]
-        how: How,
+        options: ChangeOptions,
     },
     /// Replace a node, such as one that has failed. A single change removes it and makes the new node a voter
     #[command(after_help = EXAMPLES_HELP)]
@@ -72,7 +72,7 @@ enum MembersCommand {
         #[arg(value_name = "ID[=HOST:PORT]", value_parser = parse_new_node)]
         new: NewNode,
         #[command(flatten)]
-        how: How,
+        options: ChangeOptions,
     },
     /// Change a member's address. First start the node at its new address, or stop it
     #[command(after_help = EXAMPLES_HELP)]
@@ -81,7 +81,7 @@ enum MembersCommand {
         #[arg(value_name = "ID=HOST:PORT", required = true, value_parser = parse_member)]
         members: Vec<Member>,
         #[command(flatten)]
-        how: How,
+        options: ChangeOptions,
     },
     /// Remove a node. It shuts itself down once the log no longer needs it
     #[command(after_help = EXAMPLES_HELP)]
@@ -90,13 +90,13 @@ enum MembersCommand {
         #[arg(value_name = "ID", value_parser = args::node_id)]
         node: NodeId,
         #[command(flatten)]
-        how: How,
+        options: ChangeOptions,
     },
 }
 
 /// The options of all these commands.
 #[derive(clap::Args)]
-struct How {
+struct ChangeOptions {
     /// Switch to this quorum system: majority, flexible:P1,P2, grid:COLUMNS or weighted:P1,P2:W,W,... [default:
     /// unchanged]
     #[arg(long, value_name = "RULE", value_parser = any_case::<Rule>)]
@@ -130,20 +130,20 @@ unknown, and it is safe to run the command again; 4 the command failed: nothing 
 
 impl Members {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
-        if self.what.is_none() && self.how.quorums.is_none() {
-            return show::run(&self.how.target);
+        if self.command.is_none() && self.options.quorums.is_none() {
+            return show::run(&self.options.target);
         }
 
         output::may_change_cluster();
-        let (options, new_node, leaving_node, stays_learner) = match self.what {
-            None => (self.how, None, None, false),
-            Some(MembersCommand::Add { new, learner, how }) => (how, Some(new), None, learner),
-            Some(MembersCommand::Promote { node, how }) => {
-                return change::run(&how, Goal::default(), Some((node, None)), true);
+        let (options, new_node, leaving_node, stays_learner) = match self.command {
+            None => (self.options, None, None, false),
+            Some(MembersCommand::Add { new, learner, options }) => (options, Some(new), None, learner),
+            Some(MembersCommand::Promote { node, options }) => {
+                return change::run(&options, Goal::default(), Some((node, None)), true);
             }
-            Some(MembersCommand::Replace { old, new, how }) => (how, Some(new), Some(old), false),
-            Some(MembersCommand::Move { members, how }) => return moving::run(&how, &members),
-            Some(MembersCommand::Remove { node, how }) => (how, None, Some(node), false),
+            Some(MembersCommand::Replace { old, new, options }) => (options, Some(new), Some(old), false),
+            Some(MembersCommand::Move { members, options }) => return moving::run(&options, &members),
+            Some(MembersCommand::Remove { node, options }) => (options, None, Some(node), false),
         };
         change::run(
             &options,

@@ -51,8 +51,8 @@ pub(crate) fn style(template: &str) -> ProgressStyle {
 /// they can stop and report their results so far. A second Ctrl-C exits immediately.
 ///
 /// # Errors
+///
 /// If the process already has a Ctrl-C handler.
-/// If the process already has a handler for Ctrl-C.
 pub fn stop_on_interrupt() -> anyhow::Result<Arc<AtomicBool>> {
     let stop = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&stop);

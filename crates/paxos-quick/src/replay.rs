@@ -148,8 +148,8 @@ impl Run {
     }
 }
 
-/// The verdict for a script that violates no invariant. The output of `paxos run` is itself a valid script, because the
-/// parser skips a line that starts with `held:`.
+/// The verdict for a script that violates no invariant. The output of `paxos run` can itself be replayed as a script,
+/// and the parser skips this line because it starts with `held:`.
 pub const HELD_MESSAGE: &str = "held: every invariant was satisfied after every command";
 
 /// Adds the command that couldn't be executed to the error from replaying `script`.

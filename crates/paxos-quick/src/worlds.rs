@@ -240,7 +240,8 @@ fn store_spec(entry: &Entry, replica: &str, options: &Options) -> ProcessSpec {
     ProcessSpec {
         // Validity isn't checked, because a chosen value can be a batch of several commands that no client proposed as
         // a whole.
-        invariants_expression: "Invariant::ALL.map(|all| if all == Invariant::Validity { Invariant::Agreement } else { all })",
+        invariants_expression: "Invariant::ALL.map(|all| if all == Invariant::Validity { Invariant::Agreement } \
+                                else { all })",
         invariants: Invariant::ALL.into_iter().filter(|invariant| *invariant != Invariant::Validity).collect(),
         ..spec
     }

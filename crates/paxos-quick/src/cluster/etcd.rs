@@ -38,9 +38,10 @@ impl NodeSettings {
     pub(crate) fn prepare(&self, existing: Option<&LocalCluster>, node_count: u8) -> anyhow::Result<Option<PathBuf>> {
         let nodes = existing.map_or(NodeSet::first(node_count), |cluster| cluster.members.keys().copied().collect());
 
-        // A running cluster occupies its own ports, but the error about its lock is more helpful.
         for node in nodes {
             let address = self.client_address(node);
+            // A running cluster occupies its own ports. Skip the check, because failing to lock the cluster's directory
+            // gives a more helpful error.
             if existing.is_some_and(LocalCluster::is_running) {
                 continue;
             }

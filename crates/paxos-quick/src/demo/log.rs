@@ -26,7 +26,6 @@ use crate::{
 };
 
 mod scenario;
-
 mod verdict;
 
 use scenario::Scenario;

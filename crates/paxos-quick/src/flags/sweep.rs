@@ -168,8 +168,8 @@ impl Sweep {
 
 /// Returns the name and description of everything that `--protocol` accepts: protocols, stores and services.
 ///
-/// `epaxos` already selects the store on Egalitarian Paxos, so that store isn't listed a second time. Its mutants,
-/// however, run only the commands that scripts can use.
+/// The store on Egalitarian Paxos isn't listed separately, because `epaxos` already selects it. With a mutant, however,
+/// `epaxos` runs the bare protocol, which has only the commands that scripts use.
 fn protocol_choices() -> Vec<(&'static str, String)> {
     let entries = ENTRIES.iter().filter(|entry| entry.purpose != Purpose::LogWithoutLeader);
     let stores = Protocol::ALL.into_iter().filter(|store| store.entry().purpose != Purpose::Graph);
@@ -192,7 +192,7 @@ fn list_protocols_where(predicate: fn(&str) -> bool) -> String {
     either(&matching)
 }
 
-/// Returns true if `name` selects a key-value store, whose runs record a client history.
+/// Returns true if `name` selects a key-value store or a protocol without a log, whose runs record a client history.
 fn records_history(name: &str) -> bool {
     Protocol::ALL.iter().any(|store| store.world() == name || (!store.has_log() && store.name() == name))
 }

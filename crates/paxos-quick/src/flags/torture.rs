@@ -122,20 +122,20 @@ impl Torture {
     /// Returns a message for the user if the fault can't be injected.
     pub const fn check_fault(&self, protocol: Protocol, fault: Fault) -> Result<(), &'static str> {
         let is_recording = self.trace.is_some(); // the field for `--record`
-        let can_change_members = protocol.has_leader() && !is_recording;
-        let can_recover_data = protocol.recalls() && !is_recording;
+        let has_leader = protocol.has_leader();
+        let can_recover_data = protocol.recalls();
 
         match fault {
-            Fault::Members if !can_change_members => {
+            Fault::Members if !has_leader || is_recording => {
                 Err("--faults members requires a leader-based protocol and can't be used with --record")
             }
-            Fault::Away if !can_change_members => {
+            Fault::Away if !has_leader || is_recording => {
                 Err("--faults away requires a leader-based protocol and can't be used with --record")
             }
-            Fault::Copy if !can_change_members => {
+            Fault::Copy if !has_leader || is_recording => {
                 Err("--faults copy requires a leader-based protocol and can't be used with --record")
             }
-            Fault::Wipe if !can_recover_data => {
+            Fault::Wipe if !can_recover_data || is_recording => {
                 Err("--faults wipe requires --protocol multi and can't be used with --record")
             }
             _ => Ok(()),

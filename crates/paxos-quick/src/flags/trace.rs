@@ -35,9 +35,10 @@ pub fn supports_traces(protocol: &str) -> bool {
 }
 
 /// The error message for a protocol that doesn't support traces.
-pub const NO_TRACES_ERROR: &str = "traces are available only for the protocols basic, multi and kv\nnote: a trace is checked \
-    against the specification of Paxos, which does not allow every run of Raft, Fast Paxos, CASPaxos, Egalitarian \
-    Paxos or a leaderless log. Runs of those protocols and of paxos-small are checked only against the invariants";
+pub const NO_TRACES_ERROR: &str = "traces are available only for the protocols basic, multi and kv\n\
+    note: a trace is checked against the specification of Paxos, which does not allow every run of Raft, Fast Paxos, \
+    CASPaxos, Egalitarian Paxos or a leaderless log. Runs of those protocols and of paxos-small are checked only \
+    against the invariants";
 
 /// Replay a recorded run, check it and convert it to another format
 #[derive(Args)]

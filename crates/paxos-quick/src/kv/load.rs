@@ -111,21 +111,21 @@ impl LoadCommand {
     /// Builds the workload's mix of operations from the flags.
     fn operation_mix(&self) -> Mix {
         let Self { keys, reads, puts, .. } = *self;
-        let kinds = if puts { &[Kind::Put] } else { ALL_WRITE_KINDS };
+        let write_kinds = if puts { &[Kind::Put] } else { ALL_WRITE_KINDS };
 
         // The linearizability checker assumes that keys start without values, so a run with a history needs fresh keys.
-        let prefix = if self.history.is_some() {
+        let key_prefix = if self.history.is_some() {
             format!("run-{:016x}-", RandomState::new().hash_one(process::id()))
         } else {
             String::new()
         };
 
         Mix {
-            key_prefix: prefix,
+            key_prefix,
             keys,
             value_size: self.value_size as usize,
             write_percent: 100 - reads,
-            write_kinds: kinds,
+            write_kinds,
             retire_after: None,
         }
     }
@@ -143,8 +143,9 @@ impl LoadCommand {
             return say(json!({
                 "clients": self.clients, "connections": self.connection_count(), "value_size": self.value_size,
                 "keys": self.keys, "reads_percent": self.reads, "puts": self.puts,
-                "seconds": results.elapsed.as_secs_f64(), "answered": results.completed, "writes": results.acknowledged_writes,
-                "not_done": results.failed, "unknown": results.unknown, "operations_per_second": results.throughput(),
+                "seconds": results.elapsed.as_secs_f64(), "answered": results.completed,
+                "writes": results.acknowledged_writes, "not_done": results.failed, "unknown": results.unknown,
+                "operations_per_second": results.throughput(),
                 "p50_ms": median, "p99_ms": p99, "p99.9_ms": p999, "max_ms": max,
                 "trouble": results.last_error, "optimised": IS_OPTIMISED,
             }));

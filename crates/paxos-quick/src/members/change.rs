@@ -25,7 +25,7 @@ use paxos_server::{
 use serde_json::json;
 
 use super::{
-    How, NewNode,
+    ChangeOptions, NewNode,
     advice::{print_warnings, suggest_remedy},
     show::HANDSHAKE_FAILS_MESSAGE,
 };
@@ -38,7 +38,7 @@ use crate::{
 /// Changes the membership to reach `goal`, adding `new_node` if there is one. If `must_be_member` is set, that node
 /// must already be a member, as it is for a promotion.
 pub(super) fn run(
-    options: &How,
+    options: &ChangeOptions,
     goal: Goal,
     new_node: Option<NewNode>,
     must_be_member: bool,

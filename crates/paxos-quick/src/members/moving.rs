@@ -10,7 +10,7 @@ use paxos_server::{args::Member, update_addresses, update_members};
 use serde_json::json;
 
 use super::{
-    How,
+    ChangeOptions,
     change::{NO_DOWNGRADE_NOTE, report_failed_change, report_first_request_error, report_rejection},
 };
 use crate::{
@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Moves each of the `members` to its new address in a single change, and updates `cluster.toml`.
-pub(super) fn run(options: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
+pub(super) fn run(options: &ChangeOptions, members: &[Member]) -> anyhow::Result<ExitCode> {
     let addresses: BTreeMap<_, _> = members.iter().map(|member| (member.id, member.address.to_string())).collect();
     if addresses.len() < members.len() {
         return Err(invalid("a member is listed more than once").into());

@@ -141,8 +141,8 @@ fn recovery_advice(
         }),
     );
 
-    // A handshake error counts as a failed node unless it is a TLS error, because it can come from a node of another
-    // cluster that has taken over a dead member's address.
+    // A member whose handshake fails still counts as failed, because the rejection may come from a node of another
+    // cluster that has taken over the dead member's address. TLS errors are the exception.
     let has_failed =
         |node: &NodeId| handshake_error(*node, inspected).is_none_or(|reason| !reason.starts_with("TLS: "));
     let failed: NodeSet = down.iter().filter(has_failed).collect();
@@ -162,10 +162,10 @@ fn recovery_advice(
 
     let unable_to_vote = voters.difference(able_to_vote).difference(failed);
     let with_data = voters.difference(down).iter().filter(|node| overview.obstacle(*node) != Some(Obstacle::Recovers));
-    let stored_entries = |node: &Readiness| node.applied.0 + node.unconfirmed;
+    let stored_entries = |report: &Readiness| report.applied.0 + report.unconfirmed;
     // Of two nodes with equally long logs, prefer the one that isn't recovering from data loss, because a recovering
     // node may be missing more than it knows.
-    let rank = |node: &&Readiness| (stored_entries(node), node.obstacle != Some(Obstacle::Recovers));
+    let rank = |report: &&Readiness| (stored_entries(report), report.obstacle != Some(Obstacle::Recovers));
 
     if overview.leader.is_some() {
         if !unable_to_vote.is_empty() {
@@ -179,7 +179,7 @@ fn recovery_advice(
              other."
                 .into(),
         );
-    } else if let Some(best) = overview.nodes.values().filter(|node| stored_entries(node) > 0).max_by_key(rank) {
+    } else if let Some(best) = overview.nodes.values().filter(|report| stored_entries(report) > 0).max_by_key(rank) {
         lines.push(format!(
             "There is no leader. Restart enough voters for a quorum, at new addresses if necessary. Only if too few \
              voters still have their data to form a quorum, save what {} knows with {}, and restore that backup as a \

@@ -224,7 +224,8 @@ mod tests {
     /// Records that `node` has sent a message in ballot b1.1.
     fn record_sent(tally: &mut Tally, node: NodeId, kind: &str, value: &str) {
         let line = json!({
-            "target": "paxos::message", "message": "", "phase": "decide", "kind": kind, "ballot": "b1.1", "value": value,
+            "target": "paxos::message", "message": "", "phase": "decide",
+            "kind": kind, "ballot": "b1.1", "value": value,
         });
         tally.record_log_line(node, 1, &line);
     }
