@@ -18,7 +18,8 @@
 //! use paxos::{process::{NodeId, NodeSet}, quorums::Quorums};
 //! use paxos_catalogue::{Log, Make, Options, Visitor, enter};
 //!
-//! Counts the records in the checkpoint of a newly created log node.
+//! /// Counts the records in the checkpoint of a newly created log node.
+//! struct Records(Quorums);
 //!
 //! impl Visitor<String> for Records {
 //!     type Output = usize;
@@ -167,7 +168,8 @@ pub fn entry(name: &str) -> Option<&'static Entry> {
     ENTRIES.iter().find(|entry| entry.name == name)
 }
 
-/// The protocol of the store. It is part of the identity of a node, on its disk and for the other nodes.
+/// The protocol that the key-value store runs on. It is part of a node's identity, which is stored on the node's disk
+/// and sent to its peers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 #[serde(rename_all = "lowercase")]
@@ -191,7 +193,7 @@ impl Protocol {
     /// All protocols that a store can run on.
     pub const ALL: [Self; 6] = [Self::Multi, Self::Raft, Self::Basic, Self::Fast, Self::Cas, Self::Epaxos];
 
-    /// The strings behind `name`, `title`, `words`, `world` and `entry`, in that order.
+    /// The strings that identify the protocol, for `name`, `title`, `words`, `world` and `entry`, in that order.
     const fn names(self) -> [&'static str; 5] {
         match self {
             Self::Multi => ["multi", "Multi-Paxos", "paxos-log/1", "kv", "multi"],

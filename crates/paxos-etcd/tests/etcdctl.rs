@@ -87,7 +87,7 @@ impl Cluster {
     }
 
     /// Runs a shell command in which etcdctl connects to `node`. The `http://` prefix makes etcdctl send an invalid
-    /// `:authority` header.
+    /// `:authority` header, which the node must tolerate.
     fn shell(&self, node: u8, command: &str) -> Output {
         let mut shell = Command::new("sh");
         shell.args(["-c", command]).current_dir(self.directory.path());

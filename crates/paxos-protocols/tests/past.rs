@@ -1,7 +1,7 @@
 //! Tests that, in every protocol, peers can detect a node that has restarted from an outdated copy of its data.
 //!
-//! A node's messages prove what it has stored, which is summarised in a [`Past`]. An outdated copy must be missing some
-//! of that past, and the node's current data must never be.
+//! A node's messages prove what it has stored, and a [`Past`] summarises this. An outdated copy must be missing part of
+//! that past, whereas the node's current data must always contain all of it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -51,7 +51,8 @@ impl Answers {
     }
 
     // ANCHOR: once
-    /// Executes a write with `run`, or returns its stored response if it is a duplicate. `capacity` limits the storage.
+    /// Executes a write with `run`, or returns its stored response if it is a duplicate. `capacity` limits the number
+    /// of stored responses.
     pub(crate) fn execute_once(
         &mut self,
         capacity: &mut Capacity,

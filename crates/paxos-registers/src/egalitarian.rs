@@ -143,7 +143,7 @@ impl Egalitarian {
         Self { replica: self.replica.sending_once(min_bytes), ..self }
     }
 
-    /// Sets whether the node fetches missed commands promptly. See [`Replica::with_quick_fetches`].
+    /// Sets whether the node promptly retries a lost request for a missed command. See [`Replica::with_quick_fetches`].
     #[must_use]
     pub fn with_quick_fetches(self, enabled: bool) -> Self {
         Self { replica: self.replica.with_quick_fetches(enabled), ..self }

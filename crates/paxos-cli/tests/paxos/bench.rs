@@ -15,7 +15,7 @@ fn run_and_verify(directory: &Path, name: &str, setting: &Setting) -> Outcome {
     let outcome = processes.run(contender(name).expect("a contender"), setting, 1).expect("processes can do that");
     assert!(outcome.verdict.holds(), "{name}: {:?}", outcome.verdict);
 
-    // EPaxos nodes report their digests only when they are idle.
+    // EPaxos is exempt, because its nodes report a digest only when they are at rest, with all known commands executed.
     let digests = outcome.verdict.digests;
     let has_log = name != "cas";
     assert!(name == "epaxos" || digests == has_log.then_some(true), "{name}: only logs have a common prefix");

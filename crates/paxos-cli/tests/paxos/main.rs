@@ -1,13 +1,13 @@
 //! Tests the laboratory commands of the full `paxos` binary, in some cases with real processes.
 
 mod bench;
+mod file_encodings;
 mod generated;
 #[cfg(feature = "etcd")]
 mod installed;
 mod lab;
 mod laboratory;
 // Only `paxos-cluster-tests` uses everything in `local.rs` and `support.rs`.
-mod file_encodings;
 #[allow(dead_code)]
 #[path = "../../../../laboratory/paxos-cluster-tests/tests/cluster/local.rs"]
 mod local;

@@ -99,8 +99,8 @@ fn losing_the_leader_ends_streams_that_require_one_and_updates_the_metrics() {
     let failed_proposals = read_metric(FAILED_PROPOSALS_METRIC);
     assert!(leader_changes > 0 && failed_proposals == 0);
 
-    // These streams require a leader and have sent only their headers. The renewal stream after them doesn't require
-    // one, so it survives.
+    // The idle streams require a leader and send only their headers. `surviving_stream` doesn't require one, so it
+    // outlasts the loss of the leader.
     let _idle_streams = [KEEP_ALIVE, "/v3electionpb.Election/Observe"].map(|path| {
         let call = encode_call(1, path, REQUIRE_LEADER_HEADER, &[]);
         let mut client = connect_http2(&node);

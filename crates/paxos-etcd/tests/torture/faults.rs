@@ -184,8 +184,8 @@ impl Cluster {
     /// Counts the snapshots that the nodes have received from their peers.
     ///
     /// A process also installs the snapshot from its own disk at startup, so only those installed after a peer has
-    /// connected count. Counting can't wait until the node follows a leader, because a returning node may receive a
-    /// snapshot while it is still a candidate.
+    /// connected are counted. Starting the count when the node follows a leader would be too late, because a returning
+    /// node may receive a snapshot while it is still a candidate.
     pub(crate) fn installed_snapshots(&self) -> usize {
         let logs: String = NODES.iter().map(|node| self.read_log(node)).collect();
         let split_logs = logs.split(START_MARKER).filter_map(|run_log| run_log.split_once("a peer has connected"));

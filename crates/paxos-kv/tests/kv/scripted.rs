@@ -114,13 +114,13 @@ impl<S: State> TestNode<S> {
 
     /// Removes and returns the requests that the service has made to the replica.
     pub(crate) fn take_replica_requests(&mut self) -> Vec<multi::Request<Batch>> {
-        let as_request = |message| if let ControlMessage::Requested(inner) = message { Some(inner) } else { None };
+        let as_request = |message| if let ControlMessage::Requested(request) = message { Some(request) } else { None };
         self.out.sends.drain(..).filter_map(|sent| as_request(sent.message)).collect()
     }
 
     /// Removes all requests to the replica and returns the batches that they propose.
     pub(crate) fn take_proposals(&mut self) -> Vec<Batch> {
-        let as_batch = |request| if let multi::Request::Propose(value) = request { Some(value) } else { None };
+        let as_batch = |request| if let multi::Request::Propose(batch) = request { Some(batch) } else { None };
         self.take_replica_requests().into_iter().filter_map(as_batch).collect()
     }
 

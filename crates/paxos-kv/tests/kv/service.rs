@@ -355,7 +355,7 @@ fn a_growing_log_is_compacted_into_snapshots() {
     assert_eq!(other.take_responses(), [(1, done)], "the same answer as the first time");
 }
 
-/// Without the `shrinking` option, as in runs that were recorded before it existed, no such snapshot is taken.
+/// The node takes this snapshot only if the `shrinking` tuning option is enabled.
 #[test]
 fn a_state_that_has_shrunk_is_snapshotted_without_further_writes() {
     for (tuning, expects_snapshot) in [(Tuning::SHIPPED, true), (Tuning::named(&["short_waits", "measured"]), false)] {

@@ -86,7 +86,7 @@ fn run_scenario<P: Replica>(
     let crash_leader = |engine: &mut Engine<'_, Cluster<P>>| {
         let leader = usize::from(engine.load.leader.take().unwrap().0 - 1);
         engine.crash(leader);
-        // With an even seed, only the process crashes, so its peers see the connections close.
+        // With an even seed, the process crashes but its machine stays up, so its peers see the connections close.
         if seed.is_multiple_of(2) {
             engine.close(leader);
         }

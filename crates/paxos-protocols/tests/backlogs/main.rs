@@ -4,7 +4,7 @@
 //! In a long election, each acceptor splits its promise into *pages*, which report at most one vote each. Meanwhile,
 //! the candidate sends *keep-alives* to stop the other nodes from starting their own elections.
 //!
-//! A round trip takes 40 ms unless a test says otherwise, and the tests with random loss drop a fifth of the messages.
+//! Unless a test says otherwise, a round trip takes 40 ms, and a lossy link drops a fifth of the messages.
 //! `recovery.rs` checks limits on the time and traffic for many kinds of link.
 
 mod cluster;

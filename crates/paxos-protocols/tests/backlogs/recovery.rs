@@ -92,7 +92,7 @@ const WORKLOADS: [Workload; 6] = [
 
 const SEED_COUNT: u64 = 3;
 const MISSED_COMMANDS: u64 = 5_000;
-/// The size of the snapshot, which comes to 10 MiB.
+/// The number of parts in the snapshot, which add up to 10 MiB.
 const SNAPSHOT_PARTS: u64 = 160;
 const WINDOW: u64 = 64;
 const LOAD_COMMANDS: u64 = 1_000;

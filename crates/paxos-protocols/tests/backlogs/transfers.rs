@@ -73,7 +73,7 @@ fn rolling_upgrade_tunings() -> [[Tuning; 3]; 2] {
     [[new, old, old], [old, new, new]]
 }
 
-/// Runs the cluster for `outage_delay` and then drops every message for 100 ms, as a broken connection would.
+/// Runs the cluster for `outage_delay` ms and then drops every message for 100 ms, as a broken connection would.
 fn break_connections<P: LogReplica>(cluster: &mut Cluster<P>, outage_delay: u64) {
     cluster.link.transmit_time = 2;
     cluster.run_for(outage_delay);

@@ -27,7 +27,7 @@ fn no_value_makes_the_program_panic() {
     for (path, command) in all_commands().iter().filter(|(_, command)| !command.is_subcommand_required_set()) {
         let entry = USUAL_ARGUMENTS.iter().find(|(paths, _)| paths.split(", ").any(|prefix| path.starts_with(prefix)));
         let base_arguments = entry.map_or("", |(_, base_arguments)| base_arguments).replace("NODE", &address);
-        assert!(parse(&mut program, &format!("{path} {base_arguments}")).is_ok(), "add `{path}` to USUAL");
+        assert!(parse(&mut program, &format!("{path} {base_arguments}")).is_ok(), "add `{path}` to USUAL_ARGUMENTS");
 
         for option in command.get_arguments().filter(|option| option.get_action().takes_values()) {
             let values = extreme_values(option);
@@ -104,7 +104,7 @@ fn find_panic(parent: &Path, path: &str, arguments: &[String]) -> Option<String>
 
     let deadline = Instant::now() + Duration::from_millis(100);
     while process.is_running() && Instant::now() < deadline {
-        thread::sleep(Duration::from_millis(1)); // the pause between two checks
+        thread::sleep(Duration::from_millis(1)); // the polling interval
     }
 
     let stderr = String::from_utf8_lossy(&fs::read(log).unwrap()).into_owned();
