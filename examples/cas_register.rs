@@ -10,9 +10,9 @@
 //! the register without involving n1, which leaves n1's cached value out of date. Finally, the register is deleted and
 //! all nodes remove it.
 //!
-//! To see a change get lost, replace `>` with `<` in the `promise` function of `crates/paxos-cas/src/round.rs` and run
-//! the example again. The proposer now ignores all the votes that the promises report, and an invariant fails when n1
-//! continues.
+//! To see a change get lost, replace `>` with `<` in the `on_promise` function of `crates/paxos-cas/src/round.rs` and
+//! run the example again. The proposer now ignores all the votes that the promises report, and an invariant fails when
+//! n1 continues.
 
 use examples::Cluster;
 use paxos_cas::{Edit, JUDGED, Replica, Request};

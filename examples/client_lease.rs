@@ -255,8 +255,8 @@ fn renew_request(token: u64) -> Result<Request, paxos_kv::Failure> {
     Ok(Request::client(token, Ask::Read(encode_query(Query::Renew { name: "ann".into() })?)))
 }
 
-fn encode_query(encode_query: Query) -> Result<paxos_kv::Query, paxos_kv::Failure> {
-    Custom::<Lock>::query(&encode_query)
+fn encode_query(query: Query) -> Result<paxos_kv::Query, paxos_kv::Failure> {
+    Custom::<Lock>::query(&query)
 }
 
 fn lock_holder(cluster: &Cluster<Node>, node: u8) -> Option<String> {

@@ -12,9 +12,9 @@
 //! 3. One of the three nodes is down. Basic Paxos is unaffected, but Fast Paxos has to wait for a proposer's timer to
 //!    fire.
 //!
-//! To see why the coordinator is needed, remove the loop from `vote` in `crates/paxos-fast/src/replica.rs` and run the
-//! example again. Each vote now goes only to the node that requested it. This makes no difference with one proposer,
-//! but with two the second assertion fails, because no node sees the votes for both values.
+//! To see why the coordinator is needed, remove the loop from `on_fast_accept` in `crates/paxos-fast/src/replica.rs`
+//! and run the example again. Each vote now goes only to the node that requested it. This makes no difference with one
+//! proposer, but with two the second assertion fails, because no node sees the votes for both values.
 
 use std::{fmt::Display, hash::Hash};
 

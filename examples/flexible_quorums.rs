@@ -100,7 +100,7 @@ fn count_messages(quorums: Quorums, thrifty: bool) -> (usize, usize) {
     let mut world = World::new(setting, make_replica);
     let leader = NodeId(1);
 
-    // Applies a choice, delivers all the resulting messages, and returns how many were counted.
+    // Applies a choice, delivers all the resulting messages, and returns how many of them count towards the total.
     let mut apply_and_count = |choice| {
         let mut message_count = 0;
         let mut count_message = |happening: Happening<'_, Replica<usize>>| {

@@ -1,5 +1,5 @@
 //! Runs the Multi-Paxos roles on seven separate machines: three acceptors, two proposers, and two learners that act as
-//! read replicas. The `README.md` in this folder walks through the program.
+//! read replicas. The `README.md` in this directory walks through the program.
 //!
 //! ```text
 //! cargo run --example roles_apart

@@ -1,8 +1,11 @@
 //! Runs the examples and checks their output.
 //!
 //! Every example must run to completion and print exactly what its file in `tests/output` contains. The examples check
-//! their own results with assertions. To regenerate the files, run `UPDATE_GOLDEN=1 run_cargo test -p examples -p
-//! searches` and review the diff.
+//! their own results with assertions. To regenerate the files, run this command and review the diff:
+//!
+//! ```text
+//! UPDATE_GOLDEN=1 cargo test -p examples -p searches
+//! ```
 
 mod common;
 

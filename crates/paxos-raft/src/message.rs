@@ -115,7 +115,7 @@ pub enum Message<V> {
         entry: Option<(Term, Entry<V>)>,
         /// The leader's commit index: all slots below this one are committed.
         chosen: Slot,
-        /// Every member has stored all slots below this one, so no node needs to be sent them any more.
+        /// Every member has stored all slots below this one, so no node will need a copy of them again.
         everywhere: Slot,
         /// The number of the leader's latest heartbeat round. The reply echoes it, which shows the leader that the
         /// reply was sent after this round started.

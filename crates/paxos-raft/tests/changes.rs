@@ -91,7 +91,8 @@ fn random_changes_are_safe_and_complete_once_faults_stop() {
         for round in 0..60 {
             // Give each node a random request, and then run with faults.
             for id in ALL_NODES {
-                bits = bits.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1); // Knuth's LCG
+                // Knuth's linear congruential generator.
+                bits = bits.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
                 let request = match bits >> 60 {
                     0..=4 => Request::Propose(random_change(newest_configuration(&world, id), bits >> 24)),
                     5..=7 => Request::Propose(format!("c{round}")),

@@ -75,9 +75,9 @@ impl Process for PrimaryBackup {
             }
             Event::Request(_) => {} // there are no elections, confirmed reads or snapshots
             Event::Receive { message: Message::Append { from, commands, chosen }, .. } => {
-                if let Some(known) = self.log.len().checked_sub(from) {
-                    out.records.extend(commands.iter().skip(known).cloned());
-                    self.log.extend(commands.into_iter().skip(known));
+                if let Some(already_stored) = self.log.len().checked_sub(from) {
+                    out.records.extend(commands.iter().skip(already_stored).cloned());
+                    self.log.extend(commands.into_iter().skip(already_stored));
                 }
 
                 out.send_after_sync(NodeSet::only(PRIMARY), Message::Stored(self.log.len()));

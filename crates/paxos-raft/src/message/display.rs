@@ -16,8 +16,8 @@ impl fmt::Display for Position {
     }
 }
 
-/// Formats a message as, for example, `RequestVote t2, log t1 s3` or `AppendEntries t2 behind t1 s3: a of t2, chosen
-/// below s3`.
+/// Formats a message on one line, such as `RequestVote t2, log t1 s3` or
+/// `AppendEntries t2 behind t1 s3: a of t2, chosen below s3`.
 impl<V: fmt::Display> fmt::Display for Message<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
