@@ -99,7 +99,7 @@ impl fmt::Display for Explanation {
     }
 }
 
-/// The memory limit for each of the few searches that an explanation takes.
+/// The memory limit for each of the few searches needed to build an explanation.
 const MAX_SEARCH_BYTES: usize = 1 << 27;
 /// The maximum number of calls from the valid prefix that are displayed.
 const MAX_DISPLAYED_CALLS: usize = 10;

@@ -366,7 +366,7 @@ impl<'a> Search<'a> {
             }
         }
 
-        // The value of the next observer must either be current or be produced in time.
+        // The first observer to return needs its value, which must be the current one or be produced before then.
         self.timeline.first_observer().is_some_and(|observer| match self.transitions[observer].precondition {
             Precondition::Only(observed) => observed != value && !self.can_produce_before(observed, observer),
             Precondition::Any | Precondition::AnyExcept(_) => false,

@@ -80,8 +80,8 @@ impl Transition {
         Some(Self { precondition, effect })
     }
 
-    /// The value that the call writes, provided that it doesn't require one particular previous value. It may still
-    /// exclude one or two.
+    /// The value that the call writes, provided that its precondition allows every previous value or excludes at most
+    /// two.
     pub(crate) const fn overwrite_value(self) -> Option<usize> {
         match (self.precondition, self.effect) {
             (Precondition::Any | Precondition::AnyExcept(_), Effect::Set(value)) => Some(value),

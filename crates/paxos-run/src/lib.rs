@@ -12,7 +12,8 @@
 //! ```
 //! use paxos_run::{Disk, Header};
 //!
-//! a sync is a separate step, so a crash can precede it
+//! let header = Header::<()>::new("basic", 3)?;
+//! assert_eq!(header.setting().disk, Disk::Manual); // a sync is a separate step, so a crash can precede it
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 

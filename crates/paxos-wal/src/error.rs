@@ -43,7 +43,7 @@ pub enum WalError {
         /// The length of the record in bytes.
         length: usize,
     },
-    /// An earlier write or sync failed, so it is unknown which records are on disk until the log is reopened.
+    /// An earlier write or sync failed. Until the log is reopened, it is unknown which records are on disk.
     ///
     /// Don't retry the failed call. After a failed `fsync`, the operating system marks the pages as clean, and the next
     /// `fsync` reports success for data that never reached the disk (Rebello et al., *Can Applications Recover from

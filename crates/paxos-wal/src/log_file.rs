@@ -160,7 +160,7 @@ impl LogFile {
             return Ok((log, contents));
         }
 
-        // No copy could be written, so rewrite the records that the length note doesn't cover in place.
+        // No copy could be written, so rewrite in place the records that the length note doesn't cover.
         remove_unfinished_copy();
         let (start, chunks) = contents.bytes_from(directory.noted_sequence());
         let end = contents.end_offset;

@@ -11,7 +11,7 @@
 //! | ends after a complete record | complete | |
 //! | ends inside a record | torn | a sync covers whole records, so the last sync never returned |
 //! | has only zeros after a record | torn | the file's new length reached the disk, but its blocks didn't |
-//! | has only zeros from a page boundary inside a record | torn | likewise, but the first pages did reach the disk |
+//! | has only zeros after a page boundary inside a record | torn | likewise, but the first pages did reach the disk |
 //! | has a complete header with a bad checksum | corrupt | crashes don't change bytes, and the length may be wrong |
 //! | has a complete payload with a bad checksum | corrupt | crashes don't change bytes, except for the zeros above |
 //! | has a record with an unexpected sequence number | corrupt | the block is stale or misplaced |

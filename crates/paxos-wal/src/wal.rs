@@ -140,7 +140,7 @@ impl Wal {
     /// # Errors
     ///
     /// [`WalError::Io`] if the write or the sync fails. Until the log is reopened, it is then unknown whether the
-    /// records are on disk. Exit the process, because every later call returns [`WalError::Poisoned`].
+    /// records are on disk. Exit the process: every later call returns [`WalError::Poisoned`].
     pub fn sync(&mut self) -> Result<(), WalError> {
         self.check_not_poisoned()?;
         if self.pending_group.is_empty() {
@@ -229,7 +229,7 @@ impl Wal {
     ///
     /// # Panics
     ///
-    /// If `new_log` doesn't come from the most recent call to [`begin_new`](Self::begin_new).
+    /// If [`begin_new`](Self::begin_new) or [`checkpoint`](Self::checkpoint) has started another log since `new_log`.
     pub fn replace_by(&mut self, mut new_log: NewLog) -> Result<(), WalError> {
         self.check_not_poisoned()?;
         assert!(

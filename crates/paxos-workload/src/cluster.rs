@@ -45,7 +45,7 @@ pub struct Mix {
     pub elections: BTreeMap<NodeId, RangeInclusive<Duration>>,
     /// Whether the workload refrains from requesting snapshots.
     pub without_snapshots: bool,
-    /// Whether each node of a log encodes its snapshots differently. These snapshots also span several chunks.
+    /// Whether the replicas of a log each encode their snapshots differently. These snapshots also span several chunks.
     pub unlike: bool,
     /// Targeted faults, which strike at rare moments. If there are any, the workload targets its requests too.
     pub aims: Vec<Aim>,

@@ -84,7 +84,7 @@ impl Operator {
         let voters = configuration.members.voters();
         let usable_nodes = all_nodes.difference(configuration.removed);
         let next_members = if rng.random_bool(0.2) && !only_grows {
-            // Jump to an arbitrary set of voters that haven't been learners first. A store rejects most such changes.
+            // Jump to an arbitrary set of voters, skipping the learner stage. A store rejects most such changes.
             let new_voters = usable_nodes.iter().filter(|_| rng.random_bool(0.6)).collect();
             let number = configuration.members.number + 1;
             let quorums = Rule::Majority.of(new_voters).ok()?;

@@ -103,8 +103,8 @@ fn example_histories_get_the_verdicts_in_their_file_names() {
     };
     assert_eq!((explanation.misfit.client, explanation.misfit.invoke), (2, 500));
 
-    // The read isn't stale if the write that replaced its value was still in flight, or if that write stored the same
-    // value again.
+    // The read isn't stale if the write that replaced its value was still in flight, or if the put with an unknown
+    // outcome may have written the same value again.
     let stale_read = include_str!("../../histories/stale-read.ndjson");
     let concurrent_write = stale_read.replace("\"return_ns\":400", "\"return_ns\":700");
     assert!(matches!(round_trip_and_check(&concurrent_write), Verdict::Linearizable { .. }), "both are under way");
