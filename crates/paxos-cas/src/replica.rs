@@ -76,7 +76,7 @@ impl<K: Value, C: Change, H: Lineage<C>> Process for Replica<K, C, H> {
                 out.emit(Output::Kept(key));
             }
             Event::Request(Request::Collect(key)) => {
-                proposer.enqueue(key, Job::Collect(*recorded_members), acceptors, out)
+                proposer.enqueue(key, Job::Collect(*recorded_members), acceptors, out);
             }
 
             Event::Request(Request::Members(members)) if !proposer.may_change_to(members, *recorded_members) => {

@@ -268,7 +268,7 @@ impl<S: Hosted> Member<S> {
         for output in service_effects.outputs {
             match output {
                 Output::Answer { token, reply } if token >= FIRST_RELAYED_TOKEN => {
-                    self.on_submission_reply(token, reply, out)
+                    self.on_submission_reply(token, reply, out);
                 }
                 Output::Answer { token, reply } => self.on_service_reply(token, reply, out),
                 other => out.emit(other),

@@ -137,7 +137,7 @@ impl<V: Value> Proposer<V> {
                 self.propose_in_fast_ballot(value, out);
             }
             PendingRequest::Propose(_) | PendingRequest::Learn { .. } | PendingRequest::Nothing => {
-                self.open_ballot(out)
+                self.open_ballot(out);
             }
         }
     }
@@ -270,10 +270,10 @@ impl<V: Value> Proposer<V> {
 
         match message {
             Message::Promise { ballot, accepted } if Some(ballot) == current_ballot => {
-                self.on_promise(from, accepted, out)
+                self.on_promise(from, accepted, out);
             }
             Message::Refused { ballot, promised, .. } if Some(ballot) == current_ballot => {
-                self.on_refused(promised, out)
+                self.on_refused(promised, out);
             }
             Message::Accepted { ballot: Ballot::FAST, value } => {
                 self.recover(from, Vote { ballot: Ballot::FAST, value }, out);

@@ -109,7 +109,7 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
     fn on_message(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         match message {
             Message::Instance(slot, message) if slot < self.learned() => {
-                self.reply_with_chosen_value(from, slot, &message, out)
+                self.reply_with_chosen_value(from, slot, &message, out);
             }
             Message::Instance(slot, message) => {
                 // Any peer may announce a decision, but only a `Learn` from `fetch_source` is a reply to a fetch.

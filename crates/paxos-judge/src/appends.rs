@@ -44,7 +44,7 @@ pub fn check_appends<'a>(history: impl IntoIterator<Item = &'a Call>) -> Appends
             }
             (Action::Get { .. }, _) => {}
             (Action::Put { .. } | Action::Delete { .. } | Action::CompareAndSwap { .. }, _) => {
-                key.has_other_writes = true
+                key.has_other_writes = true;
             }
         }
     }

@@ -37,7 +37,7 @@ pub fn answered(action: &Action, outcome: &Outcome) -> Option<Action> {
         (Action::Get { result }, Outcome::Found(Found::Value(value))) => *result = value.as_ref().map(full_text),
         (Action::Put { before, .. }, Outcome::Wrote(Written::Put { existed }))
         | (Action::Delete { before }, Outcome::Wrote(Written::Deleted { existed })) => {
-            *before = previous_state(*existed)
+            *before = previous_state(*existed);
         }
         (
             Action::CompareAndSwap { swapped, before, .. },

@@ -246,7 +246,7 @@ impl<R: Log, S: State> Service<R, S> {
                 self.with_part(out, |state, part, actions| state.leads(None, part, actions));
             }
             multi::Output::Refused { value, why: refusal } => {
-                respond_to_all(self.queue.settle(&value), &refusal.into(), out)
+                respond_to_all(self.queue.settle(&value), &refusal.into(), out);
             }
             multi::Output::Readable(id) => {
                 for (token, query) in self.reads.finish_confirmation(id) {

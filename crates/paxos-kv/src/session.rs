@@ -172,7 +172,7 @@ impl Session {
             Outcome::Wrote(written) => self.store_response(offset as usize, Response::Wrote(*written)),
             Outcome::Failed(failure) => self.store_response(offset as usize, Response::Failed(*failure)),
             Outcome::Found(Found::Value(payload)) => {
-                self.store_response(offset as usize, Response::Custom(payload.clone()))
+                self.store_response(offset as usize, Response::Custom(payload.clone()));
             }
             Outcome::Found(Found::Page(_)) | Outcome::Opened(_) => {}
         }

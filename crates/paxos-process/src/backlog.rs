@@ -232,7 +232,7 @@ mod tests {
         let mut dropped = Vec::new();
         let bulk = is_bulk.then_some((message.into(), 0));
         backlog.push(Waiting { since: Duration::from_secs(sent_at_secs), bytes, bulk, message }, |message| {
-            dropped.push(message)
+            dropped.push(message);
         });
         dropped
     }

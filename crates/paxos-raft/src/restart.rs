@@ -64,7 +64,7 @@ impl<V: Value> Replica<V> {
             }
             Record::Snapshot(last_term, part) => self.replay_snapshot_part(last_term, &part, None),
             Record::SnapshotAndMembers(last_term, part, members) => {
-                self.replay_snapshot_part(last_term, &part, Some(&members))
+                self.replay_snapshot_part(last_term, &part, Some(&members));
             }
         }
     }

@@ -25,7 +25,7 @@ where
             Happening::Synced(node) => self.synced(node),
             Happening::Told(node, output) => self.told(node, output),
             Happening::Crashed(node, lost_records) => {
-                self.event(node, json!({"ev": "crashed", "forgets": lost_records}))
+                self.event(node, json!({"ev": "crashed", "forgets": lost_records}));
             }
             Happening::Lost(node) => self.event(node, json!({"ev": "lost"})),
             Happening::Restarted(node, _) => self.event(node, json!({"ev": "restart"})),

@@ -195,11 +195,11 @@ impl<M: StateMachine, P: NodePart<M>> Load<Node<M, P>> for ApplicationLoad<M> {
         self.clients.see(now, happening);
         match *happening {
             Happening::Told(node, output) if self.failure.is_none() => {
-                self.failure = self.check_output(node, output).err()
+                self.failure = self.check_output(node, output).err();
             }
             // The node may restart with the state of an earlier version.
             Happening::Crashed(node, _) | Happening::Lost(node) => {
-                self.upgraded_nodes = self.upgraded_nodes.without(node)
+                self.upgraded_nodes = self.upgraded_nodes.without(node);
             }
             _ => {}
         }

@@ -244,7 +244,7 @@ impl<C: Command> Replica<C> {
                 }
                 (Stage::Recovering(_), ..) => out.send_after_sync(silent_nodes, Message::Recover { id, ballot }),
                 (Stage::Validating(validation), Some(proposal), _) => {
-                    self.retransmit_validation(id, validation, proposal, out)
+                    self.retransmit_validation(id, validation, proposal, out);
                 }
                 _ => unreachable!("a node stores the content of its request before it sends it"),
             }

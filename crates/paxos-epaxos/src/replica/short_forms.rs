@@ -197,7 +197,7 @@ impl<C: Command> Replica<C> {
                 }
             }
             Message::Fetch { ids } if ids.is_empty() => {
-                _ = self.short_forms.received_permits.insert(from, PERMIT_LIFETIME_HEARTBEATS)
+                _ = self.short_forms.received_permits.insert(from, PERMIT_LIFETIME_HEARTBEATS);
             }
             Message::Fetch { ids } => {
                 for request in ids.iter().filter_map(|id| self.outstanding_request(*id)) {
@@ -205,7 +205,7 @@ impl<C: Command> Replica<C> {
                 }
             }
             Message::Heartbeat { .. } => {
-                self.short_forms.received_permits.retain(|node, remaining| *node != from || count_down(remaining))
+                self.short_forms.received_permits.retain(|node, remaining| *node != from || count_down(remaining));
             }
             _ => {}
         }

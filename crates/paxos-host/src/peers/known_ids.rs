@@ -271,7 +271,7 @@ impl<D: DataDirectory> KnownIds<D> {
         let old_cluster_id = self.cluster_id.clone();
         match (&contact.cluster_id, &contact.introduction) {
             (Some(their_id), _) if contact.is_outgoing || self.cluster_id.shares_mark_with(their_id) => {
-                self.cluster_id.merge(their_id)
+                self.cluster_id.merge(their_id);
             }
             // The peer runs a version without cluster IDs, and will adopt this mark when it is upgraded.
             (None, Some(introduction)) if contact.is_outgoing && !(introduction.lost && self.cluster_id.is_empty()) => {

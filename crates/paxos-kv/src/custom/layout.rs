@@ -92,7 +92,7 @@ impl Layout {
         for pair in self.fields.iter().zip(&other.fields) {
             match pair {
                 (Field::Number(width), Field::Number(other_width)) if width == other_width => {
-                    _ = read_number(reader, *width)?
+                    _ = read_number(reader, *width)?;
                 }
                 (Field::Counted(width, element), Field::Counted(other_width, other_element))
                     if width == other_width =>

@@ -237,7 +237,7 @@ impl<P: Replica> Load<P> for Progress {
             }
             Output::Follows { .. } => _ = self.leader.take_if(|leader| leader == node),
             Output::Chosen { value: Entry::Command(request_id), .. } => {
-                self.completed[0] = self.completed[0].max(*request_id)
+                self.completed[0] = self.completed[0].max(*request_id);
             }
             Output::Readable(request_id) => self.completed[1] = *request_id,
             _ => {}

@@ -93,7 +93,7 @@ impl ReadinessProbe {
     ) {
         match pending_reply.recv_timeout(timeout) {
             Ok(Ok(leader_view)) => {
-                self.last_obstacle = leader_view.followers.get(&node).and_then(|verdict| verdict.err())
+                self.last_obstacle = leader_view.followers.get(&node).and_then(|verdict| verdict.err());
             }
             Ok(Err(ClientError::Dismissed(_))) => {
                 self.last_obstacle = None;

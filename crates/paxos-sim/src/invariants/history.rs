@@ -383,7 +383,7 @@ impl<V: Value> History<V> {
             .binary_search_by_key(&(slot, node), |(promise_slot, acceptor, _)| (*promise_slot, *acceptor))
         {
             Ok(position) if ballot < self.promised[position].2 => {
-                self.record_violation(node, Invariant::PromisesOnlyGrow)
+                self.record_violation(node, Invariant::PromisesOnlyGrow);
             }
             Ok(position) => self.promised.update(position, |(_, _, promised)| *promised = ballot),
             Err(_) => self.promised.insert((slot, node, ballot)),

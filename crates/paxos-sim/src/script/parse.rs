@@ -129,7 +129,7 @@ impl HeaderParser {
             ["quorums", rule @ ..] => self.quorum_rule = Some(rule.join(" ")),
             ["disk", mode] => header.disk = parse_mode(mode, Disk::AtOnce, "manual", Disk::Manual)?,
             ["loopback", mode] => {
-                header.loopback = parse_mode(mode, Loopback::AtOnce, "in-flight", Loopback::InFlight)?
+                header.loopback = parse_mode(mode, Loopback::AtOnce, "in-flight", Loopback::InFlight)?;
             }
             ["option", name, value] => _ = header.options.insert((*name).to_owned(), parse_number(value)?),
             ["option", ..] => return Err("`option` takes a name and a number".to_owned()),

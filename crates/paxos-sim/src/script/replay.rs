@@ -312,7 +312,7 @@ impl<P: Scriptable> ResultLines<P> {
         if let Happening::Sent(packet) = happening {
             match &mut self.pending_send {
                 Some((from, message, recipients)) if *from == packet.from && *message == packet.message => {
-                    recipients.push(packet.to)
+                    recipients.push(packet.to);
                 }
                 _ => {
                     self.flush_pending_send();

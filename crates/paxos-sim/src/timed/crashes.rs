@@ -77,7 +77,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
                 self.refuse(position);
             }
             RecoveryOutcome::Incorrect(reason) => {
-                self.violation = Some(Violation::WrongRecord(format!("{id}: {reason}")))
+                self.violation = Some(Violation::WrongRecord(format!("{id}: {reason}")));
             }
         }
 

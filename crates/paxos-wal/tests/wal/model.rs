@@ -74,7 +74,7 @@ impl Model {
                 self.reopen(false);
             }
             Step::CrashDuringSync { written_fraction, zero_count } => {
-                self.crash_during_sync(written_fraction, zero_count.into())
+                self.crash_during_sync(written_fraction, zero_count.into());
             }
         }
 

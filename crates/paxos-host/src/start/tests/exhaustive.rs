@@ -73,7 +73,7 @@ impl Case {
                 next.results.is_peer_query_done = true;
             }),
             Step::QueryLeader(request, _) => self.branch(self.possible_leader_responses(*request), |next, response| {
-                next.results.leader_responses.push(response)
+                next.results.leader_responses.push(response);
             }),
             Step::Open(plan) => {
                 let matches_disk = |files: &Files| {

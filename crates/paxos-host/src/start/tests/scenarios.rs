@@ -128,7 +128,7 @@ pub(super) fn final_step(options: &Options, mut disk: DiskState, peers: &[PeerSt
                 }
             }),
             Step::Open(plan) if disk.log == LogState::Absent => {
-                results.opened = Some(open_data(plan.startup_mode, NO_FILES))
+                results.opened = Some(open_data(plan.startup_mode, NO_FILES));
             }
             Step::Open(plan) if disk.log == disk_with_log(plan.initial_members).log => {
                 results.opened = Some(open_data(plan.startup_mode, Files { records: Records::Used, ..NO_FILES }));
