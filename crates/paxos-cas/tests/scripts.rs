@@ -12,7 +12,7 @@ use paxos_quorums::Quorums;
 use paxos_sim::{Header, World, golden};
 
 #[test]
-fn scripts_produce_their_expected_output() {
+fn scripts_match_their_golden_output() {
     let new_world = |header: &Header| {
         // The `acceptors` option sets the initial number of acceptors. By default, every node is one.
         let quorums = header.options.get("acceptors").map_or(header.quorums, |count| {

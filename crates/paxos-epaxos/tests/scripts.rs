@@ -9,7 +9,7 @@ use paxos_epaxos::{Note, Replica};
 use paxos_sim::{Header, World, golden};
 
 #[test]
-fn scripts_match_their_stored_results() {
+fn scripts_match_their_golden_output() {
     let new_world = |header: &Header| World::new(header.setting(), |id| Replica::<Note>::new(id, header.quorums));
     let count = golden(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts"), new_world);
     assert!(count >= 9, "scripts are missing: {count}");

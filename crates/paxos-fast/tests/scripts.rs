@@ -8,7 +8,7 @@ use paxos_fast::Replica;
 use paxos_sim::{Header, World, golden};
 
 #[test]
-fn scripts_produce_their_expected_output() {
+fn scripts_match_their_golden_output() {
     let tests_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
     let new_world = |header: &Header| World::new(header.setting(), |id| Replica::<String>::new(id, header.quorums));
 

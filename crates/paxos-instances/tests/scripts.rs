@@ -20,7 +20,7 @@ fn check_scripts<D: Decision<Entry<String>> + Eq + Hash>(directory: &str) -> usi
 }
 
 #[test]
-fn scripts_match_their_stored_results() {
+fn scripts_match_their_golden_output() {
     let count = [check_scripts::<paxos_basic::Replica<_>>("basic"), check_scripts::<paxos_fast::Replica<_>>("fast")];
     assert!(count[0] >= 7 && count[1] >= 2, "scripts are missing: {count:?}");
 }

@@ -10,7 +10,7 @@ use paxos_multi::{Options, Replica, Tunable, Tuning, members::Commands, process:
 use paxos_sim::{Header, World, golden};
 
 #[test]
-fn scripts_produce_their_expected_output() {
+fn scripts_match_their_golden_output() {
     let new_world = |header: &Header| {
         let [thrifty, leases] = ["thrifty", "leases"].map(|name| header.options.contains_key(name));
         let option = |name| header.options.get(name).copied();

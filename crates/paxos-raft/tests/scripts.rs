@@ -9,7 +9,7 @@ use paxos_raft::{Options, Replica, members::Commands, process::NodeSet, quorums:
 use paxos_sim::{Header, World, golden};
 
 #[test]
-fn scripts_produce_their_expected_output() {
+fn scripts_match_their_golden_output() {
     let new_world = |header: &Header| {
         let option = |name: &str, default| header.options.get(name).copied().unwrap_or(default);
         let Options { window, retain } = Options::default();
