@@ -8,8 +8,8 @@
 //! 1. [`Change::To`] specifies the new members. The old voters are now *leaving*, but the log still needs them.
 //! 2. [`Change::Settle`] declares that the old voters may stop. The leader proposes it automatically.
 //!
-//! This crate doesn't contain a protocol. `paxos-multi` and `paxos-raft` each define, in their `membership.rs`, whose votes
-//! count between the two commands. Read this crate's files in the following order:
+//! This crate doesn't contain a protocol. `paxos-multi` and `paxos-raft` each define, in their `membership.rs`, whose
+//! votes count between the two commands. Read this crate's files in the following order:
 //!
 //! | file | contents |
 //! |---|---|
