@@ -1,4 +1,5 @@
-//! The solutions, the starters and the wrong answers. They are written like the answers of students.
+//! Compiles each lab's solution, starter and wrong answers into this crate. The files are in the `labs` folder, and are
+//! written in the same form as a student's answer.
 
 #[path = "../labs/7-slots/solution.rs"]
 pub(crate) mod slots;

@@ -1,15 +1,16 @@
-//! This log on the page, for `paxos play` and for `paxos lab play`.
+//! Connects this log to the interactive page, for `paxos play` and `paxos lab play`.
 
 use paxos_board::{Decides, Decree, Executing, Game, Kind, Reply};
 use paxos_sim::{Header, World};
 
 use crate::{Cluster, Node, Output, PROTOCOL, Rules};
 
-/// The cluster of a script, with these rules. `broken_rule` says what is known to be wrong with them.
+/// Creates the page's state for the cluster that `header` describes, with nodes that follow `rules`. If the rules have
+/// a known bug, `broken_rule` describes it.
 ///
 /// # Errors
 ///
-/// If this log does not have one of the settings.
+/// Fails if the header has a setting that this log doesn't support.
 pub fn game(
     header: Header,
     rules: &Rules,
@@ -17,6 +18,7 @@ pub fn game(
 ) -> Result<Game<impl Decree + use<>>, String> {
     let cluster = Cluster::of(&header)?;
     let world = World::new(header.setting(), |id| Node::new(id, cluster, rules.clone()));
+
     let kind = Kind {
         name: PROTOCOL,
         about: "Multi-Paxos as implemented in the labs",
@@ -25,13 +27,15 @@ pub fn game(
         broken_rule,
         values: ["x", "y", "z", "u", "v", "w", "k"],
     };
-    let reply = |output: &Output| match output.clone() {
+
+    let to_reply = |output: &Output| match output.clone() {
         Output::Answer { command, text } => Some(Reply::Command { command: command.to_string(), answer: text }),
         Output::Read { read, text } => Some(Reply::Read { read, value: text }),
         _ => None,
     };
-    let executing = Executing { text: |node: &Node| node.text().to_owned(), reply };
+    let executing = Executing { text: |node: &Node| node.text().to_owned(), reply: to_reply };
     let game = Game::new(header, kind, world, Node::leads, None, Some(executing));
+
     Ok(match cluster.change() {
         Some(change) => game.with_button("Change voters", "propose the new voters", format!("propose {change}")),
         None => game.with_button("Snapshot", "resume from a snapshot", "compact s0".to_owned()),

@@ -1,4 +1,4 @@
-//! The nodes of a cluster, and which of them vote.
+//! The cluster's configuration: its nodes, its initial voters and the window α for membership changes.
 
 use paxos_process::NodeSet;
 use paxos_run::Header;
@@ -9,31 +9,33 @@ use crate::Command;
 /// The name of this log in scripts.
 pub const PROTOCOL: &str = "lab";
 
-/// The nodes of a cluster. All of them get each message, but only the answers of a slot's voters count.
+/// A cluster's configuration. Every node receives every message, but only replies from a slot's voters count.
 ///
-/// With `nodes 5`, `option members 3` and `option window 2`, the first three nodes vote, and α is 2. The checkers
-/// follow one [change](Self::change), which makes the last three nodes the voters. They would count a second one only
-/// after the command `Settle` of `paxos-members`, and never a change back.
+/// For example, with `nodes 5`, `option members 3` and `option window 2`, the first three nodes vote and α is 2. The
+/// invariant checkers can track one membership [change](Self::change), which makes the last three nodes the voters.
+/// They would count a second change only after a `Settle` command from `paxos-members`, and never a change back to the
+/// earlier voters.
 ///
-/// The command `voters n1 n2` names any voters, any number of times. The checkers get no votes for the slots after it,
-/// so its script needs `option acceptors` in place of `option members`. A replay then does not check that a learned
-/// value is chosen.
+/// The command `voters n1 n2` can select any voters, any number of times. The checkers aren't told about votes in later
+/// slots, so a script with this command must use `option acceptors` instead of `option members`. Replaying such a
+/// script doesn't check that learned values are chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Cluster {
-    /// All nodes.
+    /// All nodes, whether or not they vote.
     pub nodes: NodeSet,
-    /// The voters of the first slot.
+    /// The initial voters.
     pub first: NodeSet,
-    /// Lamport's α. With `None`, the voters never change, and the nodes do not call the rules of lab 12.
+    /// Lamport's α: a membership change chosen in slot i takes effect at slot i + α. If this is `None`, the voters
+    /// never change and the nodes don't call the lab 12 rules.
     pub alpha: Option<u64>,
 }
 
 impl Cluster {
-    /// The cluster of a script.
+    /// Reads the configuration from a script's header.
     ///
     /// # Errors
     ///
-    /// If this log does not have one of the settings.
+    /// Fails if the header has a setting that this log doesn't support.
     pub fn of<I>(header: &Header<I>) -> Result<Self, String> {
         if header.quorums.rule() != Rule::Majority {
             return Err("`protocol lab` only supports majority quorums. Remove the `quorums` line".to_owned());
@@ -45,21 +47,24 @@ impl Cluster {
                 "unknown option `{name}`: `protocol lab` only supports `members`, `acceptors` and `window`"
             ));
         }
+
         let nodes = header.quorums.members();
         let option = |name: &str| header.options.get(name).copied();
-        let (members, window) = (option("members").or(option("acceptors")), option("window"));
-        let all = nodes.len() as u64;
-        if members.is_some_and(|members| !(1..=all).contains(&members)) {
-            return Err(format!("invalid number of initial voters: expected 1 to {all}"));
+        let members = option("members").or(option("acceptors"));
+        let window = option("window");
+        let node_count = nodes.len() as u64;
+        if members.is_some_and(|members| !(1..=node_count).contains(&members)) {
+            return Err(format!("invalid number of initial voters: expected 1 to {node_count}"));
         }
         if window == Some(0) {
             return Err("invalid value for option `window`: expected at least 1".to_owned());
         }
-        let first = nodes.iter().take(members.unwrap_or(all) as usize).collect();
+
+        let first = nodes.iter().take(members.unwrap_or(node_count) as usize).collect();
         Ok(Self { nodes, first, alpha: window.or(members.map(|_| 1)) })
     }
 
-    /// The only change of voters that the checkers follow.
+    /// Returns the only membership change that the checkers can track, or `None` if the voters are fixed.
     #[must_use]
     pub fn change(&self) -> Option<Command> {
         let voters = self.nodes.iter().skip(self.nodes.len() - self.first.len()).collect();

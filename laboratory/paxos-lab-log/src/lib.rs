@@ -25,7 +25,7 @@
 //! The `labs` folder contains the files that students see, along with the wrong versions and their runs. The grader is
 //! in `paxos-labs`.
 
-// The answers in the folder `labs` use this crate by its name.
+// Lets the answers in the `labs` folder import this crate by name, as a student's code does.
 extern crate self as paxos_lab_log;
 
 #[expect(unreachable_pub, reason = "students write `pub` too, because the program of a student needs their function")]
@@ -34,21 +34,21 @@ mod answers;
 mod board;
 mod cluster;
 mod command;
-mod given;
 mod message;
 mod node;
 mod picks;
 mod request;
 mod rules;
+mod student_api;
 mod wrong;
 
 #[cfg(feature = "board")]
 pub use board::game;
 pub use cluster::{Cluster, PROTOCOL};
 pub use command::{Command, Entry, Numbered, Vote};
-pub use given::{deliver, members, once, read, slots, takeover};
 pub use message::{Effects, Message, Output, Record};
 pub use node::Node;
 pub use request::Request;
 pub use rules::{Rules, State};
+pub use student_api::{deliver, members, once, read, slots, takeover};
 pub use wrong::{WRONG, Wrong};

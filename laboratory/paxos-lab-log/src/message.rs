@@ -1,4 +1,4 @@
-//! The messages and outputs of the small log, and those that reads and the application add.
+//! A node's messages and outputs. They wrap those of `paxos-small`, and add variants for reads and for the application.
 
 use std::fmt;
 
@@ -12,38 +12,39 @@ use crate::{Command, Numbered};
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the sentence of each message explains its fields")]
 pub enum Message {
-    /// A message of the small log.
+    /// A `paxos-small` message.
     Log(paxos_small::Message<Command>),
-    /// "Do I still lead in this ballot?" The leader numbers its questions.
+    /// A leadership check for a read: "Am I still the leader in this ballot?" `question` is its sequence number.
     Question { ballot: Ballot, question: u64 },
-    /// "When this question arrived, I had promised no higher ballot."
+    /// The reply to a `Question`: "When this question arrived, I hadn't promised a higher ballot."
     Confirm { ballot: Ballot, question: u64 },
 }
 
-/// What a node tells its clients.
+/// What a node reports to its clients.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the sentence of each output explains its fields")]
 pub enum Output {
-    /// An output of the small log.
+    /// A `paxos-small` output.
     Log(multi::Output<Command>),
-    /// The leader answers this command with this text.
+    /// The leader responds to `command` with `text`.
     Answer { command: Numbered, text: String },
-    /// The leader answers this read with this text.
+    /// The leader responds to `read` with `text`.
     Read { read: u64, text: String },
-    /// The node has replaced its state with a snapshot of it, which has this text.
+    /// The node has taken a snapshot and restored its state from it. `text` is the restored text.
     Restored { text: String },
-    /// The log of the node begins at this slot.
+    /// The node's log now starts at `slot` (see [`Request::BeginAt`](crate::Request::BeginAt)).
     Begins { slot: Slot },
-    /// The node refuses a change of voters, because only this one is possible.
+    /// The node has rejected a membership change. `possible` is the change that the checkers track, or `None` if the
+    /// voters are fixed.
     OtherChange { possible: Option<Command> },
 }
 
-/// What a node writes to its disk.
+/// A record that a node writes to its disk.
 pub type Record = paxos_small::Record<Command>;
 
-/// What a node does in answer to an event.
+/// What a node does in response to an event.
 pub type Effects = paxos_process::Effects<Message, Record, multi::Timer, Output>;
 
 impl fmt::Display for Message {
@@ -77,8 +78,10 @@ mod tests {
 
     #[test]
     fn outputs_keep_the_wording_that_recorded_runs_contain() {
-        let (command, text) = (Numbered { client: 'A', number: 1, letter: 'x' }, || "x".to_owned());
+        let command = Numbered { client: 'A', number: 1, letter: 'x' };
+        let text = || "x".to_owned();
         let possible = "members 1: n2, window 1".parse().ok();
+
         for (output, recorded) in [
             (Output::Answer { command, text: text() }, "answers A1:x with \"x\""),
             (Output::Read { read: 2, text: text() }, "answers read 2 with \"x\""),

@@ -1,4 +1,6 @@
-//! The node: its state, and which role handles an event. `replica.rs` in `paxos-small` gives the reasons for its steps.
+//! A node's state, and the code that dispatches each event to one of its roles.
+//!
+//! The node takes the same steps as `replica.rs` in `paxos-small`, whose comments explain the reasons for them.
 
 mod acceptor;
 mod learner;
@@ -20,52 +22,62 @@ use crate::{
     takeover::Promise,
 };
 
-type Small = paxos_small::Message<Command>;
-type Asked = multi::Request<Command>;
-type Told = multi::Output<Command>;
+type LogMessage = paxos_small::Message<Command>;
+type LogRequest = multi::Request<Command>;
+type LogOutput = multi::Output<Command>;
 
-/// A node of the log, with its application.
+/// A node that runs the log and its application, using a given set of [`Rules`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Node {
     id: NodeId,
     cluster: Cluster,
     rules: Function<Arc<Rules>>,
+    /// The state that the lab 7 rules keep.
     acceptor: State,
-    /// The highest ballot on the disk.
+    /// The highest promised ballot, as recorded on disk.
     promised: Option<Ballot>,
-    /// The highest promise that `acceptor` has not seen, because no `Prepare` or `Accept` has caused it.
-    unseen: Option<Ballot>,
-    /// The last vote that was lower than an earlier one in its slot. The log keeps the higher one.
+    /// The highest promise that the lab 7 rules don't know about, because it wasn't made for a `Prepare` or an
+    /// `Accept`.
+    implicit_promise: Option<Ballot>,
+    /// The latest vote whose ballot was lower than that of an earlier vote in the same slot. `log` keeps the higher
+    /// vote.
     late_vote: Option<Vote>,
+    /// The proposer's state, while this node is a candidate or the leader.
     lead: Option<Lead>,
     log: Log,
     /// The slot after the last delivered one.
     delivered: Slot,
-    table: State,
+    /// The state that the lab 10 rules keep to detect duplicates.
+    client_table: State,
+    /// The application's state.
     text: String,
 }
 
-/// The state of a candidate or a leader.
+/// The proposer's state for one ballot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Lead {
     ballot: Ballot,
-    /// In order of arrival.
+    /// The promises received so far, in order of arrival.
     promises: Vec<Promise>,
     is_elected: bool,
-    /// What the leader has still to propose for its takeover. `None` after a new promise, which can change it.
-    plan: Option<BTreeMap<Slot, Entry>>,
-    /// The first slot that was free for new commands. `Slot::END` until the leader has found it.
+    /// The takeover values that the leader has yet to propose. A new promise may change them, so it resets this to
+    /// `None`.
+    takeover_plan: Option<BTreeMap<Slot, Entry>>,
+    /// The first slot that was free for new commands after the takeover, or `Slot::END` until the leader knows it.
     taken_over: Slot,
+    /// The slot for the next proposal.
     next: Slot,
+    /// The proposals that are not chosen yet, each with the nodes that have voted for it.
     open: BTreeMap<Slot, (Entry, NodeSet)>,
-    reads: State,
-    /// The reads that wait, each with the number of its question.
-    waiting: BTreeMap<ReadId, u64>,
+    /// The state that the lab 11 rules keep.
+    read_state: State,
+    /// The reads that are waiting for confirmations, each with the number of its `Question`.
+    pending_reads: BTreeMap<ReadId, u64>,
     next_question: u64,
 }
 
 impl Node {
-    /// Creates a node. After a restart, replay its records before you use it.
+    /// Creates a node. After a restart, replay its records before using it.
     #[must_use]
     pub fn new(id: NodeId, cluster: Cluster, rules: Rules) -> Self {
         Self {
@@ -73,24 +85,24 @@ impl Node {
             cluster,
             acceptor: rules.acceptor.clone(),
             promised: None,
-            unseen: None,
+            implicit_promise: None,
             late_vote: None,
             lead: None,
             log: Log::new(BTreeMap::new(), BTreeMap::new()),
             delivered: Slot(0),
-            table: rules.table.clone(),
+            client_table: rules.table.clone(),
             text: String::new(),
             rules: Function(Arc::new(rules)),
         }
     }
 
-    /// The ballot in which this node believes that it is the leader.
+    /// The ballot in which this node believes it is the leader, if any.
     #[must_use]
     pub fn leads(&self) -> Option<Ballot> {
         self.lead.as_ref().filter(|lead| lead.is_elected).map(|lead| lead.ballot)
     }
 
-    /// The state of the application: the letters of the executed commands.
+    /// The application's state: the letters that the executed commands have appended.
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text
@@ -102,22 +114,22 @@ impl Node {
         self.delivered
     }
 
-    /// The votes of this node, and what it has learned.
+    /// This node's votes and the values that it has learned.
     #[must_use]
     pub const fn log(&self) -> &Log {
         &self.log
     }
 
-    fn receive(&mut self, from: NodeId, message: Small, out: &mut Effects) {
+    fn on_log_message(&mut self, from: NodeId, message: LogMessage, out: &mut Effects) {
         match message {
-            Small::Prepare { ballot, first } => self.on_prepare(from, ballot, first, out),
-            Small::Promise { ballot, votes } => self.on_promise(ballot, Promise { node: from, votes }),
-            Small::Accept { ballot, slot, value } => self.on_accept(from, slot, Vote { ballot, value }, out),
-            Small::Accepted { ballot, slot } => self.on_accepted(from, ballot, slot),
-            Small::Refused { promised } => self.hear_of(promised, out),
-            Small::Heartbeat { ballot, chosen_below } => self.on_heartbeat(from, ballot, chosen_below, out),
-            Small::Alive { missing } => self.on_alive(from, missing, out),
-            Small::Learn { slot, value } if self.lead.is_none() => self.log.learn(slot, value),
+            LogMessage::Prepare { ballot, first } => self.on_prepare(from, ballot, first, out),
+            LogMessage::Promise { ballot, votes } => self.on_promise(ballot, Promise { node: from, votes }),
+            LogMessage::Accept { ballot, slot, value } => self.on_accept(from, slot, Vote { ballot, value }, out),
+            LogMessage::Accepted { ballot, slot } => self.on_accepted(from, ballot, slot),
+            LogMessage::Refused { promised } => self.promise_implicitly(promised, out),
+            LogMessage::Heartbeat { ballot, chosen_below } => self.on_heartbeat(from, ballot, chosen_below, out),
+            LogMessage::Alive { missing } => self.on_alive(from, missing, out),
+            LogMessage::Learn { slot, value } if self.lead.is_none() => self.log.learn(slot, value),
             _ => {}
         }
     }
@@ -133,30 +145,36 @@ impl Process for Node {
     fn step(&mut self, event: EventOf<Self>, out: &mut Effects) {
         match event {
             Event::Start => out.set_timer(Timer::Election),
-            Event::Timeout(Timer::Election) | Event::Request(Request::Log(Asked::Campaign)) => self.campaign(1, out),
+            Event::Timeout(Timer::Election) | Event::Request(Request::Log(LogRequest::Campaign)) => {
+                self.campaign(1, out)
+            }
             Event::Request(Request::CampaignIn(round)) => self.campaign(round, out),
             Event::Request(Request::BeginAt(slot)) => self.begin_at(slot, out),
             Event::Timeout(Timer::Heartbeat) => self.send_heartbeat(out),
-            Event::Request(Request::Log(Asked::Propose(command))) => self.on_command(command, out),
-            Event::Request(Request::Log(Asked::Read(read))) => self.on_read(read, out),
-            Event::Request(Request::Log(Asked::Compact { .. })) => self.restore(out),
-            Event::Timeout(_) | Event::Request(Request::Log(Asked::Transfer(_))) => {}
+            Event::Request(Request::Log(LogRequest::Propose(command))) => self.on_command(command, out),
+            Event::Request(Request::Log(LogRequest::Read(read))) => self.on_read(read, out),
+            Event::Request(Request::Log(LogRequest::Compact { .. })) => self.restore_from_snapshot(out),
+            Event::Timeout(_) | Event::Request(Request::Log(LogRequest::Transfer(_))) => {}
             Event::Receive { from, message } => match message {
-                Message::Log(message) => self.receive(from, message, out),
+                Message::Log(message) => self.on_log_message(from, message, out),
                 Message::Question { ballot, question } => self.on_question(from, ballot, question, out),
                 Message::Confirm { ballot, question } => self.on_confirm(from, ballot, question, out),
             },
         }
+
         self.deliver(out);
         self.take_over(out);
     }
 
     fn replay(&mut self, record: Record) {
         match record {
-            Record::Promised(ballot) => (self.promised, self.unseen) = (Some(ballot), Some(ballot)),
+            Record::Promised(ballot) => {
+                self.promised = Some(ballot);
+                self.implicit_promise = Some(ballot);
+            }
             Record::Accepted(slot, vote) => {
                 (self.rules.0.accept)(&mut self.acceptor, slot, vote.clone());
-                self.keep(slot, vote);
+                self.store_vote(slot, vote);
             }
             Record::Learned(slot, value) => _ = self.log.chosen.insert(slot, value),
             _ => {}
@@ -165,7 +183,9 @@ impl Process for Node {
 
     fn checkpoint(&self) -> Vec<Record> {
         let mut votes: Vec<_> = self.log.votes.iter().collect();
-        votes.sort_by_key(|(_, vote)| vote.ballot); // in a replay, the acceptor would refuse a lower ballot
+        // Replay the votes in ballot order, because the acceptor would refuse a lower ballot after a higher one.
+        votes.sort_by_key(|(_, vote)| vote.ballot);
+
         let votes = votes.into_iter().map(|(slot, vote)| Record::Accepted(*slot, vote.clone()));
         let chosen = self.log.chosen.iter().map(|(slot, value)| Record::Learned(*slot, value.clone()));
         self.promised.map(Record::Promised).into_iter().chain(votes).chain(chosen).collect()

@@ -1,8 +1,11 @@
-//! The rules that the line `mutant` of a script names: a known wrong version, or what a student has picked in a lesson.
+//! Looks up the rules for a script's `mutant` line, which names either a known wrong version or a *pick*.
 //!
-//! A pick changes one slot. With `pick-s2-x`, `pick-s2-no-op` or `pick-s2-nothing`, n3 proposes this in s2 when it
-//! takes over. With `pick-s1-new-voters`, a node that has voted for a change takes its voters for s1. With
-//! `pick-s1-own-side`, a leader counts a majority of its own side in s1: of n1 and n2, or of n3, n4 and n5.
+//! A pick is an option that a student has selected in a lesson. It changes what happens in one slot:
+//!
+//! - `pick-s2-x`, `pick-s2-no-op` and `pick-s2-nothing` set what n3 proposes in s2 when it takes over.
+//! - `pick-s1-new-voters` makes a node that has voted for a membership change use the new voters for s1.
+//! - `pick-s1-own-side` makes a leader settle for a majority of its own side of a partition in s1. One side is n1 and
+//!   n2, and the other is n3, n4 and n5.
 
 use std::sync::Arc;
 
@@ -16,34 +19,42 @@ use crate::{
 };
 
 impl Rules {
-    /// The rules of this mutant, and what a node does with them.
+    /// Returns the rules of the given mutant, with a description of what a node that follows them does.
     ///
     /// # Errors
     ///
-    /// If there is no such mutant. The error lists the known wrong versions.
+    /// Fails if there is no such mutant. The error lists the known wrong versions.
     pub fn named(mutant: &str) -> Result<(Self, &'static str), String> {
-        picked(mutant).map_or_else(|| Wrong::named(mutant).map(|wrong| ((wrong.rules)(), wrong.does)), Ok)
+        match parse_pick(mutant) {
+            Some(pick) => Ok(pick),
+            None => Wrong::named(mutant).map(|wrong| ((wrong.rules)(), wrong.does)),
+        }
     }
 }
 
-fn picked(mutant: &str) -> Option<(Rules, &'static str)> {
+/// Returns the rules for a pick and their description, or `None` if `mutant` isn't a valid pick.
+fn parse_pick(mutant: &str) -> Option<(Rules, &'static str)> {
     let (slot, pick) = mutant.strip_prefix("pick-s")?.split_once('-')?;
-    // A lesson has few slots, and the next leader would fill all slots below a distant one.
+
+    // Only small slot numbers are allowed. Lessons use few slots, and the next leader would have to fill every slot
+    // below a large one.
     let slot = Slot(slot.parse::<u8>().ok()?.into());
+
     Some(match pick {
-        "new-voters" => changes_early(slot),
-        "own-side" => counts_own_side(slot),
-        "nothing" => proposes(slot, None),
-        "no-op" => proposes(slot, Some(Entry::Noop)),
-        letter => proposes(slot, Some(Entry::Command(Command::Letter(letter.parse().ok()?)))),
+        "new-voters" => use_proposed_voters(slot),
+        "own-side" => count_own_side(slot),
+        "nothing" => propose_in_slot(slot, None),
+        "no-op" => propose_in_slot(slot, Some(Entry::Noop)),
+        letter => propose_in_slot(slot, Some(Entry::Command(Command::Letter(letter.parse().ok()?)))),
     })
 }
 
-fn proposes(slot: Slot, value: Option<Entry>) -> (Rules, &'static str) {
+fn propose_in_slot(slot: Slot, value: Option<Entry>) -> (Rules, &'static str) {
     let rules = Rules::correct().takeover(move |from, promises| {
         let mut values = takeover::take_over(from, promises);
-        // The earlier leaders of the lesson follow the rule. There, the first promise of a leader is its own.
-        if from <= slot && promises.first().is_some_and(|own| own.node == NodeId(3)) {
+        // Only n3 is affected, and the lesson's earlier leaders follow the correct rule. In the lesson, a leader's
+        // first promise is its own, so that promise identifies the leader.
+        if slot >= from && promises.first().is_some_and(|own_promise| own_promise.node == NodeId(3)) {
             values.remove(&slot);
             values.extend(value.clone().map(|value| (slot, value)));
         }
@@ -52,19 +63,19 @@ fn proposes(slot: Slot, value: Option<Entry>) -> (Rules, &'static str) {
     (rules, "in one slot, n3 does what you picked, regardless of what the promises report")
 }
 
-fn counts_own_side(picked: Slot) -> (Rules, &'static str) {
+fn count_own_side(picked_slot: Slot) -> (Rules, &'static str) {
     let sides = [NodeSet::first(2), NodeSet::first(5).difference(NodeSet::first(2))];
-    let counted = move |leader, slot| sides.into_iter().find(|side| slot == picked && side.contains(leader));
+    let own_side = move |leader, slot| sides.into_iter().find(|side| slot == picked_slot && side.contains(leader));
     (
-        Rules { counted: Some(Arc::new(counted)), ..Rules::correct() },
+        Rules { voters_override: Some(Arc::new(own_side)), ..Rules::correct() },
         "in one slot, a leader only needs a majority of its own side",
     )
 }
 
-fn changes_early(picked: Slot) -> (Rules, &'static str) {
+fn use_proposed_voters(picked_slot: Slot) -> (Rules, &'static str) {
     let voters = move |slot, log: &Log<'_>, alpha| {
-        let proposed = log.votes.values().find_map(|vote| new_voters(&vote.value));
-        proposed.filter(|_| slot == picked).or_else(|| members::voters(slot, log, alpha))
+        let proposed_voters = log.votes.values().find_map(|vote| new_voters(&vote.value));
+        proposed_voters.filter(|_| slot == picked_slot).or_else(|| members::voters(slot, log, alpha))
     };
     (
         Rules::correct().members(voters, members::may_propose),

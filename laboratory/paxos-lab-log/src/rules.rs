@@ -1,4 +1,5 @@
-//! The rules that a student can replace. They are called through pointers, so a search is compiled only once.
+//! The rules that a student can replace. They are stored as trait objects, so that the search code is compiled only
+//! once and doesn't depend on a student's types.
 
 use std::{
     any::Any,
@@ -19,7 +20,8 @@ use crate::{
     takeover::Promise,
 };
 
-/// The rules of a node. Each method replaces those of one lab.
+/// The rules that a node follows. Start with [`correct`](Self::correct), then call a lab's method to replace that lab's
+/// rules.
 #[derive(Clone)]
 #[non_exhaustive]
 #[expect(missing_docs, clippy::type_complexity, reason = "the starter of each lab explains its functions")]
@@ -35,7 +37,7 @@ pub struct Rules {
 
     pub table: State,
     pub apply: Arc<dyn Fn(&mut State, bool, Numbered, &mut String) -> Option<String> + Send + Sync>,
-    /// Replaces the table and the text with their snapshot.
+    /// Replaces the client table and the text with a snapshot of them.
     pub restore: Arc<dyn Fn(&mut State, &mut String) + Send + Sync>,
 
     pub reads: State,
@@ -45,16 +47,18 @@ pub struct Rules {
     pub voters: Arc<dyn Fn(Slot, &members::Log<'_>, u64) -> Option<NodeSet> + Send + Sync>,
     pub may_propose: Arc<dyn Fn(NodeSet, NodeSet) -> bool + Send + Sync>,
 
-    /// The nodes whose majority is enough for a leader in a slot, if these are not the voters. Only a lesson sets it.
-    pub(crate) counted: Option<Arc<dyn Fn(NodeId, Slot) -> Option<NodeSet> + Send + Sync>>,
+    /// Given a leader and a slot, returns the nodes whose votes the leader counts if they differ from the slot's
+    /// voters. Only a lesson sets this.
+    pub(crate) voters_override: Option<Arc<dyn Fn(NodeId, Slot) -> Option<NodeSet> + Send + Sync>>,
 }
 
 impl Rules {
-    /// The solutions of all labs.
+    /// Returns the reference solutions to all labs.
     #[must_use]
     pub fn correct() -> Self {
         use answers::{deliver, members, once, read, slots, takeover};
-        // The methods below replace the rules that have a state.
+
+        // The rules that keep state start as placeholders, which the calls below replace.
         let rules = Self {
             acceptor: State::new(()),
             prepare: Arc::new(|_, _, _| None),
@@ -70,15 +74,16 @@ impl Rules {
             on_confirm: Arc::new(|_, _, _, _| Vec::new()),
             voters: Arc::new(members::voters),
             may_propose: Arc::new(members::may_propose),
-            counted: None,
+            voters_override: None,
         };
+
         rules
             .slots(slots::Acceptor::default(), slots::prepare, slots::accept)
             .once(once::Table::default(), once::apply, once::snapshot)
             .read(read::Reads::default(), read::on_read, read::on_confirm)
     }
 
-    /// Lab 7. Each node begins with a copy of `acceptor`.
+    /// Replaces the acceptor's rules (lab 7). Each node starts with a copy of `acceptor`.
     #[must_use]
     pub fn slots<A: Clone + Send + Sync + 'static>(
         self,
@@ -88,19 +93,19 @@ impl Rules {
     ) -> Self {
         Self {
             acceptor: State::new(acceptor),
-            prepare: Arc::new(move |state, ballot, from| prepare(state.for_call((ballot, from)), ballot, from)),
-            accept: Arc::new(move |state, slot, vote| accept(state.for_call((slot, &vote)), slot, vote)),
+            prepare: Arc::new(move |state, ballot, from| prepare(state.record_call((ballot, from)), ballot, from)),
+            accept: Arc::new(move |state, slot, vote| accept(state.record_call((slot, &vote)), slot, vote)),
             ..self
         }
     }
 
-    /// Lab 8.
+    /// Replaces the rule for what a new leader proposes (lab 8).
     #[must_use]
     pub fn takeover(self, rule: impl Fn(Slot, &[Promise]) -> BTreeMap<Slot, Entry> + Send + Sync + 'static) -> Self {
         Self { take_over: Arc::new(rule), ..self }
     }
 
-    /// Lab 9.
+    /// Replaces the rules for learning and delivering values (lab 9).
     #[must_use]
     pub fn deliver(
         self,
@@ -110,7 +115,7 @@ impl Rules {
         Self { on_mark: Arc::new(on_mark), next_command: Arc::new(next_command), ..self }
     }
 
-    /// Lab 10. Each node begins with a copy of `table`.
+    /// Replaces the rules for deduplicating commands (lab 10). Each node starts with a copy of `table`.
     #[must_use]
     pub fn once<T: Clone + Send + Sync + 'static>(
         self,
@@ -120,18 +125,18 @@ impl Rules {
     ) -> Self {
         Self {
             table: State::new(table),
-            apply: Arc::new(move |state, leads, command, text| {
-                apply(state.for_call((leads, command)), leads, command, text)
+            apply: Arc::new(move |state, is_leader, command, text| {
+                apply(state.record_call((is_leader, command)), is_leader, command, text)
             }),
             restore: Arc::new(move |state, text| {
-                let table = state.for_call(());
+                let table = state.record_call(());
                 (*table, *text) = snapshot(table, text);
             }),
             ..self
         }
     }
 
-    /// Lab 11. Each leader begins with a copy of `reads`.
+    /// Replaces the rules for serving reads (lab 11). Each leader starts with a copy of `reads`.
     #[must_use]
     pub fn read<R: Clone + Send + Sync + 'static>(
         self,
@@ -141,15 +146,15 @@ impl Rules {
     ) -> Self {
         Self {
             reads: State::new(reads),
-            on_read: Arc::new(move |state, leader, read| on_read(state.for_call((leader, read)), leader, read)),
+            on_read: Arc::new(move |state, leader, read| on_read(state.record_call((leader, read)), leader, read)),
             on_confirm: Arc::new(move |state, leader, from, question| {
-                on_confirm(state.for_call((leader, from, question)), leader, from, question)
+                on_confirm(state.record_call((leader, from, question)), leader, from, question)
             }),
             ..self
         }
     }
 
-    /// Lab 12.
+    /// Replaces the rules for membership changes (lab 12).
     #[must_use]
     pub fn members(
         self,
@@ -160,27 +165,29 @@ impl Rules {
     }
 }
 
-/// A value of a type that the student has defined.
+/// The state of a rule, stored as a type-erased value of the student's own type.
 ///
-/// Two states are equal if the same calls have led to them. So the type needs neither `Eq` nor `Hash`, and the size of
-/// a search does not depend on how an answer is written.
+/// Two states are equal if the same sequence of calls produced them. The student's type therefore needs neither `Eq`
+/// nor `Hash`, and the size of a search doesn't depend on how an answer is written.
 #[derive(Clone)]
 pub struct State {
     value: Arc<dyn Any + Send + Sync>,
-    /// A hash of the arguments of all calls.
-    calls: u64,
+    /// A hash of the arguments of all calls so far.
+    history_hash: u64,
 }
 
 impl State {
     fn new(value: impl Any + Send + Sync) -> Self {
-        Self { value: Arc::new(value), calls: 0 }
+        Self { value: Arc::new(value), history_hash: 0 }
     }
 
-    /// The value, for a call with these arguments. It is copied first if another state shares it.
-    fn for_call<T: Any + Clone + Send + Sync>(&mut self, arguments: impl Hash) -> &mut T {
-        let mut hash = DefaultHasher::new();
-        (self.calls, arguments).hash(&mut hash);
-        self.calls = hash.finish();
+    /// Adds a call with these `arguments` to the history, and returns the value for the rule to modify. The value is
+    /// cloned first if another `State` shares it.
+    fn record_call<T: Any + Clone + Send + Sync>(&mut self, arguments: impl Hash) -> &mut T {
+        let mut hasher = DefaultHasher::new();
+        (self.history_hash, arguments).hash(&mut hasher);
+        self.history_hash = hasher.finish();
+
         if Arc::get_mut(&mut self.value).is_none() {
             self.value = Arc::new(self.value.downcast_ref::<T>().expect("a rule gets its own state").clone());
         }
@@ -190,7 +197,7 @@ impl State {
 
 impl PartialEq for State {
     fn eq(&self, other: &Self) -> bool {
-        self.calls == other.calls
+        self.history_hash == other.history_hash
     }
 }
 
@@ -198,12 +205,12 @@ impl Eq for State {}
 
 impl Hash for State {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.calls.hash(hasher);
+        self.history_hash.hash(hasher);
     }
 }
 
 impl fmt::Debug for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "State({:x})", self.calls)
+        write!(f, "State({:x})", self.history_hash)
     }
 }

@@ -1,29 +1,30 @@
-//! The known wrong versions of the rules. In a script, `mutant takeover-hole` selects one.
+//! The table of known bugs, each of which is a wrong version of one lab's rules. A script selects one with a line such
+//! as `mutant takeover-hole`.
 
 use crate::{Rules, answers::*, read::Step};
 
-/// A known wrong version of the rules of one lab.
+/// A version of one lab's rules with a known bug.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Wrong {
-    /// The lab, such as `takeover`.
+    /// The lab's name, such as `takeover`.
     pub lab: &'static str,
-    /// The name in scripts, such as `takeover-hole`.
+    /// The name that scripts use for this version, such as `takeover-hole`.
     pub name: &'static str,
-    /// What a node does wrong, as a clause that starts with "it".
+    /// A description of the bug, as a clause that starts with "it".
     pub does: &'static str,
-    /// The rules of such a node.
+    /// Creates the rules with this bug.
     pub rules: fn() -> Rules,
-    /// The run with which the judge shows the mistake.
+    /// The script of the run that the grader uses to show the bug.
     pub script: &'static str,
 }
 
 impl Wrong {
-    /// The version with this name.
+    /// Looks up a version by its name, ignoring case.
     ///
     /// # Errors
     ///
-    /// If there is none. The error lists all names.
+    /// Fails if there is no such version. The error lists the valid names.
     pub fn named(name: &str) -> Result<&'static Self, String> {
         WRONG.iter().find(|wrong| wrong.name.eq_ignore_ascii_case(name)).ok_or_else(|| {
             let names: Vec<&str> = WRONG.iter().map(|wrong| wrong.name).collect();
@@ -32,25 +33,27 @@ impl Wrong {
     }
 }
 
-macro_rules! wrong {
-    ($($number:literal $lab:ident { $($name:literal, $does:literal: $($part:expr),+;)+ })+) => {
+/// Builds the table. Each entry gives a version's name, its description, and the arguments for the lab's method on
+/// [`Rules`].
+macro_rules! wrong_versions {
+    ($($number:literal $lab:ident { $($name:literal, $does:literal: $($argument:expr),+;)+ })+) => {
         &[$($(Wrong {
             lab: stringify!($lab),
             name: concat!(stringify!($lab), "-", $name),
             does: $does,
-            rules: || Rules::correct().$lab($($part),+),
+            rules: || Rules::correct().$lab($($argument),+),
             script: include_str!(concat!("../labs/", $number, "-", stringify!($lab), "/wrong/", $name, ".script")),
         }),+),+]
     };
 }
 
-/// The state with which a rule begins.
+/// The initial state of a rule.
 fn new<T: Default>() -> T {
     T::default()
 }
 
-/// All wrong versions, in the order of the labs.
-pub static WRONG: &[Wrong] = wrong! {
+/// All wrong versions, ordered by lab.
+pub static WRONG: &[Wrong] = wrong_versions! {
     7 slots {
         "used", "it applies a promise only to used slots": new(), slots_starter::prepare, slots_starter::accept;
         "one-vote", "it reports only one vote": new(), slots_wrong::one_vote, slots::accept;

@@ -1,5 +1,7 @@
-//! A node with the answers to the labs 7 to 12. `cargo paxos lab cluster` builds this file without the paths of the
-//! solutions, beside the answers of a student.
+//! A node that runs the solutions to labs 7 to 12.
+//!
+//! `cargo paxos lab cluster` copies this file next to a student's answers and removes the `path` attributes, so that
+//! the modules refer to those answers instead.
 
 #![forbid(unsafe_code)]
 #![allow(unreachable_pub, reason = "students write `pub`")]

@@ -1,5 +1,7 @@
-//! A node with the answer to lab 13. `cargo paxos lab cluster --project` builds this file without the path of the
-//! solution, beside the answer of a student.
+//! A node that runs the solution to lab 13.
+//!
+//! `cargo paxos lab cluster --project` copies this file next to a student's answer and removes the `path` attribute, so
+//! that the module refers to that answer instead.
 
 #![forbid(unsafe_code)]
 #![allow(unreachable_pub, reason = "students write `pub`")]

@@ -28,30 +28,31 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use self::service::Service;
 
-/// Runs a node until the standard input ends. Its data are in a folder in the current directory, such as `n2`.
+/// Runs a node until standard input is closed. The node keeps its data in a subdirectory of the current directory, such
+/// as `n2`.
 ///
-/// The first line of the input has the name of the cluster, the number of this node, and the addresses of all nodes.
-/// The exit code is 1 if a rule has panicked, and 74 if the node cannot use its settings, its disk or its port.
+/// The first line of input must contain the cluster's name, this node's ID and the addresses of all nodes. The process
+/// exits with code 1 if a rule panics, and with code 74 if the node can't use its settings, its disk or its port.
 pub fn run(rules: impl FnOnce() -> Rules + Send + 'static) -> ! {
-    // The machine of a student can be busy, and its disk can be slow.
+    // The election timeout is long because a student's machine may be busy and its disk may be slow.
     let timeouts = Timeouts { election: Duration::from_millis(500)..=Duration::from_secs(1), ..Timeouts::default() };
-    // With an α, the node asks the rules of lab 12 for the voters of each slot. With 3, no client waits for another
-    // one.
-    let log = |id, nodes| paxos_lab_log::Node::new(id, Cluster { nodes, first: nodes, alpha: Some(3) }, rules());
-    run_service(|id, nodes| Service::new(log(id, nodes)), Box::new(move |timer| Timed::length(timer, &timeouts)))
+
+    // Setting α makes the node call the lab 12 rules for every slot. With α = 3, no client has to wait for another.
+    let new_log = |id, nodes| paxos_lab_log::Node::new(id, Cluster { nodes, first: nodes, alpha: Some(3) }, rules());
+    run_service(|id, nodes| Service::new(new_log(id, nodes)), Box::new(move |timer| Timed::length(timer, &timeouts)))
 }
 
-/// The same as [`run`], for the node of lab 13.
+/// Like [`run`], but for the node that a student writes in lab 13.
 #[cfg(feature = "project")]
 pub fn run_project(design: paxos_project::Design) -> ! {
     use paxos_project::Adapter;
 
-    let lengths = |timer| Adapter::length(timer).expect("a timer of the adapter");
-    run_service(move |id, nodes| project::Service::new(Adapter::new(design, id, nodes)), Box::new(lengths))
+    let durations = |timer| Adapter::length(timer).expect("a timer of the adapter");
+    run_service(move |id, nodes| project::Service::new(Adapter::new(design, id, nodes)), Box::new(durations))
 }
 
-/// A process that answers the requests of `service.rs`.
-trait Answering:
+/// A process that serves the requests described in `service.rs`. Each request and its response carry the same token.
+trait TextService:
     Process<
         Message: Serialize + DeserializeOwned + Send,
         Record: Serialize + DeserializeOwned + Send,
@@ -63,32 +64,39 @@ trait Answering:
 {
 }
 
-fn run_service<P: Answering>(
-    new: impl FnOnce(NodeId, NodeSet) -> P + Send + 'static,
+/// Reads the settings from standard input and runs the service on another thread, as described for [`run`].
+fn run_service<P: TextService>(
+    new_service: impl FnOnce(NodeId, NodeSet) -> P + Send + 'static,
     durations: Durations<Timer>,
 ) -> ! {
-    panic::set_hook(Box::new(|about| {
-        let place = about.location().map(|at| format!(" at line {} of {}", at.line(), at.file())).unwrap_or_default();
-        let message = about.payload_as_str().unwrap_or_default().replace('\n', " ");
+    panic::set_hook(Box::new(|info| {
+        let location = info
+            .location()
+            .map(|location| format!(" at line {} of {}", location.line(), location.file()))
+            .unwrap_or_default();
+        let message = info.payload_as_str().unwrap_or_default().replace('\n', " ");
         // `paxos lab cluster` recognises this line by its first word.
-        eprintln!("\npanicked with the message `{message}`{place}");
+        eprintln!("\npanicked with the message `{message}`{location}");
         exit(1);
     }));
+
     let settings = stdin().lines().next().and_then(Result::ok).unwrap_or_default();
     thread::spawn(move || {
-        if let Err(error) = serve(&settings, new, durations) {
+        if let Err(error) = serve(&settings, new_service, durations) {
             eprintln!("\n{error}");
         }
         exit(74);
     });
-    // This thread calls no rule. So the node ends with the program that has started it, even if a rule never returns.
+
+    // This thread never calls a rule, so the node exits with its parent process even if a rule loops forever.
     _ = io::copy(&mut stdin(), &mut io::sink());
     exit(0)
 }
 
-fn serve<P: Answering>(
+/// Parses the `settings` line, opens the data directory and runs the node until it stops.
+fn serve<P: TextService>(
     settings: &str,
-    new: impl FnOnce(NodeId, NodeSet) -> P,
+    new_service: impl FnOnce(NodeId, NodeSet) -> P,
     durations: Durations<Timer>,
 ) -> Result<(), Box<dyn Error>> {
     let [cluster, id, addresses @ ..] = &settings.split(' ').collect::<Vec<_>>()[..] else {
@@ -98,9 +106,12 @@ fn serve<P: Answering>(
     let addresses = addresses.iter().map(|address| address.parse()).collect::<Result<Vec<SocketAddr>, _>>()?;
     let mut peers: BTreeMap<_, _> = (1..NodeId::LIMIT).map(NodeId).zip(addresses).collect();
     let nodes: NodeSet = peers.keys().copied().collect();
-    let (cluster, membership) = ((*cluster).to_owned(), nodes.to_string());
+
+    let cluster = (*cluster).to_owned();
+    let membership = nodes.to_string();
     let identity = Identity { node: id, cluster, membership, protocol: "lab/1".to_owned() };
     let (store, recovered) = Store::open(std::path::Path::new(&id.to_string()), identity.clone())?;
+
     let config = Config {
         identity,
         listen: peers.remove(&id).ok_or("no address was given for this node")?,
@@ -111,5 +122,6 @@ fn serve<P: Answering>(
         seed: process::id().into(),
         delay: Duration::ZERO,
     };
-    Ok(Node::start(config, new(id, nodes), recovered, store, ())?.join()?)
+
+    Ok(Node::start(config, new_service(id, nodes), recovered, store, ())?.join()?)
 }

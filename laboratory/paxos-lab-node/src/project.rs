@@ -1,5 +1,7 @@
-//! The requests of `service.rs`, for the node of lab 13. This node only orders commands. So a read is a command too,
-//! and this file recognises repeated writes.
+//! Serves the requests described in `service.rs` with a student's node from lab 13.
+//!
+//! That node only orders commands, so this file sends reads through the log as commands too, and deduplicates writes
+//! itself.
 
 use std::{collections::BTreeMap, process};
 
@@ -10,14 +12,15 @@ use paxos_messages::{
 use paxos_process::{EffectsOf, Event, EventOf, Process};
 use paxos_project::Adapter;
 
+/// Wraps a student's node to serve clients. A request and its response carry the same token.
 #[derive(Debug)]
 pub(crate) struct Service {
     log: Adapter,
     text: String,
-    /// The length of the text after each executed write.
-    executed: BTreeMap<String, usize>,
-    /// The commands without an answer, each with its token.
-    waiting: Vec<(u64, String)>,
+    /// For each executed write, the length of the text right after it.
+    executed_writes: BTreeMap<String, usize>,
+    /// The commands that are waiting for a response, each with its request's token.
+    pending: Vec<(u64, String)>,
 }
 
 impl Process for Service {
@@ -34,27 +37,33 @@ impl Process for Service {
             Event::Receive { from, message } => Event::Receive { from, message },
             Event::Request((token, request)) if request == "show" => return out.emit((token, Some(self.text.clone()))),
             Event::Request((token, _)) if !self.log.leads() => return out.emit((token, None)),
-            // A node may drop a command that it has delivered before.
-            Event::Request((token, request)) if self.executed.contains_key(&request) => {
+            // Respond to a retried write directly, because the node may drop a command that it has already delivered.
+            Event::Request((token, request)) if self.executed_writes.contains_key(&request) => {
                 return out.emit((token, Some(self.execute(&request))));
             }
             Event::Request((token, request)) => {
-                // An earlier read in the log must not answer this one, also after a restart.
+                // Make the command unique, even across restarts, so that an earlier read in the log can't be mistaken
+                // for this one.
                 let command = if request == "read" { format!("read {} {token}", process::id()) } else { request };
-                self.waiting.push((token, command.clone()));
+                self.pending.push((token, command.clone()));
                 Event::Request(Request::Propose(Adapter::command(command.into_bytes())))
             }
         };
+
         for output in out.inside(|out| self.log.step(event, out)) {
             if let Output::Chosen { value: Entry::Command(command), .. } = output {
                 let command = String::from_utf8_lossy(Adapter::bytes(&command));
                 let text = self.execute(&command);
-                let answered = self.waiting.extract_if(.., |(_, waiting)| *waiting == command);
-                answered.for_each(|(token, _)| out.emit((token, Some(text.clone()))));
+                for (token, _) in self.pending.extract_if(.., |(_, pending)| *pending == command) {
+                    out.emit((token, Some(text.clone())));
+                }
             }
         }
+
         if !self.log.leads() {
-            self.waiting.drain(..).for_each(|(token, _)| out.emit((token, None)));
+            for (token, _) in self.pending.drain(..) {
+                out.emit((token, None));
+            }
         }
     }
 
@@ -67,17 +76,17 @@ impl Process for Service {
     }
 }
 
-impl crate::Answering for Service {}
+impl crate::TextService for Service {}
 
 impl Service {
     pub(crate) const fn new(log: Adapter) -> Self {
-        Self { log, text: String::new(), executed: BTreeMap::new(), waiting: Vec::new() }
+        Self { log, text: String::new(), executed_writes: BTreeMap::new(), pending: Vec::new() }
     }
 
-    /// Returns the answer to a command. A repeated write gets its first answer.
+    /// Executes a command and returns its response. A duplicate write gets the same response as the original.
     fn execute(&mut self, command: &str) -> String {
         let Some((_, letter)) = command.split_once(':') else { return self.text.clone() };
-        let length = self.executed.entry(command.to_owned()).or_insert_with(|| {
+        let length = self.executed_writes.entry(command.to_owned()).or_insert_with(|| {
             self.text += letter;
             self.text.len()
         });

@@ -1,23 +1,24 @@
-//! The requests of clients. They are text, so that a client needs no crate of the log.
+//! Serves client requests with the labs' log. Requests are plain text, so that clients don't need to depend on the
+//! log's crates.
 //!
-//! | request | answer |
+//! | request | response |
 //! |---|---|
-//! | `A1:x` | the text after this command |
-//! | `read` | the text, when the rule of lab 11 allows it |
-//! | `show` | the text of this node at once, also of a follower |
+//! | `A1:x` | the text right after this command |
+//! | `read` | the text, once the lab 11 rules allow it |
+//! | `show` | this node's current text, immediately and even on a follower |
 //!
-//! The answer `None` tells the client to send its request again, to the next node.
+//! A response of `None` tells the client to retry on the next node.
 
 use paxos_lab_log::{Command, Message, Node, Output, Record, Request};
 use paxos_messages::multi::{self, Timer};
 use paxos_process::{EffectsOf, Event, EventOf, Process};
 
-/// A node of the log that answers clients. A request and its answer carry the same token.
+/// Wraps a log node to serve clients. A request and its response carry the same token.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Service {
     log: Node,
-    /// The commands without an answer, each with its token.
-    waiting: Vec<(u64, Command)>,
+    /// The commands that are waiting for a response, each with its request's token.
+    pending: Vec<(u64, Command)>,
 }
 
 impl Process for Service {
@@ -36,14 +37,15 @@ impl Process for Service {
                 ("show", _) => return out.emit((token, Some(self.log.text().to_owned()))),
                 ("read", _) => Event::Request(Request::Log(multi::Request::Read(token))),
                 (_, Ok(command @ Command::Numbered(_))) => {
-                    self.waiting.push((token, command));
+                    self.pending.push((token, command));
                     Event::Request(Request::Log(multi::Request::Propose(command)))
                 }
                 _ => return out.emit((token, None)),
             },
         };
+
         for output in out.inside(|out| self.log.step(event, out)) {
-            self.answer(output, out);
+            self.respond(output, out);
         }
     }
 
@@ -56,15 +58,15 @@ impl Process for Service {
     }
 }
 
-impl crate::Answering for Service {}
+impl crate::TextService for Service {}
 
 impl Service {
     pub(crate) const fn new(log: Node) -> Self {
-        Self { log, waiting: Vec::new() }
+        Self { log, pending: Vec::new() }
     }
 
-    /// Answers the requests that wait for this output.
-    fn answer(&mut self, output: Output, out: &mut EffectsOf<Self>) {
+    /// Responds to the requests that were waiting for `output`.
+    fn respond(&mut self, output: Output, out: &mut EffectsOf<Self>) {
         let (command, text) = match output {
             Output::Read { read, text } => return out.emit((read, Some(text))),
             Output::Log(multi::Output::Unreadable { read, .. }) => return out.emit((read, None)),
@@ -72,7 +74,8 @@ impl Service {
             Output::Log(multi::Output::Refused { value, .. }) => (value, None),
             _ => return,
         };
-        for (token, _) in self.waiting.extract_if(.., |(_, waiting)| *waiting == command) {
+
+        for (token, _) in self.pending.extract_if(.., |(_, pending)| *pending == command) {
             out.emit((token, text.clone()));
         }
     }

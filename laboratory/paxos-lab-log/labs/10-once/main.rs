@@ -6,5 +6,8 @@
 mod answer;
 
 fn main() -> std::process::ExitCode {
-    paxos_labs::run_log("once", paxos_lab_log::Rules::correct().once(Default::default(), answer::apply, answer::snapshot))
+    paxos_labs::run_log(
+        "once",
+        paxos_lab_log::Rules::correct().once(Default::default(), answer::apply, answer::snapshot),
+    )
 }

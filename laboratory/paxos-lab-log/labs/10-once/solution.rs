@@ -30,7 +30,7 @@ pub fn apply(table: &mut Table, _is_leader: bool, command: Command, text: &mut S
     }
 }
 
-/// Returns a snapshot.
+/// Returns a snapshot, which contains both the table and the text.
 pub fn snapshot(table: &Table, text: &str) -> (Table, String) {
     (table.clone(), text.to_owned())
 }

@@ -6,5 +6,8 @@
 mod answer;
 
 fn main() -> std::process::ExitCode {
-    paxos_labs::run_log("read", paxos_lab_log::Rules::correct().read(Default::default(), answer::on_read, answer::on_confirm))
+    paxos_labs::run_log(
+        "read",
+        paxos_lab_log::Rules::correct().read(Default::default(), answer::on_read, answer::on_confirm),
+    )
 }

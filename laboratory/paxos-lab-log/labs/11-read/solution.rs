@@ -10,13 +10,13 @@
 
 use paxos_lab_log::read::{Leader, NodeId, NodeSet, ReadId, Step};
 
-/// The waiting reads, each with its question and the nodes that have confirmed.
+/// The waiting reads, each with the number of its question and the nodes that have confirmed it.
 #[derive(Clone, Default)]
 pub struct Reads {
     pub waiting: Vec<(ReadId, u64, NodeSet)>,
 }
 
-/// Handles a new read.
+/// Handles a new read. Refuses it until the takeover is executed, and otherwise asks a quorum to confirm the ballot.
 pub fn on_read(reads: &mut Reads, leader: &Leader, read: ReadId) -> Step {
     if leader.executed < leader.taken_over {
         return Step::Refuse;
@@ -25,12 +25,14 @@ pub fn on_read(reads: &mut Reads, leader: &Leader, read: ReadId) -> Step {
     Step::AskQuorum
 }
 
-/// Returns the reads that the leader can now serve.
+/// Counts a confirmation for every read that started before `question` was sent, and returns the reads that the leader
+/// can now serve.
 pub fn on_confirm(reads: &mut Reads, leader: &Leader, from: NodeId, question: u64) -> Vec<ReadId> {
     for (_, own_question, confirmed) in &mut reads.waiting {
         if *own_question <= question {
             confirmed.insert(from);
         }
     }
+
     reads.waiting.extract_if(.., |(_, _, confirmed)| leader.is_quorum(*confirmed)).map(|(read, ..)| read).collect()
 }

@@ -13,14 +13,16 @@ use paxos_lab_log::members::{Log, NodeSet, Slot, new_voters};
 
 /// Returns the voters of `slot`, or `None` if this node cannot know them yet.
 pub fn voters(slot: Slot, log: &Log<'_>, alpha: u64) -> Option<NodeSet> {
+    // `last` is the last slot in which a membership change can affect `slot`.
     let Some(last) = slot.0.checked_sub(alpha).map(Slot) else { return Some(log.first_voters) };
     if log.first_hole <= last {
         return None;
     }
+
     Some(log.chosen.range(..=last).rev().find_map(|(_, entry)| new_voters(entry)).unwrap_or(log.first_voters))
 }
 
-/// Returns whether a leader may propose in a slot with these `voters`.
+/// Returns whether a leader may propose in a slot with these `voters`, which requires promises from a majority of them.
 pub fn may_propose(voters: NodeSet, promised: NodeSet) -> bool {
     voters.len() < 2 * promised.intersection(voters).len()
 }

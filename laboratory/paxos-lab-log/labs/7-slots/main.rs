@@ -6,5 +6,8 @@
 mod answer;
 
 fn main() -> std::process::ExitCode {
-    paxos_labs::run_log("slots", paxos_lab_log::Rules::correct().slots(Default::default(), answer::prepare, answer::accept))
+    paxos_labs::run_log(
+        "slots",
+        paxos_lab_log::Rules::correct().slots(Default::default(), answer::prepare, answer::accept),
+    )
 }

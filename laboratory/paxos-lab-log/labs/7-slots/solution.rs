@@ -12,27 +12,29 @@ use std::collections::BTreeMap;
 
 use paxos_lab_log::slots::{Ballot, Slot, Vote};
 
-/// What an acceptor remembers.
+/// An acceptor's state: one promise that covers all slots, and the latest vote in each slot.
 #[derive(Clone, Default)]
 pub struct Acceptor {
     pub promised: Option<Ballot>,
     pub votes: BTreeMap<Slot, Vote>,
 }
 
-/// Handles a `Prepare`.
+/// Handles a `Prepare`. Returns the votes from slot `from` on, or `None` to refuse.
 pub fn prepare(acceptor: &mut Acceptor, ballot: Ballot, from: Slot) -> Option<Vec<(Slot, Vote)>> {
     if Some(ballot) < acceptor.promised {
         return None;
     }
+
     acceptor.promised = Some(ballot);
     Some(acceptor.votes.range(from..).map(|(slot, vote)| (*slot, vote.clone())).collect())
 }
 
-/// Handles an `Accept`.
+/// Handles an `Accept`, and returns whether the acceptor votes.
 pub fn accept(acceptor: &mut Acceptor, slot: Slot, vote: Vote) -> bool {
     if Some(vote.ballot) < acceptor.promised {
         return false;
     }
+
     acceptor.promised = Some(vote.ballot);
     acceptor.votes.insert(slot, vote);
     true

@@ -13,7 +13,9 @@ use paxos_lab_log::takeover::{Entry, Promise, Slot};
 
 /// Returns what the leader proposes in each slot.
 pub fn take_over(from: Slot, promises: &[Promise]) -> BTreeMap<Slot, Entry> {
+    // The takeover ends after the last slot with a reported vote.
     let end = promises.iter().flat_map(|promise| promise.votes.keys()).max().map_or(from, |last| last.next());
+
     let mut values = BTreeMap::new();
     for slot in (from.0..end.0).map(Slot) {
         let highest = promises.iter().filter_map(|promise| promise.votes.get(&slot)).max_by_key(|vote| vote.ballot);

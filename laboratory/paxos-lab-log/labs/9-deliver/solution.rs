@@ -9,7 +9,7 @@
 
 use paxos_lab_log::deliver::{Ballot, Command, Entry, Log, Slot};
 
-/// Learns the votes in the leader's ballot, and returns the slots to fetch.
+/// Learns the values that this node voted for in the leader's ballot, and returns the slots that it must fetch.
 pub fn on_mark(log: &mut Log, leader: Ballot, below: Slot) -> Vec<Slot> {
     let mut fetch = Vec::new();
     for slot in (log.next.0..below.0).map(Slot) {

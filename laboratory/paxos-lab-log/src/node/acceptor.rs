@@ -1,50 +1,60 @@
-//! The acceptor. The rules of lab 7 decide, and this file writes the records and sends the answers.
+//! The acceptor. The lab 7 rules decide whether to promise or vote, and this file writes the records and sends the
+//! replies.
 
 use paxos_messages::{Ballot, Slot};
 use paxos_process::{NodeId, NodeSet};
 
-use super::{Node, Small};
+use super::{LogMessage, Node};
 use crate::{Effects, Message, Record, Vote};
 
 impl Node {
     pub(super) fn on_prepare(&mut self, from: NodeId, ballot: Ballot, first: Slot, out: &mut Effects) {
-        if Some(ballot) < self.unseen {
+        if Some(ballot) < self.implicit_promise {
             return self.refuse(from, out);
         }
-        // A correct rule may refuse a repeated `Prepare`, but a leader whose voters change needs the promise again.
-        let again = || (self.promised == Some(ballot)).then(|| self.log.votes.clone().into_iter().collect());
-        let Some(mut votes) = (self.rules.0.prepare)(&mut self.acceptor, ballot, first).or_else(again) else {
+
+        // A correct rule may refuse a retransmitted `Prepare`, but if the voters can change, the leader still needs the
+        // promise.
+        let votes_if_retransmitted =
+            || (self.promised == Some(ballot)).then(|| self.log.votes.clone().into_iter().collect());
+        let Some(mut votes) = (self.rules.0.prepare)(&mut self.acceptor, ballot, first).or_else(votes_if_retransmitted)
+        else {
             return self.refuse(from, out);
         };
         self.promise(ballot, out);
-        // A correct rule may report more votes than the leader needs. Of several in one slot, the map keeps the last.
+
+        // A correct rule may report more votes than the leader needs. If it reports several in one slot, the map keeps
+        // the last one, which has the highest ballot after sorting.
         votes.sort_by_key(|(_, vote)| vote.ballot);
-        let votes = votes.into_iter().filter(|(slot, _)| first <= *slot).collect();
-        out.send_after_sync(NodeSet::only(from), Message::Log(Small::Promise { ballot, votes }));
+        let votes = votes.into_iter().filter(|(slot, _)| *slot >= first).collect();
+        out.send_after_sync(NodeSet::only(from), Message::Log(LogMessage::Promise { ballot, votes }));
     }
 
     pub(super) fn on_accept(&mut self, from: NodeId, slot: Slot, vote: Vote, out: &mut Effects) {
         let ballot = vote.ballot;
-        if Some(ballot) < self.unseen || !(self.rules.0.accept)(&mut self.acceptor, slot, vote.clone()) {
+        if Some(ballot) < self.implicit_promise || !(self.rules.0.accept)(&mut self.acceptor, slot, vote.clone()) {
             return self.refuse(from, out);
         }
+
         self.promise(ballot, out);
         out.persist(Record::Accepted(slot, vote.clone()));
-        out.send_after_sync(NodeSet::only(from), Message::Log(Small::Accepted { ballot, slot }));
-        self.keep(slot, vote);
+        out.send_after_sync(NodeSet::only(from), Message::Log(LogMessage::Accepted { ballot, slot }));
+        self.store_vote(slot, vote);
     }
 
-    pub(super) fn keep(&mut self, slot: Slot, vote: Vote) {
-        if self.log.votes.get(&slot).is_some_and(|kept| vote.ballot < kept.ballot) {
+    /// Stores a vote in the log, unless the slot already holds one from a higher ballot.
+    pub(super) fn store_vote(&mut self, slot: Slot, vote: Vote) {
+        if self.log.votes.get(&slot).is_some_and(|stored| vote.ballot < stored.ballot) {
             self.late_vote = Some(vote);
         } else {
             self.log.votes.insert(slot, vote);
         }
     }
 
-    /// Whether this node follows the leader of `ballot`. If not, it tells this leader.
+    /// Returns whether this node follows the leader of `ballot`. If it has promised a higher ballot, it replies
+    /// `Refused`.
     pub(super) fn follow_or_refuse(&mut self, from: NodeId, ballot: Ballot, out: &mut Effects) -> bool {
-        self.hear_of(ballot, out);
+        self.promise_implicitly(ballot, out);
         let follows = self.promised == Some(ballot);
         if !follows {
             self.refuse(from, out);
@@ -52,14 +62,15 @@ impl Node {
         follows
     }
 
-    /// Promises a ballot without a `Prepare` or an `Accept`.
-    pub(super) fn hear_of(&mut self, ballot: Ballot, out: &mut Effects) {
+    /// Promises a ballot without consulting the lab 7 rules, which only handle `Prepare` and `Accept`.
+    pub(super) fn promise_implicitly(&mut self, ballot: Ballot, out: &mut Effects) {
         if self.promised < Some(ballot) {
-            self.unseen = Some(ballot);
+            self.implicit_promise = Some(ballot);
             self.promise(ballot, out);
         }
     }
 
+    /// Raises the promised ballot. When it increases, this node's own proposer is outbid and gives up.
     fn promise(&mut self, ballot: Ballot, out: &mut Effects) {
         if self.promised < Some(ballot) {
             self.promised = Some(ballot);
@@ -68,9 +79,9 @@ impl Node {
         }
     }
 
-    fn refuse(&self, from: NodeId, out: &mut Effects) {
+    fn refuse(&self, proposer: NodeId, out: &mut Effects) {
         if let Some(promised) = self.promised {
-            out.send(NodeSet::only(from), Message::Log(Small::Refused { promised }));
+            out.send(NodeSet::only(proposer), Message::Log(LogMessage::Refused { promised }));
         }
     }
 }

@@ -1,9 +1,9 @@
-//! Translates the messages and outputs of a node into facts for the checkers.
+//! Translates a node's messages and outputs into facts for the invariant checkers.
 
 use paxos_messages::{Fact, Memory, Observed, Phase, Slot};
 
-use super::{Lead, Node, Small};
-use crate::{Command, Entry, Message, Output, Request, command::spaced, members::new_voters};
+use super::{Lead, LogMessage, Node};
+use crate::{Command, Entry, Message, Output, Request, command::space_prefixed, members::new_voters};
 
 impl Observed for Node {
     type Decree = Entry;
@@ -11,13 +11,15 @@ impl Observed for Node {
     fn said(&self, message: &Message) -> Option<Fact<Entry>> {
         let Message::Log(message) = message else { return None };
         match *message {
-            Small::Prepare { ballot, .. } => Some(Fact::Opened { ballot }),
-            Small::Promise { ballot, .. } => Some(Fact::Promised { ballot, from: Slot(0), votes: self.memory().votes }),
-            Small::Accept { ballot, slot, ref value } => {
-                let quorum = self.lead.as_ref().map(Lead::promised)?;
+            LogMessage::Prepare { ballot, .. } => Some(Fact::Opened { ballot }),
+            LogMessage::Promise { ballot, .. } => {
+                Some(Fact::Promised { ballot, from: Slot(0), votes: self.memory().votes })
+            }
+            LogMessage::Accept { ballot, slot, ref value } => {
+                let quorum = self.lead.as_ref().map(Lead::promised_nodes)?;
                 Some(Fact::Proposed { slot, ballot, value: value.clone(), quorum })
             }
-            Small::Accepted { ballot, slot } if self.is_checked(slot) => {
+            LogMessage::Accepted { ballot, slot } if self.checkers_know_voters(slot) => {
                 let vote =
                     self.log.votes.get(&slot).filter(|vote| vote.ballot == ballot).or(self.late_vote.as_ref())?;
                 Some(Fact::Voted { slot, vote: vote.clone() })
@@ -48,14 +50,14 @@ impl Observed for Node {
     }
 
     fn first_members(&self) -> Option<String> {
-        Some(format!("members 0:{}, window {}", spaced(self.cluster.first), self.cluster.alpha?))
+        Some(format!("members 0:{}, window {}", space_prefixed(self.cluster.first), self.cluster.alpha?))
     }
 
     fn change_of_members(&self, value: &Entry) -> Option<String> {
         new_voters(value).map(|_| value.to_string())
     }
 
-    /// Only heartbeats fire in a search, because it begins elections with requests.
+    /// A search only fires heartbeat timers, because it starts elections with requests.
     fn is_searched(timer: Self::Timer) -> bool {
         timer == Self::Timer::Heartbeat
     }
@@ -74,11 +76,12 @@ impl Observed for Node {
 }
 
 impl Node {
-    /// Whether the checkers know the voters of `slot`, as far as this node can tell.
-    fn is_checked(&self, slot: Slot) -> bool {
-        let is_unknown = |value: &Entry| matches!(value, Entry::Command(Command::Members { window: 0, .. }));
-        let voted = self.log.votes.range(..slot).map(|(_, vote)| &vote.value);
-        self.cluster.alpha.is_none()
-            || !voted.chain(self.log.chosen.range(..slot).map(|(_, value)| value)).any(is_unknown)
+    /// Returns whether the checkers know who votes in `slot`, as far as this node can tell. They don't after a
+    /// membership change that they can't track.
+    fn checkers_know_voters(&self, slot: Slot) -> bool {
+        let is_untracked_change = |value: &Entry| matches!(value, Entry::Command(Command::Members { window: 0, .. }));
+        let voted_values = self.log.votes.range(..slot).map(|(_, vote)| &vote.value);
+        let learned_values = self.log.chosen.range(..slot).map(|(_, value)| value);
+        self.cluster.alpha.is_none() || !voted_values.chain(learned_values).any(is_untracked_change)
     }
 }

@@ -1,14 +1,16 @@
-//! Lab 9: what a follower may learn and execute. It may fetch more than it needs, and step over no-ops early or late.
+//! Grades lab 9, which asks what a follower may learn and execute.
+//!
+//! A correct answer may fetch more values than it needs, and may skip no-ops either early or late.
 
 use paxos_lab_log::{Command, Entry, Rules, deliver::Log};
 use paxos_messages::{Ballot, Slot};
 
-use super::long::{each, elect, script, without_n3};
-use super::remarks::{
-    ALL_BALLOTS, BALLOTS, Cases, Finding,
-    Kind::{Harmful, Idle, Unsafe},
-    Lab, Remarks, named, nth_ballot, quoted, sequences, vote,
+use super::harness::{
+    BALLOT_COUNT, BALLOTS, Cases, Finding,
+    Impact::{Harmful, Stall, Unsafe},
+    Lab, MistakeLog, case_vote, describe_value, describe_vote, nth_ballot, sequences,
 };
+use super::long_runs::{choose_without_n3, elect, full_script, repeat_indexed};
 use crate::{
     far::{Draw, LENGTHS},
     notes::listed,
@@ -16,56 +18,68 @@ use crate::{
 
 pub(super) const LAB: Lab = Lab {
     name: "deliver",
-    watch,
-    cases,
-    requests: &["propose x", "propose y", "propose z"],
-    scripts: &[],
-    long,
-    begins: &[],
-    danger: "Other nodes may execute a different command in this slot and end up with a different text.",
+    instrument,
+    run_cases,
+    random_requests: &["propose x", "propose y", "propose z"],
+    extra_scripts: &[],
+    long_scripts,
+    start_slots: &[],
+    risk: "Other nodes may execute a different command in this slot and end up with a different text.",
 };
 
-/// n2 must learn `many` slots from one mark, and n3 must fetch them. Or n1 learns them behind a hole.
-fn long(many: usize) -> Vec<String> {
+/// Returns two scripts. In the first, n2 must learn `count` slots from a single mark and n3 must fetch them. In the
+/// second, n1 learns them while an earlier slot is still a hole.
+fn long_scripts(count: usize) -> Vec<String> {
     let choose =
         |slot| format!("request n1 propose y\ndeliver n1 n2 Accept b1.1 s{0}\ndeliver n2 n1 Accepted\n", slot + 1);
-    let hole = format!("{}request n1 propose x\n{}", elect(1, &[2]), each(many, choose));
-    vec![script("3", &(without_n3(many) + &"drop n1 n3 Accept\n".repeat(many))), script("3", &hole)]
+    let past_a_hole = format!("{}request n1 propose x\n{}", elect(1, &[2]), repeat_indexed(count, choose));
+    vec![
+        full_script("3", &(choose_without_n3(count) + &"drop n1 n3 Accept\n".repeat(count))),
+        full_script("3", &past_a_hole),
+    ]
 }
 
-fn watch(rules: Rules, remarks: Remarks) -> Rules {
-    let (Rules { on_mark, next_command, .. }, also) = (rules, remarks.clone());
+fn instrument(rules: Rules, mistake_log: MistakeLog) -> Rules {
+    let Rules { on_mark, next_command, .. } = rules;
+    let next_command_log = mistake_log.clone();
     Rules::correct().deliver(
         move |log, leader, below| {
-            let before = log.clone();
-            let fetch = on_mark(log, leader, below);
-            remarks.judge(|| guessed(&before, log, leader, below).or_else(|| moved(before.next, log)));
-            remarks.judge(|| {
-                let missing =
-                    (0..below.0).map(Slot).find(|slot| !log.chosen().contains_key(slot) && !fetch.contains(slot))?;
-                // The leader sends all values from the first requested slot on.
+            let log_before = log.clone();
+            let slots_to_fetch = on_mark(log, leader, below);
+
+            mistake_log.check(|| {
+                check_learned_values(&log_before, log, leader, below).or_else(|| check_next_slot(log_before.next, log))
+            });
+            mistake_log.check(|| {
+                let missing = (0..below.0)
+                    .map(Slot)
+                    .find(|slot| !log.chosen().contains_key(slot) && !slots_to_fetch.contains(slot))?;
                 let text = format!(
                     "was told that {missing} is chosen (`chosen below {below}`), but did not learn or fetch its value"
                 );
-                fetch.iter().all(|slot| missing < *slot).then_some((Idle, text))
+                // The leader sends all values from the first requested slot on, so fetching an earlier slot is enough.
+                slots_to_fetch.iter().all(|slot| missing < *slot).then_some((Stall, text))
             });
-            fetch
+            slots_to_fetch
         },
         move |log| {
-            let (before, known) = (log.next, log.chosen().len());
-            let next = next_command(log);
-            let learned = (known < log.chosen().len())
+            let next_before = log.next;
+            let learned_before = log.chosen().len();
+            let result = next_command(log);
+
+            let illegal_learning = (log.chosen().len() > learned_before)
                 .then(|| (Unsafe, "learned a value in `next_command` instead of `on_mark`".to_owned()));
-            also.judge(|| learned.or_else(|| judge_next(before, log, next)));
-            next
+            next_command_log.check(|| illegal_learning.or_else(|| check_next_command(next_before, log, result)));
+            result
         },
     )
 }
 
-fn guessed(before: &Log, log: &Log, leader: Ballot, below: Slot) -> Finding {
-    log.chosen().iter().filter(|(slot, _)| !before.chosen().contains_key(slot)).find_map(|(slot, value)| {
-        let why = match log.votes().get(slot).filter(|vote| vote.value == *value) {
-            _ if below <= *slot => format!(", although the leader's `chosen below {below}` does not cover {slot}"),
+/// Checks that `on_mark` only learned values below the mark that this node had voted for in the leader's ballot.
+fn check_learned_values(log_before: &Log, log: &Log, leader: Ballot, below: Slot) -> Finding {
+    log.chosen().iter().filter(|(slot, _)| !log_before.chosen().contains_key(slot)).find_map(|(slot, value)| {
+        let reason = match log.votes().get(slot).filter(|vote| vote.value == *value) {
+            _ if *slot >= below => format!(", although the leader's `chosen below {below}` does not cover {slot}"),
             Some(vote) if vote.ballot == leader => return None,
             Some(vote) => format!(
                 " from its vote in {}, although the `chosen below {below}` came from a different ballot, {leader}",
@@ -73,89 +87,130 @@ fn guessed(before: &Log, log: &Log, leader: Ballot, below: Slot) -> Finding {
             ),
             None => ", although it had not voted for this value".to_owned(),
         };
-        Some((Unsafe, format!("learned {} in {slot}{why}", quoted(value))))
+        Some((Unsafe, format!("learned {} in {slot}{reason}", describe_value(value))))
     })
 }
 
-/// The first slot from `from` on that is a hole or has a command.
-fn after_no_ops(from: Slot, log: &Log) -> Slot {
+/// Returns the first slot, starting at `from`, that is a hole or contains a command.
+fn skip_no_ops(from: Slot, log: &Log) -> Slot {
     from.and_later().find(|slot| log.chosen().get(slot) != Some(&Entry::Noop)).unwrap_or(from)
 }
 
-/// Without a command, `log.next` may move only over no-ops.
-fn moved(from: Slot, log: &Log) -> Finding {
-    let due = after_no_ops(from, log);
+/// Checks that `log.next` has only moved forwards from `from`, and only past no-ops.
+fn check_next_slot(from: Slot, log: &Log) -> Finding {
+    let due_slot = skip_no_ops(from, log);
     if log.next < from {
         let harm = "As a result, the node executes the same slot again.".to_owned();
         return Some((Harmful(harm), format!("left `log.next` at {}, a slot that it had already executed", log.next)));
     }
-    (due < log.next).then(|| (Unsafe, format!("moved `log.next` past {due}, which it had not executed")))
+    (log.next > due_slot).then(|| (Unsafe, format!("moved `log.next` past {due_slot}, which it had not executed")))
 }
 
-fn judge_next(before: Slot, log: &Log, next: Option<(Slot, Command)>) -> Finding {
-    let due = after_no_ops(before, log);
-    let Some((slot, command)) = next else {
-        let Some(value) = log.chosen().get(&due).filter(|_| log.next == before) else { return moved(before, log) };
-        let stop = if before < due { format!("stopped at the no-op in {before}") } else { "waited".to_owned() };
-        return Some((Idle, format!("{stop}, although it could execute {} in {due}", quoted(value))));
+/// Checks the result of `next_command`. `next_before` is the value of `log.next` before the call.
+fn check_next_command(next_before: Slot, log: &Log, result: Option<(Slot, Command)>) -> Finding {
+    let due_slot = skip_no_ops(next_before, log);
+    let Some((slot, command)) = result else {
+        let Some(value) = log.chosen().get(&due_slot).filter(|_| log.next == next_before) else {
+            return check_next_slot(next_before, log);
+        };
+        let action =
+            if next_before < due_slot { format!("stopped at the no-op in {next_before}") } else { "waited".to_owned() };
+        return Some((Stall, format!("{action}, although it could execute {} in {due_slot}", describe_value(value))));
     };
-    let (kind, why) = match log.chosen().get(&due) {
+
+    let (impact, reason) = match log.chosen().get(&due_slot) {
         _ if log.chosen().get(&slot) != Some(&Entry::Command(command)) => {
             (Unsafe, "although `log.chosen()` does not have it there".to_owned())
         }
-        _ if slot == due => return moved(slot.next(), log),
-        _ if slot < due => {
+        _ if slot == due_slot => return check_next_slot(slot.next(), log),
+        _ if slot < due_slot => {
             (Harmful("As a result, the letter is appended twice.".to_owned()), "a second time".to_owned())
         }
-        Some(value) => (Unsafe, format!("before {} in {due}", quoted(value))),
-        None => (Unsafe, format!("before it had learned {due}")),
+        Some(value) => (Unsafe, format!("before {} in {due_slot}", describe_value(value))),
+        None => (Unsafe, format!("before it had learned {due_slot}")),
     };
-    Some((kind, format!("executed `{command}` in {slot} {why}")))
+    Some((impact, format!("executed `{command}` in {slot} {reason}")))
 }
 
-fn cases(rules: &Rules, cases: &mut Cases) {
-    // For each slot, the ballot of the node's vote, and the ballot whose value it has learned.
-    let slots = [(None, None), (Some(2), None), (Some(1), None), (Some(0), None), (None, Some(0)), (Some(0), Some(1))];
-    for slots in sequences(4, |_| slots.to_vec()) {
+fn run_cases(rules: &Rules, cases: &mut Cases) {
+    // Test all short logs. For each slot, a pair gives the ballot of the node's vote and the ballot whose value it has
+    // learned.
+    let slot_states =
+        [(None, None), (Some(2), None), (Some(1), None), (Some(0), None), (None, Some(0)), (Some(0), Some(1))];
+    for slots in sequences(4, |_| slot_states.to_vec()) {
         let leaders = (0..BALLOTS.len()).filter(|leader| slots.iter().all(|(voted, _)| *voted <= Some(*leader)));
-        leaders.for_each(|leader| (0..=slots.len()).for_each(|below| ask(rules, cases, &slots, leader, below)));
-    }
-    for (length, mut draw) in Draw::for_lengths(40) {
-        // Most slots are alike, so that the node gets far before it meets another kind.
-        let leader = 1 + draw.below(ALL_BALLOTS - 1);
-        let (own, lower) = (Some(leader), Some(draw.below(leader)));
-        let kinds = [(own, None), (lower, own), (None, None), (lower, None), (None, lower)];
-        let (usual, rare) = (draw.pick(&kinds), draw.pick(&[3, length, 2 * length]));
-        let slots: Vec<_> =
-            (0..length).map(|_| if draw.below(rare) == 0 { draw.pick(&kinds) } else { usual }).collect();
-        ask(rules, cases, &slots, leader, length - draw.pick(&[0, 1, length / 2]));
-    }
-    for length in LENGTHS {
-        for kind in slots {
-            ask(rules, cases, &vec![kind; length], 2, length);
+        for leader in leaders {
+            for below in 0..=slots.len() {
+                run_mark_case(rules, cases, &slots, leader, below);
+            }
         }
-        // One command behind many no-ops.
+    }
+
+    for (length, mut rng) in Draw::for_lengths(40) {
+        // Most slots are in the same state, so that the node gets far into the log before it meets a different one.
+        let leader = 1 + rng.below(BALLOT_COUNT - 1);
+        let leader_ballot = Some(leader);
+        let lower_ballot = Some(rng.below(leader));
+        let states = [
+            (leader_ballot, None),
+            (lower_ballot, leader_ballot),
+            (None, None),
+            (lower_ballot, None),
+            (None, lower_ballot),
+        ];
+        let usual_state = rng.pick(&states);
+        let exception_odds = rng.pick(&[3, length, 2 * length]);
+        let slots: Vec<_> =
+            (0..length).map(|_| if rng.below(exception_odds) == 0 { rng.pick(&states) } else { usual_state }).collect();
+        run_mark_case(rules, cases, &slots, leader, length - rng.pick(&[0, 1, length / 2]));
+    }
+
+    for length in LENGTHS {
+        for state in slot_states {
+            run_mark_case(rules, cases, &vec![state; length], 2, length);
+        }
+
+        // A single command after many no-ops.
         let chosen = (0..length as u64).map(|slot| (Slot(slot), Entry::Noop));
-        let mut log = Log::new([].into(), chosen.chain([(Slot(length as u64), vote(0, 0).value)]).collect());
+        let mut log = Log::new([].into(), chosen.chain([(Slot(length as u64), case_vote(0, 0).value)]).collect());
         let describe = || format!("the node has learned {length} no-ops followed by a command");
-        cases.ask(describe, || (0..=length).for_each(|_| _ = (rules.next_command)(&mut log)));
+        cases.run(describe, || {
+            for _ in 0..=length {
+                (rules.next_command)(&mut log);
+            }
+        });
     }
 }
 
-/// A node executes what it knows, gets a mark, and executes again. Ballots are given by their positions.
-fn ask(rules: &Rules, cases: &mut Cases, slots: &[(Option<usize>, Option<usize>)], leader: usize, below: usize) {
-    let each = || (0..).zip(slots);
-    let votes = each().filter_map(|(slot, (voted, _))| Some((Slot(slot), vote(slot, (*voted)?))));
-    let chosen = each().filter_map(|(slot, (_, won))| Some((Slot(slot), vote(slot, (*won)?).value)));
-    let (log, leader) = (Log::new(votes.collect(), chosen.collect()), nth_ballot(leader));
+/// Runs a case in which a node executes what it can, receives a mark, and executes again. Ballots are given as indices
+/// for [`nth_ballot`].
+fn run_mark_case(
+    rules: &Rules,
+    cases: &mut Cases,
+    slots: &[(Option<usize>, Option<usize>)],
+    leader: usize,
+    below: usize,
+) {
+    let numbered_slots = || (0..).zip(slots);
+    let votes = numbered_slots().filter_map(|(slot, (voted, _))| Some((Slot(slot), case_vote(slot, (*voted)?))));
+    let chosen =
+        numbered_slots().filter_map(|(slot, (_, learned))| Some((Slot(slot), case_vote(slot, (*learned)?).value)));
+    let log = Log::new(votes.collect(), chosen.collect());
+    let leader = nth_ballot(leader);
+
     let describe = || {
-        let votes = log.votes().iter().map(|(slot, vote)| format!("{} ({slot})", named(vote)));
-        let chosen = log.chosen().iter().map(|(slot, value)| format!("{} ({slot})", quoted(value)));
+        let votes = log.votes().iter().map(|(slot, vote)| format!("{} ({slot})", describe_vote(vote)));
+        let chosen = log.chosen().iter().map(|(slot, value)| format!("{} ({slot})", describe_value(value)));
         let [votes, chosen] = [listed(votes, " and ", "nothing"), listed(chosen, " and ", "nothing")];
         format!("the node has voted for {votes}, has learned {chosen}, and gets `chosen below s{below}` from {leader}")
     };
-    cases.ask(describe, || {
-        let execute = |log: &mut Log| (0..=slots.len()).for_each(|_| _ = (rules.next_command)(log));
+
+    cases.run(describe, || {
+        let execute = |log: &mut Log| {
+            for _ in 0..=slots.len() {
+                (rules.next_command)(log);
+            }
+        };
         let mut log = log.clone();
         execute(&mut log);
         (rules.on_mark)(&mut log, leader, Slot(below as u64));

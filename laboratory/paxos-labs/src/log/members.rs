@@ -1,6 +1,8 @@
-//! Lab 12: who votes in a slot. A node may name the voters as soon as no longer log can change them, and must name them
-//! when it has learned all slots up to α before. Half of an even number of voters may count as enough promises, because
-//! they meet every majority.
+//! Grades lab 12, which asks who votes in a slot.
+//!
+//! A node may return the voters for slot s as soon as nothing that it learns later can change them, and must return
+//! them once it has learned all slots up to s − α. If the number of voters is even, an answer may treat promises from
+//! half of them as enough, because that half intersects every majority.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +13,12 @@ use paxos_lab_log::{
 use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 
-use super::long::{VOTE, each, elect, exchange, script};
-use super::remarks::{
+use super::harness::{
     BALLOTS, Cases, Finding,
-    Kind::{Idle, Unsafe},
-    Lab, Remarks, sequences,
+    Impact::{Stall, Unsafe},
+    Lab, MistakeLog, sequences,
 };
+use super::long_runs::{ACCEPT_EXCHANGE, elect, exchange, full_script, repeat_indexed};
 use crate::{
     far::{Draw, LENGTHS},
     notes::{listed, names, shortened},
@@ -24,212 +26,272 @@ use crate::{
 
 pub(super) const LAB: Lab = Lab {
     name: "members",
-    watch,
-    cases,
-    requests: &["propose x", "propose y", "propose z"],
-    scripts: &[],
-    long,
-    begins: &[],
-    danger: "A majority of these nodes might not overlap with a majority of the actual voters, so two leaders could \
-             get different values chosen in the same slot.",
+    instrument,
+    run_cases,
+    random_requests: &["propose x", "propose y", "propose z"],
+    extra_scripts: &[],
+    long_scripts,
+    start_slots: &[],
+    risk: "A majority of these nodes might not overlap with a majority of the actual voters, so two leaders could \
+           get different values chosen in the same slot.",
 };
 
-/// The voters change, and `many` commands follow. The old voters answer each of them first, or the new ones do.
-fn long(many: usize) -> Vec<String> {
-    let run = |(window, first): (usize, [usize; 2])| {
+/// Returns scripts in which a membership change is followed by `count` commands. Either the old voters or the new ones
+/// are the first to vote for each command.
+fn long_scripts(count: usize) -> Vec<String> {
+    let make_script = |(window, early_voters): (usize, [usize; 2])| {
         let change = format!("request n1 propose members 1: n4 n5 n6, window {window}\nstabilize\n");
-        let command = format!("request n1 propose x\n{}stabilize\n", exchange(1, &first, VOTE));
-        let commands = format!("request n1 campaign\nstabilize\n{change}{}", command.repeat(many + window));
-        script(&format!("6\noption members 3\noption window {window}"), &commands)
+        let command = format!("request n1 propose x\n{}stabilize\n", exchange(1, &early_voters, ACCEPT_EXCHANGE));
+        let commands = format!("request n1 campaign\nstabilize\n{change}{}", command.repeat(count + window));
+        full_script(&format!("6\noption members 3\noption window {window}"), &commands)
     };
-    let changes = [(1, [2, 3]), (many, [2, 3]), (many, [4, 5])].into_iter().filter(|(window, _)| *window <= 32);
-    changes.map(run).chain((1..=12).filter(|_| many == 1).flat_map(elections)).collect()
+
+    let changes = [(1, [2, 3]), (count, [2, 3]), (count, [4, 5])].into_iter().filter(|(window, _)| *window <= 32);
+    changes.map(make_script).chain((1..=12).filter(|_| count == 1).flat_map(non_voter_elections)).collect()
 }
 
-/// A node that is no voter campaigns. Only the voters that lack a chosen value answer it, or only the smallest majority
-/// runs.
-fn elections(voters: usize) -> [String; 2] {
-    let (all, outsider): (Vec<usize>, _) = ((1..=voters).collect(), voters + 1);
-    let (majority, minority) = all.split_at(voters / 2 + 1);
-    let chosen = format!("{}request n1 propose x\n{}", elect(1, &majority[1..]), exchange(1, &majority[1..], VOTE));
-    let crashes = each(minority.len(), |at| format!("crash n{}\n", minority[at]));
-    [chosen + &elect(outsider, minority), crashes + &elect(outsider, majority)].map(|commands| {
-        script(&format!("{outsider}\noption members {voters}"), &format!("{commands}request n{outsider} propose y\n"))
+/// Returns two scripts in which a non-voter campaigns. In the first, only the voters that are missing a chosen value
+/// reply to it. In the second, only a bare majority of the voters is running.
+fn non_voter_elections(voter_count: usize) -> [String; 2] {
+    let voters: Vec<usize> = (1..=voter_count).collect();
+    let non_voter = voter_count + 1;
+    let (majority, minority) = voters.split_at(voter_count / 2 + 1);
+
+    let choose_x =
+        format!("{}request n1 propose x\n{}", elect(1, &majority[1..]), exchange(1, &majority[1..], ACCEPT_EXCHANGE));
+    let crashes = repeat_indexed(minority.len(), |index| format!("crash n{}\n", minority[index]));
+    [choose_x + &elect(non_voter, minority), crashes + &elect(non_voter, majority)].map(|commands| {
+        full_script(
+            &format!("{non_voter}\noption members {voter_count}"),
+            &format!("{commands}request n{non_voter} propose y\n"),
+        )
     })
 }
 
-/// A run that chooses the values of `log` below `slot`. Then only a majority of the right voters runs, so a leader that
-/// has `named` other voters gets too few votes. `None` if each such majority is enough for it.
-fn stall(slot: Slot, log: &Log<'_>, alpha: u64, named: Option<NodeSet>) -> Option<String> {
-    let (named, right) = (named?, (Rules::correct().voters)(slot, log, alpha)?);
-    let by_need = right.difference(named).iter().chain(right.intersection(named));
-    let running: NodeSet = by_need.take(right.len() / 2 + 1).collect();
-    let leader = running.iter().next().filter(|_| 2 * running.intersection(named).len() <= named.len())?;
-    let change = |at: usize| log.chosen.get(&Slot(at as u64)).and_then(new_voters);
-    let nodes = (0..slot.0 as usize).filter_map(change).flat_map(NodeSet::iter).map(|node| node.0).fold(4, u8::max);
-    let commands = each(slot.0 as usize, |at| {
-        let command = change(at).map_or(Command::Letter('x'), |voters| Command::Members { voters, window: 0 });
+/// Returns a script in which a leader stalls because it uses the `returned` voters instead of the correct ones.
+///
+/// The script chooses the values in `log` below `slot`, and then crashes all nodes except a majority of the correct
+/// voters. Returns `None` if every such majority would also be a majority of the `returned` voters.
+fn stall_script(slot: Slot, log: &Log<'_>, alpha: u64, returned: Option<NodeSet>) -> Option<String> {
+    let returned = returned?;
+    let correct = (Rules::correct().voters)(slot, log, alpha)?;
+
+    // Keep as few of the returned voters running as possible.
+    let candidates = correct.difference(returned).iter().chain(correct.intersection(returned));
+    let running: NodeSet = candidates.take(correct.len() / 2 + 1).collect();
+    let leader = running.iter().next().filter(|_| 2 * running.intersection(returned).len() <= returned.len())?;
+
+    let change_in = |index: usize| log.chosen.get(&Slot(index as u64)).and_then(new_voters);
+    let node_count =
+        (0..slot.0 as usize).filter_map(change_in).flat_map(NodeSet::iter).map(|node| node.0).fold(4, u8::max);
+    let commands = repeat_indexed(slot.0 as usize, |index| {
+        let command = change_in(index).map_or(Command::Letter('x'), |voters| Command::Members { voters, window: 0 });
         format!("request {leader} propose {command}\nstabilize\n")
     });
     let crashes =
-        listed(NodeSet::first(nodes).difference(running).iter().map(|node| format!("crash {node}\n")), "", "");
-    Some(script(
-        &format!("{nodes}\noption acceptors {}\noption window {alpha}", log.first_voters.len()),
+        listed(NodeSet::first(node_count).difference(running).iter().map(|node| format!("crash {node}\n")), "", "");
+    Some(full_script(
+        &format!("{node_count}\noption acceptors {}\noption window {alpha}", log.first_voters.len()),
         &format!("request {leader} campaign\nstabilize\n{commands}{crashes}request {leader} propose y\n"),
     ))
 }
 
-fn watch(rules: Rules, remarks: Remarks) -> Rules {
-    let (Rules { voters, may_propose, .. }, also) = (rules, remarks.clone());
+fn instrument(rules: Rules, mistake_log: MistakeLog) -> Rules {
+    let Rules { voters, may_propose, .. } = rules;
+    let may_propose_log = mistake_log.clone();
     Rules::correct().members(
         move |slot, log, alpha| {
-            let named = voters(slot, log, alpha);
-            remarks.judge(|| judge_voters(slot, log, alpha, named));
-            named
+            let returned = voters(slot, log, alpha);
+            mistake_log.check(|| check_voters(slot, log, alpha, returned));
+            returned
         },
         move |voters, promised| {
-            let may = may_propose(voters, promised);
-            also.judge(|| match 2 * voters.intersection(promised).len() {
-                twice if may && twice < voters.len() => Some((
+            let is_allowed = may_propose(voters, promised);
+            may_propose_log.check(|| match 2 * voters.intersection(promised).len() {
+                doubled_promises if is_allowed && doubled_promises < voters.len() => Some((
                     Unsafe,
                     format!(
                         "treated promises from {} as a quorum, although they cover only {} of the voters ({})",
                         names(promised),
-                        twice / 2,
+                        doubled_promises / 2,
                         names(voters)
                     ),
                 )),
-                twice if !may && voters.len() < twice => {
+                doubled_promises if !is_allowed && doubled_promises > voters.len() => {
                     let [promised, voters] = [promised, voters].map(names);
                     Some((
-                        Idle,
+                        Stall,
                         format!("kept waiting, although promises from {promised} are a quorum of the voters {voters}"),
                     ))
                 }
                 _ => None,
             });
-            may
+            is_allowed
         },
     )
 }
 
-fn judge_voters(slot: Slot, log: &Log<'_>, alpha: u64, named: Option<NodeSet>) -> Finding {
-    // The slots below this one decide.
+/// Checks the voters that the student's rule has `returned` for `slot`.
+fn check_voters(slot: Slot, log: &Log<'_>, alpha: u64, returned: Option<NodeSet>) -> Finding {
+    // Only the slots below `end` determine the voters.
     let end = (slot.0 + 1).saturating_sub(alpha);
-    let Some(named) = named else {
+    let Some(returned) = returned else {
         let text =
             format!("returned no voters for {slot}, although it had learned enough to know them (window α = {alpha})");
-        return (end <= log.first_hole.0).then_some((Idle, text));
+        return (end <= log.first_hole.0).then_some((Stall, text));
     };
-    let last = (0..end).rev().map(Slot).find(|at| log.chosen.get(at).is_none_or(|value| new_voters(value).is_some()));
-    let names_them = |value: &Entry| new_voters(value) == Some(named);
-    let early = log.chosen.range(Slot(end)..).find(|(_, value)| names_them(value));
-    let why = match (last.map(|at| (at, log.chosen.get(&at).and_then(new_voters))), early) {
-        (Some((at, None)), _) if log.votes.get(&at).is_some_and(|vote| names_them(&vote.value)) => {
-            format!("it had only voted for that membership change in {at} and had not learned it")
+
+    // The last of these slots that either holds a membership change or hasn't been learned.
+    let deciding_slot = (0..end)
+        .rev()
+        .map(Slot)
+        .find(|earlier| log.chosen.get(earlier).is_none_or(|value| new_voters(value).is_some()));
+    let sets_returned_voters = |value: &Entry| new_voters(value) == Some(returned);
+    let later_change = log.chosen.range(Slot(end)..).find(|(_, value)| sets_returned_voters(value));
+
+    let reason = match (
+        deciding_slot.map(|change_slot| (change_slot, log.chosen.get(&change_slot).and_then(new_voters))),
+        later_change,
+    ) {
+        (Some((change_slot, None)), _)
+            if log.votes.get(&change_slot).is_some_and(|vote| sets_returned_voters(&vote.value)) =>
+        {
+            format!("it had only voted for that membership change in {change_slot} and had not learned it")
         }
-        (Some((at, None)), _) => {
-            format!("it had not yet learned {at}, where a membership change would apply to {slot} (window α = {alpha})")
+        (Some((change_slot, None)), _) => {
+            format!(
+                "it had not yet learned {change_slot}, where a membership change would apply to {slot} \
+                 (window α = {alpha})"
+            )
         }
-        (Some((_, Some(right))), _) if right == named => return None,
-        (None, _) if log.first_voters == named => return None,
-        (_, Some((at, _))) => {
-            format!("the membership change in {at} only takes effect at s{} (window α = {alpha})", at.0 + alpha)
+        (Some((_, Some(correct))), _) if correct == returned => return None,
+        (None, _) if log.first_voters == returned => return None,
+        (_, Some((change_slot, _))) => {
+            format!(
+                "the membership change in {change_slot} only takes effect at s{} (window α = {alpha})",
+                change_slot.0 + alpha
+            )
         }
-        (Some((at, Some(right))), None) => {
-            format!("the membership change in {at} makes {} the voters from s{} on", names(right), at.0 + alpha)
+        (Some((change_slot, Some(correct))), None) => {
+            format!(
+                "the membership change in {change_slot} makes {} the voters from s{} on",
+                names(correct),
+                change_slot.0 + alpha
+            )
         }
         (None, None) => format!("no chosen change has replaced {}", names(log.first_voters)),
     };
-    Some((Unsafe, format!("used {} as the voters for {slot}, although {why}", names(named))))
+    Some((Unsafe, format!("used {} as the voters for {slot}, although {reason}", names(returned))))
 }
 
 /// Describes the arguments of `may_propose`.
-fn promises(voters: NodeSet, promised: NodeSet) -> String {
+fn describe_promises(voters: NodeSet, promised: NodeSet) -> String {
     format!("the voters are {}, and the leader has promises from {}", names(voters), names(promised))
 }
 
-fn cases(rules: &Rules, cases: &mut Cases) {
+fn run_cases(rules: &Rules, cases: &mut Cases) {
     let [old, new, newer] = [1, 4, 7].map(|first| (first..first + 3).map(NodeId).collect::<NodeSet>());
+
+    // Test `may_propose`, first exhaustively and then with random sets.
     for voters in [old, new, NodeSet::first(1), NodeSet::first(4), NodeSet::first(5)] {
         for promised in NodeSet::first(6).subsets() {
-            let describe = || promises(voters, promised);
-            cases.ask(describe, || _ = (rules.may_propose)(voters, promised));
+            let describe = || describe_promises(voters, promised);
+            cases.run(describe, || _ = (rules.may_propose)(voters, promised));
         }
     }
-    for (_, mut draw) in Draw::for_lengths(200) {
+    for (_, mut rng) in Draw::for_lengths(200) {
         let [voters, promised] =
-            [(); 2].map(|()| (1..=12).filter(|_| draw.below(2) == 0).map(NodeId).collect::<NodeSet>());
-        let describe = || promises(voters, promised);
-        cases.ask(describe, || _ = voters.is_empty() || (rules.may_propose)(voters, promised));
+            [(); 2].map(|()| (1..=12).filter(|_| rng.below(2) == 0).map(NodeId).collect::<NodeSet>());
+        let describe = || describe_promises(voters, promised);
+        cases.run(describe, || {
+            if !voters.is_empty() {
+                (rules.may_propose)(voters, promised);
+            }
+        });
     }
-    // For each slot, whether the node has learned its value or only voted for it, and the voters that this value names.
-    let known = [(true, None), (true, Some(new)), (false, None), (false, Some(new)), (true, Some(newer))];
-    for slots in sequences(4, |_| known.map(Some).into_iter().chain([None]).collect()) {
+
+    // Test `voters` with all short logs. For each slot, a pair says whether the node has learned the value or only
+    // voted for it, and which voters the value sets.
+    let slot_states = [(true, None), (true, Some(new)), (false, None), (false, Some(new)), (true, Some(newer))];
+    for slots in sequences(4, |_| slot_states.map(Some).into_iter().chain([None]).collect()) {
         for alpha in 1..=3 {
-            ask_all_slots(rules, cases, &slots, alpha, false);
+            run_voters_cases(rules, cases, &slots, alpha, false);
             if slots.get(1) == Some(&Some((true, None))) {
-                ask_all_slots(rules, cases, &slots, alpha, true);
+                run_voters_cases(rules, cases, &slots, alpha, true);
             }
         }
     }
-    // A change can also name the first voters again, the same ones twice, or more or fewer nodes.
+
+    // A change can also restore the initial voters, repeat the current ones, or alter their number.
     let changes = [new, old, newer, NodeSet::first(5), NodeSet::first(2), new.with(NodeId(1))];
     for slots in sequences(3, |_| changes.map(|voters| Some((true, Some(voters)))).to_vec()) {
-        ask_all_slots(rules, cases, &slots, 1, false);
+        run_voters_cases(rules, cases, &slots, 1, false);
     }
+
+    // Test long logs, first with regular patterns and then at random.
     for length in LENGTHS {
-        let old_change: Vec<_> = (0..length).map(|slot| Some((true, (slot == 0).then_some(new)))).collect();
+        let one_early_change: Vec<_> = (0..length).map(|slot| Some((true, (slot == 0).then_some(new)))).collect();
         let only_changes: Vec<_> = (0..length).map(|slot| Some((true, Some(changes[slot % changes.len()])))).collect();
-        ask_all_slots(rules, cases, &old_change, 2, false);
-        ask_all_slots(rules, cases, &only_changes, 2, false);
+        run_voters_cases(rules, cases, &one_early_change, 2, false);
+        run_voters_cases(rules, cases, &only_changes, 2, false);
     }
-    for (length, mut draw) in Draw::for_lengths(12) {
-        let (rare, holes) = (draw.pick(&[2, 8, 10 * length]), draw.pick(&[4, length, 10 * length]));
-        let slot = |slot| {
-            let change = (slot == 0 || draw.below(rare) == 0).then(|| draw.pick(&changes));
-            if length / 2 < slot && draw.below(holes) == 0 {
-                draw.pick(&[None, Some((false, change))])
+    for (length, mut rng) in Draw::for_lengths(12) {
+        let change_odds = rng.pick(&[2, 8, 10 * length]);
+        let hole_odds = rng.pick(&[4, length, 10 * length]);
+        let random_slot = |slot| {
+            let change = (slot == 0 || rng.below(change_odds) == 0).then(|| rng.pick(&changes));
+            if slot > length / 2 && rng.below(hole_odds) == 0 {
+                rng.pick(&[None, Some((false, change))])
             } else {
                 Some((true, change))
             }
         };
-        let slots: Vec<_> = (0..length).map(slot).collect();
-        ask_all_slots(rules, cases, &slots, draw.pick(&[1, 2, 4, 9, length as u64]), false);
+        let slots: Vec<_> = (0..length).map(random_slot).collect();
+        run_voters_cases(rules, cases, &slots, rng.pick(&[1, 2, 4, 9, length as u64]), false);
     }
 }
 
-/// With `has_lost`, the node has voted for a change in s1, but has learned another value there.
-fn ask_all_slots(
+/// Builds the log that `slots` describes, and runs a `voters` case for every slot up to α past its end.
+///
+/// With `has_lost_vote`, the node has voted for a membership change in s1 but learned a different value there.
+fn run_voters_cases(
     rules: &Rules,
     cases: &mut Cases,
     slots: &[Option<(bool, Option<NodeSet>)>],
     alpha: u64,
-    has_lost: bool,
+    has_lost_vote: bool,
 ) {
-    let (mut votes, mut chosen, mut texts) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
-    for (slot, known) in Slot(0).and_later().zip(slots) {
-        let Some((is_learned, voters)) = *known else { continue };
-        let other = if slot.0 % 2 == 0 { Entry::Command(Command::Letter('x')) } else { Entry::Noop };
-        let value = voters.map_or(other, |voters| Entry::Command(Command::Members { voters, window: alpha }));
-        let what = voters.map_or_else(|| format!("`{value}`"), |voters| format!("a change to {}", names(voters)));
-        texts.push(format!("has {} {what} in {slot}", if is_learned { "learned" } else { "voted for" }));
+    let mut votes = BTreeMap::new();
+    let mut chosen = BTreeMap::new();
+    let mut descriptions = Vec::new();
+    for (slot, slot_state) in Slot(0).and_later().zip(slots) {
+        let Some((is_learned, voters)) = *slot_state else { continue };
+        let filler = if slot.0 % 2 == 0 { Entry::Command(Command::Letter('x')) } else { Entry::Noop };
+        let value = voters.map_or(filler, |voters| Entry::Command(Command::Members { voters, window: alpha }));
+        let value_text = voters.map_or_else(|| format!("`{value}`"), |voters| format!("a change to {}", names(voters)));
+        descriptions.push(format!("has {} {value_text} in {slot}", if is_learned { "learned" } else { "voted for" }));
+
         if is_learned {
             chosen.insert(slot, value);
-            if has_lost && slot == Slot(1) {
+            if has_lost_vote && slot == Slot(1) {
                 let value = Entry::Command(Command::Members { voters: NodeSet::only(NodeId(9)), window: alpha });
                 votes.insert(slot, Vote { ballot: BALLOTS[0], value });
-                texts.push("where it had voted for a change to n9 that was not chosen".to_owned());
+                descriptions.push("where it had voted for a change to n9 that was not chosen".to_owned());
             }
         } else {
             votes.insert(slot, Vote { ballot: BALLOTS[0], value });
         }
     }
+
     let first_hole = Slot(0).and_later().find(|slot| !chosen.contains_key(slot)).unwrap_or(Slot::END);
     let log = Log { first_voters: NodeSet::first(3), votes: &votes, chosen: &chosen, first_hole };
-    let knows = shortened(&listed(texts.iter(), ", ", "has an empty log"), 2);
+    let knowledge = shortened(&listed(descriptions.iter(), ", ", "has an empty log"), 2);
     for slot in (0..=slots.len() as u64 + alpha).map(Slot) {
-        let describe = || format!("α is {alpha} and the node, which {knows}, needs the voters for {slot}");
-        cases.ask_with_script(describe, || (rules.voters)(slot, &log, alpha), |named| stall(slot, &log, alpha, named));
+        let describe = || format!("α is {alpha} and the node, which {knowledge}, needs the voters for {slot}");
+        cases.run_with_script(
+            describe,
+            || (rules.voters)(slot, &log, alpha),
+            |returned| stall_script(slot, &log, alpha, returned),
+        );
     }
 }

@@ -1,9 +1,11 @@
-//! Lab 10: what a node must do with each command. An answer is judged only if a client can receive it.
+//! Grades lab 10, which asks how to execute a retried command only once.
+//!
+//! A reply is checked only if a client could receive it.
 
 use paxos_lab_log::{Numbered, Rules};
 
-use super::long::script;
-use super::remarks::{Cases, Finding, Kind::Harmful, Lab, Remarks, sequences};
+use super::harness::{Cases, Finding, Impact::Harmful, Lab, MistakeLog, sequences};
+use super::long_runs::full_script;
 use crate::{
     far::{Draw, LENGTHS},
     notes::listed,
@@ -11,210 +13,244 @@ use crate::{
 
 pub(super) const LAB: Lab = Lab {
     name: "once",
-    watch,
-    cases,
-    requests: &["propose A1:x", "propose A2:y", "propose A3:y", "propose B1:z", "propose B2:x", "compact s0"],
-    scripts: &[],
-    long: |_| Vec::new(),
-    begins: &[],
-    danger: "", // each mistake of this lab does its harm at once
+    instrument,
+    run_cases,
+    random_requests: &["propose A1:x", "propose A2:y", "propose A3:y", "propose B1:z", "propose B2:x", "compact s0"],
+    extra_scripts: &[],
+    long_scripts: |_| Vec::new(),
+    start_slots: &[],
+    risk: "", // every mistake in this lab does its harm immediately
 };
 
 /// A command that a node has executed.
 #[derive(Clone)]
-struct Done {
+struct Execution {
     command: Numbered,
-    answer: String,
-    /// What makes the node's memory of it special, as the end of a sentence.
-    when: &'static str,
+    /// The correct reply, which is the text right after this command.
+    reply: String,
+    /// The end of a sentence that says why the node might have forgotten this command. May be empty.
+    circumstances: &'static str,
 }
 
-fn watch(rules: Rules, remarks: Remarks) -> Rules {
-    let (Rules { table, apply, restore, .. }, also) = (rules, remarks.clone());
+fn instrument(rules: Rules, mistake_log: MistakeLog) -> Rules {
+    let Rules { table, apply, restore, .. } = rules;
+    let snapshot_log = mistake_log.clone();
     Rules::correct().once(
-        (table, Vec::<Done>::new()),
-        move |(table, done), is_leader, command, text| {
-            let first = done.iter().position(|done| done.command == command);
-            let mut right = text.clone();
-            if first.is_none() {
-                right.push(command.letter);
-                let when = if is_leader { "" } else { ", having first executed it as a follower" };
-                done.push(Done { command, answer: right.clone(), when });
+        (table, Vec::<Execution>::new()),
+        move |(table, executions), is_leader, command, text| {
+            let original = executions.iter().position(|execution| execution.command == command);
+            let mut expected_text = text.clone();
+            if original.is_none() {
+                expected_text.push(command.letter);
+                let circumstances = if is_leader { "" } else { ", having first executed it as a follower" };
+                executions.push(Execution { command, reply: expected_text.clone(), circumstances });
             }
-            let answer = apply(table, is_leader, command, text);
-            let call = Call { since: &done[first.unwrap_or(done.len() - 1)..], is_copy: first.is_some() };
-            remarks.judge(|| {
-                call.judge_text(text, &right).or_else(|| call.judge_answer(answer.as_ref()).filter(|_| is_leader))
+
+            let reply = apply(table, is_leader, command, text);
+            let call = ApplyCall {
+                history: &executions[original.unwrap_or(executions.len() - 1)..],
+                is_duplicate: original.is_some(),
+            };
+            mistake_log.check(|| {
+                call.check_text(text, &expected_text).or_else(|| call.check_reply(reply.as_ref()).filter(|_| is_leader))
             });
-            answer
+            reply
         },
-        move |(table, done), text| {
-            let (mut table, mut restored) = (table.clone(), text.to_owned());
+        move |(table, executions), text| {
+            let mut table = table.clone();
+            let mut restored = text.to_owned();
             restore(&mut table, &mut restored);
-            also.judge(|| {
-                (restored != text)
-                    .then(|| (Harmful(differs(&restored, text)), "saved a different text in its snapshot".to_owned()))
+            snapshot_log.check(|| {
+                (restored != text).then(|| {
+                    (Harmful(describe_wrong_text(&restored, text)), "saved a different text in its snapshot".to_owned())
+                })
             });
-            let done = done.iter().map(|done| Done { when: ", after resuming from a snapshot", ..done.clone() });
-            ((table, done.collect()), restored)
+
+            let executions = executions
+                .iter()
+                .map(|execution| Execution { circumstances: ", after resuming from a snapshot", ..execution.clone() });
+            ((table, executions.collect()), restored)
         },
     )
 }
 
-fn differs(text: &str, right: &str) -> String {
-    format!("As a result, the node's state is the text {text:?} instead of {right:?}.")
+fn describe_wrong_text(text: &str, expected: &str) -> String {
+    format!("As a result, the node's state is the text {text:?} instead of {expected:?}.")
 }
 
-/// Explains the notation of a command.
-fn legend(command: Numbered) -> String {
+/// Explains the notation for a command to the student.
+fn explain_notation(command: Numbered) -> String {
     let Numbered { client, number, letter } = command;
     format!("(`{command}` is client {client}'s command number {number}, which appends `{letter}` to the text.)")
 }
 
-/// A call of `apply`.
-struct Call<'a> {
-    /// The first execution of its command, and all later commands.
-    since: &'a [Done],
-    is_copy: bool,
+/// What the grader knows about one call to `apply`.
+struct ApplyCall<'a> {
+    /// The first execution of this call's command, followed by all commands executed since.
+    history: &'a [Execution],
+    is_duplicate: bool,
 }
 
-impl Call<'_> {
-    /// A later command of the same client.
-    fn later(&self) -> Option<Numbered> {
-        self.since[1..].iter().map(|done| done.command).find(|later| later.client == self.since[0].command.client)
+impl ApplyCall<'_> {
+    /// Returns a later command from the same client, if one has been executed.
+    fn later_command(&self) -> Option<Numbered> {
+        self.history[1..]
+            .iter()
+            .map(|execution| execution.command)
+            .find(|later| later.client == self.history[0].command.client)
     }
 
-    fn judge_text(&self, text: &str, right: &str) -> Finding {
-        let Done { command, when, .. } = &self.since[0];
-        let did = match self.later() {
-            _ if text == right => return None,
-            _ if !self.is_copy && right.strip_suffix(command.letter) == Some(text) => {
+    /// Checks the node's text after the call.
+    fn check_text(&self, text: &str, expected: &str) -> Finding {
+        let Execution { command, circumstances, .. } = &self.history[0];
+        let action = match self.later_command() {
+            _ if text == expected => return None,
+            _ if !self.is_duplicate && expected.strip_suffix(command.letter) == Some(text) => {
                 format!("ignored `{command}`, although this command is new")
             }
-            _ if !self.is_copy => format!("did not append exactly one `{}` for `{command}`", command.letter),
-            _ if text.strip_suffix(command.letter) != Some(right) => {
+            _ if !self.is_duplicate => format!("did not append exactly one `{}` for `{command}`", command.letter),
+            _ if text.strip_suffix(command.letter) != Some(expected) => {
                 format!("changed its text for a duplicate of `{command}`")
             }
             Some(later) => format!("executed a delayed duplicate of `{command}` after `{later}`"),
-            None => format!("executed `{command}` a second time{when}"),
+            None => format!("executed `{command}` a second time{circumstances}"),
         };
-        Some((Harmful(format!("{} {}", differs(text, right), legend(*command))), did))
+        Some((Harmful(format!("{} {}", describe_wrong_text(text, expected), explain_notation(*command))), action))
     }
 
-    fn judge_answer(&self, answer: Option<&String>) -> Finding {
-        let Done { command, answer: right, .. } = &self.since[0];
-        let (client, copy) = (command.client, if self.is_copy { "a duplicate of " } else { "" });
-        match answer {
-            _ if answer == Some(right) || self.later().is_some() => None,
-            Some(answer) => Some((
+    /// Checks the reply. Any reply is allowed once the client has moved on to a later command.
+    fn check_reply(&self, reply: Option<&String>) -> Finding {
+        let Execution { command, reply: expected, .. } = &self.history[0];
+        let client = command.client;
+        let duplicate_prefix = if self.is_duplicate { "a duplicate of " } else { "" };
+        match reply {
+            _ if reply == Some(expected) || self.later_command().is_some() => None,
+            Some(reply) => Some((
                 Harmful(format!(
-                    "The text right after this command was {right:?}, so client {client} gets the wrong reply. {}",
-                    legend(*command)
+                    "The text right after this command was {expected:?}, so client {client} gets the wrong reply. {}",
+                    explain_notation(*command)
                 )),
-                format!("replied to {copy}`{command}` with {answer:?}"),
+                format!("replied to {duplicate_prefix}`{command}` with {reply:?}"),
             )),
             None => Some((
-                Harmful(format!("As a result, client {client} may never get a reply. {}", legend(*command))),
-                format!("did not reply to {copy}`{command}`"),
+                Harmful(format!("As a result, client {client} may never get a reply. {}", explain_notation(*command))),
+                format!("did not reply to {duplicate_prefix}`{command}`"),
             )),
         }
     }
 }
 
+/// Something that happens to the node in a case.
 #[derive(Clone, Copy, PartialEq)]
 enum Event {
     Deliver(Numbered),
-    Lead,
+    BecomeLeader,
     Snapshot,
 }
 
-/// Different commands can have the same letter, so only client and number tell them apart.
+/// Returns the delivery of a client's command. Different commands can have the same letter, so only the client and the
+/// number tell them apart.
 fn deliver(client: char, number: u64) -> Event {
     let letters = if client == 'A' { ['x', 'y'] } else { ['z', 'x'] };
-    Event::Deliver(Numbered { client, number, letter: letters[usize::from(1 < number)] })
+    Event::Deliver(Numbered { client, number, letter: letters[usize::from(number > 1)] })
 }
 
-/// What can follow `events`: all logs of up to six entries, with an election and a snapshot at each position.
-fn next(events: &[Event]) -> Vec<Event> {
-    let mut next: Vec<Event> = [Event::Lead, Event::Snapshot].into_iter().filter(|it| !events.contains(it)).collect();
+/// Returns the events that can follow `events`. Together they generate all logs of up to six entries, with an election
+/// and a snapshot at every position.
+fn next_events(events: &[Event]) -> Vec<Event> {
+    let mut successors: Vec<Event> =
+        [Event::BecomeLeader, Event::Snapshot].into_iter().filter(|event| !events.contains(event)).collect();
     let clients = match events.iter().filter(|event| matches!(event, Event::Deliver(_))).count() {
-        0 => "A", // the logs that begin with B differ only in names
+        0 => "A", // logs that start with B are the same apart from the names
         1..6 => "AB",
         _ => return Vec::new(),
     };
+
     for client in clients.chars() {
-        let sent = (1..).take_while(|number| events.contains(&deliver(client, *number))).count() as u64;
-        next.extend((1..=sent + 1).map(|number| deliver(client, number)));
+        let sent_count = (1..).take_while(|number| events.contains(&deliver(client, *number))).count() as u64;
+        successors.extend((1..=sent_count + 1).map(|number| deliver(client, number)));
     }
-    next
+    successors
 }
 
-/// `length` commands of up to 26 clients, with copies of old ones, elections and snapshots among them.
-fn history(length: usize, mut draw: Draw) -> Vec<Event> {
-    let clients: Vec<char> = ('A'..='Z').take(draw.pick(&[1, 2, 5, 26])).collect();
-    let (mut events, mut sent, leads) = (Vec::new(), [0; 26], draw.below(length));
+/// Generates `length` commands from up to 26 clients, mixed with duplicates of earlier commands, an election and
+/// snapshots.
+fn random_events(length: usize, mut rng: Draw) -> Vec<Event> {
+    let clients: Vec<char> = ('A'..='Z').take(rng.pick(&[1, 2, 5, 26])).collect();
+    let mut events = Vec::new();
+    let mut sent_counts = [0; 26];
+    let election_step = rng.below(length);
+
     for step in 0..length {
-        let at = draw.below(clients.len());
-        sent[at] += 1;
-        events.push(deliver(clients[at], sent[at]));
-        events.extend((step == leads).then_some(Event::Lead));
-        let old = events[draw.below(events.len())];
-        match draw.below(8) {
+        let client_index = rng.below(clients.len());
+        sent_counts[client_index] += 1;
+        events.push(deliver(clients[client_index], sent_counts[client_index]));
+        if step == election_step {
+            events.push(Event::BecomeLeader);
+        }
+
+        let earlier_event = events[rng.below(events.len())];
+        match rng.below(8) {
             0 => events.push(Event::Snapshot),
-            1..4 if old != Event::Lead => events.push(old),
+            1..4 if earlier_event != Event::BecomeLeader => events.push(earlier_event),
             _ => {}
         }
     }
     events
 }
 
-/// Logs in which a copy comes after many other commands: of the same client, of another one, and of all others.
-fn late_copies(length: usize) -> [Vec<Event>; 3] {
-    let own = (2..=length as u64).flat_map(|number| [deliver('A', number); 2]).collect();
-    let other = (1..=length as u64).map(|number| deliver('B', number)).collect();
-    let all = ('B'..='Z').take(length).map(|client| deliver(client, 1)).collect();
-    [own, other, all].map(|between: Vec<Event>| {
-        let copies = [deliver('A', 1), between[between.len() - 1]];
-        [&[Event::Lead, copies[0]], &between[..], &copies, &[Event::Snapshot], &copies].concat()
+/// Returns three logs in which a duplicate arrives after many other commands. These commands come from the same client,
+/// from one other client, or from many other clients.
+fn late_duplicates(length: usize) -> [Vec<Event>; 3] {
+    let same_client = (2..=length as u64).flat_map(|number| [deliver('A', number); 2]).collect();
+    let other_client = (1..=length as u64).map(|number| deliver('B', number)).collect();
+    let many_clients = ('B'..='Z').take(length).map(|client| deliver(client, 1)).collect();
+    [same_client, other_client, many_clients].map(|between: Vec<Event>| {
+        let duplicates = [deliver('A', 1), between[between.len() - 1]];
+        [&[Event::BecomeLeader, duplicates[0]], &between[..], &duplicates, &[Event::Snapshot], &duplicates].concat()
     })
 }
 
-fn cases(rules: &Rules, cases: &mut Cases) {
-    let mut long: Vec<Vec<Event>> = LENGTHS.into_iter().flat_map(late_copies).collect();
-    long.extend(Draw::for_lengths(20).map(|(length, draw)| history(length, draw)));
-    long.sort_by_key(Vec::len);
-    for events in sequences(8, next).into_iter().chain(long) {
-        let text = |event: &Event| match event {
+fn run_cases(rules: &Rules, cases: &mut Cases) {
+    let mut long_cases: Vec<Vec<Event>> = LENGTHS.into_iter().flat_map(late_duplicates).collect();
+    long_cases.extend(Draw::for_lengths(20).map(|(length, rng)| random_events(length, rng)));
+    long_cases.sort_by_key(Vec::len);
+
+    for events in sequences(8, next_events).into_iter().chain(long_cases) {
+        let describe_event = |event: &Event| match event {
             Event::Deliver(command) => format!("gets `{command}`"),
-            Event::Lead => "becomes the leader".to_owned(),
+            Event::BecomeLeader => "becomes the leader".to_owned(),
             Event::Snapshot => "resumes from a snapshot".to_owned(),
         };
-        let describe = || format!("a follower {}", listed(events.iter().map(text), ", ", "starts"));
+        let describe = || format!("a follower {}", listed(events.iter().map(describe_event), ", ", "starts"));
+
         let calls = || {
-            let (mut table, mut text, mut leads) = (rules.table.clone(), String::new(), false);
+            let mut table = rules.table.clone();
+            let mut text = String::new();
+            let mut is_leader = false;
             for event in &events {
                 match event {
-                    Event::Deliver(command) => _ = (rules.apply)(&mut table, leads, *command, &mut text),
-                    Event::Lead => leads = true,
+                    Event::Deliver(command) => _ = (rules.apply)(&mut table, is_leader, *command, &mut text),
+                    Event::BecomeLeader => is_leader = true,
                     Event::Snapshot => (rules.restore)(&mut table, &mut text),
                 }
             }
         };
-        cases.ask_with_script(describe, calls, |()| Some(run(&events)));
+        cases.run_with_script(describe, calls, |()| Some(script_for(&events)));
     }
 }
 
-/// A run in which these events happen to n1.
-fn run(events: &[Event]) -> String {
-    let mut leads = false;
+/// Returns a script in which `events` happen to n1.
+fn script_for(events: &[Event]) -> String {
+    let mut is_leader = false;
     let commands = events.iter().map(|event| match event {
-        Event::Deliver(command) if leads => format!("request n1 propose {command}\nstabilize\n"),
+        Event::Deliver(command) if is_leader => format!("request n1 propose {command}\nstabilize\n"),
         Event::Deliver(command) => format!("request n2 propose {command}\nstabilize\nfire n2 Heartbeat\nstabilize\n"),
-        Event::Lead => {
-            leads = true;
+        Event::BecomeLeader => {
+            is_leader = true;
             "request n1 campaign\nstabilize\n".to_owned()
         }
         Event::Snapshot => "request n1 compact s0\n".to_owned(),
     });
-    script("3", &format!("request n2 campaign\nstabilize\n{}", commands.collect::<String>()))
+    full_script("3", &format!("request n2 campaign\nstabilize\n{}", commands.collect::<String>()))
 }

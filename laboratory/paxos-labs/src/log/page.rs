@@ -1,4 +1,4 @@
-//! The page of `paxos lab play` for a lab of the log.
+//! Backs the `paxos lab play` page for labs 7 to 12, with nodes that follow the student's rules.
 
 use std::{process::ExitCode, sync::OnceLock};
 
@@ -8,29 +8,32 @@ use paxos_sim::Script;
 
 use crate::page::{OFFER, answer};
 
-/// The rules of the nodes.
+/// The student's rules, which every node follows.
 static RULES: OnceLock<Rules> = OnceLock::new();
 
-const LOG: Offer = Offer { board, protocols: || vec![(PROTOCOL, "Multi-Paxos with your own rule")], ..OFFER };
+/// What the page offers: only the labs' log with the student's rules.
+const LOG_OFFER: Offer = Offer { board, protocols: || vec![(PROTOCOL, "Multi-Paxos with your own rule")], ..OFFER };
 
-/// Answers questions until the input ends.
+/// Responds to the page's requests until standard input is closed.
 pub(crate) fn run(lab: &str, rules: Rules) -> ExitCode {
     _ = RULES.set(rules);
     // With fixed voters, the nodes would not call the rules of lab 12.
     let nodes = if lab == "members" { "nodes 5\noption members 3\noption window 2" } else { "nodes 3" };
-    answer(LOG, format!("protocol {PROTOCOL}\n{nodes}\ndisk at-once\nloopback at-once\n"))
+    answer(LOG_OFFER, format!("protocol {PROTOCOL}\n{nodes}\ndisk at-once\nloopback at-once\n"))
 }
 
-fn board(head: &str) -> Result<Box<dyn Board>, String> {
-    let header = Script::parse(head).map_err(|error| error.to_string())?.header;
+/// Creates the page's state from a script's header.
+fn board(header_text: &str) -> Result<Box<dyn Board>, String> {
+    let header = Script::parse(header_text).map_err(|error| error.to_string())?.header;
     if header.protocol != PROTOCOL || header.mutant.is_some() {
         return Err(
             "this page can only run the labs' log with your own rule. Use `paxos play` for anything else".to_owned()
         );
     }
-    if MOST_NODES < header.quorums.members().len() {
+    if header.quorums.members().len() > MOST_NODES {
         return Err(format!("the page can show at most {MOST_NODES} nodes"));
     }
+
     Ok(Box::new(game(header, RULES.get_or_init(Rules::correct), None)?.with_unknown_rule()))
 }
 
@@ -42,19 +45,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_nodes_have_the_rule_of_the_student() {
+    fn nodes_follow_the_students_rules() {
         let wrong = Wrong::named("once-snapshot").expect("a wrong version");
         _ = RULES.set((wrong.rules)());
-        let show = |script: &str| Replay::new(LOG).show(script, None, &[]);
-        assert!(show(wrong.script).is_err(), "there are no mutants");
-        let end = show(&wrong.script.replace("mutant once-snapshot\n", "")).expect("the run is possible");
-        assert_eq!((end.problem, end.view.nodes[0].text.as_deref()), (None, Some("xx")));
+        let show = |script: &str| Replay::new(LOG_OFFER).show(script, None, &[]);
 
-        // A student can reach each rule with a button.
-        for (head, name) in [("", "Snapshot"), ("option members 2\n", "Change voters")] {
-            let script = format!("protocol lab\nnodes 3\n{head}request n1 campaign\nstabilize\n");
+        assert!(show(wrong.script).is_err(), "there are no mutants");
+        let final_state = show(&wrong.script.replace("mutant once-snapshot\n", "")).expect("the run is possible");
+        assert_eq!((final_state.problem, final_state.view.nodes[0].text.as_deref()), (None, Some("xx")));
+
+        // The page has buttons for the requests that trigger the snapshot and membership rules.
+        for (options, button_name) in [("", "Snapshot"), ("option members 2\n", "Change voters")] {
+            let script = format!("protocol lab\nnodes 3\n{options}request n1 campaign\nstabilize\n");
             let view = show(&script).expect("a cluster").view;
-            let button = view.nodes[0].requests.iter().find(|request| request.name == name).expect("a button");
+            let button = view.nodes[0].requests.iter().find(|request| request.name == button_name).expect("a button");
             assert_eq!(show(&(script + &button.command)).expect("a cluster").problem, None);
         }
     }

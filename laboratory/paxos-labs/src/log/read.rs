@@ -1,5 +1,7 @@
-//! Lab 11: when a leader may answer a read. During its takeover, it may refuse the read or let it wait. It may count
-//! itself without its own confirmation.
+//! Grades lab 11, which asks when a leader may serve a read.
+//!
+//! During its takeover, a leader may either reject a read or let it wait. It may also count itself towards the quorum
+//! without waiting for its own confirmation.
 
 use std::collections::BTreeMap;
 
@@ -10,12 +12,12 @@ use paxos_lab_log::{
 use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 
-use super::long::{VOTE, each, elect, exchange, script, without_n3};
-use super::remarks::{
+use super::harness::{
     Cases, Finding,
-    Kind::{Idle, Late, Unsafe},
-    Lab, Remarks, sequences,
+    Impact::{Delay, Stall, Unsafe},
+    Lab, MistakeLog, sequences,
 };
+use super::long_runs::{ACCEPT_EXCHANGE, choose_without_n3, elect, exchange, full_script, repeat_indexed};
 use crate::{
     far::Draw,
     notes::{listed, names},
@@ -23,101 +25,136 @@ use crate::{
 
 pub(super) const LAB: Lab = Lab {
     name: "read",
-    watch,
-    cases,
-    requests: &["propose x", "read 1", "read 2", "read 3"],
-    scripts: &[include_str!("scripts/two_nodes_down.script"), include_str!("scripts/leader_down.script")],
-    long,
-    begins: &[254, 65_534],
-    danger: "Another leader may have acknowledged a write that this one hasn't executed, and the read would miss it.",
+    instrument,
+    run_cases,
+    random_requests: &["propose x", "read 1", "read 2", "read 3"],
+    extra_scripts: &[include_str!("scripts/two_nodes_down.script"), include_str!("scripts/leader_down.script")],
+    long_scripts,
+    start_slots: &[254, 65_534],
+    risk: "Another leader may have acknowledged a write that this one hasn't executed, and the read would miss it.",
 };
 
-/// Many reads wait. Or a read arrives during a long takeover, or at a replaced leader.
-fn long(many: usize) -> Vec<String> {
-    const ASK: [&str; 2] = ["Question", "Confirm"];
-    let reads = |leader| each(many, |read| format!("request n{leader} read {}\n", read + 1));
-    let mut scripts = vec![script("3", &(elect(1, &[2]) + &reads(1)))];
-    for done in [0, many - 1] {
-        let begun = format!("{}crash n1\n{}{}", without_n3(many), elect(3, &[2]), exchange(3, &[2], VOTE).repeat(done));
-        scripts.push(script("3", &format!("{begun}request n3 read 1\n{}", exchange(3, &[2], ASK))));
-    }
-    let old = format!("{}{}{}", elect(1, &[2]), reads(1), "deliver n1 n2 Question\n".repeat(many));
-    let replaced = format!("{}request n3 propose x\n{}", elect(3, &[2]), exchange(3, &[2], VOTE));
-    scripts
-        .push(script("3", &format!("{old}{replaced}request n1 read 999\n{}", "deliver n2 n1 Confirm\n".repeat(many))));
-    for nodes in (3..=9).filter(|nodes| *nodes <= 5 || many == 1) {
-        let all: Vec<usize> = (1..=nodes).collect();
-        let (minority, majority) = all.split_at((nodes - 1) / 2);
-        let replaced =
-            format!("{}request n{nodes} propose x\n{}", elect(nodes, majority), exchange(nodes, majority, VOTE));
-        let asked = exchange(1, minority, ASK).repeat(many);
-        scripts.push(script(
-            &nodes.to_string(),
-            &format!("request n1 campaign\nstabilize\n{replaced}{}{asked}", reads(1)),
+/// Returns scripts in which `count` reads are pending, or in which a read arrives during a long takeover or at a leader
+/// that has been replaced.
+fn long_scripts(count: usize) -> Vec<String> {
+    const QUESTION_EXCHANGE: [&str; 2] = ["Question", "Confirm"];
+    let reads = |leader| repeat_indexed(count, |read| format!("request n{leader} read {}\n", read + 1));
+    let mut scripts = vec![full_script("3", &(elect(1, &[2]) + &reads(1)))];
+
+    // A read arrives at the start of a takeover, or just before its end.
+    for chosen_count in [0, count - 1] {
+        let partial_takeover = format!(
+            "{}crash n1\n{}{}",
+            choose_without_n3(count),
+            elect(3, &[2]),
+            exchange(3, &[2], ACCEPT_EXCHANGE).repeat(chosen_count)
+        );
+        scripts.push(full_script(
+            "3",
+            &format!("{partial_takeover}request n3 read 1\n{}", exchange(3, &[2], QUESTION_EXCHANGE)),
         ));
     }
+
+    // A replaced leader gets a new read, followed by confirmations for its earlier reads.
+    let earlier_reads = format!("{}{}{}", elect(1, &[2]), reads(1), "deliver n1 n2 Question\n".repeat(count));
+    let replace_leader = format!("{}request n3 propose x\n{}", elect(3, &[2]), exchange(3, &[2], ACCEPT_EXCHANGE));
+    scripts.push(full_script(
+        "3",
+        &format!("{earlier_reads}{replace_leader}request n1 read 999\n{}", "deliver n2 n1 Confirm\n".repeat(count)),
+    ));
+
+    // Only a minority confirms the questions of a replaced leader.
+    for node_count in (3..=9).filter(|node_count| *node_count <= 5 || count == 1) {
+        let all_nodes: Vec<usize> = (1..=node_count).collect();
+        let (minority, majority) = all_nodes.split_at((node_count - 1) / 2);
+        let replace_leader = format!(
+            "{}request n{node_count} propose x\n{}",
+            elect(node_count, majority),
+            exchange(node_count, majority, ACCEPT_EXCHANGE)
+        );
+        let confirmations = exchange(1, minority, QUESTION_EXCHANGE).repeat(count);
+        scripts.push(full_script(
+            &node_count.to_string(),
+            &format!("request n1 campaign\nstabilize\n{replace_leader}{}{confirmations}", reads(1)),
+        ));
+    }
+
     scripts
 }
 
-/// A read that waits.
+/// The grader's own record of a read that is waiting for confirmations.
 #[derive(Clone)]
-struct Waiting {
+struct PendingRead {
+    /// The number of the question that the leader sent for this read.
     question: u64,
     /// The nodes that have confirmed this question or a later one.
     confirmed: NodeSet,
 }
 
-fn watch(rules: Rules, remarks: Remarks) -> Rules {
-    let (Rules { reads, on_read, on_confirm, .. }, also) = (rules, remarks.clone());
+fn instrument(rules: Rules, mistake_log: MistakeLog) -> Rules {
+    let Rules { reads, on_read, on_confirm, .. } = rules;
+    let confirm_log = mistake_log.clone();
     Rules::correct().read(
-        (reads, BTreeMap::<ReadId, Waiting>::new()),
-        move |(reads, waiting), leader, read| {
+        (reads, BTreeMap::<ReadId, PendingRead>::new()),
+        move |(reads, pending_reads), leader, read| {
             let step = on_read(reads, leader, read);
-            remarks.judge(|| judge_step(leader, read, step));
+            mistake_log.check(|| check_step(leader, read, step));
             if step == Step::AskQuorum {
-                waiting.insert(read, Waiting { question: leader.next_question, confirmed: NodeSet::EMPTY });
+                pending_reads.insert(read, PendingRead { question: leader.next_question, confirmed: NodeSet::EMPTY });
             }
             step
         },
-        move |(reads, waiting), leader, from, question| {
-            let answered = on_confirm(reads, leader, from, question);
-            waiting.retain(|read, waiting| {
-                let before = waiting.confirmed;
-                if waiting.question <= question {
-                    waiting.confirmed.insert(from);
+        move |(reads, pending_reads), leader, from, question| {
+            let served_reads = on_confirm(reads, leader, from, question);
+            pending_reads.retain(|read, pending| {
+                let confirmed_before = pending.confirmed;
+                if pending.question <= question {
+                    pending.confirmed.insert(from);
                 }
-                let is_answered = answered.contains(read);
-                let last = (from, question, before.contains(from));
-                also.judge(
-                    || if is_answered { waiting.early(leader, *read, last) } else { waiting.late(leader, *read) },
-                );
-                !is_answered
+
+                let is_served = served_reads.contains(read);
+                let confirmation = (from, question, confirmed_before.contains(from));
+                confirm_log.check(|| {
+                    if is_served {
+                        pending.check_served(leader, *read, confirmation)
+                    } else {
+                        pending.check_not_served(leader, *read)
+                    }
+                });
+                !is_served
             });
-            answered
+            served_reads
         },
     )
 }
 
-fn judge_step(leader: &Leader, read: ReadId, step: Step) -> Finding {
+/// Checks what `on_read` decided to do with a new read.
+fn check_step(leader: &Leader, read: ReadId, step: Step) -> Finding {
     match step {
         Step::Answer => Some((Unsafe, format!("served read {read} without confirming that it is still the leader"))),
-        Step::Refuse if leader.taken_over <= leader.executed => {
-            Some((Idle, format!("refused read {read}, although it is the leader and has finished its takeover")))
+        Step::Refuse if leader.executed >= leader.taken_over => {
+            Some((Stall, format!("refused read {read}, although it is the leader and has finished its takeover")))
         }
         Step::Refuse | Step::AskQuorum => None,
     }
 }
 
-impl Waiting {
-    /// Judges the answer to a read. The last argument describes the confirmation that has caused it.
-    fn early(&self, leader: &Leader, read: ReadId, (from, question, is_repeated): (NodeId, u64, bool)) -> Finding {
-        let when = if leader.executed < leader.taken_over {
+impl PendingRead {
+    /// Checks that the leader didn't serve this read too early. The last argument describes the confirmation that made
+    /// it serve the read.
+    fn check_served(
+        &self,
+        leader: &Leader,
+        read: ReadId,
+        (from, question, is_duplicate): (NodeId, u64, bool),
+    ) -> Finding {
+        let circumstances = if leader.executed < leader.taken_over {
             format!("before it had executed {}, which it had taken over from an earlier leader", leader.executed)
         } else if leader.is_quorum(self.confirmed.with(leader.id)) {
             return None;
         } else if question < self.question {
             format!("when {from} replied to q{question}, a leadership check sent before this read started")
-        } else if is_repeated {
+        } else if is_duplicate {
             format!(
                 "after a second reply from {from}, although only {} had replied to its leadership check",
                 names(self.confirmed)
@@ -128,53 +165,62 @@ impl Waiting {
                 names(self.confirmed)
             )
         };
-        Some((Unsafe, format!("served read {read} {when}")))
+        Some((Unsafe, format!("served read {read} {circumstances}")))
     }
 
-    fn late(&self, leader: &Leader, read: ReadId) -> Finding {
-        let is_due = leader.taken_over <= leader.executed && leader.is_quorum(self.confirmed);
+    /// Checks that the leader had a reason not to serve this read yet.
+    fn check_not_served(&self, leader: &Leader, read: ReadId) -> Finding {
+        let is_due = leader.executed >= leader.taken_over && leader.is_quorum(self.confirmed);
         is_due.then(|| {
             let majority = names(self.confirmed);
-            (Late, format!("did not serve read {read}, although a majority ({majority}) had confirmed its leadership"))
+            (Delay, format!("did not serve read {read}, although a majority ({majority}) had confirmed its leadership"))
         })
     }
 }
 
+/// Something that happens to the leader in a short case.
 #[derive(Clone, Copy, PartialEq)]
 enum Event {
     Read(ReadId),
+    /// The node with this ID confirms the question with this number.
     Confirm(u8, u64),
+    /// The leader executes s0.
     Execute,
 }
 
-fn next(events: &[Event]) -> Vec<Event> {
-    let reads = events.iter().filter(|event| matches!(event, Event::Read(_))).count() as u64;
-    let confirms = (1..=reads).flat_map(|question| (1..=3).map(move |node| Event::Confirm(node, question)));
+/// Returns the events that can follow `events`.
+fn next_events(events: &[Event]) -> Vec<Event> {
+    let read_count = events.iter().filter(|event| matches!(event, Event::Read(_))).count() as u64;
+    let confirms = (1..=read_count).flat_map(|question| (1..=3).map(move |node| Event::Confirm(node, question)));
     let execute = Some(Event::Execute).filter(|execute| !events.contains(execute));
-    // The names of the reads fall, so that no answer can take them for the numbers of their questions.
-    execute.into_iter().chain([Event::Read(9 - reads)]).chain(confirms).collect()
+    // Read IDs count down, so that an answer can't get away with using them as question numbers.
+    execute.into_iter().chain([Event::Read(9 - read_count)]).chain(confirms).collect()
 }
 
-fn cases(rules: &Rules, cases: &mut Cases) {
-    for events in sequences(5, next) {
-        for (nodes, taken_over) in [(3, 0), (3, 1), (4, 0), (5, 0)] {
-            let text = |event: &Event| match event {
+fn run_cases(rules: &Rules, cases: &mut Cases) {
+    for events in sequences(5, next_events) {
+        for (node_count, taken_over) in [(3, 0), (3, 1), (4, 0), (5, 0)] {
+            let describe_event = |event: &Event| match event {
                 Event::Read(read) => format!("read {read} arrives"),
                 Event::Confirm(node, question) => format!("n{node} confirms q{question}"),
                 Event::Execute => "n1 executes s0".to_owned(),
             };
-            let story = || listed(events.iter().map(text), ", ", "");
-            let describe = || format!("n1 leads {nodes} nodes, `taken_over` is s{taken_over}, {}", story());
-            cases.ask(describe, || {
-                let (voters, taken_over, mut reads) = (NodeSet::first(nodes), Slot(taken_over), rules.reads.clone());
+            let describe_events = || listed(events.iter().map(describe_event), ", ", "");
+            let describe =
+                || format!("n1 leads {node_count} nodes, `taken_over` is s{taken_over}, {}", describe_events());
+
+            cases.run(describe, || {
+                let voters = NodeSet::first(node_count);
+                let taken_over = Slot(taken_over);
+                let mut reads = rules.reads.clone();
                 let mut leader = Leader { id: NodeId(1), voters, executed: Slot(0), taken_over, next_question: 1 };
                 for event in &events {
                     match *event {
                         Event::Read(read) => {
-                            let asks = (rules.on_read)(&mut reads, &leader, read) == Step::AskQuorum;
-                            leader.next_question += u64::from(asks);
+                            let asks_quorum = (rules.on_read)(&mut reads, &leader, read) == Step::AskQuorum;
+                            leader.next_question += u64::from(asks_quorum);
                         }
-                        Event::Confirm(_, question) if leader.next_question <= question => return,
+                        Event::Confirm(_, question) if question >= leader.next_question => return,
                         Event::Confirm(node, question) => {
                             _ = (rules.on_confirm)(&mut reads, &leader, NodeId(node), question);
                         }
@@ -184,54 +230,72 @@ fn cases(rules: &Rules, cases: &mut Cases) {
             });
         }
     }
-    for (length, draw) in Draw::for_lengths(30) {
-        // An answer that loses reads makes these cases slow, and one failure is enough.
+
+    for (length, rng) in Draw::for_lengths(30) {
+        // These cases are slow for an answer that loses reads, and one failure is enough.
         if cases.failed.is_empty() {
-            ask_long(rules, cases, length, draw);
+            run_long_case(rules, cases, length, rng);
         }
     }
 }
 
-/// `length` reads arrive among late and repeated confirmations, while the leader executes slots. In the end, all nodes
-/// confirm the question of each waiting read again and again. So no read may be left.
-fn ask_long(rules: &Rules, cases: &mut Cases, length: usize, mut draw: Draw) {
-    let (nodes, executed) = (draw.pick(&[3, 3, 4, 5, 7, 9]), Slot(draw.pick(&[0, 1, 7, 254, 65_534, (1 << 32) - 2])));
-    let (taken_over, voters) = (Slot(executed.0 + draw.pick(&[0, 0, 1, 3, 20])), NodeSet::first(nodes));
-    let (confirms, step) = (draw.pick(&[0, 2, 8]), draw.pick(&[1, 1 << 8, 1 << 32]));
+/// Runs a case in which `length` reads arrive, mixed with late and duplicate confirmations, while the leader executes
+/// slots.
+///
+/// At the end, all nodes repeatedly confirm the question of every pending read, so no read may remain.
+fn run_long_case(rules: &Rules, cases: &mut Cases, length: usize, mut rng: Draw) {
+    let node_count = rng.pick(&[3, 3, 4, 5, 7, 9]);
+    let executed = Slot(rng.pick(&[0, 1, 7, 254, 65_534, (1 << 32) - 2]));
+    let taken_over = Slot(executed.0 + rng.pick(&[0, 0, 1, 3, 20]));
+    let voters = NodeSet::first(node_count);
+    let confirms_per_read = rng.pick(&[0, 2, 8]);
+    let id_stride = rng.pick(&[1, 1 << 8, 1 << 32]);
     let describe = || {
         let state = format!("`executed` is {executed} at first, `taken_over` is {taken_over}");
-        format!("n1 leads {nodes} nodes, {state}, and {length} reads arrive among late and duplicate confirmations")
+        format!(
+            "n1 leads {node_count} nodes, {state}, and {length} reads arrive among late and duplicate confirmations"
+        )
     };
-    cases.ask_with_end(describe, || {
-        let (mut reads, mut waiting) = (rules.reads.clone(), BTreeMap::new());
+
+    cases.run_with_final_check(describe, || {
+        let mut reads = rules.reads.clone();
+        let mut pending_reads = BTreeMap::new();
         let mut leader = Leader { id: NodeId(1), voters, executed, taken_over, next_question: 1 };
-        for read in (1..=length as u64).rev().map(|read| read * step) {
+
+        for read in (1..=length as u64).rev().map(|read| read * id_stride) {
             if (rules.on_read)(&mut reads, &leader, read) == Step::AskQuorum {
-                waiting.insert(read, leader.next_question);
+                pending_reads.insert(read, leader.next_question);
                 leader.next_question += 1;
             }
-            for _ in (0..confirms).filter(|_| 1 < leader.next_question) {
-                let (from, asked) = (NodeId(1 + draw.below(nodes.into()) as u8), leader.next_question - 1);
-                let age = draw.pick(&[1, 3, usize::MAX]).min(asked as usize);
-                let answered = (rules.on_confirm)(&mut reads, &leader, from, asked - draw.below(age) as u64);
-                waiting.retain(|read, _| !answered.contains(read));
+            for _ in (0..confirms_per_read).filter(|_| leader.next_question > 1) {
+                let from = NodeId(1 + rng.below(node_count.into()) as u8);
+                let last_question = leader.next_question - 1;
+                let max_age = rng.pick(&[1, 3, usize::MAX]).min(last_question as usize);
+                let served_reads =
+                    (rules.on_confirm)(&mut reads, &leader, from, last_question - rng.below(max_age) as u64);
+                pending_reads.retain(|read, _| !served_reads.contains(read));
             }
-            leader.executed.0 += draw.pick(&[0, 1]);
+            leader.executed.0 += rng.pick(&[0, 1]);
         }
+
         leader.executed = leader.executed.max(taken_over);
-        for _ in 0..REPETITIONS {
-            for (question, from) in
-                waiting.clone().into_values().rev().flat_map(|it| voters.iter().map(move |from| (it, from)))
+        for _ in 0..FINAL_CONFIRM_ROUNDS {
+            for (question, from) in pending_reads
+                .clone()
+                .into_values()
+                .rev()
+                .flat_map(|question| voters.iter().map(move |from| (question, from)))
             {
                 for read in (rules.on_confirm)(&mut reads, &leader, from, question) {
-                    waiting.remove(&read);
+                    pending_reads.remove(&read);
                 }
             }
         }
-        let (read, _) = waiting.first_key_value()?;
-        Some((Idle, format!("never served read {read}, although all nodes repeatedly confirmed its question")))
+
+        let (read, _) = pending_reads.first_key_value()?;
+        Some((Stall, format!("never served read {read}, although all nodes repeatedly confirmed its question")))
     });
 }
 
-/// How often a long case repeats the questions of the reads that still wait.
-const REPETITIONS: usize = 8;
+/// How many times a long case confirms the questions of the reads that are still pending at its end.
+const FINAL_CONFIRM_ROUNDS: usize = 8;

@@ -1,186 +1,226 @@
-//! Lab 7: what an acceptor of a log must do.
+//! Grades lab 7, which asks what an acceptor must do to serve a whole log.
 //!
-//! A vote need not raise the promise in all slots. It is enough that each promise reports the highest vote. So between
-//! the highest promise and the highest vote, an acceptor may take part in a ballot or refuse it. Neither does a promise
-//! need to cover the slots below `from`, because they are chosen.
+//! A vote doesn't have to raise the promise in all slots, as long as every promise reports the highest vote. An
+//! acceptor may therefore either take part in or refuse a ballot between its highest promise and its highest vote. A
+//! promise also doesn't have to cover the slots below `from`, because they are already chosen.
 
 use paxos_lab_log::{Rules, Vote};
 use paxos_messages::{Ballot, Slot};
 
-use super::long::takeovers;
-use super::remarks::{
-    ALL_BALLOTS, BALLOTS, Cases, Finding,
-    Kind::{Idle, Unsafe},
-    Lab, Remarks, named, nth_ballot, sequences, vote,
+use super::harness::{
+    BALLOT_COUNT, BALLOTS, Cases, Finding,
+    Impact::{Stall, Unsafe},
+    Lab, MistakeLog, case_vote, describe_vote, nth_ballot, sequences,
 };
+use super::long_runs::takeover_scripts;
 use crate::{far::Draw, notes::listed};
 
 pub(super) const LAB: Lab = Lab {
     name: "slots",
-    watch,
-    cases,
-    requests: &["propose x", "propose y", "propose z"],
-    scripts: &[],
-    long: takeovers,
-    begins: &[70_000],
-    danger: "A leader relies on each promise and on the votes that it reports, so it could overwrite a chosen value.",
+    instrument,
+    run_cases,
+    random_requests: &["propose x", "propose y", "propose z"],
+    extra_scripts: &[],
+    long_scripts: takeover_scripts,
+    start_slots: &[70_000],
+    risk: "A leader relies on each promise and on the votes that it reports, so it could overwrite a chosen value.",
 };
 
-/// What an acceptor has told the proposers.
+/// The promises and votes that an acceptor has sent so far.
 #[derive(Clone, Default)]
-struct Said {
-    /// Each promise, with its first slot.
+struct AcceptorHistory {
+    /// Each promise, with the first slot that it covers.
     promises: Vec<(Slot, Ballot)>,
     votes: Vec<(Slot, Vote)>,
-    /// The number of votes before the last promise.
-    before_promise: usize,
+    /// The number of votes cast before the latest promise.
+    votes_before_promise: usize,
 }
 
-fn watch(rules: Rules, remarks: Remarks) -> Rules {
-    let (Rules { acceptor, prepare, accept, .. }, also) = (rules, remarks.clone());
-    let (new, also_prepare) = (acceptor.clone(), prepare.clone());
+fn instrument(rules: Rules, mistake_log: MistakeLog) -> Rules {
+    let Rules { acceptor, prepare, accept, .. } = rules;
+    let accept_log = mistake_log.clone();
+    let initial_acceptor = acceptor.clone();
+    let prepare_for_probe = prepare.clone();
+
     Rules::correct().slots(
-        (acceptor, Said::default()),
-        move |(acceptor, said), ballot, from| {
+        (acceptor, AcceptorHistory::default()),
+        move |(acceptor, history), ballot, from| {
             let report = prepare(acceptor, ballot, from);
-            remarks.judge(|| said.judge_prepare(ballot, from, report.as_deref()));
+            mistake_log.check(|| history.check_prepare(ballot, from, report.as_deref()));
             if report.is_some() {
-                said.promises.push((from, ballot));
-                said.before_promise = said.votes.len();
+                history.promises.push((from, ballot));
+                history.votes_before_promise = history.votes.len();
             }
             report
         },
-        move |(acceptor, said), slot, vote| {
-            let votes = accept(acceptor, slot, vote.clone());
+        move |(acceptor, history), slot, vote| {
+            let has_voted = accept(acceptor, slot, vote.clone());
             let refuses_if_used = |promised| {
-                let mut used = new.clone();
-                accept(&mut used, slot, vote.clone());
-                also_prepare(&mut used, promised, slot);
-                !accept(&mut used, slot, vote.clone())
+                let mut probe = initial_acceptor.clone();
+                accept(&mut probe, slot, vote.clone());
+                prepare_for_probe(&mut probe, promised, slot);
+                !accept(&mut probe, slot, vote.clone())
             };
-            also.judge(|| said.judge_accept(slot, &vote, votes, refuses_if_used));
-            said.votes.extend(votes.then_some((slot, vote)));
-            votes
+
+            accept_log.check(|| history.check_accept(slot, &vote, has_voted, refuses_if_used));
+            if has_voted {
+                history.votes.push((slot, vote));
+            }
+            has_voted
         },
     )
 }
 
-impl Said {
+impl AcceptorHistory {
+    /// Returns the highest promise that covers `slot`.
     fn promised_in(&self, slot: Slot) -> Option<Ballot> {
         self.promises.iter().filter(|(from, _)| *from <= slot).map(|(_, ballot)| *ballot).max()
     }
 
-    fn highest(&self) -> Option<Ballot> {
+    /// Returns the highest ballot that the acceptor has promised or voted in.
+    fn highest_ballot(&self) -> Option<Ballot> {
         self.votes.iter().map(|(_, vote)| vote.ballot).chain(self.promised_in(Slot::END)).max()
     }
 
-    fn judge_prepare(&self, ballot: Ballot, from: Slot, report: Option<&[(Slot, Vote)]>) -> Finding {
+    /// Checks the result of `prepare`, which is a `report` of votes or `None` for a refusal.
+    fn check_prepare(&self, ballot: Ballot, from: Slot, report: Option<&[(Slot, Vote)]>) -> Finding {
         let Some(report) = report else {
             let text = format!("refused to promise {ballot}, although it had not promised or voted in a higher ballot");
-            return (self.highest() < Some(ballot)).then_some((Idle, text));
+            return (self.highest_ballot() < Some(ballot)).then_some((Stall, text));
         };
+
         if let Some(promised) = self.promised_in(Slot::END).filter(|promised| ballot < *promised) {
             return Some((Unsafe, format!("promised {ballot} after it had promised {promised}, which is higher")));
         }
         if let Some((slot, vote)) = report.iter().find(|reported| !self.votes.contains(reported)) {
-            return Some((Unsafe, format!("reported a vote in {slot} for {} that it had never cast", named(vote))));
+            return Some((
+                Unsafe,
+                format!("reported a vote in {slot} for {} that it had never cast", describe_vote(vote)),
+            ));
         }
-        self.votes.iter().enumerate().filter(|(_, (slot, _))| from <= *slot).find_map(|(position, (slot, _))| {
-            let cast = highest_in(*slot, &self.votes)?;
-            let text = match highest_in(*slot, report) {
-                Some(vote) if vote == cast => return None,
+
+        // The promise must report the highest vote in every slot from `from` on.
+        self.votes.iter().enumerate().filter(|(_, (slot, _))| *slot >= from).find_map(|(position, (slot, _))| {
+            let highest_vote = highest_vote_in(*slot, &self.votes)?;
+            let text = match highest_vote_in(*slot, report) {
+                Some(vote) if vote == highest_vote => return None,
                 Some(vote) => {
-                    format!("reported {} as its vote in {slot}, but its highest vote was {}", named(vote), named(cast))
+                    format!(
+                        "reported {} as its vote in {slot}, but its highest vote was {}",
+                        describe_vote(vote),
+                        describe_vote(highest_vote)
+                    )
                 }
                 None => {
-                    let again = if position < self.before_promise { ", which predates an earlier promise" } else { "" };
-                    format!("promised {ballot} without reporting its vote in {slot} ({}){again}", named(cast))
+                    let detail =
+                        if position < self.votes_before_promise { ", which predates an earlier promise" } else { "" };
+                    format!(
+                        "promised {ballot} without reporting its vote in {slot} ({}){detail}",
+                        describe_vote(highest_vote)
+                    )
                 }
             };
             Some((Unsafe, text))
         })
     }
 
-    /// `refuses_if_used` tells whether the rule keeps a promise in a slot that has a vote. If not, the slot is not the
-    /// reason.
-    fn judge_accept(
+    /// Checks the result of `accept`.
+    ///
+    /// `refuses_if_used` returns whether the rule would have kept a given promise if the slot had already held a vote.
+    /// If not, the message mustn't blame the mistake on the slot being unused.
+    fn check_accept(
         &self,
         slot: Slot,
         Vote { ballot, .. }: &Vote,
-        votes: bool,
+        has_voted: bool,
         refuses_if_used: impl Fn(Ballot) -> bool,
     ) -> Finding {
-        if !votes {
+        if !has_voted {
             let text = format!(
                 "refused to vote in {slot} in {ballot}, although it had not promised or voted in a higher ballot"
             );
-            return (self.highest() <= Some(*ballot)).then_some((Idle, text));
+            return (self.highest_ballot() <= Some(*ballot)).then_some((Stall, text));
         }
+
         let promised = self.promised_in(slot).filter(|promised| ballot < promised)?;
-        let (unused, why) = match highest_in(slot, &self.votes) {
+        let (slot_prefix, detail) = match highest_vote_in(slot, &self.votes) {
             None if refuses_if_used(promised) => ("the unused slot ", ""),
             _ if ballot.round == promised.round => ("", ", which has the same round but a higher node ID"),
             _ => ("", ""),
         };
-        Some((Unsafe, format!("voted in {unused}{slot} in {ballot} after it had promised {promised}{why}")))
+        Some((Unsafe, format!("voted in {slot_prefix}{slot} in {ballot} after it had promised {promised}{detail}")))
     }
 }
 
-fn highest_in(slot: Slot, votes: &[(Slot, Vote)]) -> Option<&Vote> {
-    votes.iter().filter(|(at, _)| *at == slot).map(|(_, vote)| vote).max_by_key(|vote| vote.ballot)
+fn highest_vote_in(slot: Slot, votes: &[(Slot, Vote)]) -> Option<&Vote> {
+    votes.iter().filter(|(vote_slot, _)| *vote_slot == slot).map(|(_, vote)| vote).max_by_key(|vote| vote.ballot)
 }
 
-/// A message with a slot and the position of its ballot.
+/// A message to the acceptor, with its slot and the index of its ballot (see [`nth_ballot`]).
 #[derive(Clone, Copy)]
 enum Call {
     Prepare(u64, usize),
     Accept(u64, usize),
 }
 
-fn cases(rules: &Rules, cases: &mut Cases) {
-    let calls = |slots: [u64; 2]| -> Vec<Call> {
-        let both = |ballot| slots.map(|slot| [Call::Prepare(slot, ballot), Call::Accept(slot, ballot)]).concat();
-        (0..BALLOTS.len()).flat_map(both).collect()
+fn run_cases(rules: &Rules, cases: &mut Cases) {
+    let possible_calls = |slots: [u64; 2]| -> Vec<Call> {
+        let calls_in_ballot =
+            |ballot| slots.map(|slot| [Call::Prepare(slot, ballot), Call::Accept(slot, ballot)]).concat();
+        (0..BALLOTS.len()).flat_map(calls_in_ballot).collect()
     };
-    // The far slot catches an answer that has room for only some slots.
-    let long = Draw::for_lengths(12).map(|(length, draw)| history(length, draw)).collect();
-    for calls in [sequences(4, |_| calls([0, 1])), sequences(2, |_| calls([0, 70_000])), long].concat() {
-        let text = |call: &Call| match *call {
+    let long_cases = Draw::for_lengths(12).map(|(length, rng)| random_calls(length, rng)).collect();
+
+    // Slot 70,000 catches an answer that can only store a limited range of slots.
+    for calls in
+        [sequences(4, |_| possible_calls([0, 1])), sequences(2, |_| possible_calls([0, 70_000])), long_cases].concat()
+    {
+        let describe_call = |call: &Call| match *call {
             Call::Prepare(from, ballot) => format!("`Prepare {} from s{from}`", nth_ballot(ballot)),
             Call::Accept(slot, ballot) => {
-                format!("`Accept {} s{slot} {}`", nth_ballot(ballot), vote(slot, ballot).value)
+                format!("`Accept {} s{slot} {}`", nth_ballot(ballot), case_vote(slot, ballot).value)
             }
         };
-        let describe = || format!("a new acceptor receives {}", listed(calls.iter().map(text), ", then ", "nothing"));
-        cases.ask(describe, || {
+        let describe =
+            || format!("a new acceptor receives {}", listed(calls.iter().map(describe_call), ", then ", "nothing"));
+
+        cases.run(describe, || {
             let mut acceptor = rules.acceptor.clone();
             for call in &calls {
                 match *call {
                     Call::Prepare(from, ballot) => _ = (rules.prepare)(&mut acceptor, nth_ballot(ballot), Slot(from)),
-                    Call::Accept(slot, ballot) => _ = (rules.accept)(&mut acceptor, Slot(slot), vote(slot, ballot)),
+                    Call::Accept(slot, ballot) => {
+                        _ = (rules.accept)(&mut acceptor, Slot(slot), case_vote(slot, ballot))
+                    }
                 }
             }
         });
     }
 }
 
-/// Votes in `length` slots, among many elections and late messages. The last election asks for all votes.
-fn history(length: usize, mut draw: Draw) -> Vec<Call> {
-    let (mut calls, mut ballot, is_calm) = (Vec::new(), 0, draw.below(3) == 0);
+/// Generates votes in `length` slots, mixed with many elections and delayed messages. The last election requests all
+/// votes.
+fn random_calls(length: usize, mut rng: Draw) -> Vec<Call> {
+    let mut calls = Vec::new();
+    let mut ballot = 0;
+    let only_votes = rng.below(3) == 0;
+
     for slot in 0..length {
         calls.push(Call::Accept(slot as u64, ballot));
-        let (earlier, lower) = (draw.below(slot + 1) as u64, draw.below(ballot + 1));
-        match draw.below(length.min(40)) {
-            _ if is_calm => {}
-            0..3 if ballot + 2 < ALL_BALLOTS => {
+        let earlier_slot = rng.below(slot + 1) as u64;
+        let lower_ballot = rng.below(ballot + 1);
+        match rng.below(length.min(40)) {
+            _ if only_votes => {}
+            0..3 if ballot + 2 < BALLOT_COUNT => {
                 ballot += 1;
-                calls.extend([Call::Prepare(earlier, ballot), Call::Accept(slot as u64 + 1, lower)]);
+                calls.extend([Call::Prepare(earlier_slot, ballot), Call::Accept(slot as u64 + 1, lower_ballot)]);
             }
-            3 => calls.push(Call::Prepare(earlier, lower)),
-            4..10 => calls.push(Call::Accept(earlier, draw.pick(&[lower, ballot]))),
+            3 => calls.push(Call::Prepare(earlier_slot, lower_ballot)),
+            4..10 => calls.push(Call::Accept(earlier_slot, rng.pick(&[lower_ballot, ballot]))),
             _ => {}
         }
     }
+
     calls.extend([Call::Prepare(0, ballot + 1), Call::Accept(0, ballot), Call::Accept(length as u64, ballot)]);
     calls
 }

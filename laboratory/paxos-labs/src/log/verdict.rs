@@ -1,17 +1,16 @@
-//! The verdict about the rules of a log.
+//! Grades an answer to one of labs 7 to 12, and writes the verdict that the student sees.
 
 use paxos_lab_log::{Rules, WRONG, Wrong};
 use paxos_sim::{Header, Script, SlotVoters, write_path};
 use paxos_trace::SpaceTime;
 
 use super::{
+    counterexample::CounterexampleSearch,
     deliver,
-    hunt::Hunt,
+    harness::{Cases, Impact, Lab, Mistake, MistakeLog},
     members, once,
-    play::{Harm, Play, world},
-    read,
-    remarks::{Cases, Kind, Lab, Remark, Remarks},
-    slots, takeover,
+    playback::{Harm, Playback, new_world},
+    read, slots, takeover,
 };
 use crate::{
     Shown, Verdict,
@@ -21,96 +20,124 @@ use crate::{
 
 const LABS: [Lab; 6] = [slots::LAB, takeover::LAB, deliver::LAB, once::LAB, read::LAB, members::LAB];
 
-/// Judges `rules`, which contain the answer of a student to the lab `name`.
+/// Grades the rules of the lab called `name`. `rules` contains the student's answer.
 ///
 /// # Panics
 ///
-/// If the log has no such lab.
+/// Panics if `name` isn't one of labs 7 to 12.
 #[must_use]
 pub fn judge_log(name: &str, rules: &Rules) -> Verdict {
     let lab = LABS.iter().find(|lab| lab.name == name).expect("the lab exists");
-    let cases = Cases::of(lab, rules);
-    if let Some((case, remark)) = cases.failed.first().filter(|_| Cases::of(lab, rules).failed != cases.failed) {
-        let why = if let Kind::Harmful(harm) = &remark.kind { harm } else { RANDOM };
-        return Verdict::without_run(&remark.text, &format!("{} {why}", happens(case)));
-    }
-    let known = || WRONG.iter().filter(|wrong| wrong.lab == name);
-    let fails_alike = |wrong: &&Wrong| Cases::of(lab, &(wrong.rules)()).failed == cases.failed;
-    let twin = known().filter(|_| !cases.failed.is_empty()).find(fails_alike);
-    let twin = twin
-        .or_else(|| (name == takeover::LAB.name && !cases.failed.is_empty()).then(|| takeover::same_idea(rules))?);
+    let cases = Cases::run_all(lab, rules);
 
-    let mut hunt = Hunt::new(lab, rules);
-    hunt.remark = cases.failed.first().map(|(_, remark)| remark.clone());
-    let play = hunt.find(twin.map(|twin| twin.script), &cases.scripts);
-    let states = cases.count + hunt.states;
-    let Some((play, harm)) = play.as_ref().and_then(|play| Some((play, play.harm.as_ref()?))) else {
+    // If the cases give different results the second time, the answer isn't deterministic and no run can be replayed.
+    if let Some((case, mistake)) = cases.failed.first().filter(|_| Cases::run_all(lab, rules).failed != cases.failed) {
+        let consequence = if let Impact::Harmful(harm) = &mistake.impact { harm } else { RANDOM };
+        return Verdict::without_run(&mistake.text, &format!("{} {consequence}", happens(case)));
+    }
+
+    // Look for a known bug that fails the same cases in the same way.
+    let known_bugs = || WRONG.iter().filter(|wrong| wrong.lab == name);
+    let fails_same_cases = |wrong: &&Wrong| Cases::run_all(lab, &(wrong.rules)()).failed == cases.failed;
+    let same_bug = if cases.failed.is_empty() {
+        None
+    } else {
+        known_bugs()
+            .find(fails_same_cases)
+            .or_else(|| if name == takeover::LAB.name { takeover::find_similar_bug(rules) } else { None })
+    };
+
+    // Look for a run in which the answer harms a client.
+    let mut search = CounterexampleSearch::new(lab, rules);
+    search.first_mistake = cases.failed.first().map(|(_, mistake)| mistake.clone());
+    let playback = search.find(same_bug.map(|wrong| wrong.script), &cases.scripts);
+    let states = cases.count + search.states;
+    let Some((playback, harm)) = playback.as_ref().and_then(|playback| Some((playback, playback.harm.as_ref()?)))
+    else {
         let case = cases.failed.first().map(|(case, _)| happens(case) + " ").unwrap_or_default();
-        let verdict = hunt.remark.map(|remark| Verdict::without_run(&remark.text, &(case + &reasoned(lab, &remark))));
+        let verdict = search
+            .first_mistake
+            .map(|mistake| Verdict::without_run(&mistake.text, &(case + &consequence_without_run(lab, &mistake))));
         return Verdict { states, ..verdict.unwrap_or_default() };
     };
-    let text = play.cause().map_or("your code fails in this run", |remark| &remark.text);
-    let mistake = twin.map_or_else(|| text.to_owned(), |twin| diagnosed(text, twin.does));
-    let plays_alike = |wrong: &&Wrong| {
-        let other = Hunt::new(lab, &(wrong.rules)()).harmful(&play.header, &play.commands);
-        other.is_some_and(|other| other.commands == play.commands && other.cause() == play.cause())
+
+    // Explain the run, and find a known bug with which `paxos play` can replay it.
+    let text = playback.cause().map_or("your code fails in this run", |mistake| &mistake.text);
+    let diagnosis = same_bug.map_or_else(|| text.to_owned(), |wrong| diagnosed(text, wrong.does));
+    let behaves_the_same = |wrong: &&Wrong| {
+        let other = CounterexampleSearch::new(lab, &(wrong.rules)()).try_run(&playback.header, &playback.commands);
+        other.is_some_and(|other| other.commands == playback.commands && other.cause() == playback.cause())
     };
-    let like = twin.into_iter().chain(known()).find(plays_alike);
-    let shown = shown(lab, rules, (play, harm), &mistake, like);
-    // Different mistakes can look the same in one run, so a teacher gets a name only if the cases confirm it.
-    let shown = shown.map(|shown| Shown { known: twin.map_or("", |twin| twin.name), ..shown });
-    Verdict { shown, states, ..Verdict::without_run(&mistake, &harm.sentence) }
+    let stand_in = same_bug.into_iter().chain(known_bugs()).find(behaves_the_same);
+    let shown = render_run(lab, rules, (playback, harm), &diagnosis, stand_in);
+    // Different bugs can look the same in a single run, so name the bug for the teacher only if the cases confirm it.
+    let shown = shown.map(|shown| Shown { known: same_bug.map_or("", |wrong| wrong.name), ..shown });
+    Verdict { shown, states, ..Verdict::without_run(&diagnosis, &harm.explanation) }
 }
 
-/// What follows from a mistake whose harm no run of the judge shows.
-fn reasoned(lab: &Lab, remark: &Remark) -> String {
-    match &remark.kind {
-        Kind::Harmful(harm) => harm.clone(),
-        Kind::Unsafe => {
-            format!("{} The grader's small clusters don't reach this case, so there is no run to show.", lab.danger)
+/// Explains the consequence of a mistake for which the grader has found no harmful run.
+fn consequence_without_run(lab: &Lab, mistake: &Mistake) -> String {
+    match &mistake.impact {
+        Impact::Harmful(harm) => harm.clone(),
+        Impact::Unsafe => {
+            format!("{} The grader's small clusters don't reach this case, so there is no run to show.", lab.risk)
         }
-        Kind::Idle | Kind::Late => {
+        Impact::Stall | Impact::Delay => {
             "This is safe, but a client has to wait or retry although the node could make progress.".to_owned()
         }
     }
 }
 
-/// The run as scripts and as a drawing. `like` is a known version that makes the same mistake in it.
-fn shown(lab: &Lab, rules: &Rules, (play, harm): (&Play, &Harm), mistake: &str, like: Option<&Wrong>) -> Option<Shown> {
-    let fresh = |rules: &Rules| world(lab, rules, &play.header, &Remarks::IGNORED);
-    let commands = [play.commands.as_slice(), &harm.ending].concat().join("\n");
-    let written = |header: &Header, about: &str| write_path(header, about, fresh(rules), &[]) + &commands + "\n";
-    let own = written(&play.header, "");
-    let script = Script::parse(&own).ok()?;
-    let mut drawing = SpaceTime::with_voters(play.header.quorums.members(), SlotVoters::of(&fresh(rules)), true);
-    let replayed = script.replay(fresh(rules), &mut drawing).ok()?;
-    harm.invariant.inspect(|invariant| drawing.violates(invariant.name()));
+/// Renders a run as scripts and as a diagram. `stand_in` is a known wrong version that makes the same mistake in this
+/// run.
+fn render_run(
+    lab: &Lab,
+    rules: &Rules,
+    (playback, harm): (&Playback, &Harm),
+    mistake: &str,
+    stand_in: Option<&Wrong>,
+) -> Option<Shown> {
+    let fresh_world = |rules: &Rules| new_world(lab, rules, &playback.header, &MistakeLog::DISABLED);
+    let commands = [playback.commands.as_slice(), &harm.ending].concat().join("\n");
+    let write_script = |header: &Header, description: &str| {
+        write_path(header, description, fresh_world(rules), &[]) + &commands + "\n"
+    };
+    let student_script = write_script(&playback.header, "");
+    let script = Script::parse(&student_script).ok()?;
 
-    // `paxos play` knows the wrong versions, but not the rule of the student.
-    let as_known = like.and_then(|wrong| {
-        let header = Header { mutant: Some(wrong.name.to_owned()), expect: harm.invariant, ..play.header.clone() };
-        let script = Script::parse(&written(&header, &format!("{mistake}.\n{}", harm.sentence))).ok()?;
-        let text = script.replay(fresh(&(wrong.rules)()), &mut ()).ok()?.text;
+    let mut drawing =
+        SpaceTime::with_voters(playback.header.quorums.members(), SlotVoters::of(&fresh_world(rules)), true);
+    let replayed = script.replay(fresh_world(rules), &mut drawing).ok()?;
+    if let Some(invariant) = harm.invariant {
+        drawing.violates(invariant.name());
+    }
+
+    // `paxos play` has the known wrong versions, but not the student's rules.
+    let with_stand_in = stand_in.and_then(|wrong| {
+        let header = Header { mutant: Some(wrong.name.to_owned()), expect: harm.invariant, ..playback.header.clone() };
+        let script = Script::parse(&write_script(&header, &format!("{mistake}.\n{}", harm.explanation))).ok()?;
+        let text = script.replay(fresh_world(&(wrong.rules)()), &mut ()).ok()?.text;
         Some((text, format!("It uses the known bug {}, which behaves like your code in this run.", wrong.name)))
     });
-    let (playable, plays) = as_known.or_else(|| {
-        let plays = "It shows the same steps with the correct rules, because your bug is not one of the known ones.";
-        Some((crate::run::corrected(&script, || fresh(&Rules::correct())), plays.to_owned()))
+    let (playable, caption) = with_stand_in.or_else(|| {
+        let caption = "It shows the same steps with the correct rules, because your bug is not one of the known ones.";
+        Some((crate::run::corrected(&script, || fresh_world(&Rules::correct())), caption.to_owned()))
     })?;
+
     Some(Shown {
         title: "This run shows the bug".to_owned(),
-        script: without_header(&replayed.text).lines().filter(|line| is_told(line)).collect::<Vec<_>>().join("\n"),
+        script: without_header(&replayed.text).lines().filter(|line| is_shown(line)).collect::<Vec<_>>().join("\n"),
         drawing: drawing.finish(),
-        own,
+        own: student_script,
         playable,
-        plays,
+        plays: caption,
         ..Shown::default()
     })
 }
 
-/// Whether a verdict shows this line of a run. Records, arrivals and messages from a node to itself would hide the
-/// story.
-fn is_told(line: &str) -> bool {
+/// Returns whether the verdict includes this line of a run. Disk records, message arrivals and a node's messages to
+/// itself are left out, because they would obscure what happened.
+fn is_shown(line: &str) -> bool {
     match line.split_whitespace().collect::<Vec<_>>()[..] {
         ["disk", ..] | [_, _, "←", ..] => false,
         [_, from, "→", ..] => !line.contains(&format!("→ {from}  ")),

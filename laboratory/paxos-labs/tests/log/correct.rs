@@ -1,4 +1,4 @@
-//! Correct answers that do not behave like the solutions.
+//! Tests that the grader accepts correct answers that behave differently from the solutions.
 
 use std::collections::{HashMap, HashSet};
 
@@ -11,46 +11,65 @@ use paxos_labs::judge_log;
 use paxos_messages::{Ballot, Slot};
 use paxos_process::NodeId;
 
-/// Each answer with its lab. It replaces the rules of this lab.
+/// A lab's name, and a function that replaces that lab's rules with an alternative answer.
 pub type Answer = (&'static str, fn(Rules) -> Rules);
 
-pub const ANSWERS: [Answer; 9] = [
-    ("slots", promises_only_from_the_first_slot_on),
+pub const CORRECT_ANSWERS: [Answer; 9] = [
+    ("slots", promises_only_requested_slots),
     ("slots", keeps_all_votes),
     ("slots", raises_the_promise_in_one_slot),
     ("takeover", ends_with_a_no_op),
     ("deliver", fetches_everything),
-    ("deliver", takes_one_slot_in_each_call),
-    ("once", remembers_every_answer),
+    ("deliver", handles_one_slot_per_call),
+    ("once", remembers_every_reply),
     ("read", waits_for_the_takeover),
     ("members", looks_back_only_to_the_last_change),
 ];
 
-fn promises_only_from_the_first_slot_on(rules: Rules) -> Rules {
+/// Each promise only covers the slots that its `Prepare` requested.
+fn promises_only_requested_slots(rules: Rules) -> Rules {
     rules.slots(
         (Vec::<(Slot, Ballot)>::new(), Vec::<(Slot, Vote)>::new()),
         |(promises, votes), ballot, from| {
             let is_highest = promises.iter().all(|(_, promised)| *promised <= ballot);
-            is_highest.then(|| promises.push((from, ballot))).map(|()| votes.clone())
+            if !is_highest {
+                return None;
+            }
+            promises.push((from, ballot));
+            Some(votes.clone())
         },
         |(promises, votes), slot, vote| {
             let is_allowed = promises.iter().all(|(from, promised)| slot < *from || *promised <= vote.ballot);
-            is_allowed.then(|| votes.push((slot, vote))).is_some()
+            if is_allowed {
+                votes.push((slot, vote));
+            }
+            is_allowed
         },
     )
 }
 
-/// It also refuses a repeated `Prepare`, and reports more than it must.
+/// Keeps and reports every vote, including superseded ones. It also refuses a retransmitted `Prepare`.
 fn keeps_all_votes(rules: Rules) -> Rules {
     rules.slots(
         (None::<Ballot>, HashSet::<(Slot, Vote)>::new()),
         |(promised, votes), ballot, _| {
-            (*promised < Some(ballot)).then(|| *promised = Some(ballot)).map(|()| votes.iter().cloned().collect())
+            if Some(ballot) <= *promised {
+                return None;
+            }
+            *promised = Some(ballot);
+            Some(votes.iter().cloned().collect())
         },
-        |(promised, votes), slot, vote| (*promised <= Some(vote.ballot)).then(|| votes.insert((slot, vote))).is_some(),
+        |(promised, votes), slot, vote| {
+            let is_allowed = Some(vote.ballot) >= *promised;
+            if is_allowed {
+                votes.insert((slot, vote));
+            }
+            is_allowed
+        },
     )
 }
 
+/// A vote only raises the promise for its own slot.
 fn raises_the_promise_in_one_slot(rules: Rules) -> Rules {
     rules.slots(
         (None::<Ballot>, HashMap::<Slot, Vote>::new()),
@@ -59,12 +78,17 @@ fn raises_the_promise_in_one_slot(rules: Rules) -> Rules {
             (*promised == Some(ballot)).then(|| votes.clone().into_iter().collect())
         },
         |(promised, votes), slot, vote| {
-            let least = votes.get(&slot).map(|last| last.ballot).max(*promised);
-            (least <= Some(vote.ballot)).then(|| votes.insert(slot, vote)).is_some()
+            let min_ballot = votes.get(&slot).map(|last| last.ballot).max(*promised);
+            let is_allowed = Some(vote.ballot) >= min_ballot;
+            if is_allowed {
+                votes.insert(slot, vote);
+            }
+            is_allowed
         },
     )
 }
 
+/// Proposes an extra no-op after the takeover.
 fn ends_with_a_no_op(rules: Rules) -> Rules {
     let take_over = Rules::correct().take_over;
     rules.takeover(move |from, promises| {
@@ -74,7 +98,8 @@ fn ends_with_a_no_op(rules: Rules) -> Rules {
     })
 }
 
-/// It also steps over no-ops only when a command follows.
+/// Fetches every slot below the mark instead of using its own votes. It also skips no-ops only once a command follows
+/// them.
 fn fetches_everything(rules: Rules) -> Rules {
     rules.deliver(
         |_, _, below| (0..below.0).rev().map(Slot).collect(),
@@ -87,33 +112,37 @@ fn fetches_everything(rules: Rules) -> Rules {
     )
 }
 
-fn takes_one_slot_in_each_call(rules: Rules) -> Rules {
+/// Fetches only the first missing slot, and advances by one slot per call even if that slot holds a no-op.
+fn handles_one_slot_per_call(rules: Rules) -> Rules {
     let on_mark = Rules::correct().on_mark;
     rules.deliver(
         move |log, leader, below| on_mark(log, leader, below).into_iter().take(1).collect(),
         |log| {
-            let (slot, value) = (log.next, log.chosen().get(&log.next)?.clone());
+            let slot = log.next;
+            let value = log.chosen().get(&log.next)?.clone();
             log.next = slot.next();
             if let Entry::Command(command) = value { Some((slot, command)) } else { None }
         },
     )
 }
 
-fn remembers_every_answer(rules: Rules) -> Rules {
+/// Stores the reply to every command, not only to each client's latest one.
+fn remembers_every_reply(rules: Rules) -> Rules {
     rules.once(
         HashMap::<(char, u64), String>::new(),
         |table, is_leader, command, text| {
-            let answer = table.entry((command.client, command.number)).or_insert_with(|| {
+            let reply = table.entry((command.client, command.number)).or_insert_with(|| {
                 text.push(command.letter);
                 text.clone()
             });
-            is_leader.then(|| answer.clone())
+            is_leader.then(|| reply.clone())
         },
         |table, text| (table.clone(), text.to_owned()),
     )
 }
 
-/// It also counts itself at once, and counts for each read only its own question.
+/// Lets reads wait during the takeover instead of rejecting them. It also counts the leader immediately, and counts a
+/// confirmation only for the read whose question it answers.
 fn waits_for_the_takeover(rules: Rules) -> Rules {
     rules.read(
         HashMap::<u64, (ReadId, HashSet<NodeId>)>::new(),
@@ -124,11 +153,12 @@ fn waits_for_the_takeover(rules: Rules) -> Rules {
         |reads, leader, from, question| {
             reads.entry(question).and_modify(|(_, nodes)| _ = nodes.insert(from));
             let ready = reads.values().filter(|(_, nodes)| leader.is_quorum(nodes.iter().copied().collect()));
-            ready.map(|(read, _)| *read).filter(|_| leader.taken_over <= leader.executed).collect()
+            ready.map(|(read, _)| *read).filter(|_| leader.executed >= leader.taken_over).collect()
         },
     )
 }
 
+/// Ignores holes before the last relevant change, and accepts promises from exactly half of the voters.
 fn looks_back_only_to_the_last_change(rules: Rules) -> Rules {
     rules.members(
         |slot, log, alpha| {
@@ -144,18 +174,19 @@ fn looks_back_only_to_the_last_change(rules: Rules) -> Rules {
 }
 
 #[test]
-fn each_passes() {
-    for (lab, answer) in ANSWERS {
-        crate::passes(lab, &answer(Rules::correct()));
+fn every_correct_answer_passes() {
+    for (lab, answer) in CORRECT_ANSWERS {
+        crate::assert_passes(lab, &answer(Rules::correct()));
     }
 }
 
-/// The judge takes only the rules of one lab from its argument, so one wrong version of each lab shows this for all.
+/// The grader takes only one lab's rules from its argument, so it is enough to test one wrong version per lab.
 #[test]
-fn none_hides_a_wrong_answer_to_another_lab() {
+fn answers_to_other_labs_do_not_change_the_verdict() {
     for wrong in WRONG.chunk_by(|one, next| one.lab == next.lab).map(|lab| &lab[0]) {
-        let others = ANSWERS.iter().rev().filter(|(lab, _)| *lab != wrong.lab);
-        let rules = others.fold((wrong.rules)(), |rules, (_, answer)| answer(rules));
+        let other_answers = CORRECT_ANSWERS.iter().rev().filter(|(lab, _)| *lab != wrong.lab);
+        let rules = other_answers.fold((wrong.rules)(), |rules, (_, answer)| answer(rules));
+
         let mistake = judge_log(wrong.lab, &rules).mistake.expect(wrong.name);
         assert!(wrong.script.starts_with(&format!("# {mistake}.")), "{}: {mistake}", wrong.name);
     }

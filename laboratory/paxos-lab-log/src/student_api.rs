@@ -1,13 +1,13 @@
-//! What each lab gives to the student: the types in the signatures of its functions.
+//! The types that students import, with one module per lab.
 
-/// Lab 7: one promise for all slots.
+/// Types for lab 7, in which one promise covers all slots.
 pub mod slots {
     pub use paxos_messages::{Ballot, Slot};
 
     pub use crate::command::{Entry, Vote};
 }
 
-/// Lab 8: what a new leader proposes.
+/// Types for lab 8, which asks what a new leader must propose.
 pub mod takeover {
     use std::collections::BTreeMap;
 
@@ -16,17 +16,17 @@ pub mod takeover {
 
     pub use crate::command::{Command, Entry, Vote};
 
-    /// The promise of one acceptor.
+    /// One acceptor's promise to a new leader.
     #[derive(Clone, Debug, PartialEq, Eq, Hash)]
     pub struct Promise {
-        /// The acceptor.
+        /// The acceptor that sent the promise.
         pub node: NodeId,
-        /// Its last vote in each slot for which the leader has asked.
+        /// The acceptor's latest vote in each slot that the leader requested.
         pub votes: BTreeMap<Slot, Vote>,
     }
 }
 
-/// Lab 9: what a follower may execute.
+/// Types for lab 9, which asks what a follower may execute.
 pub mod deliver {
     use std::collections::BTreeMap;
 
@@ -41,18 +41,18 @@ pub mod deliver {
         pub next: Slot,
         pub(crate) votes: BTreeMap<Slot, Vote>,
         pub(crate) chosen: BTreeMap<Slot, Entry>,
-        /// The learned slots that have no record yet.
-        pub(crate) unwritten: Vec<Slot>,
+        /// The slots that have been learned but don't have a disk record yet.
+        pub(crate) unpersisted: Vec<Slot>,
     }
 
     impl Log {
-        /// A log in which nothing is executed.
+        /// Creates a log in which no slot has been executed.
         #[must_use]
         pub const fn new(votes: BTreeMap<Slot, Vote>, chosen: BTreeMap<Slot, Entry>) -> Self {
-            Self { next: Slot(0), votes, chosen, unwritten: Vec::new() }
+            Self { next: Slot(0), votes, chosen, unpersisted: Vec::new() }
         }
 
-        /// The last vote of this node in each slot.
+        /// This node's latest vote in each slot.
         #[must_use]
         pub const fn votes(&self) -> &BTreeMap<Slot, Vote> {
             &self.votes
@@ -64,46 +64,46 @@ pub mod deliver {
             &self.chosen
         }
 
-        /// Notes that `value` is chosen in `slot`. Does nothing if the slot is already learned.
+        /// Records that `value` is chosen in `slot`. Does nothing if the slot has already been learned.
         pub fn learn(&mut self, slot: Slot, value: Entry) {
             self.chosen.entry(slot).or_insert_with(|| {
-                self.unwritten.push(slot);
+                self.unpersisted.push(slot);
                 value
             });
         }
     }
 }
 
-/// Lab 10: a repeated command.
+/// Types for lab 10, in which a retried command must be executed only once.
 pub mod once {
     pub use crate::command::Numbered as Command;
 }
 
-/// Lab 11: never an old value.
+/// Types for lab 11, in which a read must never return a stale value.
 pub mod read {
     pub use paxos_messages::Slot;
     pub use paxos_process::{NodeId, NodeSet};
 
-    /// The name of a read. It says nothing about the order of reads.
+    /// Identifies a read. IDs don't indicate the order in which reads arrive.
     pub type ReadId = u64;
 
-    /// What a leader knows.
+    /// The part of a leader's state that the read rules can see.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
     pub struct Leader {
-        /// The leader itself.
+        /// The leader's own ID.
         pub id: NodeId,
-        /// The nodes whose answers count.
+        /// The nodes whose confirmations count.
         pub voters: NodeSet,
         /// The leader has executed all slots below this one.
         pub executed: Slot,
-        /// The slots below this one may contain commands of earlier leaders.
+        /// The slots below this one may contain commands from earlier leaders.
         pub taken_over: Slot,
-        /// The number of its next question.
+        /// The sequence number of the leader's next `Question`, the message with which it checks that it still leads.
         pub next_question: u64,
     }
 
     impl Leader {
-        /// Whether `nodes` contain a majority of the voters.
+        /// Returns whether `nodes` includes a majority of the voters.
         #[must_use]
         pub const fn is_quorum(&self, nodes: NodeSet) -> bool {
             super::is_majority(self.voters, nodes)
@@ -113,16 +113,16 @@ pub mod read {
     /// What a leader does with a new read.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
     pub enum Step {
-        /// It returns its text now.
+        /// Responds immediately with the leader's current text.
         Answer,
-        /// It asks all nodes whether it still leads. The read waits.
+        /// Asks all nodes to confirm that this node is still the leader. The read waits in the meantime.
         AskQuorum,
-        /// The client must try again.
+        /// Rejects the read, so the client must retry.
         Refuse,
     }
 }
 
-/// Lab 12: who votes in a slot.
+/// Types for lab 12, which asks who votes in a slot.
 pub mod members {
     use std::collections::BTreeMap;
 
@@ -134,9 +134,9 @@ pub mod members {
     /// What one node knows about the log.
     #[derive(Clone, Copy, Debug)]
     pub struct Log<'a> {
-        /// The voters before any change.
+        /// The voters until the first membership change takes effect.
         pub first_voters: NodeSet,
-        /// The last vote of this node in each slot.
+        /// This node's latest vote in each slot.
         pub votes: &'a BTreeMap<Slot, Vote>,
         /// The values that this node has learned.
         pub chosen: &'a BTreeMap<Slot, Entry>,
@@ -144,14 +144,14 @@ pub mod members {
         pub first_hole: Slot,
     }
 
-    /// The voters that `entry` names, if it is a change.
+    /// Returns the new voters if `entry` is a membership change.
     #[must_use]
     pub const fn new_voters(entry: &Entry) -> Option<NodeSet> {
         if let Entry::Command(Command::Members { voters, .. }) = entry { Some(*voters) } else { None }
     }
 }
 
-/// Whether `nodes` contain a majority of `voters`.
+/// Returns whether `nodes` includes a majority of `voters`.
 pub(crate) const fn is_majority(voters: paxos_process::NodeSet, nodes: paxos_process::NodeSet) -> bool {
-    voters.len() < 2 * voters.intersection(nodes).len()
+    2 * voters.intersection(nodes).len() > voters.len()
 }
