@@ -1,6 +1,7 @@
-//! The solutions, and the wrong versions of each rule. They are written like the answers of students.
+//! Compiles the solutions and the wrong versions from the `labs` folder into the grader. Each one is written as if it
+//! were a student's answer.
 //!
-//! A wrong version has the name of a mutant of `paxos-mutants` that makes the same mistake.
+//! A wrong version is named after the mutant in `paxos-mutants` that has the same bug.
 
 #[path = "../labs/1-promise/solution.rs"]
 pub(crate) mod promise;

@@ -1,4 +1,4 @@
-//! Lab 3: the value that a proposer may propose.
+//! Lab 3: which value a proposer may propose. This module defines the rule's type, its checks and its test cases.
 
 use std::iter::successors;
 
@@ -8,78 +8,95 @@ pub use crate::types::Vote;
 pub use paxos_messages::Ballot;
 
 use crate::{
-    far::{self, Draw},
-    notes::{Cases, listed, named, only},
-    story::Story,
+    diagnostics::{CaseResults, fault_if_any, format_vote, join_or},
+    large_cases::{self, SeededRng},
+    scenario::Scenario,
 };
 
-/// The rule of this lab.
+/// The rule that the student writes. Given the reported votes and the proposer's own value, it returns the value to
+/// propose.
 pub type Choose = fn(&[Vote], char) -> char;
 
-/// The correct rule. Two reported votes can have the same ballot only if an acceptor is wrong. Then the first one
-/// counts, as in `paxos-mutants`.
-pub(crate) fn highest(reports: &[Vote], own: char) -> char {
-    reports.iter().rev().max_by_key(|vote| vote.ballot).map_or(own, |vote| vote.value)
+/// The correct rule. If several reported votes have the highest ballot, the first one wins, as it does in
+/// `paxos-mutants`. Their values can differ only if another rule has a bug.
+pub(crate) fn highest_ballot_value(reports: &[Vote], own_value: char) -> char {
+    reports.iter().rev().max_by_key(|vote| vote.ballot).map_or(own_value, |vote| vote.value)
 }
 
-/// The mistake in the value that `node` proposes in `ballot`, if there is one. `reports` are the votes that a quorum
-/// has reported.
-pub(crate) fn fault(node: NodeId, ballot: Ballot, reports: &[Vote], own: char, proposed: char) -> Option<String> {
-    let Some(Vote { ballot: voted, value }) = reports.iter().max_by_key(|vote| vote.ballot) else {
-        let free = "although no vote was reported and its client had asked for";
-        return (proposed != own).then(|| format!("{node} proposed `{proposed}` in {ballot}, {free} `{own}`"));
+/// Describes what is wrong with the value that `node` proposed in `ballot`, or returns `None` if the value is correct.
+/// `reports` holds the votes that a quorum has reported.
+pub(crate) fn find_fault(
+    node: NodeId,
+    ballot: Ballot,
+    reports: &[Vote],
+    own_value: char,
+    proposed: char,
+) -> Option<String> {
+    let Some(Vote { ballot: top_ballot, value }) = reports.iter().max_by_key(|vote| vote.ballot) else {
+        let reason = "although no vote was reported and its client had asked for";
+        return (proposed != own_value)
+            .then(|| format!("{node} proposed `{proposed}` in {ballot}, {reason} `{own_value}`"));
     };
-    // If a node has used a ballot twice, two votes can have the highest ballot. Then both values are right.
-    let is_right = reports.iter().any(|vote| vote.ballot == *voted && vote.value == proposed);
-    (!is_right).then(|| {
-        let is_only = reports.iter().all(|vote| vote.ballot == *voted);
-        let reported = if is_only { "a promise had reported a vote" } else { "the highest-ballot vote reported was" };
-        format!("{node} proposed `{proposed}` in {ballot}, although {reported} for `{value}` in {voted}")
-    })
+
+    // If a node has reused a ballot, two votes can have the highest ballot. Either value is then correct.
+    if reports.iter().any(|vote| vote.ballot == *top_ballot && vote.value == proposed) {
+        return None;
+    }
+
+    let has_one_ballot = reports.iter().all(|vote| vote.ballot == *top_ballot);
+    let reason = if has_one_ballot { "a promise had reported a vote" } else { "the highest-ballot vote reported was" };
+    Some(format!("{node} proposed `{proposed}` in {ballot}, although {reason} for `{value}` in {top_ballot}"))
 }
 
-/// Calls the rule with every short list of votes, and with some long ones.
-pub(crate) fn cases(choose: Choose, cases: &mut Cases) {
+/// Tests the rule on every short list of votes, and on some long random lists.
+pub(crate) fn run_cases(choose: Choose, results: &mut CaseResults) {
     let ballots = [(1, 1), (1, 2), (2, 1), (5, 3)].map(|(round, node)| Ballot { round, node: NodeId(node) });
-    // A ballot has only one value, so each assignment of values to ballots is a separate history.
-    for values in 0..81_usize {
-        let value = |position: usize| ['a', 'b', 'x'][values / 3_usize.pow(position as u32) % 3];
-        let votes = |position: usize| Vote { ballot: ballots[position], value: value(position) };
-        for list in lists(ballots.len()) {
-            let reports: Vec<Vote> = list.iter().map(|position| votes(*position)).collect();
-            ask(choose, &reports, cases);
+
+    // A ballot has only one value, so each assignment of values to ballots is a separate history. An assignment is
+    // encoded as four digits in base 3.
+    for assignment in 0..81_usize {
+        let value_at = |index: usize| ['a', 'b', 'x'][assignment / 3_usize.pow(index as u32) % 3];
+        let vote_at = |index: usize| Vote { ballot: ballots[index], value: value_at(index) };
+        for indices in short_index_lists(ballots.len()) {
+            let reports: Vec<Vote> = indices.iter().map(|index| vote_at(*index)).collect();
+            test_reports(choose, &reports, results);
         }
     }
-    let ballots = [&ballots[..3], &far::BALLOTS].concat();
-    for (length, mut draw) in Draw::for_lengths(60) {
-        let values: Vec<char> = ballots.iter().map(|_| draw.pick(&['a', 'b', 'x', 'y'])).collect();
-        // Most votes are low, so that the only highest one can be anywhere in the list.
-        let highest = 1 + draw.below(ballots.len() - 1);
-        let mut list: Vec<usize> = (0..=draw.below(length.min(20))).map(|_| draw.below(highest)).collect();
-        list.insert(draw.below(list.len() + 1), highest);
-        ask(
-            choose,
-            &list.iter().map(|at| Vote { ballot: ballots[*at], value: values[*at] }).collect::<Vec<_>>(),
-            cases,
-        );
+
+    let ballots = [&ballots[..3], &large_cases::BALLOTS].concat();
+    for (length, mut rng) in SeededRng::for_lengths(60) {
+        let values: Vec<char> = ballots.iter().map(|_| rng.pick(&['a', 'b', 'x', 'y'])).collect();
+
+        // Exactly one vote has the highest ballot, and it can be anywhere in the list.
+        let top_index = 1 + rng.below(ballots.len() - 1);
+        let mut indices: Vec<usize> = (0..=rng.below(length.min(20))).map(|_| rng.below(top_index)).collect();
+        indices.insert(rng.below(indices.len() + 1), top_index);
+
+        let reports: Vec<Vote> =
+            indices.iter().map(|index| Vote { ballot: ballots[*index], value: values[*index] }).collect();
+        test_reports(choose, &reports, results);
     }
 }
 
-fn ask(choose: Choose, reports: &[Vote], cases: &mut Cases) {
-    let ballot = far::ballot(reports.iter().map(|vote| vote.ballot.round).fold(5, u64::max) + 1, 1);
-    // Other nodes can have voted for the own value of the proposer too.
-    for own in ['a', 'c'] {
-        let reported = || listed(reports.iter().map(named), ", ", "none");
-        let describe = || format!("the proposer's own value is `{own}` and the reported votes are: {}", reported());
-        let faults = |proposed: &char| only(fault(NodeId(1), ballot, reports, own, *proposed));
-        cases.ask(describe, || choose(reports, own), faults, |_| Vec::from_iter(Story::of_proposer(reports, own)));
+/// Tests the rule on one list of reported votes.
+fn test_reports(choose: Choose, reports: &[Vote], results: &mut CaseResults) {
+    let ballot = large_cases::ballot(reports.iter().map(|vote| vote.ballot.round).fold(5, u64::max) + 1, 1);
+
+    // The proposer's own value may be among the reported ones (`a`) or not (`c`).
+    for own_value in ['a', 'c'] {
+        let format_reports = || join_or(reports.iter().map(format_vote), ", ", "none");
+        let describe =
+            || format!("the proposer's own value is `{own_value}` and the reported votes are: {}", format_reports());
+        let find_faults = |proposed: &char| fault_if_any(find_fault(NodeId(1), ballot, reports, own_value, *proposed));
+        let build_scenarios = |_: &char| Vec::from_iter(Scenario::for_proposer(reports, own_value));
+        results.run_case(describe, || choose(reports, own_value), find_faults, build_scenarios);
     }
 }
 
-/// Every list of at most three positions below `many`.
-fn lists(many: usize) -> Vec<Vec<usize>> {
-    let longer = |list: &Vec<usize>| (0..many).map(|position| [&list[..], &[position]].concat()).collect::<Vec<_>>();
-    successors(Some(vec![Vec::new()]), |lists| Some(lists.iter().flat_map(longer).collect()))
+/// Returns every list of at most three indices below `limit`, shortest first.
+fn short_index_lists(limit: usize) -> Vec<Vec<usize>> {
+    let extensions = |list: &Vec<usize>| (0..limit).map(|index| [&list[..], &[index]].concat()).collect::<Vec<_>>();
+    successors(Some(vec![Vec::new()]), |lists| Some(lists.iter().flat_map(extensions).collect()))
         .take(4)
         .flatten()
         .collect()

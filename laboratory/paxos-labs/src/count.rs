@@ -1,4 +1,5 @@
-//! Lab 4: when a learner may report a value as chosen.
+//! Lab 4: when a learner may report a value as chosen. This module defines the rule's type, its checks and its test
+//! cases.
 
 use std::collections::BTreeMap;
 
@@ -9,95 +10,127 @@ pub use paxos_messages::Ballot;
 pub use paxos_process::NodeId;
 
 use crate::{
-    far::{self, Draw},
-    notes::{Cases, listed, named, names, only},
-    story::Story,
+    diagnostics::{CaseResults, fault_if_any, format_node_set, format_vote, join_or},
+    large_cases::{self, SeededRng},
+    scenario::Scenario,
 };
 
-/// The rule of this lab.
+/// The rule that the student writes. Given the votes received and the number of nodes, it returns the chosen value, if
+/// any.
 pub type Count = fn(&[(NodeId, Vote)], usize) -> Option<char>;
 
-/// The mistake in what `node` reports, if there is one. `arrived` are the messages with votes, each with its sender.
-pub(crate) fn fault(node: NodeId, arrived: &[(NodeId, Vote)], nodes: usize, chosen: Option<char>) -> Option<String> {
-    let mut voters = BTreeMap::<&Vote, NodeSet>::new();
+/// Describes what is wrong with the value that `node` reported as `chosen`, or returns `None` if the report is correct.
+/// `arrived` holds the votes received, each with its sender.
+pub(crate) fn find_fault(
+    node: NodeId,
+    arrived: &[(NodeId, Vote)],
+    nodes: usize,
+    chosen: Option<char>,
+) -> Option<String> {
+    let mut tally = BTreeMap::<&Vote, NodeSet>::new();
     for (from, vote) in arrived {
-        voters.entry(vote).or_insert(NodeSet::EMPTY).insert(*from);
+        tally.entry(vote).or_insert(NodeSet::EMPTY).insert(*from);
     }
-    let most =
-        |value: char| voters.iter().filter(|(vote, _)| vote.value == value).max_by_key(|(_, voters)| voters.len());
-    let mut decided = voters.iter().filter(|(_, voters)| nodes < 2 * voters.len());
-    match (chosen, decided.next()) {
+    let best_support =
+        |value: char| tally.iter().filter(|(vote, _)| vote.value == value).max_by_key(|(_, voters)| voters.len());
+    let mut majorities = tally.iter().filter(|(_, voters)| 2 * voters.len() > nodes);
+
+    match (chosen, majorities.next()) {
         (None, None) => None,
-        (Some(value), Some((vote, _))) if vote.value == value || decided.any(|(vote, _)| vote.value == value) => None,
+        (Some(value), Some((vote, _))) if vote.value == value || majorities.any(|(vote, _)| vote.value == value) => {
+            None
+        }
         (None, Some((Vote { ballot, value }, voters))) => {
-            let voted = format!("{} of {nodes} nodes ({}) had voted for it in {ballot}", voters.len(), names(*voters));
-            Some(format!("{node} did not report `{value}` as chosen, although {voted}"))
+            let reason = format!(
+                "{} of {nodes} nodes ({}) had voted for it in {ballot}",
+                voters.len(),
+                format_node_set(*voters)
+            );
+            Some(format!("{node} did not report `{value}` as chosen, although {reason}"))
         }
         (Some(value), _) => {
-            let reason = most(value).map_or("no vote for it had arrived".to_owned(), |(vote, voters)| {
-                let (many, who) = (voters.len(), names(*voters));
-                let messages = arrived.iter().filter(|(_, arrived)| arrived == *vote).count();
-                let twice = if many < messages { ", and the same vote had arrived twice" } else { "" };
-                format!("it had votes from only {many} of {nodes} nodes ({who}) in {}{twice}", vote.ballot)
+            let reason = best_support(value).map_or("no vote for it had arrived".to_owned(), |(vote, voters)| {
+                let voter_count = voters.len();
+                let voter_names = format_node_set(*voters);
+                let message_count = arrived.iter().filter(|(_, other)| other == *vote).count();
+                let note = if message_count > voter_count { ", and the same vote had arrived twice" } else { "" };
+                format!(
+                    "it had votes from only {voter_count} of {nodes} nodes ({voter_names}) in {}{note}",
+                    vote.ballot
+                )
             });
             Some(format!("{node} reported `{value}` as chosen, although {reason}"))
         }
     }
 }
 
-/// Calls the rule with every small list of messages, in clusters of several sizes, and with some long lists.
-pub(crate) fn cases(count: Count, cases: &mut Cases) {
-    // Three ballots have the same value, and two of these have the same round.
+/// Tests the rule on short lists of messages in clusters of several sizes, and on some long random lists.
+pub(crate) fn run_cases(count: Count, results: &mut CaseResults) {
+    // Three of the ballots have the same value, and two of those also have the same round.
     let ballots = [(1, 1, 'a'), (2, 1, 'a'), (2, 2, 'a'), (9, 4, 'x')];
     let votes = ballots.map(|(round, node, value)| Vote { ballot: Ballot { round, node: NodeId(node) }, value });
+
     for nodes in [3, 4, 5, 7] {
         let messages: Vec<(NodeId, Vote)> =
             (1..=nodes).flat_map(|from| votes.iter().map(move |vote| (NodeId(from), vote.clone()))).collect();
-        let mut lists = vec![Vec::new()];
+
+        // Build lists of up to four indices into `messages`. The same message can arrive twice.
+        let mut index_lists = vec![Vec::new()];
         for first in 0..messages.len() {
-            // Up to four messages. The same message can arrive twice. With four messages in a cluster of three nodes,
-            // two values could be chosen. No run reaches such a state, and two correct rules can differ there.
             for second in first..messages.len() {
-                lists.push(vec![first, second]);
+                index_lists.push(vec![first, second]);
                 for third in second..messages.len().min(second + 9) {
-                    lists.push(vec![first, second, third]);
-                    if 3 < nodes {
-                        lists.push(vec![first, second, third, (third + 4) % messages.len()]);
+                    index_lists.push(vec![first, second, third]);
+                    // With three nodes, four messages could choose two values. No run reaches such a state, and two
+                    // correct rules can disagree about it.
+                    if nodes > 3 {
+                        index_lists.push(vec![first, second, third, (third + 4) % messages.len()]);
                     }
                 }
             }
-            lists.push(vec![first]);
+            index_lists.push(vec![first]);
         }
-        for list in lists {
-            ask(count, list.into_iter().map(|position| messages[position].clone()).collect(), nodes, cases);
+
+        for indices in index_lists {
+            test_votes(count, indices.into_iter().map(|index| messages[index].clone()).collect(), nodes, results);
         }
     }
-    for (length, mut draw) in Draw::for_lengths(80) {
-        let (nodes, mut arrived) = (3 + draw.below(length.min(13)) as u8, Vec::new());
+
+    for (length, mut rng) in SeededRng::for_lengths(80) {
+        let nodes = 3 + rng.below(length.min(13)) as u8;
         let rounds =
-            if draw.below(4) == 0 { vec![1, 257, 65_537, (1 << 32) + 1] } else { (1..=length as u64 / 6).collect() };
-        // In one ballot, the votes are just enough or just too few. In all others, they are too few.
-        let best = draw.pick(&rounds);
+            if rng.below(4) == 0 { vec![1, 257, 65_537, (1 << 32) + 1] } else { (1..=length as u64 / 6).collect() };
+
+        // One ballot gets either a bare majority or one vote fewer. All the others get too few votes.
+        let best_round = rng.pick(&rounds);
+        let mut arrived = Vec::new();
         for round in rounds {
-            let many = if round == best {
-                nodes / 2 + draw.pick(&[0, 1])
+            let voter_count = if round == best_round {
+                nodes / 2 + rng.pick(&[0, 1])
             } else {
-                draw.below(usize::from(nodes / 2 + 1)) as u8
+                rng.below(usize::from(nodes / 2 + 1)) as u8
             };
-            let (first, vote) = (draw.below(nodes.into()) as u8, Vote { ballot: far::ballot(round, 1), value: 'a' });
-            for from in (first..first + many).map(|from| NodeId(1 + from % nodes)) {
-                arrived.extend(vec![(from, vote.clone()); draw.pick(&[1, 1, 2, 4])]);
+            let first_voter = rng.below(nodes.into()) as u8;
+            let vote = Vote { ballot: large_cases::ballot(round, 1), value: 'a' };
+            for from in (first_voter..first_voter + voter_count).map(|index| NodeId(1 + index % nodes)) {
+                arrived.extend(vec![(from, vote.clone()); rng.pick(&[1, 1, 2, 4])]);
             }
         }
-        ask(count, arrived, nodes, cases);
+
+        test_votes(count, arrived, nodes, results);
     }
 }
 
-fn ask(count: Count, mut arrived: Vec<(NodeId, Vote)>, nodes: u8, cases: &mut Cases) {
+/// Tests the rule on one list of received votes.
+fn test_votes(count: Count, mut arrived: Vec<(NodeId, Vote)>, nodes: u8, results: &mut CaseResults) {
     arrived.sort();
-    let story = |chosen: &Option<char>| Vec::from_iter(Story::of_learner(&arrived, nodes, chosen.is_some()));
+    let build_scenarios =
+        |chosen: &Option<char>| Vec::from_iter(Scenario::for_learner(&arrived, nodes, chosen.is_some()));
+
     let nodes = usize::from(nodes);
-    let votes = || listed(arrived.iter().map(|(from, vote)| format!("{from} for {}", named(vote))), ", ", "none");
-    let describe = || format!("the cluster has {nodes} nodes and the votes received are: {}", votes());
-    cases.ask(describe, || count(&arrived, nodes), |chosen| only(fault(NodeId(1), &arrived, nodes, *chosen)), story);
+    let format_votes =
+        || join_or(arrived.iter().map(|(from, vote)| format!("{from} for {}", format_vote(vote))), ", ", "none");
+    let describe = || format!("the cluster has {nodes} nodes and the votes received are: {}", format_votes());
+    let find_faults = |chosen: &Option<char>| fault_if_any(find_fault(NodeId(1), &arrived, nodes, *chosen));
+    results.run_case(describe, || count(&arrived, nodes), find_faults, build_scenarios);
 }

@@ -1,4 +1,5 @@
-//! Lab 5: a whole node, from parts.
+//! Lab 5: combining the three roles into a complete node. This module defines the types that the student uses, and
+//! compares the student's node with the solution.
 
 pub use crate::{
     roles::{Acceptor, Learner, Proposer},
@@ -7,30 +8,31 @@ pub use crate::{
 pub use paxos_messages::single::{Output, Request, Timer};
 pub use paxos_process::NodeId;
 
-use crate::notes::{Faults, whole};
+use crate::diagnostics::{Faults, whole_fault};
 
-/// The three parts of a node. Each part follows its own rules, and the student's function connects them.
+/// The three roles of a node. Each part follows its own rules, and the student's functions connect them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Parts {
-    /// Asks for promises, and proposes a value.
+    /// Collects promises and proposes a value.
     pub proposer: Proposer,
-    /// Promises and votes.
+    /// Makes promises and casts votes.
     pub acceptor: Acceptor,
-    /// Counts votes, and learns the chosen value.
+    /// Counts votes and learns the chosen value.
     pub learner: Learner,
 }
 
-/// What a node has done with an event or a record from its disk: its new state, its effects, and the calls of its
-/// parts.
+/// The outcome of handling one event or replaying one record.
 #[derive(Clone)]
-pub(crate) struct Done {
+pub(crate) struct Outcome {
+    /// The node's new state.
     pub(crate) parts: Parts,
     pub(crate) out: Effects,
+    /// The calls that the node made to its roles, such as `learner.learn(a)`.
     pub(crate) calls: Vec<String>,
 }
 
-/// What happens to `node`, in words.
-pub(crate) fn happening(node: NodeId, event: &Event) -> String {
+/// Describes an event at `node` as a clause, such as `n1 started`.
+pub(crate) fn describe_event(node: NodeId, event: &Event) -> String {
     match event {
         Event::Start => format!("{node} started"),
         Event::Request(request) => format!("a client asked {node} to `{request}`"),
@@ -39,23 +41,29 @@ pub(crate) fn happening(node: NodeId, event: &Event) -> String {
     }
 }
 
-/// The mistake in what a node has done after `what` has happened, if there is one. `right` is what the solution does.
-pub(crate) fn faults(what: &str, before: &Parts, done: &Done, right: &Done) -> Faults<Done> {
-    if (&done.parts, &done.out) == (&right.parts, &right.out) {
+/// Compares the `actual` outcome of an event with the solution's `expected` one, and explains any difference.
+/// `event_text` describes the event, and `before` is the node's previous state.
+pub(crate) fn find_faults(event_text: &str, before: &Parts, actual: &Outcome, expected: &Outcome) -> Faults<Outcome> {
+    if (&actual.parts, &actual.out) == (&expected.parts, &expected.out) {
         return Vec::new();
     }
-    let others = |calls: &[String], known: &[String]| calls.iter().find(|call| !known.contains(call)).cloned();
-    let (wrong, missing) = (others(&done.calls, &right.calls), others(&right.calls, &done.calls));
-    let part = |call: &str| call.split('(').next().map(str::to_owned);
-    let how = match (wrong, missing) {
-        (Some(wrong), Some(missing)) if part(&wrong) == part(&missing) => {
-            format!("but your code passed the wrong arguments in `{wrong}`")
+
+    let first_not_in = |calls: &[String], others: &[String]| calls.iter().find(|call| !others.contains(call)).cloned();
+    let extra_call = first_not_in(&actual.calls, &expected.calls);
+    let missing_call = first_not_in(&expected.calls, &actual.calls);
+    let method_name = |call: &str| call.split('(').next().map(str::to_owned);
+
+    let explanation = match (extra_call, missing_call) {
+        (Some(extra), Some(missing)) if method_name(&extra) == method_name(&missing) => {
+            format!("but your code passed the wrong arguments in `{extra}`")
         }
-        (Some(wrong), _) => format!("and your code called `{wrong}`, which it must not do here"),
-        (None, _) if &done.parts == before && done.out.is_empty() => "but your code ignored it".to_owned(),
-        (None, Some(_)) if done.calls.is_empty() => "but your code did not pass it to any part of the node".to_owned(),
-        (None, Some(_)) => format!("but your code only called `{}`", done.calls.join("` and `")),
+        (Some(extra), _) => format!("and your code called `{extra}`, which it must not do here"),
+        (None, _) if &actual.parts == before && actual.out.is_empty() => "but your code ignored it".to_owned(),
+        (None, Some(_)) if actual.calls.is_empty() => {
+            "but your code did not pass it to any part of the node".to_owned()
+        }
+        (None, Some(_)) => format!("but your code only called `{}`", actual.calls.join("` and `")),
         (None, None) => "but your code did not send the right reply".to_owned(),
     };
-    vec![whole(format!("{what}, {how}"))]
+    vec![whole_fault(format!("{event_text}, {explanation}"))]
 }

@@ -1,4 +1,5 @@
-//! Judges the rule of a student.
+//! Grades a student's rule for labs 1 to 5. It runs the test cases and the searches, and picks the run that best shows
+//! the student what went wrong.
 
 use paxos_sim::{
     Invariant::{self, DurableBeforeVote},
@@ -6,216 +7,270 @@ use paxos_sim::{
 };
 
 #[cfg(feature = "suite")]
-use crate::suite::{Failure, suite};
+use crate::suite::{Failure, run_suite};
 use crate::{
     Lab, Rules, Shown, Version,
-    notes::{Cases, Fault, cause, record, shortened},
-    progress::stuck,
-    run::written,
-    search::{Broken, Place, replay, search},
-    story::{End, Story},
+    diagnostics::{CaseResults, Fault, find_root_cause, record_faults, shorten_to_rows},
+    progress::find_stuck_run,
+    render::script_text,
+    scenario::{Ending, Scenario},
+    search::{ClusterSpec, Counterexample, find_counterexample, replay_stored_run},
 };
 
-/// The verdict about a rule.
+/// The result of grading a student's answer.
 #[derive(Clone, Debug, Default)]
 pub struct Verdict {
-    /// The first mistake, in a sentence without its full stop. `None` if the rule has passed.
+    /// A sentence that describes the first mistake, without the final full stop. `None` if the answer passed.
     pub mistake: Option<String>,
-    /// What follows from the mistake, in a sentence. It can be empty.
+    /// A sentence that describes the consequence of the mistake. It may be empty.
     pub consequence: String,
-    /// The chapter of the book that explains the mistake, if this is not the chapter of the lab.
+    /// The book chapter that explains the mistake, if it isn't the lab's own chapter.
     pub chapter: Option<&'static str>,
-    /// A short run that shows the mistake. `None` if the judge has found none.
+    /// A short run that shows the mistake. `None` if the grader didn't find one.
     pub shown: Option<Shown>,
-    /// The number of states that were searched.
+    /// The number of states that the searches explored.
     pub states: usize,
 }
 
 impl Verdict {
-    /// A mistake that no run shows.
+    /// Creates a failing verdict that has no run to show.
     pub(crate) fn without_run(mistake: &str, consequence: &str) -> Self {
         Self { mistake: Some(mistake.to_owned()), consequence: consequence.to_owned(), ..Self::default() }
     }
 }
 
-/// Judges `rules`, which contain the rule of a student for `lab`. Each search ends after `most` states. No search looks
-/// at a clock, so the machines of a student and of a teacher reach the same verdict.
+/// Grades `rules`, which contain a student's rule for `lab`.
+///
+/// Each search stops after `max_states` states. There is no time limit, so a student's machine and a teacher's reach
+/// the same verdict.
 #[must_use]
-pub fn judge(lab: &Lab, rules: &'static Rules, most: usize) -> Verdict {
-    let cases = lab.ask(rules);
-    if cases.is_random {
-        return random(lab, rules, cases, most);
+pub fn judge(lab: &Lab, rules: &'static Rules, max_states: usize) -> Verdict {
+    let results = lab.run_cases(rules);
+    if results.is_nondeterministic {
+        return judge_nondeterministic(lab, rules, results, max_states);
     }
-    let (broken, states) = shortest(lab, rules, most);
-    let mut shown = match broken {
-        Some(broken) if broken.invariant == lab.breaks => Some(explained(lab, rules, &broken)),
-        // The search has found only the first sign of the harm.
-        Some(broken) => Played::best(lab, rules, &cases)
-            .filter(|played| played.invariant == Some(lab.breaks))
-            .map_or_else(|| Some(explained(lab, rules, &broken)), |played| played.shown(lab, rules)),
-        None => stuck(lab.places[0], rules).map(|stuck| {
-            let cause = cause(|| stuck.happens(lab.places[0], rules));
-            let shown = Shown::new(lab, rules, (lab.places[0], &stuck.commands), None, cause);
-            Shown { consequence: stuck.consequence, ..shown }
+
+    // Look for a run that violates an invariant or, failing that, for one that gets stuck.
+    let (counterexample, states) = find_best_counterexample(lab, rules, max_states);
+    let mut shown = match counterexample {
+        Some(counterexample) if counterexample.invariant == lab.target_invariant => {
+            Some(explain(lab, rules, &counterexample))
+        }
+        // The search found only an early symptom. Prefer a scenario that shows the eventual harm.
+        Some(counterexample) => match ScenarioRun::find_best(lab, rules, &results) {
+            Some(run) if run.invariant == Some(lab.target_invariant) => run.render(lab, rules),
+            _ => Some(explain(lab, rules, &counterexample)),
+        },
+        None => find_stuck_run(lab.clusters[0], rules).map(|run| {
+            let fault = find_root_cause(|| run.reproduces(lab.clusters[0], rules));
+            let shown = Shown::new(lab, rules, (lab.clusters[0], &run.commands), None, fault);
+            Shown { consequence: run.consequence, ..shown }
         }),
     };
+
     #[cfg(feature = "suite")]
     if shown.is_none() && lab.name == "decide" {
-        match suite(rules) {
-            Some(Failure::Run(broken)) => shown = Some(explained(lab, rules, &broken)),
-            Some(Failure::Other(Fault { text, chapter }, consequence)) => {
+        match run_suite(rules) {
+            Some(Failure::Counterexample(counterexample)) => shown = Some(explain(lab, rules, &counterexample)),
+            Some(Failure::WithoutRun(Fault { text, chapter }, consequence)) => {
                 return Verdict { chapter, ..Verdict::without_run(&text, consequence) };
             }
             None => {}
         }
     }
-    shown = shown.or_else(|| Played::best(lab, rules, &cases)?.shown(lab, rules));
-    // The first mistake in the cases can be another one than that of the run.
-    let Some(Fault { text, chapter }) = shown.as_ref().map(|shown| shown.fault.clone()).or(cases.fault) else {
+
+    // As a last resort, build a run from a failed test case.
+    shown = shown.or_else(|| ScenarioRun::find_best(lab, rules, &results)?.render(lab, rules));
+
+    // The test cases may have found a different fault first, so prefer the one that the run shows.
+    let Some(Fault { text, chapter }) = shown.as_ref().map(|shown| shown.fault.clone()).or(results.first_fault) else {
         return Verdict { states, ..Verdict::default() };
     };
-    let no_run = || format!("{} {NO_RUN}", happens(&cases.state));
-    let consequence = shown.as_ref().map_or_else(no_run, |shown| shown.consequence.clone());
-    let twin = shown.as_ref().filter(|shown| shown.is_equal).and_then(|shown| shown.same_as);
-    let does = twin.map_or("", |twin| twin.does);
-    let mistake = Some(if does.is_empty() { text } else { diagnosed(&text, does) });
+
+    let consequence = match &shown {
+        Some(shown) => shown.consequence.clone(),
+        None => format!("{} {NO_RUN_MESSAGE}", describe_trigger(&results.failing_input)),
+    };
+    let equivalent_version = shown.as_ref().filter(|shown| shown.is_equal).and_then(|shown| shown.same_as);
+    let diagnosis = equivalent_version.map_or("", |version| version.does);
+    let mistake = Some(if diagnosis.is_empty() { text } else { append_diagnosis(&text, diagnosis) });
     Verdict { mistake, consequence, chapter, shown, states }
 }
 
-/// The verdict about a rule that gives two different answers in the same state. Its runs cannot be repeated. But if it
-/// also makes a known mistake, the run of this one explains it.
-fn random(lab: &Lab, rules: &'static Rules, Cases { fault, state, .. }: Cases, most: usize) -> Verdict {
-    let is_like = |version: &&Version| {
-        let breaks = |place: &Place| replay(*place, rules, version.mistake.script, lab.breaks).is_some();
-        (0..ATTEMPTS).any(|_| lab.places.iter().any(breaks))
+/// Grades a rule that returns different results for the same input. Such a rule's runs can't be replayed, but if it
+/// also has a known bug, the verdict shows the run for that bug.
+fn judge_nondeterministic(lab: &Lab, rules: &'static Rules, results: CaseResults, max_states: usize) -> Verdict {
+    let has_same_bug = |version: &&Version| {
+        let fails_in = |cluster: &ClusterSpec| {
+            replay_stored_run(*cluster, rules, version.mistake.script, lab.target_invariant).is_some()
+        };
+        (0..MAX_REPLAY_ATTEMPTS).any(|_| lab.clusters.iter().any(fails_in))
     };
-    if let Some(version) = lab.wrong.iter().find(is_like) {
-        let verdict = judge(lab, &version.rules, most);
+    if let Some(version) = lab.wrong.iter().find(has_same_bug) {
+        let verdict = judge(lab, &version.rules, max_states);
         let shown = verdict.shown.map(|shown| Shown { is_equal: false, ..shown });
-        // The verdict can also say what the known version does, but this rule can do something else.
+        // `verdict.mistake` may include a diagnosis of the known version, which needn't be true of this rule.
         let mistake = shown.as_ref().map(|shown| shown.fault.text.clone());
-        return Verdict { mistake, consequence: format!("{} {RANDOM}", verdict.consequence), shown, ..verdict };
+        let consequence = format!("{} {NONDETERMINISM_MESSAGE}", verdict.consequence);
+        return Verdict { mistake, consequence, shown, ..verdict };
     }
-    let mistake = fault
-        .map_or_else(|| "your function gave two different results for the same input".to_owned(), |fault| fault.text);
-    Verdict::without_run(&mistake, &format!("{} {RANDOM}", happens(&state)))
+
+    let mistake = match results.first_fault {
+        Some(Fault { text, .. }) => text,
+        None => "your function gave two different results for the same input".to_owned(),
+    };
+    Verdict::without_run(&mistake, &format!("{} {NONDETERMINISM_MESSAGE}", describe_trigger(&results.failing_input)))
 }
 
-/// Adds a sentence about the student's code to what a node did. `does` describes a known bug and starts with "it".
-pub(crate) fn diagnosed(text: &str, does: &str) -> String {
-    format!("{text}. Your code {}", does.strip_prefix("it ").unwrap_or(does))
+/// Appends a sentence about the student's code to `text`, which says what a node did. `diagnosis` describes a known bug
+/// and starts with "it".
+pub(crate) fn append_diagnosis(text: &str, diagnosis: &str) -> String {
+    format!("{text}. Your code {}", diagnosis.strip_prefix("it ").unwrap_or(diagnosis))
 }
 
-/// Names the input that shows a mistake, in a sentence.
-pub(crate) fn happens(state: &str) -> String {
-    format!("This happens when {}.", shortened(state, 2))
+/// Returns a sentence that says which `input` triggers a mistake.
+pub(crate) fn describe_trigger(input: &str) -> String {
+    format!("This happens when {}.", shorten_to_rows(input, 2))
 }
 
-/// A run that is made from a failed case.
-struct Played {
-    place: Place,
+/// The result of playing a [`Scenario`] with the student's rules.
+struct ScenarioRun {
+    cluster: ClusterSpec,
     commands: String,
+    /// The invariant that the run violates, if any.
     invariant: Option<Invariant>,
-    /// The last wrong call.
+    /// The last fault in the run.
     fault: Fault,
-    end: End,
+    ending: Ending,
 }
 
-impl Played {
-    /// The best one. A wrong value says more than another invariant, a stall or the wrong call alone.
-    fn best(lab: &Lab, rules: &'static Rules, cases: &Cases) -> Option<Self> {
-        let played = cases.stories.iter().flatten().filter_map(|story| Self::play(lab, rules, story));
-        played.min_by_key(|it| {
-            let harm = (it.invariant != Some(lab.breaks), it.invariant.is_none(), !matches!(it.end, End::Stall(_)));
-            (harm, !it.place.options.rounds.is_empty(), it.place.nodes, it.commands.len())
+impl ScenarioRun {
+    /// Plays all the scenarios and returns the most instructive run.
+    ///
+    /// Violating the lab's target invariant is best, followed by violating another invariant, stalling, and merely
+    /// making an incorrect call. Ties go to the simpler run.
+    fn find_best(lab: &Lab, rules: &'static Rules, results: &CaseResults) -> Option<Self> {
+        let runs = results.scenarios.iter().flatten().filter_map(|scenario| Self::play(lab, rules, scenario));
+        runs.min_by_key(|run| {
+            // `false` sorts first.
+            let harm_rank = (
+                run.invariant != Some(lab.target_invariant),
+                run.invariant.is_none(),
+                !matches!(run.ending, Ending::Stall(_)),
+            );
+            let skips_rounds = !run.cluster.options.rounds.is_empty();
+            (harm_rank, skips_rounds, run.cluster.nodes, run.commands.len())
         })
     }
 
-    /// Plays the possible commands of a story, up to the first wrong value.
-    fn play(lab: &Lab, rules: &'static Rules, story: &Story) -> Option<Self> {
-        let place = Place::of_story(story.nodes, story.options());
-        let read = |commands: &str| Script::parse(&written(&place.header(), "", commands)).ok();
-        let possible = read(&story.commands)?.corrected(place.world(rules));
-        let mut script = read(&possible.texts().1.split_last()?.1.join("\n"))?; // without the final `stabilize`
-        let (replayed, mut faults) = record(None, || script.replay(place.world(rules), &mut ()));
+    /// Plays those commands of `scenario` that are possible with `rules`. If the run violates an invariant, it is cut
+    /// off there. Returns `None` if the run shows nothing wrong.
+    fn play(lab: &Lab, rules: &'static Rules, scenario: &Scenario) -> Option<Self> {
+        let cluster = ClusterSpec::for_scenario(scenario.nodes, scenario.options());
+        let parse = |commands: &str| Script::parse(&script_text(&cluster.header(), "", commands)).ok();
+        let runnable = parse(&scenario.commands)?.corrected(cluster.world(rules));
+        let mut script = parse(&runnable.texts().1.split_last()?.1.join("\n"))?; // without the final `stabilize`
+
+        let (replayed, mut faults) = record_faults(None, || script.replay(cluster.world(rules), &mut ()));
         let Replayed { world, violated, .. } = replayed.ok()?;
-        let worst = violated.into_iter().min_by_key(|(invariant, _)| *invariant != lab.breaks);
-        match (worst, story.end) {
+        let worst_violation = violated.into_iter().min_by_key(|(invariant, _)| *invariant != lab.target_invariant);
+        match (worst_violation, scenario.ending) {
             (Some((_, line)), _) => script = script.before(line + 1),
-            (None, End::Stall(_)) if world.history().learned().is_empty() => {}
-            (None, End::Call(_)) => {}
-            (None, End::Stall(_) | End::Violation) => return None,
+            (None, Ending::Stall(_)) if world.history().learned().is_empty() => {}
+            (None, Ending::IncorrectCall(_)) => {}
+            (None, Ending::Stall(_) | Ending::Violation) => return None,
         }
-        let (commands, invariant) = (script.texts().1.join("\n") + "\n", worst.map(|(invariant, _)| invariant));
-        Some(Self { place, commands, invariant, fault: faults.pop()?, end: story.end })
+
+        let commands = script.texts().1.join("\n") + "\n";
+        let invariant = worst_violation.map(|(invariant, _)| invariant);
+        Some(Self { cluster, commands, invariant, fault: faults.pop()?, ending: scenario.ending })
     }
 
-    fn shown(self, lab: &Lab, rules: &'static Rules) -> Option<Shown> {
-        let Self { place, commands, invariant, fault, end } = self;
+    fn render(self, lab: &Lab, rules: &'static Rules) -> Option<Shown> {
+        let Self { cluster, commands, invariant, fault, ending } = self;
         if let Some(invariant) = invariant {
-            return Some(explained(lab, rules, &Broken { place, invariant, commands }));
+            return Some(explain(lab, rules, &Counterexample { cluster, invariant, commands }));
         }
-        let (End::Stall(consequence) | End::Call(consequence)) = end else { return None };
-        let shown = Shown::new(lab, rules, (place, &commands), None, Some(fault));
+
+        let (Ending::Stall(consequence) | Ending::IncorrectCall(consequence)) = ending else { return None };
+        let shown = Shown::new(lab, rules, (cluster, &commands), None, Some(fault));
         Some(Shown { consequence: consequence.to_owned(), ..shown })
     }
 }
 
-/// The run that violates an invariant, with the mistake that it shows.
-fn explained(lab: &Lab, rules: &'static Rules, Broken { place, invariant, commands }: &Broken) -> Shown {
-    // A vote that waits for a sync at the end of the run counts too.
-    let synced = written(&place.header(), "", &format!("{commands}sync\n"));
-    let cause = cause(|| replay(*place, rules, &synced, *invariant).is_some());
-    Shown::new(lab, rules, (*place, commands), Some(*invariant), cause)
+/// Finds the fault that causes a counterexample, and renders the run for the student.
+fn explain(
+    lab: &Lab,
+    rules: &'static Rules,
+    Counterexample { cluster, invariant, commands }: &Counterexample,
+) -> Shown {
+    // Add a final sync, so that a vote that is still waiting for one counts too.
+    let synced_script = script_text(&cluster.header(), "", &format!("{commands}sync\n"));
+    let fault = find_root_cause(|| replay_stored_run(*cluster, rules, &synced_script, *invariant).is_some());
+    Shown::new(lab, rules, (*cluster, commands), Some(*invariant), fault)
 }
 
-/// Searches for a shortest run that violates the invariant of the lab. If the search finds none, but another
-/// invariant fails, returns the run for that one. Also returns the number of states.
-fn shortest(lab: &Lab, rules: &'static Rules, most: usize) -> (Option<Broken>, usize) {
-    // The stored run of a mutant is a shortest one. So it is also a shortest one for a rule that always gives the same
-    // answers.
-    let own = lab.ask(rules).answers;
-    let twin = lab.wrong.iter().find(|version| lab.ask(&version.rules).answers == own);
-    let known = |place: &Place| replay(*place, rules, twin?.mistake.script, lab.breaks);
-    if let Some(known) = lab.places.iter().find_map(known) {
-        return (Some(known), 0);
+/// Searches for a shortest run that violates the lab's target invariant, and falls back on a run that violates another
+/// invariant. Also returns the number of states explored.
+fn find_best_counterexample(lab: &Lab, rules: &'static Rules, max_states: usize) -> (Option<Counterexample>, usize) {
+    // A mutant's stored run is a shortest one, so it is also a shortest one for any equivalent rule.
+    let hashes = lab.run_cases(rules).outcome_hashes;
+    let equivalent_version = lab.wrong.iter().find(|version| lab.run_cases(&version.rules).outcome_hashes == hashes);
+    let replay_mutant_run = |cluster: &ClusterSpec| {
+        replay_stored_run(*cluster, rules, equivalent_version?.mistake.script, lab.target_invariant)
+    };
+    if let Some(counterexample) = lab.clusters.iter().find_map(replay_mutant_run) {
+        return (Some(counterexample), 0);
     }
-    let run = |(place, invariant, run): &(Place, Invariant, &str)| replay(*place, rules, run, *invariant);
-    let known = || lab.known.iter().find_map(run);
-    let (mut sign, mut states, mut left) = (None, 0, lab.places);
-    for &place in lab.places {
-        let (broken, searched) = search(place, rules, &Invariant::ALL, most);
-        (sign, states) = (broken, states + searched);
-        if sign.is_some() {
+
+    let try_stored_runs = || {
+        lab.stored_runs.iter().find_map(|(cluster, invariant, run)| replay_stored_run(*cluster, rules, run, *invariant))
+    };
+
+    // Search the clusters in order, until one of them violates any invariant.
+    let mut symptom = None;
+    let mut states = 0;
+    let mut remaining_clusters = lab.clusters;
+    for &cluster in lab.clusters {
+        let (counterexample, explored) = find_counterexample(cluster, rules, &Invariant::ALL, max_states);
+        symptom = counterexample;
+        states += explored;
+        if symptom.is_some() {
             break;
         }
-        // Only the first cluster is quick to search, and these runs are quick to try.
-        if let Some(known) = known().filter(|_| left.len() == lab.places.len()) {
-            return (Some(known), states);
+
+        // Only the first cluster is fast to search, so try the stored runs before moving on to the others.
+        let is_first_cluster = remaining_clusters.len() == lab.clusters.len();
+        if let Some(counterexample) = try_stored_runs().filter(|_| is_first_cluster) {
+            return (Some(counterexample), states);
         }
-        left = &left[1..];
+        remaining_clusters = &remaining_clusters[1..];
     }
-    if sign.as_ref().is_some_and(|sign| sign.invariant == DurableBeforeVote) {
-        // A mistake with the disk has no consequence without a crash. But the rule can have another mistake too.
-        let (other, _) = search(lab.places[0], rules, &[lab.breaks], most);
-        if let Some(run) = other.or_else(known) {
-            return (Some(run), states);
+
+    if symptom.as_ref().is_some_and(|symptom| symptom.invariant == DurableBeforeVote) {
+        // A durability bug does no harm without a crash, but the rule may have a second bug that does.
+        let (second_bug, _) = find_counterexample(lab.clusters[0], rules, &[lab.target_invariant], max_states);
+        if let Some(counterexample) = second_bug.or_else(try_stored_runs) {
+            return (Some(counterexample), states);
         }
     }
-    if sign.as_ref().is_none_or(|sign| sign.invariant == lab.breaks) {
-        return (sign, states);
+    if symptom.as_ref().is_none_or(|symptom| symptom.invariant == lab.target_invariant) {
+        return (symptom, states);
     }
-    // The earlier clusters have no run that violates an invariant.
-    let broken = left.iter().find_map(|place| search(*place, rules, &[lab.breaks], most).0);
-    (broken.or(sign), states)
+
+    // Search again for the target invariant alone, skipping the clusters in which no invariant was violated.
+    let counterexample = remaining_clusters
+        .iter()
+        .find_map(|cluster| find_counterexample(*cluster, rules, &[lab.target_invariant], max_states).0);
+    (counterexample.or(symptom), states)
 }
 
-/// The number of times that a rule with different answers can repeat a run.
-const ATTEMPTS: usize = 20;
-/// The consequence of different answers in the same state.
-pub(crate) const RANDOM: &str = "Your function doesn't always give the same result for the same input, so its runs \
-                                 can't be replayed. One possible cause is iterating over a `HashMap`, whose order is \
-                                 random.";
-/// The consequence of a mistake whose case no run reaches.
-const NO_RUN: &str = "None of the grader's runs reaches this state, so there is no failing run to show. Your function \
-                      must also handle ballots and messages that don't occur in those runs.";
+/// How many chances a nondeterministic rule gets to reproduce the run of a known bug.
+const MAX_REPLAY_ATTEMPTS: usize = 20;
+/// The consequence reported for a rule that returns different results for the same input.
+pub(crate) const NONDETERMINISM_MESSAGE: &str = "Your function doesn't always give the same result for the same input, \
+                                                 so its runs can't be replayed. One possible cause is iterating over a \
+                                                 `HashMap`, whose order is random.";
+/// The consequence reported for a failed test case that no run reaches.
+const NO_RUN_MESSAGE: &str = "None of the grader's runs reaches this state, so there is no failing run to show. Your \
+                              function must also handle ballots and messages that don't occur in those runs.";

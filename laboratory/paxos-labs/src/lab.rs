@@ -1,58 +1,63 @@
-//! The labs: for each, the clusters that are searched, and the known wrong versions of its rule.
+//! The table of labs 1 to 5. Each entry lists the lab's solution, the known wrong versions of its rule, and the
+//! clusters to search.
 
 use paxos_mistakes::Mistake;
 use paxos_sim::Invariant::{self, Agreement, OneValuePerBallot, OnlyChosenIsLearned};
 
-use crate::{Rules, answers, choose, count, notes::Cases, promise, search::Place, sequences, vote};
+use crate::{Rules, answers, choose, count, diagnostics::CaseResults, node_cases, promise, search::ClusterSpec, vote};
 
-/// A lab, as the judge knows it.
+/// Everything that the grader needs to know about a lab.
 #[derive(Debug)]
 pub struct Lab {
-    /// The name in commands, such as `promise`.
+    /// The lab's name on the command line, such as `promise`.
     pub name: &'static str,
-    /// The rules of a node with the solution of this lab.
+    /// The node's rules, with this lab's solution plugged in.
     pub solution: Rules,
     /// The known wrong versions of the rule.
     pub wrong: &'static [Version],
-    /// Calls the rule in every small state.
-    pub(crate) cases: fn(&'static Rules, &mut Cases),
-    /// The clusters that are searched, in this order.
-    pub(crate) places: &'static [Place],
-    /// The invariant that the mistakes of this lab violate in the end. Others can fail earlier in a run.
-    pub(crate) breaks: Invariant,
-    /// Runs that show mistakes which only a long search finds, each with its cluster and the invariant that it
+    /// Runs the lab's test cases.
+    pub(crate) test_cases: fn(&'static Rules, &mut CaseResults),
+    /// The clusters to search, in order.
+    pub(crate) clusters: &'static [ClusterSpec],
+    /// The invariant that this lab's bugs eventually violate. Other invariants may fail earlier in a run.
+    pub(crate) target_invariant: Invariant,
+    /// Scripts that expose bugs that only a long search would find, each with its cluster and the invariant that it
     /// violates.
-    pub(crate) known: &'static [(Place, Invariant, &'static str)],
+    pub(crate) stored_runs: &'static [(ClusterSpec, Invariant, &'static str)],
 }
 
 impl Lab {
-    /// The number of states after which a search for the mistake of a student ends.
+    /// The maximum number of states that each search explores when grading a student's answer.
     pub const STATES: usize = 300_000;
 
-    /// Calls the rule of this lab in every small state.
-    pub(crate) fn ask(&self, rules: &'static Rules) -> Cases {
-        let mut cases = Cases::default();
-        (self.cases)(rules, &mut cases);
-        crate::notes::on_case(String::new);
-        cases
+    /// Runs this lab's test cases against `rules`.
+    pub(crate) fn run_cases(&self, rules: &'static Rules) -> CaseResults {
+        let mut results = CaseResults::default();
+        (self.test_cases)(rules, &mut results);
+        // Clear the current case, so that a later panic or hang isn't blamed on it.
+        crate::diagnostics::set_current_case(String::new);
+        results
     }
 }
 
-/// A known wrong version of a rule.
+/// A version of a rule that has a known bug.
 #[derive(Debug)]
 pub struct Version {
-    /// The mistake. The mutant with the same name makes it too.
+    /// The bug, which the mutant of the same name also has.
     pub mistake: Mistake,
-    /// The rules of a node with this mistake.
+    /// The node's rules, with this version plugged in.
     pub rules: Rules,
-    /// Whether the mutant behaves in the same way. Some mutants also break the same rule in another role.
+    /// Whether the mutant behaves exactly like this version. Some mutants also break the same rule in another role.
     pub is_same: bool,
-    /// What the rule does, if the sentence about a wrong call does not show it. It can be empty.
+    /// A diagnosis such as "it took the most frequent value", for a bug that isn't obvious from the description of a
+    /// single call. Empty otherwise.
     pub does: &'static str,
 }
 
 const CORRECT: Rules = Rules::CORRECT;
 
+/// Creates a [`Version`] from the bug's name, [`Version::is_same`], the rule to replace, and optionally
+/// [`Version::does`].
 macro_rules! version {
     ($name:ident, $is_same:literal, $rule:ident: $function:path $(, $does:literal)?) => {
         Version {
@@ -64,7 +69,7 @@ macro_rules! version {
     };
 }
 
-/// All labs, in order.
+/// Labs 1 to 5, in order.
 pub static LABS: &[Lab] = &[
     Lab {
         name: "promise",
@@ -73,10 +78,10 @@ pub static LABS: &[Lab] = &[
             version!(A1, true, prepare: answers::promise_a1::prepare),
             version!(M4, true, prepare: answers::promise_m4::prepare),
         ],
-        cases: |rules, cases| promise::cases(rules.prepare, cases),
-        places: &[Place::TWO, Place::RETRY],
-        breaks: Agreement,
-        known: &[],
+        test_cases: |rules, results| promise::run_cases(rules.prepare, results),
+        clusters: &[ClusterSpec::TWO_PROPOSERS, ClusterSpec::WITH_RETRY],
+        target_invariant: Agreement,
+        stored_runs: &[],
     },
     Lab {
         name: "vote",
@@ -86,12 +91,12 @@ pub static LABS: &[Lab] = &[
             version!(M2, true, accept: answers::vote_m2::accept),
             version!(M1, false, accept: answers::vote_m1::accept),
         ],
-        cases: |rules, cases| vote::cases(rules.accept, cases),
-        places: &[Place::TWO, Place::RETRY, Place::CRASH],
-        breaks: Agreement,
-        known: &[
-            (Place::CRASH, Agreement, include_str!("../labs/2-vote/lost_vote.script")),
-            (Place::CRASH, Agreement, include_str!("../labs/2-vote/refused_vote.script")),
+        test_cases: |rules, results| vote::run_cases(rules.accept, results),
+        clusters: &[ClusterSpec::TWO_PROPOSERS, ClusterSpec::WITH_RETRY, ClusterSpec::WITH_CRASH],
+        target_invariant: Agreement,
+        stored_runs: &[
+            (ClusterSpec::WITH_CRASH, Agreement, include_str!("../labs/2-vote/lost_vote.script")),
+            (ClusterSpec::WITH_CRASH, Agreement, include_str!("../labs/2-vote/refused_vote.script")),
         ],
     },
     Lab {
@@ -103,13 +108,13 @@ pub static LABS: &[Lab] = &[
             version!(M3c, true, choose: answers::choose_m3c::choose, "it took the value that was reported last"),
             version!(M3d, true, choose: answers::choose_m3d::choose, "it took the value of the lowest ballot"),
         ],
-        cases: |rules, cases| choose::cases(rules.choose, cases),
-        places: &[Place::TWO, Place::RETRY],
-        breaks: Agreement,
-        known: &[
-            (Place::RETRY, Agreement, paxos_mistakes::M3d.script),
-            (Place::RETRY, Agreement, include_str!("../labs/3-choose/own_vote.script")),
-            (Place::FIVE, Agreement, include_str!("../labs/3-choose/outnumbered.script")),
+        test_cases: |rules, results| choose::run_cases(rules.choose, results),
+        clusters: &[ClusterSpec::TWO_PROPOSERS, ClusterSpec::WITH_RETRY],
+        target_invariant: Agreement,
+        stored_runs: &[
+            (ClusterSpec::WITH_RETRY, Agreement, paxos_mistakes::M3d.script),
+            (ClusterSpec::WITH_RETRY, Agreement, include_str!("../labs/3-choose/own_vote.script")),
+            (ClusterSpec::FIVE_NODES, Agreement, include_str!("../labs/3-choose/outnumbered.script")),
         ],
     },
     Lab {
@@ -122,22 +127,35 @@ pub static LABS: &[Lab] = &[
             version!(M10, false, count: answers::count_m10::count, "it took half the nodes, rounded down, as enough"),
             version!(M10b, false, count: answers::count_m10b::count),
         ],
-        cases: |rules, cases| count::cases(rules.count, cases),
-        places: &[Place::TWO, Place::FOUR, Place::TWICE, Place::RETRY],
-        breaks: OnlyChosenIsLearned,
-        known: &[],
+        test_cases: |rules, results| count::run_cases(rules.count, results),
+        clusters: &[
+            ClusterSpec::TWO_PROPOSERS,
+            ClusterSpec::FOUR_NODES,
+            ClusterSpec::WITH_DUPLICATE,
+            ClusterSpec::WITH_RETRY,
+        ],
+        target_invariant: OnlyChosenIsLearned,
+        stored_runs: &[],
     },
     Lab {
         name: "decide",
         solution: Rules { step: answers::decide::step, replay: answers::decide::replay, ..CORRECT },
         wrong: &[version!(M6b, false, replay: answers::decide_m6b::replay)],
-        cases: sequences::cases,
-        places: &[Place::TWO, Place::RETRY, Place::CRASH],
-        breaks: Agreement,
-        known: &[
-            (Place::AGAIN, OneValuePerBallot, include_str!("../labs/5-decide/reused_ballot.script")),
-            (Place::AGAIN, OneValuePerBallot, include_str!("../labs/5-decide/old_promises.script")),
-            (Place::CRASH, Agreement, include_str!("../labs/5-decide/lost_vote.script")),
+        test_cases: node_cases::run_cases,
+        clusters: &[ClusterSpec::TWO_PROPOSERS, ClusterSpec::WITH_RETRY, ClusterSpec::WITH_CRASH],
+        target_invariant: Agreement,
+        stored_runs: &[
+            (
+                ClusterSpec::ONE_PROPOSER_WITH_CRASH,
+                OneValuePerBallot,
+                include_str!("../labs/5-decide/reused_ballot.script"),
+            ),
+            (
+                ClusterSpec::ONE_PROPOSER_WITH_CRASH,
+                OneValuePerBallot,
+                include_str!("../labs/5-decide/old_promises.script"),
+            ),
+            (ClusterSpec::WITH_CRASH, Agreement, include_str!("../labs/5-decide/lost_vote.script")),
         ],
     },
 ];

@@ -3,7 +3,8 @@
 //! In a lab, a student writes one rule of Paxos as a plain function. This crate runs that function inside a compact
 //! Basic Paxos node whose other rules are all correct, and grades it in three steps:
 //!
-//! 1. **Test cases.** The rule is called in more than a thousand small states, and in the large ones from `far.rs`.
+//! 1. **Test cases.** The rule is called in more than a thousand small states, and in the large ones from
+//!    `large_cases.rs`.
 //! 2. **Search.** The model checker explores small clusters, looking for a shortest run that violates an invariant.
 //! 3. **Progress.** After every short prefix of a run, the cluster must still be able to choose a value.
 //!
@@ -17,10 +18,10 @@
 //! 3. `node.rs` implements the node, and `roles.rs` implements its roles.
 //! 4. `lab.rs` lists the labs, each with its wrong versions and the clusters to search.
 //! 5. `judge.rs` grades a rule using the searches in `search.rs` and `progress.rs`. In lab 5 the student writes a
-//!    complete node, which `suite.rs` tests as well. If the only failure is a test case, `story.rs` turns that case
+//!    complete node, which `suite.rs` tests as well. If the only failure is a test case, `scenario.rs` turns that case
 //!    into a run.
-//! 6. `notes.rs` identifies the mistake that explains a run. `run.rs` formats the run for the student and for the
-//!    `paxos play` page, and `screen.rs` keeps the verdict short.
+//! 6. `diagnostics.rs` identifies the mistake that explains a run. `render.rs` formats the run for the student and for
+//!    the `paxos play` page, and `screen.rs` keeps the verdict short.
 //! 7. `student.rs` is the program that the student runs. `panics.rs` handles a rule that panics, and `page.rs` shows
 //!    the rule in the browser.
 //!
@@ -29,7 +30,7 @@
 //!
 //! The `labs` folder contains the files that students see, which `cargo paxos lab` copies for them.
 
-// The answers in the folder `labs` use this crate by its name.
+// Lets the files in `labs` import this crate by name, as a student's answer does.
 extern crate self as paxos_labs;
 
 pub mod choose;
@@ -41,25 +42,25 @@ pub mod vote;
 #[expect(unreachable_pub, reason = "students write `pub` too, because the program of a student needs their function")]
 mod answers;
 mod catch;
-mod far;
+mod config;
+mod diagnostics;
 mod judge;
 mod lab;
+mod large_cases;
 #[cfg(feature = "log")]
 mod log;
 mod node;
-mod notes;
+mod node_cases;
 #[cfg(feature = "page")]
 mod page;
 mod panics;
 mod progress;
+mod render;
 mod roles;
 mod rules;
-mod run;
+mod scenario;
 mod screen;
 mod search;
-mod sequences;
-mod site;
-mod story;
 mod student;
 #[cfg(feature = "suite")]
 mod suite;
@@ -70,8 +71,8 @@ pub use judge::{Verdict, judge};
 pub use lab::{LABS, Lab, Version};
 #[cfg(feature = "log")]
 pub use log::judge_log;
+pub use render::Shown;
 pub use rules::Rules;
-pub use run::Shown;
 #[cfg(feature = "log")]
 pub use student::run_log;
 pub use student::{run, run_tests};

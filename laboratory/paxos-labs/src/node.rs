@@ -1,53 +1,57 @@
-//! A compact node of Basic Paxos whose rules are plain functions. It sends the same messages as `paxos-basic`.
+//! A compact Basic Paxos node whose rules are plain functions, so that a student's rule can be plugged in. It sends the
+//! same messages as `paxos-basic`.
 
 use paxos_messages::{Fact, Memory, Observed, Phase};
 use paxos_process::{NodeId, NodeSet, Process};
 
 use crate::{
     Rules,
-    decide::{Done, Effects, Event, Message, Output, Parts, Record, Request, Timer, faults, happening},
-    notes::{IfPanics, calls, is_recorded, judged, on_call, unrecorded},
+    config::{Constant, NodeConfig, Options},
+    decide::{Effects, Event, Message, Outcome, Output, Parts, Record, Request, Timer, describe_event, find_faults},
+    diagnostics::{PanicGuard, check_outcome, is_recording, note_rule_call, take_role_calls, without_recording},
     roles::{Acceptor, Learner, Proposer},
-    site::{Options, Rule, Site},
 };
 
-/// A node of Basic Paxos.
+/// A Basic Paxos node with replaceable rules.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Node {
     id: NodeId,
-    rules: Rule<&'static Rules>,
+    rules: Constant<&'static Rules>,
     parts: Parts,
 }
 
 impl Node {
-    /// Creates node `id` of a cluster with these rules. The quorums are majorities.
+    /// Creates node `id` in a cluster of `nodes` nodes with majority quorums.
     pub(crate) fn new(rules: &'static Rules, id: NodeId, nodes: u8, options: Options) -> Self {
-        let site = Site { id, members: NodeSet::first(nodes), options: Rule(options) };
+        let config = NodeConfig { id, members: NodeSet::first(nodes), options: Constant(options) };
         let parts = Parts {
-            proposer: Proposer::new(site, rules.choose),
-            acceptor: Acceptor::new(site, rules.prepare, rules.accept),
-            learner: Learner::new(site, rules.count),
+            proposer: Proposer::new(config, rules.choose),
+            acceptor: Acceptor::new(config, rules.prepare, rules.accept),
+            learner: Learner::new(config, rules.count),
         };
-        Self { id, rules: Rule(rules), parts }
+        Self { id, rules: Constant(rules), parts }
     }
 
-    /// The value that this node has learned.
+    /// Returns the value that this node has learned, if any.
     pub(crate) const fn learned(&self) -> Option<char> {
         self.parts.learner.learned()
     }
 
-    /// Handles what has happened, and records a mistake. Returns the effects.
-    fn judged(&mut self, what: &str, handle: impl Fn(&Rules, &mut Parts, &mut Effects)) -> Effects {
+    /// Runs `handle` with both this node's rules and the correct ones, and records any difference as a fault.
+    /// `event_text` describes what is being handled. Returns the effects.
+    fn handle_and_check(&mut self, event_text: &str, handle: impl Fn(&Rules, &mut Parts, &mut Effects)) -> Effects {
         let before = self.parts.clone();
-        let done = |rules: &Rules| {
-            let (mut parts, mut out) = (before.clone(), Effects::new());
-            calls();
+        let outcome_with = |rules: &Rules| {
+            let mut parts = before.clone();
+            let mut out = Effects::new();
+            take_role_calls(); // discard the calls from earlier steps
             handle(rules, &mut parts, &mut out);
-            Done { parts, out, calls: calls() }
+            Outcome { parts, out, calls: take_role_calls() }
         };
-        let right = unrecorded(|| done(&Rules::CORRECT));
-        let faults = |done: &Done| faults(what, &before, done, &right);
-        let Done { parts, out, .. } = judged(done(self.rules.0), || right.clone(), faults);
+
+        let expected = without_recording(|| outcome_with(&Rules::CORRECT));
+        let compare = |actual: &Outcome| find_faults(event_text, &before, actual, &expected);
+        let Outcome { parts, out, .. } = check_outcome(outcome_with(self.rules.0), || expected.clone(), compare);
         self.parts = parts;
         out
     }
@@ -61,23 +65,27 @@ impl Process for Node {
     type Output = Output<char>;
 
     fn step(&mut self, event: Event, out: &mut Effects) {
-        on_call();
-        let (id, same) = (self.id, event.clone());
-        let _panics = IfPanics(move || happening(id, &same));
-        if !is_recorded() {
+        note_rule_call();
+        let id = self.id;
+        let event_copy = event.clone();
+        let _panic_guard = PanicGuard(move || describe_event(id, &event_copy));
+
+        if !is_recording() {
             return (self.rules.0.step)(&mut self.parts, event, out);
         }
+
         let step = |rules: &Rules, parts: &mut Parts, out: &mut Effects| (rules.step)(parts, event.clone(), out);
-        append(out, self.judged(&happening(id, &event), step));
+        append_effects(out, self.handle_and_check(&describe_event(id, &event), step));
     }
 
     fn replay(&mut self, record: Record) {
-        on_call();
-        if !is_recorded() {
+        note_rule_call();
+        if !is_recording() {
             return (self.rules.0.replay)(&mut self.parts, record);
         }
-        let what = format!("{} restarted with `{record}` on its disk", self.id);
-        self.judged(&what, |rules, parts, _| (rules.replay)(parts, record.clone()));
+
+        let event_text = format!("{} restarted with `{record}` on its disk", self.id);
+        self.handle_and_check(&event_text, |rules, parts, _| (rules.replay)(parts, record.clone()));
     }
 
     fn checkpoint(&self) -> Vec<Record> {
@@ -85,13 +93,13 @@ impl Process for Node {
     }
 }
 
-/// Adds the effects of one step to those of earlier steps.
-fn append(out: &mut Effects, mut own: Effects) {
-    out.sends.append(&mut own.sends);
-    out.records.append(&mut own.records);
-    out.sends_after_sync.append(&mut own.sends_after_sync);
-    out.timers.append(&mut own.timers);
-    out.outputs.append(&mut own.outputs);
+/// Appends the effects of one step to those already in `out`.
+fn append_effects(out: &mut Effects, mut effects: Effects) {
+    out.sends.append(&mut effects.sends);
+    out.records.append(&mut effects.records);
+    out.sends_after_sync.append(&mut effects.sends_after_sync);
+    out.timers.append(&mut effects.timers);
+    out.outputs.append(&mut effects.outputs);
 }
 
 impl Observed for Node {

@@ -1,37 +1,44 @@
-//! The verdict about a rule that panics or never returns.
+//! Builds the verdict for a rule that panics or never returns.
 
 use std::{panic, sync::Mutex};
 
 use crate::{
     Verdict,
-    judge::happens,
-    notes::{Case, PANICKED, lock},
+    diagnostics::{CurrentCase, PANIC_CONTEXT, lock},
+    judge::describe_trigger,
 };
 
-/// Keeps the message of the first panic, and prints none.
-pub(crate) fn listen() {
-    panic::set_hook(Box::new(|about| {
-        let place = about.location().map_or_else(String::new, |at| {
-            let is_foreign = at.file().contains("laboratory") || at.file().starts_with("/rustc/");
-            let file = if is_foreign { format!(" of {}", at.file()) } else { String::new() };
-            format!(" at line {}{file}", at.line())
+/// Installs a panic hook that prints nothing and saves the first panic's message for [`panic_verdict`].
+pub(crate) fn install_panic_hook() {
+    panic::set_hook(Box::new(|info| {
+        let location = info.location().map_or_else(String::new, |location| {
+            // Name the file only if it isn't the student's own.
+            let is_other_file = location.file().contains("laboratory") || location.file().starts_with("/rustc/");
+            let file = if is_other_file { format!(" of {}", location.file()) } else { String::new() };
+            format!(" at line {}{file}", location.line())
         });
-        let text = about.payload_as_str().unwrap_or("no message");
-        lock(&PANIC).get_or_insert_with(|| format!("with the message `{text}`{place}"));
+        let message = info.payload_as_str().unwrap_or("no message");
+        lock(&FIRST_PANIC).get_or_insert_with(|| format!("with the message `{message}`{location}"));
     }));
 }
 
-static PANIC: Mutex<Option<String>> = Mutex::new(None);
+/// The message and location of the first panic, phrased to follow "your function panicked".
+static FIRST_PANIC: Mutex<Option<String>> = Mutex::new(None);
 
-/// The verdict about a call that has no end. `case` is the one that is judged.
-pub(crate) fn without_run(mistake: String, case: &Case) -> Verdict {
-    let in_run = || lock(&PANICKED).take().map(|handled| format!("This happened when {handled}."));
-    let state = Some(case.text()).filter(|state| !state.is_empty()).map(|state| happens(&state));
-    Verdict::without_run(&mistake, &state.or_else(in_run).unwrap_or_default())
+/// Returns the verdict for a call that didn't return. It describes the current test `case` or, if there is none, the
+/// event that caused a panic.
+pub(crate) fn unfinished_call_verdict(mistake: String, case: &CurrentCase) -> Verdict {
+    let input = case.description();
+    let context = if input.is_empty() {
+        lock(&PANIC_CONTEXT).take().map(|event| format!("This happened when {event}.")).unwrap_or_default()
+    } else {
+        describe_trigger(&input)
+    };
+    Verdict::without_run(&mistake, &context)
 }
 
-/// The verdict about a rule that has panicked.
-pub(crate) fn panicked(case: &Case) -> Verdict {
-    let said = lock(&PANIC).take().unwrap_or_default();
-    without_run(format!("your function panicked {said}").trim_end().to_owned(), case)
+/// Returns the verdict for a rule that has panicked.
+pub(crate) fn panic_verdict(case: &CurrentCase) -> Verdict {
+    let details = lock(&FIRST_PANIC).take().unwrap_or_default();
+    unfinished_call_verdict(format!("your function panicked {details}").trim_end().to_owned(), case)
 }

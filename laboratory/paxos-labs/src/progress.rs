@@ -1,4 +1,5 @@
-//! The check that a rule does not stop progress. A rule that refuses everything violates no invariant.
+//! Checks that a student's rule lets the cluster make progress. The invariants alone aren't enough, because a rule that
+//! refuses everything never violates one.
 
 use paxos_process::{NodeId, NodeSet};
 use paxos_sim::{Bounds, Choice, Happening, Script, Watch, World};
@@ -7,159 +8,203 @@ use crate::{
     Rules,
     decide::{Message, Request, Timer},
     node::Node,
-    run::{chosen, written},
-    search::{Place, commands},
+    render::{chosen_votes, script_text},
+    search::{ClusterSpec, path_to_commands},
 };
 
-/// A run without progress.
+/// A run in which the cluster fails to make progress.
 #[derive(Clone, Debug)]
-pub(crate) struct Stuck {
-    /// The commands of the run, as a script contains them.
+pub(crate) struct StuckRun {
+    /// The script commands to show to the student.
     pub(crate) commands: String,
-    /// What is wrong at the end, in a sentence.
+    /// A sentence that says what is wrong at the end of the run.
     pub(crate) consequence: String,
-    /// The commands that the judge replays: with retries that were not possible, and with a `stabilize` that has no
-    /// end.
-    whole: String,
-    /// Whether a run ends like this one.
-    ends: Ends,
+    /// The commands that the grader replays. Unlike `commands`, they can include impossible retries and a `stabilize`
+    /// that never finishes.
+    full_commands: String,
+    /// Recognises this kind of failure at the end of a replay.
+    is_stuck: EndCondition,
 }
 
-/// Looks at the nodes at the end of a run, and at the nodes whose clients still wait for an answer.
-type Ends = fn(&World<Node>, NodeSet) -> bool;
+/// A test for failure at the end of a run. It is given the final world and the nodes whose clients are still waiting
+/// for a response.
+type EndCondition = fn(&World<Node>, NodeSet) -> bool;
 
-impl Stuck {
-    /// Replays `run`, and returns it if it ends like this.
-    fn find(place: Place, rules: &'static Rules, run: &str, ends: Ends, consequence: &str) -> Option<Self> {
-        let (commands, world, waiting) = end(place, rules, run)?;
-        let (whole, consequence) = (run.to_owned(), consequence.to_owned());
-        ends(&world, waiting).then_some(Self { commands, consequence, whole, ends })
+impl StuckRun {
+    /// Replays `run` and returns it if `is_stuck` holds at the end.
+    fn find(
+        cluster: ClusterSpec,
+        rules: &'static Rules,
+        run: &str,
+        is_stuck: EndCondition,
+        consequence: &str,
+    ) -> Option<Self> {
+        let (commands, world, waiting) = replay_to_end(cluster, rules, run)?;
+        if !is_stuck(&world, waiting) {
+            return None;
+        }
+        Some(Self { commands, consequence: consequence.to_owned(), full_commands: run.to_owned(), is_stuck })
     }
 
-    /// The same as [`find`](Self::find) for a run with several attempts, of which the later ones can repeat the
-    /// failure.
-    fn repeated(place: Place, rules: &'static Rules, run: &str, ends: Ends, consequence: &str) -> Option<Self> {
-        let first = Self::find(place, rules, first_attempts(place, run), ends, consequence);
-        first.or_else(|| Self::find(place, rules, run, ends, consequence))
+    /// Like [`find`](Self::find), for a run with several attempts. The later attempts are left out if they only repeat
+    /// the failure.
+    fn find_trimmed(
+        cluster: ClusterSpec,
+        rules: &'static Rules,
+        run: &str,
+        is_stuck: EndCondition,
+        consequence: &str,
+    ) -> Option<Self> {
+        let trimmed = Self::find(cluster, rules, trim_extra_attempts(cluster, run), is_stuck, consequence);
+        trimmed.or_else(|| Self::find(cluster, rules, run, is_stuck, consequence))
     }
 
-    /// Whether the same commands still have this consequence.
-    pub(crate) fn happens(&self, place: Place, rules: &'static Rules) -> bool {
-        end(place, rules, &self.whole).is_some_and(|(_, world, waiting)| (self.ends)(&world, waiting))
+    /// Whether replaying the run with `rules` still ends in the same failure.
+    pub(crate) fn reproduces(&self, cluster: ClusterSpec, rules: &'static Rules) -> bool {
+        replay_to_end(cluster, rules, &self.full_commands)
+            .is_some_and(|(_, world, waiting)| (self.is_stuck)(&world, waiting))
     }
 }
 
-/// Tries every short beginning of a run. Afterwards all messages arrive, and node 1 can try again. Returns a run with a
-/// shortest beginning after which no value is learned. Then also checks some whole runs.
-pub(crate) fn stuck(place: Place, rules: &'static Rules) -> Option<Stuck> {
-    let bounds = place.bounds();
-    let first = Choice::Request(NodeId(1), Request::Propose('a'));
-    let mut start = place.world(rules);
-    start.apply_within(&bounds, &first, &mut ());
-    let mut level = vec![(start, vec![first])];
-    for _ in 0..DEPTH {
-        let mut next = Vec::new();
-        for (world, path) in level {
-            if let Some((then, ends, consequence)) = undecided(world.clone()) {
-                return Stuck::repeated(place, rules, &(commands(place, rules, &path) + &then), ends, consequence);
+/// Looks for a run that makes no progress.
+///
+/// The search tries every short prefix of a run, shortest first. After the prefix, all messages are delivered and n1
+/// may retry, so some node must learn a value. If every prefix passes, the search tries a run with one node down, and
+/// then the [`COMPLETE_RUNS`].
+pub(crate) fn find_stuck_run(cluster: ClusterSpec, rules: &'static Rules) -> Option<StuckRun> {
+    let bounds = cluster.bounds();
+    let first_request = Choice::Request(NodeId(1), Request::Propose('a'));
+    let mut initial_world = cluster.world(rules);
+    initial_world.apply_within(&bounds, &first_request, &mut ());
+
+    let mut frontier = vec![(initial_world, vec![first_request])];
+    for _ in 0..MAX_PREFIX_CHOICES {
+        let mut next_frontier = Vec::new();
+        for (world, path) in frontier {
+            if let Some((suffix, is_stuck, consequence)) = find_stall(world.clone()) {
+                let run = path_to_commands(cluster, rules, &path) + &suffix;
+                return StuckRun::find_trimmed(cluster, rules, &run, is_stuck, consequence);
             }
+
             let mut choices = Vec::new();
             world.choices(&bounds, &mut choices);
             for choice in choices {
-                let mut after = world.clone();
-                after.apply_within(&bounds, &choice, &mut ());
-                next.push((after, [&path[..], &[choice]].concat()));
+                let mut successor = world.clone();
+                successor.apply_within(&bounds, &choice, &mut ());
+                next_frontier.push((successor, [&path[..], &[choice]].concat()));
             }
         }
-        level = next;
+        frontier = next_frontier;
     }
-    without_one(place, rules)
-        .or_else(|| RUNS.replace('\r', "").split("\n\n").find_map(|run| unfinished(place, rules, run)))
+
+    check_with_one_node_down(cluster, rules).or_else(|| {
+        COMPLETE_RUNS.replace('\r', "").split("\n\n").find_map(|run| check_complete_run(cluster, rules, run))
+    })
 }
 
-/// The part of a run after which correct nodes have learned a value.
-fn first_attempts(place: Place, run: &str) -> &str {
-    let mut ends = run.match_indices(STABILIZE).map(|(begin, line)| begin + line.len());
-    let is_enough = |length: &usize| {
-        let ended = end(place, &Rules::CORRECT, &run[..*length]);
-        ended.is_some_and(|(_, world, waiting)| !is_undecided(&world, waiting))
+/// Cuts `run` off after the first `stabilize` by which correct nodes would have learned a value.
+fn trim_extra_attempts(cluster: ClusterSpec, run: &str) -> &str {
+    let mut cut_points = run.match_indices(STABILIZE).map(|(offset, line)| offset + line.len());
+    let is_long_enough = |length: &usize| {
+        let replayed = replay_to_end(cluster, &Rules::CORRECT, &run[..*length]);
+        replayed.is_some_and(|(_, world, waiting)| !is_undecided(&world, waiting))
     };
-    &run[..ends.find(is_enough).unwrap_or(run.len())]
+    &run[..cut_points.find(is_long_enough).unwrap_or(run.len())]
 }
 
-/// Checks that the other nodes choose a value while n3 is down.
-fn without_one(place: Place, rules: &'static Rules) -> Option<Stuck> {
+/// Checks that the other nodes can learn a value while n3 is down. Returns the run if they can't.
+fn check_with_one_node_down(cluster: ClusterSpec, rules: &'static Rules) -> Option<StuckRun> {
     let choices = [Choice::Crash(NodeId(3)), Choice::Request(NodeId(1), Request::Propose('a'))];
-    let mut world = place.world(rules);
-    choices.iter().for_each(|choice| world.apply(choice, &mut ()));
-    let (then, ends, _) = undecided(world)?;
-    let run = commands(place, rules, &choices) + &then;
-    Stuck::repeated(place, rules, &run, ends, "As a result, no value is learned while a single node is down.")
+    let mut world = cluster.world(rules);
+    for choice in &choices {
+        world.apply(choice, &mut ());
+    }
+
+    let (suffix, is_stuck, _) = find_stall(world)?;
+    let run = path_to_commands(cluster, rules, &choices) + &suffix;
+    StuckRun::find_trimmed(
+        cluster,
+        rules,
+        &run,
+        is_stuck,
+        "As a result, no value is learned while a single node is down.",
+    )
 }
 
-/// Replays a whole run. At its end, all nodes must know the chosen value, each client must have an answer, and no timer
-/// may open another ballot. `text` is a paragraph of [`RUNS`].
-fn unfinished(place: Place, rules: &'static Rules, text: &str) -> Option<Stuck> {
-    let mut lines = text.lines().filter(|line| !line.starts_with('#'));
-    let unlearned = lines.next_back()?;
+/// Replays one `paragraph` of [`COMPLETE_RUNS`], and returns the run if it fails. At the end, every node must know the
+/// chosen value, every client must have a response, and no timer may start another ballot.
+fn check_complete_run(cluster: ClusterSpec, rules: &'static Rules, paragraph: &str) -> Option<StuckRun> {
+    let mut lines = paragraph.lines().filter(|line| !line.starts_with('#'));
+    let not_learned_message = lines.next_back()?;
     let run = &(lines.collect::<Vec<_>>().join("\n") + "\n");
-    let is_unlearned: Ends =
+
+    let has_uninformed_node: EndCondition =
         |world, _| world.setting().quorums.members().iter().any(|node| world.process(node).learned().is_none());
-    let is_unanswered: Ends = |_, waiting| !waiting.is_empty();
-    let is_restless: Ends =
+    let has_waiting_client: EndCondition = |_, waiting| !waiting.is_empty();
+    let has_prepare_in_flight: EndCondition =
         |world, _| world.network().iter().any(|packet| matches!(packet.message, Message::Prepare { .. }));
-    let find = |ends: Ends, consequence| Stuck::find(place, rules, run, ends, consequence);
-    let fire = |node: NodeId| {
+
+    let check = |is_stuck: EndCondition, consequence| StuckRun::find(cluster, rules, run, is_stuck, consequence);
+    let check_timer = |node: NodeId| {
         let consequence = format!("The value is chosen, but {node} still starts another ballot when its timer fires.");
-        Stuck::find(place, rules, &format!("{run}fire {node} Retry\n"), is_restless, &consequence)
+        StuckRun::find(cluster, rules, &format!("{run}fire {node} Retry\n"), has_prepare_in_flight, &consequence)
     };
-    find(is_endless, ENDLESS)
-        .or_else(|| find(is_unlearned, unlearned))
-        .or_else(|| find(is_unanswered, "A value is chosen, but a client never gets a response."))
-        .or_else(|| place.header().quorums.members().iter().find_map(fire))
+
+    check(is_endless, ENDLESS_RUN_MESSAGE)
+        .or_else(|| check(has_uninformed_node, not_learned_message))
+        .or_else(|| check(has_waiting_client, "A value is chosen, but a client never gets a response."))
+        .or_else(|| cluster.header().quorums.members().iter().find_map(check_timer))
 }
 
+/// Whether no node has learned a value.
 fn is_undecided(world: &World<Node>, _: NodeSet) -> bool {
     world.history().learned().is_empty()
 }
 
-/// Whether messages can still arrive, although [`stabilize`] has delivered very many.
+/// Whether messages to running nodes are still in flight, which means that [`stabilize`] gave up.
 fn is_endless(world: &World<Node>, _: NodeSet) -> bool {
     world.network().iter().any(|packet| world.is_up(packet.to))
 }
 
-/// Replays a whole run. If node 1 has nothing to try again, leaves out its retries. Returns the commands, the end, and
-/// the nodes whose clients still wait. Returns `None` if another command is not possible.
-fn end(place: Place, rules: &'static Rules, run: &str) -> Option<(String, World<Node>, NodeSet)> {
+/// Replays `run`, leaving out n1's retries if it has nothing to retry. Returns the commands executed, the final world,
+/// and the nodes whose clients are still waiting. Returns `None` if any other command is impossible.
+fn replay_to_end(cluster: ClusterSpec, rules: &'static Rules, run: &str) -> Option<(String, World<Node>, NodeSet)> {
     [run.to_owned(), run.replace("fire n1 Retry\n", "")].into_iter().find_map(|run| {
-        let (mut commands, mut world, mut waiting) = (String::new(), place.world(rules), NodeSet::EMPTY);
+        let mut commands = String::new();
+        let mut world = cluster.world(rules);
+        let mut waiting = NodeSet::EMPTY;
         let mut watch = |happening: Happening<'_, Node>| match happening {
             Happening::Asked(node, _) => _ = waiting.insert(node),
             Happening::Told(node, _) => waiting = waiting.without(node),
             _ => {}
         };
-        for part in run.split_inclusive(STABILIZE) {
-            let before = part.trim_end_matches(STABILIZE);
-            let script = Script::parse(&written(&place.header(), "", before)).expect("the run can be read");
+
+        for segment in run.split_inclusive(STABILIZE) {
+            let body = segment.trim_end_matches(STABILIZE);
+            let script = Script::parse(&script_text(&cluster.header(), "", body)).expect("the run can be read");
             world = script.replay(world, &mut watch).ok()?.world;
-            if before != part && !stabilize(&mut world, &mut watch) {
-                // The command `stabilize` would have no end. `deliver` delivers only the messages that are in flight.
-                commands = commands + before + "deliver\ndeliver\n";
+
+            if body != segment && !stabilize(&mut world, &mut watch) {
+                // A `stabilize` command would never finish here, so show `deliver` instead, which delivers only the
+                // messages already in flight.
+                commands = commands + body + "deliver\ndeliver\n";
                 break;
             }
-            commands += part;
+            commands += segment;
         }
         Some((commands, world, waiting))
     })
 }
 
-/// Delivers all messages, like the command `stabilize`. Returns false if the nodes send messages again and again.
+/// Delivers all messages, like the `stabilize` command. Returns false if the nodes never stop sending messages.
 fn stabilize(world: &mut World<Node>, watch: &mut impl Watch<Node>) -> bool {
-    let (nothing_else, mut choices) = (Bounds::requests(Vec::new()), Vec::new());
-    for _ in 0..MESSAGES {
+    let bounds = Bounds::requests(Vec::new());
+    let mut choices = Vec::new();
+
+    for _ in 0..MAX_MESSAGES {
         choices.clear();
-        world.choices(&nothing_else, &mut choices);
-        // A node that is down could restart too.
+        world.choices(&bounds, &mut choices);
+        // The choices can also include restarting a crashed node, which mustn't happen here.
         let next = choices.iter().find(|choice| matches!(choice, Choice::Sync(_) | Choice::Deliver(_)));
         let Some(next) = next else { return true };
         world.apply(next, watch);
@@ -167,25 +212,27 @@ fn stabilize(world: &mut World<Node>, watch: &mut impl Watch<Node>) -> bool {
     false
 }
 
-/// Delivers all messages. If no node has learned a value then, node 1 tries again. If no attempt succeeds, returns the
-/// commands, how they end, and the consequence.
-fn undecided(mut world: World<Node>) -> Option<(String, Ends, &'static str)> {
+/// Delivers all messages and lets n1 retry until some node learns a value. If no attempt succeeds, returns the commands
+/// executed, the condition that recognises the failure, and its consequence.
+fn find_stall(mut world: World<Node>) -> Option<(String, EndCondition, &'static str)> {
     let mut commands = String::new();
-    for _ in 0..ATTEMPTS {
-        let has_end = stabilize(&mut world, &mut ());
+    for _ in 0..MAX_ATTEMPTS {
+        let is_quiescent = stabilize(&mut world, &mut ());
         commands += STABILIZE;
         if !world.history().learned().is_empty() {
             return None;
         }
-        if !has_end {
-            return Some((commands, is_endless, ENDLESS));
+        if !is_quiescent {
+            return Some((commands, is_endless, ENDLESS_RUN_MESSAGE));
         }
+
         if world.try_apply(&Choice::Fire(NodeId(1), Timer::Retry), &mut ()).is_err() {
             break;
         }
         commands += "fire n1 Retry\n";
     }
-    let consequence = if chosen(&world).is_empty() {
+
+    let consequence = if chosen_votes(&world).is_empty() {
         "As a result, no value is ever chosen, although all nodes are running and all messages arrive."
     } else {
         "A value is chosen, but no node ever learns it, although all nodes are running and all messages arrive."
@@ -193,14 +240,14 @@ fn undecided(mut world: World<Node>) -> Option<(String, Ends, &'static str)> {
     Some((commands, is_undecided, consequence))
 }
 
-/// Whole runs, each with the consequence if a node does not know the chosen value at the end.
-const RUNS: &str = include_str!("progress.txt");
+/// Scripted runs, separated by blank lines. Each one ends with the consequence to report if a node hasn't learned the
+/// chosen value.
+const COMPLETE_RUNS: &str = include_str!("progress.txt");
 const STABILIZE: &str = "stabilize\n";
-/// The consequence if messages have no end.
-const ENDLESS: &str = "As a result, the nodes never stop sending messages.";
-/// The number of messages after which a run counts as endless. The runs of a correct node have fewer than a hundred.
-const MESSAGES: usize = 300;
-/// The number of choices in the longest beginning.
-const DEPTH: usize = 5;
-/// The number of attempts of node 1. A proposer needs two if another one has opened a higher ballot.
-const ATTEMPTS: usize = 3;
+const ENDLESS_RUN_MESSAGE: &str = "As a result, the nodes never stop sending messages.";
+/// The number of messages after which a run counts as endless. Runs with correct nodes have fewer than a hundred.
+const MAX_MESSAGES: usize = 300;
+/// The number of choices in the longest prefix that is tried.
+const MAX_PREFIX_CHOICES: usize = 5;
+/// How many attempts n1 gets. A proposer needs two if another one has started a higher ballot.
+const MAX_ATTEMPTS: usize = 3;

@@ -1,4 +1,5 @@
-//! The three roles of a node. Each role gets its rules as plain functions.
+//! The three Paxos roles of the grader's node. Each role is given its rules as plain functions, so that a student's
+//! version can be plugged in.
 
 mod acceptor;
 mod learner;

@@ -1,4 +1,5 @@
-//! The search for a shortest run in which a rule fails.
+//! Uses the model checker to find a shortest run in which a student's rule violates an invariant, and defines the small
+//! clusters that it explores.
 
 use std::num::NonZero;
 
@@ -6,133 +7,140 @@ use paxos_check::{Limits, Report, Verdict, check};
 use paxos_process::{NodeId, NodeSet};
 use paxos_sim::{Bounds, ChoiceOf, Disk, Header, Invariant, Loopback, Script, World, write_path};
 
-use crate::{Rules, decide::Request, node::Node, site::Options};
+use crate::{Rules, config::Options, decide::Request, node::Node};
 
-/// A small cluster, and the events that can happen in it. `laboratory/paxos-mutants` searches the same ones.
+/// A small cluster, with limits on what can happen in it. `laboratory/paxos-mutants` searches the same clusters.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Place {
+pub(crate) struct ClusterSpec {
     pub(crate) nodes: u8,
-    /// The number of timers of node 1 that fire.
-    fires: u32,
-    /// The number of messages that arrive twice.
-    duplicates: u16,
-    /// The number of crashes. With a crash, the moment of each sync is a choice too.
-    crashes: u16,
-    /// The node that proposes `b`. Node 1 proposes `a`.
-    other: u8,
-    /// The maximum number of choices in a run. Some known mistakes need longer runs, which are stored: see
-    /// `Lab::known`.
-    depth: usize,
-    /// Whether a message from a node to itself arrives at once.
-    is_local: bool,
+    /// How many times n1's timer may fire.
+    max_timeouts: u32,
+    /// How many messages may arrive twice.
+    max_duplicates: u16,
+    /// How many crashes may happen. If there are any, the search also chooses when each disk sync completes.
+    max_crashes: u16,
+    /// The node that proposes `b`. The value `a` is always proposed by n1.
+    second_proposer: u8,
+    /// The maximum number of choices in a run. Some known bugs need longer runs, which are kept in `Lab::stored_runs`.
+    max_depth: usize,
+    /// Whether a node's messages to itself arrive immediately.
+    has_instant_loopback: bool,
     pub(crate) options: Options,
 }
 
-impl Place {
-    /// Three nodes, of which two propose a value. There are no faults, but messages arrive in any order.
-    pub(crate) const TWO: Self = Self {
+impl ClusterSpec {
+    /// Three nodes, two of which propose a value. Nothing fails, but messages can arrive in any order. The other
+    /// clusters are variations on this one.
+    pub(crate) const TWO_PROPOSERS: Self = Self {
         nodes: 3,
-        fires: 0,
-        duplicates: 0,
-        crashes: 0,
-        other: 2,
-        depth: usize::MAX,
-        is_local: true,
+        max_timeouts: 0,
+        max_duplicates: 0,
+        max_crashes: 0,
+        second_proposer: 2,
+        max_depth: usize::MAX,
+        has_instant_loopback: true,
         options: Options::NONE,
     };
-    /// Node 1 can also open a second ballot.
-    pub(crate) const RETRY: Self = Self { fires: 1, depth: 15, ..Self::TWO };
+    /// n1 can also start a second ballot.
+    pub(crate) const WITH_RETRY: Self = Self { max_timeouts: 1, max_depth: 15, ..Self::TWO_PROPOSERS };
     /// One message can arrive twice.
-    pub(crate) const TWICE: Self = Self { duplicates: 1, depth: 10, ..Self::TWO };
+    pub(crate) const WITH_DUPLICATE: Self = Self { max_duplicates: 1, max_depth: 10, ..Self::TWO_PROPOSERS };
     /// One node can crash at any moment.
-    pub(crate) const CRASH: Self = Self { crashes: 1, depth: 9, ..Self::TWO };
-    /// Node 1 proposes both values, and one node can crash at any moment.
-    pub(crate) const AGAIN: Self = Self { other: 1, ..Self::CRASH };
-    /// Four nodes.
-    pub(crate) const FOUR: Self = Self { nodes: 4, depth: 9, ..Self::TWO };
-    /// Five nodes, which are too many for a search.
-    pub(crate) const FIVE: Self = Self { nodes: 5, ..Self::RETRY };
+    pub(crate) const WITH_CRASH: Self = Self { max_crashes: 1, max_depth: 9, ..Self::TWO_PROPOSERS };
+    /// n1 proposes both values, and one node can crash at any moment.
+    pub(crate) const ONE_PROPOSER_WITH_CRASH: Self = Self { second_proposer: 1, ..Self::WITH_CRASH };
+    pub(crate) const FOUR_NODES: Self = Self { nodes: 4, max_depth: 9, ..Self::TWO_PROPOSERS };
+    /// Too large to search, so it is used only for stored runs.
+    pub(crate) const FIVE_NODES: Self = Self { nodes: 5, ..Self::WITH_RETRY };
 
-    /// The cluster of a run that is made from a case. A proposer need not vote for its own value there.
-    pub(crate) const fn of_story(nodes: u8, options: Options) -> Self {
-        Self { nodes, is_local: false, options, ..Self::TWO }
+    /// Returns the cluster for a scenario. A node's messages to itself can be delayed, so a proposer doesn't have to
+    /// vote for its own value.
+    pub(crate) const fn for_scenario(nodes: u8, options: Options) -> Self {
+        Self { nodes, has_instant_loopback: false, options, ..Self::TWO_PROPOSERS }
     }
 
-    /// The same cluster, as `paxos play` knows it.
+    /// Returns the same cluster without the options, which `paxos play` doesn't support.
     pub(crate) const fn without_options(self) -> Self {
         Self { options: Options::NONE, ..self }
     }
 
-    /// The description of this cluster for a script.
+    /// Returns the script header that describes this cluster.
     pub(crate) fn header(&self) -> Header {
         let mut header = Header::new("basic", self.nodes).expect("a cluster has nodes");
-        self.options.write(&mut header);
-        let disk = if self.crashes == 0 { Disk::AtOnce } else { Disk::Manual };
-        Header { disk, loopback: if self.is_local { Loopback::AtOnce } else { header.loopback }, ..header }
+        self.options.write_to(&mut header);
+        let disk = if self.max_crashes == 0 { Disk::AtOnce } else { Disk::Manual };
+        Header { disk, loopback: if self.has_instant_loopback { Loopback::AtOnce } else { header.loopback }, ..header }
     }
 
-    /// Creates the cluster.
+    /// Creates a simulation of this cluster in which every node uses `rules`.
     pub(crate) fn world(&self, rules: &'static Rules) -> World<Node> {
         World::new(self.header().setting(), |id| Node::new(rules, id, self.nodes, self.options))
     }
 
-    /// The requests and the faults that are possible.
+    /// Returns the client requests and the failures that a search may use.
     pub(crate) fn bounds(&self) -> Bounds<Request<char>> {
-        let requests = vec![(NodeId(1), Request::Propose('a')), (NodeId(self.other), Request::Propose('b'))];
+        let requests = vec![(NodeId(1), Request::Propose('a')), (NodeId(self.second_proposer), Request::Propose('b'))];
         Bounds {
-            fires: self.fires,
+            fires: self.max_timeouts,
             may_fire: NodeSet::only(NodeId(1)),
-            duplicates: self.duplicates,
-            crashes: self.crashes,
+            duplicates: self.max_duplicates,
+            crashes: self.max_crashes,
             may_crash: NodeSet::first(self.nodes),
             ..Bounds::requests(requests)
         }
     }
 }
 
-/// The maximum number of threads of a search.
-const THREADS: NonZero<usize> = NonZero::new(4).expect("not zero");
+/// The maximum number of threads that a search uses.
+const MAX_THREADS: NonZero<usize> = NonZero::new(4).expect("not zero");
 
 /// A run that violates an invariant.
 #[derive(Clone, Debug)]
-pub(crate) struct Broken {
-    pub(crate) place: Place,
+pub(crate) struct Counterexample {
+    pub(crate) cluster: ClusterSpec,
     pub(crate) invariant: Invariant,
-    /// The commands of the run, as a script contains them.
+    /// The run as script commands.
     pub(crate) commands: String,
 }
 
-/// Searches at most `states` states of a cluster for a shortest run that violates one of `invariants`. Also returns the
-/// number of searched states.
-pub(crate) fn search(
-    place: Place,
+/// Searches `cluster` for a shortest run that violates one of `invariants`, giving up after `max_states` states. Also
+/// returns the number of states explored.
+pub(crate) fn find_counterexample(
+    cluster: ClusterSpec,
     rules: &'static Rules,
     invariants: &[Invariant],
-    states: usize,
-) -> (Option<Broken>, usize) {
+    max_states: usize,
+) -> (Option<Counterexample>, usize) {
     let limits = Limits::default();
-    // Each thread reserves addresses, and `paxos lab` limits these.
-    let threads = limits.threads.min(THREADS);
-    let limits = Limits { invariants: invariants.to_vec(), states, depth: place.depth, threads, ..limits };
-    let Report { verdict, progress } = check(&place.world(rules), &place.bounds(), &limits, |_| {});
+    // Each thread reserves address space, which `paxos lab` limits.
+    let threads = limits.threads.min(MAX_THREADS);
+    let limits =
+        Limits { invariants: invariants.to_vec(), states: max_states, depth: cluster.max_depth, threads, ..limits };
+
+    let Report { verdict, progress } = check(&cluster.world(rules), &cluster.bounds(), &limits, |_| {});
     let Verdict::Violated { invariant, path } = verdict else { return (None, progress.states) };
-    (Some(Broken { place, invariant, commands: commands(place, rules, &path) }), progress.states)
+    (Some(Counterexample { cluster, invariant, commands: path_to_commands(cluster, rules, &path) }), progress.states)
 }
 
-/// The choices of a run as the commands of a script.
-pub(crate) fn commands(place: Place, rules: &'static Rules, path: &[ChoiceOf<Node>]) -> String {
-    without_header(&write_path(&place.header(), "", place.world(rules), path)).to_owned()
+/// Converts the choices of a run into script commands.
+pub(crate) fn path_to_commands(cluster: ClusterSpec, rules: &'static Rules, path: &[ChoiceOf<Node>]) -> String {
+    without_header(&write_path(&cluster.header(), "", cluster.world(rules), path)).to_owned()
 }
 
-/// Replays `text`, a stored run of this cluster. Returns it if it violates `invariant` with these rules.
-pub(crate) fn replay(place: Place, rules: &'static Rules, text: &str, invariant: Invariant) -> Option<Broken> {
+/// Replays the stored script `text` with `rules`, and returns the run if it violates `invariant`.
+pub(crate) fn replay_stored_run(
+    cluster: ClusterSpec,
+    rules: &'static Rules,
+    text: &str,
+    invariant: Invariant,
+) -> Option<Counterexample> {
     let script = Script::parse(text).ok()?;
-    let replayed = script.replay(place.world(rules), &mut ()).ok()?;
-    let is_broken = replayed.violated.iter().any(|(violated, _)| *violated == invariant);
-    is_broken.then(|| Broken { place, invariant, commands: script.texts().1.join("\n") + "\n" })
+    let replayed = script.replay(cluster.world(rules), &mut ()).ok()?;
+    let is_violated = replayed.violated.iter().any(|(violated, _)| *violated == invariant);
+    is_violated.then(|| Counterexample { cluster, invariant, commands: script.texts().1.join("\n") + "\n" })
 }
 
-/// The lines of a script after its header.
+/// Returns the part of a script that follows its header.
 pub(crate) fn without_header(script: &str) -> &str {
     script.split_once("\n\n").map_or("", |(_, lines)| lines)
 }

@@ -1,4 +1,5 @@
-//! The program of a student: it judges one rule, and prints the verdict.
+//! The entry points for the program that is built around a student's answer. The program grades the answer and prints
+//! the verdict, even if the student's code panics or hangs.
 
 use std::{
     env,
@@ -11,97 +12,110 @@ use std::{
 };
 
 use crate::{
-    LABS, Rules, Shown, Verdict, judge, judge_tests,
-    notes::{self, Case},
-    panics::{listen, panicked, without_run},
+    LABS, Rules, Shown, Verdict,
+    diagnostics::{self, CurrentCase},
+    judge, judge_tests,
+    panics::{install_panic_hook, panic_verdict, unfinished_call_verdict},
 };
 
-/// Judges `rules`, which contain a student's rule for the lab `name`, and prints the verdict for people. With the
-/// argument `--report`, prints it for `paxos lab`.
+/// Grades `rules`, which contain a student's rule for the lab called `name`, and prints the verdict.
+///
+/// The output is human-readable by default. With the argument `--report`, it is in the format that `paxos lab` parses.
 ///
 /// # Panics
 ///
-/// If there is no such lab.
+/// Panics if there is no lab called `name`.
 #[must_use]
 pub fn run(name: &str, rules: Rules) -> ExitCode {
     let lab = LABS.iter().find(|lab| lab.name == name).expect("the lab exists");
     let rules: &'static Rules = Box::leak(Box::new(rules));
+
     #[cfg(feature = "page")]
     if env::args().nth(1).is_some_and(|argument| argument == "--page") {
-        listen();
+        install_panic_hook();
         return crate::page::run(rules);
     }
-    print_verdict(move || judge(lab, rules, SEARCH))
+
+    print_verdict(move || judge(lab, rules, MAX_SEARCH_STATES))
 }
 
-/// The same as [`run`], for a lab of the log.
+/// Like [`run`], but for the replicated log labs (7 to 12).
 #[cfg(feature = "log")]
 #[must_use]
 pub fn run_log(name: &'static str, rules: paxos_lab_log::Rules) -> ExitCode {
     #[cfg(feature = "page")]
     if env::args().nth(1).is_some_and(|argument| argument == "--page") {
-        listen();
+        install_panic_hook();
         return crate::log::page::run(name, rules);
     }
     print_verdict(move || crate::judge_log(name, &rules))
 }
 
-/// Judges the tests of a student for lab 6, and prints the verdict like [`run`].
+/// Grades a student's tests for lab 6, and prints the verdict as [`run`] does.
 #[must_use]
 pub fn run_tests(tests: &'static [&'static str]) -> ExitCode {
     print_verdict(move || judge_tests(tests))
 }
 
-/// Judges in another thread, so that an endless function gets a verdict too.
-fn print_verdict(judge: impl FnOnce() -> Verdict + Send + 'static) -> ExitCode {
-    // The function of a student does not know this text, so it cannot print a verdict of its own.
+/// Calls `grade` and prints its verdict. Grading happens on another thread, so that a function that never returns still
+/// gets a verdict.
+fn print_verdict(grade: impl FnOnce() -> Verdict + Send + 'static) -> ExitCode {
+    // The report starts with a secret that the student's function doesn't know, so the function can't forge a verdict.
     let mut secret = String::new();
-    let for_program = env::args().nth(1).is_some_and(|argument| argument == "--report");
-    if for_program && stdin().read_line(&mut secret).is_err() {
+    let is_report = env::args().nth(1).is_some_and(|argument| argument == "--report");
+    if is_report && stdin().read_line(&mut secret).is_err() {
         return ExitCode::from(4);
     }
-    listen();
-    let (judges, case) = mpsc::channel();
-    let (send, verdict) = mpsc::channel();
+
+    install_panic_hook();
+    let (case_sender, case_receiver) = mpsc::channel();
+    let (verdict_sender, verdict_receiver) = mpsc::channel();
     thread::spawn(move || {
-        _ = judges.send(Case::of_this_thread());
-        _ = send.send(judge()); // after a panic, the channel is closed without a verdict
+        _ = case_sender.send(CurrentCase::of_this_thread());
+        _ = verdict_sender.send(grade()); // a panic closes the channel without a verdict
     });
-    let mut verdict = wait(&verdict, &case.recv().unwrap_or_default(), (!for_program).then_some(LIMIT));
-    verdict.shown = verdict.shown.filter(|shown| !shown.script.is_empty()); // a test can have no commands
+
+    let current_case = case_receiver.recv().unwrap_or_default();
+    let timeout = (!is_report).then_some(GRADING_TIMEOUT);
+    let mut verdict = wait_for_verdict(&verdict_receiver, &current_case, timeout);
+    verdict.shown = verdict.shown.filter(|shown| !shown.script.is_empty()); // a lab 6 test may have no commands
+
     match &verdict.mistake {
-        _ if for_program => print!("{}", report(secret.trim(), &verdict)),
+        _ if is_report => print!("{}", report(secret.trim(), &verdict)),
         None => println!("passed: explored {} states", verdict.states),
         Some(_) => println!("{}", verdict.text()),
     }
     ExitCode::from(u8::from(verdict.mistake.is_some()))
 }
 
-/// Waits for the verdict, but not for a function that never returns. `case` is the one that is judged. `paxos lab`
-/// needs no `limit` here, because it limits the processor time.
-fn wait(verdict: &mpsc::Receiver<Verdict>, case: &Case, limit: Option<Duration>) -> Verdict {
+/// Waits for the grading thread's verdict, or produces one if the student's function panics or hangs. `case` is that
+/// thread's current test case. `paxos lab` doesn't need an overall `timeout`, because it limits the CPU time itself.
+fn wait_for_verdict(receiver: &mpsc::Receiver<Verdict>, case: &CurrentCase, timeout: Option<Duration>) -> Verdict {
     let start = Instant::now();
     loop {
-        match verdict.recv_timeout(CALL_TIMEOUT) {
+        match receiver.recv_timeout(CALL_TIMEOUT) {
             Ok(verdict) => return verdict,
-            Err(mpsc::RecvTimeoutError::Disconnected) => return panicked(case),
+            Err(mpsc::RecvTimeoutError::Disconnected) => return panic_verdict(case),
             Err(mpsc::RecvTimeoutError::Timeout) => {}
         }
-        // A clock goes on while a busy machine runs other programs. A computation is delayed as much as the function.
-        for round in 1..=ROUNDS {
-            match verdict.try_recv() {
+
+        // Elapsed time is misleading on a busy machine, where the clock keeps running while other programs use the CPU.
+        // Measure with a busy loop instead, which is slowed down as much as the student's function.
+        for round in 1..=BUSY_LOOP_ROUNDS {
+            match receiver.try_recv() {
                 Ok(verdict) => return verdict,
-                Err(mpsc::TryRecvError::Disconnected) => return panicked(case),
-                Err(mpsc::TryRecvError::Empty) if notes::was_active() => break,
-                Err(mpsc::TryRecvError::Empty) if round == ROUNDS => {
-                    return without_run("your function did not return in time".to_owned(), case);
+                Err(mpsc::TryRecvError::Disconnected) => return panic_verdict(case),
+                Err(mpsc::TryRecvError::Empty) if diagnostics::poll_rule_activity() => break,
+                Err(mpsc::TryRecvError::Empty) if round == BUSY_LOOP_ROUNDS => {
+                    return unfinished_call_verdict("your function did not return in time".to_owned(), case);
                 }
                 Err(mpsc::TryRecvError::Empty) => {
                     _ = (0..1_000_000).fold(1, |product: u64, _| black_box(product.wrapping_mul(3)));
                 }
             }
         }
-        if limit.is_some_and(|limit| limit < start.elapsed()) {
+
+        if timeout.is_some_and(|timeout| start.elapsed() > timeout) {
             let consequence =
                 "Your function may be very slow or print too much, or the nodes may never stop sending messages.";
             return Verdict::without_run("the grader did not finish in time", consequence);
@@ -109,43 +123,47 @@ fn wait(verdict: &mpsc::Receiver<Verdict>, case: &Case, limit: Option<Duration>)
     }
 }
 
-/// The verdict as fields for `paxos lab`: the secret, the mistake, its details, the chapter of the mistake, the number
-/// of states, the known mistake, the script for the rule of the student, the playable script, what it shows, and the
-/// drawing. Each field ends with a record separator (U+001E), because an endless function can print more text after the
-/// last one.
+/// Encodes the verdict for `paxos lab`.
+///
+/// The fields are the secret, the mistake, its details, its chapter, the number of states, the known bug, the script
+/// for the student's rule, the playable script, that script's description, and the SVG drawing. Every field, including
+/// the last, ends with a record separator (U+001E), because a function that never returns may print more text
+/// afterwards.
 fn report(secret: &str, verdict: &Verdict) -> String {
     let Verdict { chapter, shown, states, .. } = verdict;
-    let run = |part: fn(&Shown) -> &str| shown.as_ref().map_or("", part);
+    let run_field = |field: fn(&Shown) -> &str| shown.as_ref().map_or("", field);
+
     let fields = [
         secret,
         &verdict.headline(),
         &verdict.details(),
         chapter.unwrap_or_default().trim(),
         &states.to_string(),
-        run(|shown| shown.known),
-        run(|shown| &shown.own),
-        run(|shown| &shown.playable),
-        run(|shown| &shown.plays),
-        run(|shown| &shown.drawing),
+        run_field(|shown| shown.known),
+        run_field(|shown| &shown.own),
+        run_field(|shown| &shown.playable),
+        run_field(|shown| &shown.plays),
+        run_field(|shown| &shown.drawing),
     ];
     fields.map(|field| format!("{field}\u{1e}")).concat()
 }
 
-/// The states of a search. The program with the suite runs after the one without it, which has searched already.
-const SEARCH: usize = if cfg!(feature = "suite") { 0 } else { crate::Lab::STATES };
-/// The time for the whole judge, which needs a few seconds on a usual machine.
-const LIMIT: Duration = Duration::from_secs(100);
-/// A call counts as endless after this time and this many rounds of a computation, which take about two seconds on an
-/// idle machine. A call takes much less than a second.
+/// The state limit for each search. The build with the conformance suite skips the searches, because it runs only after
+/// the build without the suite has done them.
+const MAX_SEARCH_STATES: usize = if cfg!(feature = "suite") { 0 } else { crate::Lab::STATES };
+/// The time limit for the whole of grading, which takes a few seconds on a typical machine.
+const GRADING_TIMEOUT: Duration = Duration::from_secs(100);
+/// A call counts as hung after this timeout plus [`BUSY_LOOP_ROUNDS`]. A normal call takes far less than a second.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
-const ROUNDS: u32 = 1_500;
+/// The number of rounds of the busy loop. Together they take about two seconds on an idle machine.
+const BUSY_LOOP_ROUNDS: u32 = 1_500;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_later_line_belongs_to_no_field() {
+    fn last_report_field_is_terminated() {
         let verdict = judge(&LABS[0], &LABS[0].wrong[0].rules, 0);
         assert!(report("key", &verdict).ends_with("</svg>\n\u{1e}"), "the drawing has an end");
     }

@@ -1,7 +1,7 @@
-//! The conformance suite for lab 5: the tests that every protocol must pass. They simulate long runs with clocks and
-//! many kinds of faults.
+//! Runs the conformance suite, which every protocol must pass, on the student's node from lab 5. The suite simulates
+//! long runs with clocks and many kinds of failure.
 //!
-//! The suite needs more crates than the rest of the judge. So it is a feature, and only the program of lab 5 has it.
+//! It needs more crates than the rest of the grader, so it sits behind a feature that only lab 5's program enables.
 
 use std::{
     ops::{Range, RangeInclusive},
@@ -18,75 +18,94 @@ use paxos_sim::{
 
 use crate::{
     Rules,
+    config::Options,
     decide::{Request, Timer},
+    diagnostics::{Fault, find_root_cause},
     node::Node,
-    notes::{Fault, cause},
-    search::{Broken, Place, commands},
-    site::Options,
+    search::{ClusterSpec, Counterexample, path_to_commands},
 };
 
-/// What the suite has found.
+/// A failure that the suite has found.
 pub(crate) enum Failure {
-    /// A run that violates an invariant, without the choices that it does not need.
-    Run(Broken),
-    /// Another mistake, and what follows from it. Its run is too long to be shown.
-    Other(Fault, &'static str),
+    /// A run that violates an invariant, with its unnecessary choices removed.
+    Counterexample(Counterexample),
+    /// Any other fault, with its consequence. The run is too long to show.
+    WithoutRun(Fault, &'static str),
 }
 
-/// Runs the suite with a node that has these rules.
-pub(crate) fn suite(rules: &'static Rules) -> Option<Failure> {
-    let cluster = Cluster(rules);
-    let fails = |test: fn(&Cluster, Range<u64>)| catch_unwind(AssertUnwindSafe(|| test(&cluster, SEEDS))).is_err();
+/// Runs the suite on nodes that use `rules`, and returns the first failure.
+pub(crate) fn run_suite(rules: &'static Rules) -> Option<Failure> {
+    let cluster = StudentCluster(rules);
+    let fails =
+        |test: fn(&StudentCluster, Range<u64>)| catch_unwind(AssertUnwindSafe(|| test(&cluster, SEEDS))).is_err();
+
     if fails(conformance::every_run_holds_and_recovers) {
-        let failure = SEEDS.into_iter().find_map(|seed| explained(&cluster, seed));
-        return failure.or_else(|| Some(other("your node never learned a value", "")));
+        let failure = SEEDS.into_iter().find_map(|seed| explain_seed(&cluster, seed));
+        return failure.or_else(|| Some(failure_without_run("your node never learned a value", "")));
     }
+
     if fails(conformance::the_same_seed_is_the_same_run) || fails(conformance::every_step_is_deterministic) {
         let mistake = "your node did two different things in the same state";
-        return Some(other(mistake, "A node must be deterministic so that its runs can be replayed."));
+        return Some(failure_without_run(mistake, "A node must be deterministic so that its runs can be replayed."));
     }
-    let forgets = fails(conformance::a_checkpoint_keeps_promises_and_votes);
-    forgets.then(|| other("your node does not restore all of its promises and votes", RELIES))
+
+    if fails(conformance::a_checkpoint_keeps_promises_and_votes) {
+        return Some(failure_without_run(
+            "your node does not restore all of its promises and votes",
+            LOST_STATE_MESSAGE,
+        ));
+    }
+    None
 }
 
-fn other(mistake: &str, consequence: &'static str) -> Failure {
-    Failure::Other(Fault { text: mistake.to_owned(), ..Fault::default() }, consequence)
+fn failure_without_run(mistake: &str, consequence: &'static str) -> Failure {
+    Failure::WithoutRun(Fault { text: mistake.to_owned(), ..Fault::default() }, consequence)
 }
 
-/// Explains the run of a seed, if it fails.
-fn explained(cluster: &Cluster, seed: u64) -> Option<Failure> {
+/// Simulates the run for `seed`, and explains its failure if there is one.
+fn explain_seed(cluster: &StudentCluster, seed: u64) -> Option<Failure> {
     let run = simulate(cluster, seed, &mut ());
     let violation = run.violation?;
+
     let consequence = match &violation {
         Violation::Invariant(invariant) => {
-            let start = PLACE.world(cluster.0);
-            let path = minimise_within(&start, *invariant, &run.path, EFFORT, &mut |_| true).path;
-            let commands = commands(PLACE, cluster.0, &path);
-            return Some(Failure::Run(Broken { place: PLACE, invariant: *invariant, commands }));
+            let initial_world = CLUSTER_SPEC.world(cluster.0);
+            let path = minimise_within(&initial_world, *invariant, &run.path, MINIMISATION_BUDGET, &mut |_| true).path;
+            let commands = path_to_commands(CLUSTER_SPEC, cluster.0, &path);
+            return Some(Failure::Counterexample(Counterexample {
+                cluster: CLUSTER_SPEC,
+                invariant: *invariant,
+                commands,
+            }));
         }
         Violation::Panicked(message) => {
             let mistake = format!("your function panicked with the message `{message}`");
-            return Some(other(&mistake, "A node must never panic."));
+            return Some(failure_without_run(&mistake, "A node must never panic."));
         }
-        Violation::WrongRecord(_) => RELIES,
+        Violation::WrongRecord(_) => LOST_STATE_MESSAGE,
         Violation::DoesNotRecover | Violation::Complaint(_) => {
             "After crashes and lost messages, some clients never get a response, although all nodes are running again."
         }
     };
-    let same = || simulate(cluster, seed, &mut ()).violation.is_some_and(|again| again.is_like(&violation));
-    let unknown = || other("your node failed in a long simulated run", consequence);
-    Some(cause(same).map_or_else(unknown, |fault| Failure::Other(fault, consequence)))
+
+    let fails_the_same_way =
+        || simulate(cluster, seed, &mut ()).violation.is_some_and(|repeated| repeated.is_like(&violation));
+    let unexplained_failure = || failure_without_run("your node failed in a long simulated run", consequence);
+    Some(
+        find_root_cause(fails_the_same_way)
+            .map_or_else(unexplained_failure, |fault| Failure::WithoutRun(fault, consequence)),
+    )
 }
 
-/// A cluster of three nodes with the rules of a student.
-struct Cluster(&'static Rules);
+/// A three-node cluster that uses the student's rules.
+struct StudentCluster(&'static Rules);
 
-impl System for Cluster {
+impl System for StudentCluster {
     type Process = Node;
     type Load = Clients;
 
     fn setting(&self) -> Setting {
-        PLACE.header().setting()
+        CLUSTER_SPEC.header().setting()
     }
 
     fn make(&self, id: NodeId) -> Node {
@@ -98,7 +117,7 @@ impl System for Cluster {
     }
 
     fn load(&self, seed: u64) -> Clients {
-        Clients { asked: seed, have_ended: false, learned: NodeSet::EMPTY }
+        Clients { request_counter: seed, is_healed: false, learned: NodeSet::EMPTY }
     }
 
     fn limits(&self) -> Limits {
@@ -106,38 +125,42 @@ impl System for Cluster {
     }
 }
 
-/// The clients of a cluster. Each request proposes another letter.
+/// The simulated clients. Each request proposes the next letter of the alphabet.
 struct Clients {
-    /// The number of requests, which begins with the seed.
-    asked: u64,
-    /// Whether the faults have ended.
-    have_ended: bool,
-    /// The nodes that have reported the chosen value since then.
+    /// Counts the requests, starting from the seed. It determines each request's value, node and timing.
+    request_counter: u64,
+    /// Whether the simulation has stopped injecting failures.
+    is_healed: bool,
+    /// The nodes that have reported the chosen value since the failures stopped.
     learned: NodeSet,
 }
 
 impl Load<Node> for Clients {
     fn ask(&mut self, now: Duration, _: &World<Node>, requests: &mut Vec<(NodeId, Request<char>)>) -> Option<Duration> {
-        self.asked += 1;
-        let propose = Request::Propose(char::from(b'a' + (self.asked % 26) as u8));
-        if self.have_ended {
-            // A node that crashes loses its request.
-            let silent = NodeSet::first(3).iter().filter(|node| !self.learned.contains(*node));
-            requests.extend(silent.map(|node| (node, propose.clone())));
+        self.request_counter += 1;
+        let propose = Request::Propose(char::from(b'a' + (self.request_counter % 26) as u8));
+
+        if self.is_healed {
+            // A node loses its request when it crashes, so keep asking until every node has responded.
+            let pending_nodes = NodeSet::first(3).iter().filter(|node| !self.learned.contains(*node));
+            requests.extend(pending_nodes.map(|node| (node, propose.clone())));
             return Some(now + Duration::from_secs(1));
         }
-        requests.push((NodeId(1 + (self.asked % 3) as u8), propose));
-        Some(now + Duration::from_millis(1 + self.asked * 67 % 400))
+
+        requests.push((NodeId(1 + (self.request_counter % 3) as u8), propose));
+        Some(now + Duration::from_millis(1 + self.request_counter * 67 % 400))
     }
 
     fn see(&mut self, _: Duration, happening: &Happening<'_, Node>) {
-        if let (true, Happening::Fact(node, Fact::Learned { .. })) = (self.have_ended, happening) {
+        if self.is_healed
+            && let Happening::Fact(node, Fact::Learned { .. }) = happening
+        {
             self.learned.insert(*node);
         }
     }
 
     fn mended(&mut self, _: Duration) {
-        self.have_ended = true;
+        self.is_healed = true;
     }
 
     fn has_recovered(&self, nodes: NodeSet, _: &World<Node>) -> bool {
@@ -145,9 +168,10 @@ impl Load<Node> for Clients {
     }
 }
 
-const RELIES: &str = "Other nodes rely on every promise and vote that a node has sent, even after it restarts.";
-/// The cluster, in which each sync is a choice.
-const PLACE: Place = Place::CRASH;
+const LOST_STATE_MESSAGE: &str =
+    "Other nodes rely on every promise and vote that a node has sent, even after it restarts.";
+/// The cluster to simulate. It allows crashes, so each disk sync is a separate choice.
+const CLUSTER_SPEC: ClusterSpec = ClusterSpec::WITH_CRASH;
 const SEEDS: Range<u64> = 0..200;
-/// The number of choices in all replays that make a run shorter.
-const EFFORT: u64 = 200_000;
+/// The total number of choices that may be replayed while minimising a run.
+const MINIMISATION_BUDGET: u64 = 200_000;

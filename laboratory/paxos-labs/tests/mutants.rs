@@ -1,12 +1,14 @@
-//! The page shows the mistake of a student with a mutant. So the mutant must behave in the same way in the saved run.
+//! Tests that the mutants agree with the labs' wrong versions. `paxos play` uses a mutant to show a student's bug, so
+//! the mutant must behave identically in the run that the grader saves.
 
 use paxos_labs::{LABS, Lab, judge};
 use paxos_mutants::{Make, Mutant, Subject, Visitor, enter_wrong};
 use paxos_sim::{Script, World};
 
-struct Replay<'a>(&'a str);
+/// Replays a script on whichever protocol it visits, and returns the annotated script.
+struct ScriptReplayer<'a>(&'a str);
 
-impl Visitor<char> for Replay<'_> {
+impl Visitor<char> for ScriptReplayer<'_> {
     type Output = String;
 
     fn any<P: Subject>(self, make: impl Make<P>) -> String {
@@ -18,15 +20,22 @@ impl Visitor<char> for Replay<'_> {
 }
 
 #[test]
-fn a_saved_run_is_the_same_with_its_mutant() {
+fn mutant_reproduces_the_saved_run_of_each_wrong_version() {
     for (lab, version) in LABS.iter().flat_map(|lab| lab.wrong.iter().map(move |version| (lab, version))) {
         let mutant: Mutant = version.mistake.name.parse().expect("a wrong version has the name of a mutant");
         assert_eq!(version.mistake.script, mutant.script(), "{mutant}");
+
         let verdict = judge(lab, &version.rules, Lab::STATES);
         let shown = verdict.shown.unwrap_or_else(|| panic!("no run shows {mutant}"));
-        assert_eq!(shown.same_as.map(|same| same.mistake.name), Some(version.mistake.name), "{}", lab.name);
+        assert_eq!(
+            shown.same_as.map(|known_version| known_version.mistake.name),
+            Some(version.mistake.name),
+            "{}",
+            lab.name
+        );
+
         assert!(shown.playable.contains(&format!("mutant {mutant}\n")), "{}", shown.playable);
-        assert_eq!(enter_wrong::<char, _>("basic", Some(mutant), Replay(&shown.playable)), shown.playable);
+        assert_eq!(enter_wrong::<char, _>("basic", Some(mutant), ScriptReplayer(&shown.playable)), shown.playable);
         assert_eq!(shown.plays.contains("It shows this run"), version.is_same, "{mutant}: {}", shown.plays);
     }
 }

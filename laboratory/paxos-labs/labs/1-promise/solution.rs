@@ -14,6 +14,7 @@ pub fn prepare(acceptor: &mut Acceptor, ballot: Ballot) -> Answer {
     if Some(ballot) < acceptor.promised {
         return Answer::Refuse;
     }
+
     acceptor.promised = Some(ballot);
     Answer::Promise(acceptor.accepted.clone())
 }

@@ -12,6 +12,7 @@ pub fn accept(acceptor: &mut Acceptor, vote: Vote, disk: &mut Disk) -> Answer {
     if Some(vote.ballot) < acceptor.promised {
         return Answer::Refuse;
     }
+
     disk.write(vote.clone());
     acceptor.promised = Some(vote.ballot);
     acceptor.accepted = Some(vote);

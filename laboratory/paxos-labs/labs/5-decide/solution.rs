@@ -35,7 +35,7 @@ pub fn step(node: &mut Parts, event: Event, out: &mut Effects) {
     }
 }
 
-/// Handles one record from the disk after a restart.
+/// Replays one record from disk after a restart.
 pub fn replay(node: &mut Parts, record: Record) {
     match record {
         Record::Round(ballot) => node.proposer.replay(ballot),

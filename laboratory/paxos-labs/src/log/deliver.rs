@@ -12,8 +12,8 @@ use super::harness::{
 };
 use super::long_runs::{choose_without_n3, elect, full_script, repeat_indexed};
 use crate::{
-    far::{Draw, LENGTHS},
-    notes::listed,
+    diagnostics::join_or,
+    large_cases::{LENGTHS, SeededRng},
 };
 
 pub(super) const LAB: Lab = Lab {
@@ -146,7 +146,7 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
         }
     }
 
-    for (length, mut rng) in Draw::for_lengths(40) {
+    for (length, mut rng) in SeededRng::for_lengths(40) {
         // Most slots are in the same state, so that the node gets far into the log before it meets a different one.
         let leader = 1 + rng.below(BALLOT_COUNT - 1);
         let leader_ballot = Some(leader);
@@ -201,7 +201,7 @@ fn run_mark_case(
     let describe = || {
         let votes = log.votes().iter().map(|(slot, vote)| format!("{} ({slot})", describe_vote(vote)));
         let chosen = log.chosen().iter().map(|(slot, value)| format!("{} ({slot})", describe_value(value)));
-        let [votes, chosen] = [listed(votes, " and ", "nothing"), listed(chosen, " and ", "nothing")];
+        let [votes, chosen] = [join_or(votes, " and ", "nothing"), join_or(chosen, " and ", "nothing")];
         format!("the node has voted for {votes}, has learned {chosen}, and gets `chosen below s{below}` from {leader}")
     };
 

@@ -11,8 +11,8 @@ use paxos_messages::Ballot;
 use paxos_process::NodeId;
 
 use crate::{
-    far::{self, ballot},
-    notes::{lock, on_call, on_case},
+    diagnostics::{lock, note_rule_call, set_current_case},
+    large_cases::{self, ballot},
 };
 
 /// Everything that the grader needs to know about one lab.
@@ -83,7 +83,7 @@ impl MistakeLog {
 
     /// Checks a call that has just returned, and logs the mistake if there is one.
     pub(super) fn check(&self, find_mistake: impl FnOnce() -> Finding) {
-        on_call();
+        note_rule_call();
         if let Some(mistakes) = &self.mistakes {
             lock(mistakes)
                 .extend(find_mistake().map(|(impact, text)| Mistake { text: format!("{} {text}", self.node), impact }));
@@ -118,7 +118,7 @@ impl Cases {
     pub(super) fn run_all(lab: &Lab, rules: &Rules) -> Self {
         let mut cases = Self { mistake_log: MistakeLog::new(), count: 0, failed: Vec::new(), scripts: Vec::new() };
         (lab.run_cases)(&(lab.instrument)(rules.clone(), cases.mistake_log.clone()), &mut cases);
-        on_case(String::new);
+        set_current_case(String::new);
         cases
     }
 
@@ -151,7 +151,7 @@ impl Cases {
     pub(super) fn run_with_final_check(&mut self, describe: impl Fn() -> String, calls: impl FnOnce() -> Finding) {
         if self.failed.len() < Self::MAX_FAILED_CASES {
             self.count += 1;
-            on_case(&describe);
+            set_current_case(&describe);
             let final_finding = calls();
             self.mistake_log.check(|| final_finding);
 
@@ -178,12 +178,12 @@ pub(super) fn sequences<T: Clone>(max_len: usize, successors: impl Fn(&[T]) -> V
 pub(super) const BALLOTS: [Ballot; 3] = [ballot(1, 2), ballot(2, 1), ballot(2, 2)];
 
 /// The number of ballots that the long cases use.
-pub(super) const BALLOT_COUNT: usize = BALLOTS.len() + far::BALLOTS.len();
+pub(super) const BALLOT_COUNT: usize = BALLOTS.len() + large_cases::BALLOTS.len();
 
 /// Returns the ballot at `index` in ascending order. The [`BALLOTS`] come first, followed by the higher ones that only
 /// long cases use.
 pub(super) fn nth_ballot(index: usize) -> Ballot {
-    BALLOTS.get(index).copied().unwrap_or_else(|| far::BALLOTS[index - BALLOTS.len()])
+    BALLOTS.get(index).copied().unwrap_or_else(|| large_cases::BALLOTS[index - BALLOTS.len()])
 }
 
 /// Returns the vote that the cases use for `slot` in the [`nth_ballot`]. The values follow no order that a rule could

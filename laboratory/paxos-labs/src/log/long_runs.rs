@@ -67,8 +67,9 @@ pub(super) fn with_history(lines: &[String], round: usize, slots: usize, with_re
     let renumber = |word: &str| {
         let number = |prefix| word.strip_prefix(prefix)?.parse::<usize>().ok();
         let ballot = word.strip_prefix('b').and_then(|ballot| ballot.split_once('.'));
-        let ballot =
-            ballot.and_then(|(old_round, node)| Some(crate::far::ballot(old_round.parse().ok()?, node.parse().ok()?)));
+        let ballot = ballot.and_then(|(old_round, node)| {
+            Some(crate::large_cases::ballot(old_round.parse().ok()?, node.parse().ok()?))
+        });
         let ballot = ballot.map(|old_ballot| {
             Ballot { round: old_ballot.round + (round - skipped_campaigns) as u64, ..old_ballot }.to_string()
         });

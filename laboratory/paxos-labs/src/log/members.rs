@@ -20,8 +20,8 @@ use super::harness::{
 };
 use super::long_runs::{ACCEPT_EXCHANGE, elect, exchange, full_script, repeat_indexed};
 use crate::{
-    far::{Draw, LENGTHS},
-    notes::{listed, names, shortened},
+    diagnostics::{format_node_set, join_or, shorten_to_rows},
+    large_cases::{LENGTHS, SeededRng},
 };
 
 pub(super) const LAB: Lab = Lab {
@@ -89,7 +89,7 @@ fn stall_script(slot: Slot, log: &Log<'_>, alpha: u64, returned: Option<NodeSet>
         format!("request {leader} propose {command}\nstabilize\n")
     });
     let crashes =
-        listed(NodeSet::first(node_count).difference(running).iter().map(|node| format!("crash {node}\n")), "", "");
+        join_or(NodeSet::first(node_count).difference(running).iter().map(|node| format!("crash {node}\n")), "", "");
     Some(full_script(
         &format!("{node_count}\noption acceptors {}\noption window {alpha}", log.first_voters.len()),
         &format!("request {leader} campaign\nstabilize\n{commands}{crashes}request {leader} propose y\n"),
@@ -112,13 +112,13 @@ fn instrument(rules: Rules, mistake_log: MistakeLog) -> Rules {
                     Unsafe,
                     format!(
                         "treated promises from {} as a quorum, although they cover only {} of the voters ({})",
-                        names(promised),
+                        format_node_set(promised),
                         doubled_promises / 2,
-                        names(voters)
+                        format_node_set(voters)
                     ),
                 )),
                 doubled_promises if !is_allowed && doubled_promises > voters.len() => {
-                    let [promised, voters] = [promised, voters].map(names);
+                    let [promised, voters] = [promised, voters].map(format_node_set);
                     Some((
                         Stall,
                         format!("kept waiting, although promises from {promised} are a quorum of the voters {voters}"),
@@ -175,18 +175,22 @@ fn check_voters(slot: Slot, log: &Log<'_>, alpha: u64, returned: Option<NodeSet>
         (Some((change_slot, Some(correct))), None) => {
             format!(
                 "the membership change in {change_slot} makes {} the voters from s{} on",
-                names(correct),
+                format_node_set(correct),
                 change_slot.0 + alpha
             )
         }
-        (None, None) => format!("no chosen change has replaced {}", names(log.first_voters)),
+        (None, None) => format!("no chosen change has replaced {}", format_node_set(log.first_voters)),
     };
-    Some((Unsafe, format!("used {} as the voters for {slot}, although {reason}", names(returned))))
+    Some((Unsafe, format!("used {} as the voters for {slot}, although {reason}", format_node_set(returned))))
 }
 
 /// Describes the arguments of `may_propose`.
 fn describe_promises(voters: NodeSet, promised: NodeSet) -> String {
-    format!("the voters are {}, and the leader has promises from {}", names(voters), names(promised))
+    format!(
+        "the voters are {}, and the leader has promises from {}",
+        format_node_set(voters),
+        format_node_set(promised)
+    )
 }
 
 fn run_cases(rules: &Rules, cases: &mut Cases) {
@@ -199,7 +203,7 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
             cases.run(describe, || _ = (rules.may_propose)(voters, promised));
         }
     }
-    for (_, mut rng) in Draw::for_lengths(200) {
+    for (_, mut rng) in SeededRng::for_lengths(200) {
         let [voters, promised] =
             [(); 2].map(|()| (1..=12).filter(|_| rng.below(2) == 0).map(NodeId).collect::<NodeSet>());
         let describe = || describe_promises(voters, promised);
@@ -235,7 +239,7 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
         run_voters_cases(rules, cases, &one_early_change, 2, false);
         run_voters_cases(rules, cases, &only_changes, 2, false);
     }
-    for (length, mut rng) in Draw::for_lengths(12) {
+    for (length, mut rng) in SeededRng::for_lengths(12) {
         let change_odds = rng.pick(&[2, 8, 10 * length]);
         let hole_odds = rng.pick(&[4, length, 10 * length]);
         let random_slot = |slot| {
@@ -268,7 +272,8 @@ fn run_voters_cases(
         let Some((is_learned, voters)) = *slot_state else { continue };
         let filler = if slot.0 % 2 == 0 { Entry::Command(Command::Letter('x')) } else { Entry::Noop };
         let value = voters.map_or(filler, |voters| Entry::Command(Command::Members { voters, window: alpha }));
-        let value_text = voters.map_or_else(|| format!("`{value}`"), |voters| format!("a change to {}", names(voters)));
+        let value_text =
+            voters.map_or_else(|| format!("`{value}`"), |voters| format!("a change to {}", format_node_set(voters)));
         descriptions.push(format!("has {} {value_text} in {slot}", if is_learned { "learned" } else { "voted for" }));
 
         if is_learned {
@@ -285,7 +290,7 @@ fn run_voters_cases(
 
     let first_hole = Slot(0).and_later().find(|slot| !chosen.contains_key(slot)).unwrap_or(Slot::END);
     let log = Log { first_voters: NodeSet::first(3), votes: &votes, chosen: &chosen, first_hole };
-    let knowledge = shortened(&listed(descriptions.iter(), ", ", "has an empty log"), 2);
+    let knowledge = shorten_to_rows(&join_or(descriptions.iter(), ", ", "has an empty log"), 2);
     for slot in (0..=slots.len() as u64 + alpha).map(Slot) {
         let describe = || format!("α is {alpha} and the node, which {knowledge}, needs the voters for {slot}");
         cases.run_with_script(

@@ -7,8 +7,8 @@ use paxos_lab_log::{Numbered, Rules};
 use super::harness::{Cases, Finding, Impact::Harmful, Lab, MistakeLog, sequences};
 use super::long_runs::full_script;
 use crate::{
-    far::{Draw, LENGTHS},
-    notes::listed,
+    diagnostics::join_or,
+    large_cases::{LENGTHS, SeededRng},
 };
 
 pub(super) const LAB: Lab = Lab {
@@ -175,7 +175,7 @@ fn next_events(events: &[Event]) -> Vec<Event> {
 
 /// Generates `length` commands from up to 26 clients, mixed with duplicates of earlier commands, an election and
 /// snapshots.
-fn random_events(length: usize, mut rng: Draw) -> Vec<Event> {
+fn random_events(length: usize, mut rng: SeededRng) -> Vec<Event> {
     let clients: Vec<char> = ('A'..='Z').take(rng.pick(&[1, 2, 5, 26])).collect();
     let mut events = Vec::new();
     let mut sent_counts = [0; 26];
@@ -213,7 +213,7 @@ fn late_duplicates(length: usize) -> [Vec<Event>; 3] {
 
 fn run_cases(rules: &Rules, cases: &mut Cases) {
     let mut long_cases: Vec<Vec<Event>> = LENGTHS.into_iter().flat_map(late_duplicates).collect();
-    long_cases.extend(Draw::for_lengths(20).map(|(length, rng)| random_events(length, rng)));
+    long_cases.extend(SeededRng::for_lengths(20).map(|(length, rng)| random_events(length, rng)));
     long_cases.sort_by_key(Vec::len);
 
     for events in sequences(8, next_events).into_iter().chain(long_cases) {
@@ -222,7 +222,7 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
             Event::BecomeLeader => "becomes the leader".to_owned(),
             Event::Snapshot => "resumes from a snapshot".to_owned(),
         };
-        let describe = || format!("a follower {}", listed(events.iter().map(describe_event), ", ", "starts"));
+        let describe = || format!("a follower {}", join_or(events.iter().map(describe_event), ", ", "starts"));
 
         let calls = || {
             let mut table = rules.table.clone();

@@ -6,7 +6,7 @@ use paxos_board::{Board, MOST_NODES, Offer};
 use paxos_lab_log::{PROTOCOL, Rules, game};
 use paxos_sim::Script;
 
-use crate::page::{OFFER, answer};
+use crate::page::{OFFER, serve_queries};
 
 /// The student's rules, which every node follows.
 static RULES: OnceLock<Rules> = OnceLock::new();
@@ -19,7 +19,7 @@ pub(crate) fn run(lab: &str, rules: Rules) -> ExitCode {
     _ = RULES.set(rules);
     // With fixed voters, the nodes would not call the rules of lab 12.
     let nodes = if lab == "members" { "nodes 5\noption members 3\noption window 2" } else { "nodes 3" };
-    answer(LOG_OFFER, format!("protocol {PROTOCOL}\n{nodes}\ndisk at-once\nloopback at-once\n"))
+    serve_queries(LOG_OFFER, format!("protocol {PROTOCOL}\n{nodes}\ndisk at-once\nloopback at-once\n"))
 }
 
 /// Creates the page's state from a script's header.

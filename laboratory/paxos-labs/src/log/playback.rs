@@ -15,7 +15,7 @@ use paxos_sim::{
 };
 
 use super::harness::{Impact, Lab, Mistake, MistakeLog, describe_value, describe_vote};
-use crate::notes::{names, on_call};
+use crate::diagnostics::{format_node_set, note_rule_call};
 
 /// The invariants that clients rely on. The others are steps in one particular proof, which a correct answer doesn't
 /// have to follow.
@@ -113,7 +113,7 @@ impl Playback {
 
     /// Executes a command exactly as written, and returns whether it was possible.
     fn try_apply(&mut self, line: &str) -> bool {
-        on_call();
+        note_rule_call();
         let node_count = self.header.quorums.members().len();
         let Ok(mut script) = Script::parse(&format!("protocol lab\nnodes {node_count}\n{line}")) else { return false };
         script.header.options.clone_from(&self.header.options); // they determine which invariants can be checked
@@ -338,7 +338,7 @@ impl Playback {
             let outcome = match lagging_nodes.len() {
                 0 => return None,
                 count if count == self.running_nodes().count() => "no node ever executes it".to_owned(),
-                _ => format!("{} will never execute it", names(lagging_nodes)),
+                _ => format!("{} will never execute it", format_node_set(lagging_nodes)),
             };
             Some(format!("As a result, `{value}` is {status} in {slot}, but {outcome}."))
         })

@@ -19,8 +19,8 @@ use super::harness::{
 };
 use super::long_runs::{ACCEPT_EXCHANGE, choose_without_n3, elect, exchange, full_script, repeat_indexed};
 use crate::{
-    far::Draw,
-    notes::{listed, names},
+    diagnostics::{format_node_set, join_or},
+    large_cases::SeededRng,
 };
 
 pub(super) const LAB: Lab = Lab {
@@ -157,12 +157,12 @@ impl PendingRead {
         } else if is_duplicate {
             format!(
                 "after a second reply from {from}, although only {} had replied to its leadership check",
-                names(self.confirmed)
+                format_node_set(self.confirmed)
             )
         } else {
             format!(
                 "when only {} had replied to a leadership check sent since this read started",
-                names(self.confirmed)
+                format_node_set(self.confirmed)
             )
         };
         Some((Unsafe, format!("served read {read} {circumstances}")))
@@ -172,7 +172,7 @@ impl PendingRead {
     fn check_not_served(&self, leader: &Leader, read: ReadId) -> Finding {
         let is_due = leader.executed >= leader.taken_over && leader.is_quorum(self.confirmed);
         is_due.then(|| {
-            let majority = names(self.confirmed);
+            let majority = format_node_set(self.confirmed);
             (Delay, format!("did not serve read {read}, although a majority ({majority}) had confirmed its leadership"))
         })
     }
@@ -205,7 +205,7 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
                 Event::Confirm(node, question) => format!("n{node} confirms q{question}"),
                 Event::Execute => "n1 executes s0".to_owned(),
             };
-            let describe_events = || listed(events.iter().map(describe_event), ", ", "");
+            let describe_events = || join_or(events.iter().map(describe_event), ", ", "");
             let describe =
                 || format!("n1 leads {node_count} nodes, `taken_over` is s{taken_over}, {}", describe_events());
 
@@ -231,7 +231,7 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
         }
     }
 
-    for (length, rng) in Draw::for_lengths(30) {
+    for (length, rng) in SeededRng::for_lengths(30) {
         // These cases are slow for an answer that loses reads, and one failure is enough.
         if cases.failed.is_empty() {
             run_long_case(rules, cases, length, rng);
@@ -243,7 +243,7 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
 /// slots.
 ///
 /// At the end, all nodes repeatedly confirm the question of every pending read, so no read may remain.
-fn run_long_case(rules: &Rules, cases: &mut Cases, length: usize, mut rng: Draw) {
+fn run_long_case(rules: &Rules, cases: &mut Cases, length: usize, mut rng: SeededRng) {
     let node_count = rng.pick(&[3, 3, 4, 5, 7, 9]);
     let executed = Slot(rng.pick(&[0, 1, 7, 254, 65_534, (1 << 32) - 2]));
     let taken_over = Slot(executed.0 + rng.pick(&[0, 0, 1, 3, 20]));

@@ -13,7 +13,7 @@ use super::harness::{
     Lab, MistakeLog, case_vote, describe_vote, nth_ballot, sequences,
 };
 use super::long_runs::takeover_scripts;
-use crate::{far::Draw, notes::listed};
+use crate::{diagnostics::join_or, large_cases::SeededRng};
 
 pub(super) const LAB: Lab = Lab {
     name: "slots",
@@ -169,7 +169,7 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
             |ballot| slots.map(|slot| [Call::Prepare(slot, ballot), Call::Accept(slot, ballot)]).concat();
         (0..BALLOTS.len()).flat_map(calls_in_ballot).collect()
     };
-    let long_cases = Draw::for_lengths(12).map(|(length, rng)| random_calls(length, rng)).collect();
+    let long_cases = SeededRng::for_lengths(12).map(|(length, rng)| random_calls(length, rng)).collect();
 
     // Slot 70,000 catches an answer that can only store a limited range of slots.
     for calls in
@@ -182,7 +182,7 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
             }
         };
         let describe =
-            || format!("a new acceptor receives {}", listed(calls.iter().map(describe_call), ", then ", "nothing"));
+            || format!("a new acceptor receives {}", join_or(calls.iter().map(describe_call), ", then ", "nothing"));
 
         cases.run(describe, || {
             let mut acceptor = rules.acceptor.clone();
@@ -200,7 +200,7 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
 
 /// Generates votes in `length` slots, mixed with many elections and delayed messages. The last election requests all
 /// votes.
-fn random_calls(length: usize, mut rng: Draw) -> Vec<Call> {
+fn random_calls(length: usize, mut rng: SeededRng) -> Vec<Call> {
     let mut calls = Vec::new();
     let mut ballot = 0;
     let only_votes = rng.below(3) == 0;

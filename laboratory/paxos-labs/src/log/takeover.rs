@@ -15,8 +15,8 @@ use super::harness::{
 };
 use super::long_runs::{ACCEPT_EXCHANGE, elect, exchange, full_script, takeover_scripts};
 use crate::{
-    far::Draw,
-    notes::{listed, on_call},
+    diagnostics::{join_or, note_rule_call},
+    large_cases::SeededRng,
 };
 
 pub(super) const LAB: Lab = Lab {
@@ -164,7 +164,7 @@ fn short_elections() -> Vec<(Slot, Vec<Promise>)> {
 }
 
 /// Generates up to seven promises, with votes from many ballots in up to `length` slots.
-fn long_election(length: usize, mut rng: Draw) -> (Slot, Vec<Promise>) {
+fn long_election(length: usize, mut rng: SeededRng) -> (Slot, Vec<Promise>) {
     let from = rng.pick(&[0, 1, 9, 250, 70_000]);
     let ballot_count = rng.pick(&[2, 3, BALLOT_COUNT]);
     let promise = |node| {
@@ -180,13 +180,13 @@ fn long_election(length: usize, mut rng: Draw) -> (Slot, Vec<Promise>) {
 fn run_cases(rules: &Rules, cases: &mut Cases) {
     let describe_promise = |Promise { node, votes }: &Promise| {
         let votes = votes.iter().map(|(slot, vote)| format!("{} for {slot}", describe_vote(vote)));
-        format!("{node} reports {}", listed(votes, " and ", "no vote"))
+        format!("{node} reports {}", join_or(votes, " and ", "no vote"))
     };
 
     for (from, promises) in
-        short_elections().into_iter().chain(Draw::for_lengths(20).map(|(length, rng)| long_election(length, rng)))
+        short_elections().into_iter().chain(SeededRng::for_lengths(20).map(|(length, rng)| long_election(length, rng)))
     {
-        let describe = || format!("`from` is {from}, {}", listed(promises.iter().map(describe_promise), ", ", ""));
+        let describe = || format!("`from` is {from}, {}", join_or(promises.iter().map(describe_promise), ", ", ""));
         cases.run(describe, || _ = (rules.take_over)(from, &promises));
     }
 }
@@ -206,7 +206,8 @@ pub(super) fn find_similar_bug(rules: &Rules) -> Option<&'static Wrong> {
     );
 
     let proposed_commands = |rules: &Rules| -> Vec<Vec<(Slot, Entry)>> {
-        let values = elections.iter().inspect(|_| on_call()).map(|(from, promises)| (rules.take_over)(*from, promises));
+        let values =
+            elections.iter().inspect(|_| note_rule_call()).map(|(from, promises)| (rules.take_over)(*from, promises));
         values.map(|values| values.into_iter().filter(|(_, value)| *value != Entry::Noop).collect()).collect()
     };
     let student_commands = Some(proposed_commands(rules))

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     Shown, Verdict,
-    judge::{RANDOM, diagnosed, happens},
+    judge::{NONDETERMINISM_MESSAGE, append_diagnosis, describe_trigger},
     search::without_header,
 };
 
@@ -32,8 +32,8 @@ pub fn judge_log(name: &str, rules: &Rules) -> Verdict {
 
     // If the cases give different results the second time, the answer isn't deterministic and no run can be replayed.
     if let Some((case, mistake)) = cases.failed.first().filter(|_| Cases::run_all(lab, rules).failed != cases.failed) {
-        let consequence = if let Impact::Harmful(harm) = &mistake.impact { harm } else { RANDOM };
-        return Verdict::without_run(&mistake.text, &format!("{} {consequence}", happens(case)));
+        let consequence = if let Impact::Harmful(harm) = &mistake.impact { harm } else { NONDETERMINISM_MESSAGE };
+        return Verdict::without_run(&mistake.text, &format!("{} {consequence}", describe_trigger(case)));
     }
 
     // Look for a known bug that fails the same cases in the same way.
@@ -54,7 +54,7 @@ pub fn judge_log(name: &str, rules: &Rules) -> Verdict {
     let states = cases.count + search.states;
     let Some((playback, harm)) = playback.as_ref().and_then(|playback| Some((playback, playback.harm.as_ref()?)))
     else {
-        let case = cases.failed.first().map(|(case, _)| happens(case) + " ").unwrap_or_default();
+        let case = cases.failed.first().map(|(case, _)| describe_trigger(case) + " ").unwrap_or_default();
         let verdict = search
             .first_mistake
             .map(|mistake| Verdict::without_run(&mistake.text, &(case + &consequence_without_run(lab, &mistake))));
@@ -63,7 +63,7 @@ pub fn judge_log(name: &str, rules: &Rules) -> Verdict {
 
     // Explain the run, and find a known bug with which `paxos play` can replay it.
     let text = playback.cause().map_or("your code fails in this run", |mistake| &mistake.text);
-    let diagnosis = same_bug.map_or_else(|| text.to_owned(), |wrong| diagnosed(text, wrong.does));
+    let diagnosis = same_bug.map_or_else(|| text.to_owned(), |wrong| append_diagnosis(text, wrong.does));
     let behaves_the_same = |wrong: &&Wrong| {
         let other = CounterexampleSearch::new(lab, &(wrong.rules)()).try_run(&playback.header, &playback.commands);
         other.is_some_and(|other| other.commands == playback.commands && other.cause() == playback.cause())
@@ -121,7 +121,10 @@ fn render_run(
     });
     let (playable, caption) = with_stand_in.or_else(|| {
         let caption = "It shows the same steps with the correct rules, because your bug is not one of the known ones.";
-        Some((crate::run::corrected(&script, || fresh_world(&Rules::correct())), caption.to_owned()))
+        Some((
+            crate::render::replay_with_correct_protocol(&script, || fresh_world(&Rules::correct())),
+            caption.to_owned(),
+        ))
     })?;
 
     Some(Shown {

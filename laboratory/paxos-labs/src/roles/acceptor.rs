@@ -1,43 +1,46 @@
-//! The acceptor of a node. Its two rules are those of the labs 1 and 2.
+//! The acceptor of the grader's node. It calls the rules from labs 1 and 2, and turns their results into messages and
+//! disk records.
 
 use paxos_messages::{Ballot, Memory, Phase, Slot};
 use paxos_process::{NodeId, NodeSet};
 
 use crate::{
     answers,
-    notes::{judged, on_part},
+    config::{Constant, NodeConfig},
+    diagnostics::{check_outcome, record_role_call},
     promise::{self, Prepare},
-    site::{Rule, Site},
     types::{Effects, Message, Record, Vote},
     vote::{self, Accept},
 };
 
-/// The acceptor of a node.
+/// A node's acceptor, which makes promises and casts votes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Acceptor {
-    site: Site,
-    prepare: Rule<Prepare>,
-    accept: Rule<Accept>,
+    config: NodeConfig,
+    prepare: Constant<Prepare>,
+    accept: Constant<Accept>,
     state: promise::Acceptor,
 }
 
 impl Acceptor {
-    pub(crate) fn new(site: Site, prepare: Prepare, accept: Accept) -> Self {
-        Self { site, prepare: Rule(prepare), accept: Rule(accept), state: promise::Acceptor::default() }
+    pub(crate) fn new(config: NodeConfig, prepare: Prepare, accept: Accept) -> Self {
+        Self { config, prepare: Constant(prepare), accept: Constant(accept), state: promise::Acceptor::default() }
     }
 
-    /// Answers a `Prepare` with a promise or a refusal.
+    /// Handles a `Prepare`, replying with a promise or a refusal.
     pub fn prepare(&mut self, from: NodeId, ballot: Ballot, out: &mut Effects) {
-        on_part(|| format!("acceptor.prepare({from}, {ballot})"));
-        if self.state.promised == Some(ballot) && self.is_repeated(ballot) {
+        record_role_call(|| format!("acceptor.prepare({from}, {ballot})"));
+        if self.state.promised == Some(ballot) && self.bypasses_rules(ballot) {
             return; // the proposer already has its quorum of promises
         }
+
         let before = self.state.clone();
-        let done = |prepare| promise::answer(prepare, &before, ballot);
-        let right = || done(answers::promise::prepare);
-        let faults = |done: &promise::Done| promise::faults(self.site.id, &before, ballot, done);
-        let (answer, after) = judged(done(self.prepare.0), right, faults);
+        let outcome_with = |prepare| promise::call_rule(prepare, &before, ballot);
+        let expected = || outcome_with(answers::promise::prepare);
+        let find_faults = |outcome: &promise::Outcome| promise::find_faults(self.config.id, &before, ballot, outcome);
+        let (answer, after) = check_outcome(outcome_with(self.prepare.0), expected, find_faults);
         self.state = after;
+
         if let Some(promised) = self.state.promised.filter(|promised| before.promised != Some(*promised)) {
             out.persist(Record::Promised(promised));
         }
@@ -52,66 +55,76 @@ impl Acceptor {
         }
     }
 
-    /// Answers an `Accept` with a vote or a refusal.
+    /// Handles an `Accept`, replying with a vote or a refusal.
     pub fn accept(&mut self, from: NodeId, vote: Vote, out: &mut Effects) {
-        on_part(|| format!("acceptor.accept({from}, {} in {})", vote.value, vote.ballot));
+        record_role_call(|| format!("acceptor.accept({from}, {} in {})", vote.value, vote.ballot));
         let ballot = vote.ballot;
-        let accepted = Message::Accepted { ballot, value: vote.value };
-        let learners = if self.site.options.0.broadcasts { self.site.members } else { NodeSet::only(from) };
-        let refused = |promised| Message::Refused { ballot, promised, phase: Phase::Decide };
-        if self.is_repeated(ballot) {
-            // The `Accept` has arrived twice. A correct rule can repeat the vote or refuse it, so it is not asked
-            // again.
+        let vote_message = Message::Accepted { ballot, value: vote.value };
+        let learners = if self.config.options.0.broadcasts_votes { self.config.members } else { NodeSet::only(from) };
+        let refusal = |promised| Message::Refused { ballot, promised, phase: Phase::Decide };
+
+        if self.bypasses_rules(ballot) {
+            // This is a duplicate `Accept`. A correct rule may either repeat its vote or refuse, so the acceptor
+            // replies without calling the rule again.
             if let Some(promised) = self.state.promised.filter(|promised| ballot < *promised) {
-                out.send(NodeSet::only(from), refused(promised));
+                out.send(NodeSet::only(from), refusal(promised));
             } else if self.state.accepted == Some(vote) {
-                out.send_after_sync(learners, accepted);
+                out.send_after_sync(learners, vote_message);
             }
             return;
         }
+
         let before = self.state.clone();
-        let done = |accept| vote::answer(accept, &before, &vote);
-        let right = || done(answers::vote::accept);
-        let faults = |done: &vote::Done| vote::faults(self.site.id, &before, &vote, done);
-        let (answer, disk, after) = judged(done(self.accept.0), right, faults);
+        let outcome_with = |accept| vote::call_rule(accept, &before, &vote);
+        let expected = || outcome_with(answers::vote::accept);
+        let find_faults = |outcome: &vote::Outcome| vote::find_faults(self.config.id, &before, &vote, outcome);
+        let (answer, disk, after) = check_outcome(outcome_with(self.accept.0), expected, find_faults);
         self.state = after;
-        disk.written.into_iter().for_each(|vote| out.persist(Record::Accepted(vote)));
+
+        for written in disk.written {
+            out.persist(Record::Accepted(written));
+        }
         match answer {
-            vote::Answer::Vote => out.send(learners, accepted),
-            vote::Answer::VoteAfterSync => out.send_after_sync(learners, accepted),
+            vote::Answer::Vote => out.send(learners, vote_message),
+            vote::Answer::VoteAfterSync => out.send_after_sync(learners, vote_message),
             vote::Answer::Refuse => {
                 if let Some(promised) = before.promised {
-                    out.send(NodeSet::only(from), refused(promised));
+                    out.send(NodeSet::only(from), refusal(promised));
                 }
             }
         }
     }
 
-    /// Restores a promise from the disk. A vote is a promise too, so a lower ballot changes nothing.
+    /// Restores a promise from disk. A ballot lower than the current promise, which a restored vote may have raised,
+    /// has no effect.
     pub fn replay_promise(&mut self, ballot: Ballot) {
-        on_part(|| format!("acceptor.replay_promise({ballot})"));
+        record_role_call(|| format!("acceptor.replay_promise({ballot})"));
         self.state.promised = self.state.promised.max(Some(ballot));
     }
 
-    /// Restores a vote from the disk.
+    /// Restores a vote from disk. The vote also counts as a promise.
     pub fn replay_vote(&mut self, vote: Vote) {
-        on_part(|| format!("acceptor.replay_vote({} in {})", vote.value, vote.ballot));
+        record_role_call(|| format!("acceptor.replay_vote({} in {})", vote.value, vote.ballot));
         self.state.promised = self.state.promised.max(Some(vote.ballot));
         self.state.accepted = Some(vote);
     }
 
+    /// Returns the records from which this state can be restored.
     pub(crate) fn records(&self) -> Vec<Record> {
         let promise = self.state.promised.map(Record::Promised);
         promise.into_iter().chain(self.state.accepted.clone().map(Record::Accepted)).collect()
     }
 
+    /// Returns the promise and the vote in the form that the simulator observes.
     pub(crate) fn memory(&self) -> Memory<char> {
         let votes = self.state.accepted.iter().map(|vote| (Slot::ONLY, vote.clone())).collect();
         Memory { promised: self.state.promised, promises: Vec::new(), from: Slot::ONLY, votes }
     }
 
-    /// Whether the acceptor has voted in `ballot`, and answers its messages without the rules.
-    fn is_repeated(&self, ballot: Ballot) -> bool {
-        !self.site.options.0.asks_again && self.state.accepted.as_ref().is_some_and(|vote| vote.ballot == ballot)
+    /// Whether messages for `ballot` are handled without calling the rules, because the acceptor has already voted in
+    /// it.
+    fn bypasses_rules(&self, ballot: Ballot) -> bool {
+        !self.config.options.0.always_calls_rules
+            && self.state.accepted.as_ref().is_some_and(|vote| vote.ballot == ballot)
     }
 }

@@ -1,65 +1,70 @@
-//! The learner of a node. Its rule is that of lab 4.
+//! The learner of the grader's node. It collects votes, and calls the rule from lab 4 to decide whether a value is
+//! chosen.
 
 use paxos_messages::single::Output;
 use paxos_process::NodeId;
 
 use crate::{
     answers,
+    config::{Constant, NodeConfig},
     count::{self, Count},
-    notes::{judged, on_part, only},
-    site::{Rule, Site},
+    diagnostics::{check_outcome, fault_if_any, record_role_call},
     types::{Effects, Message, Vote},
 };
 
-/// The learner of a node.
+/// A node's learner, which counts votes and learns the chosen value.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Learner {
-    site: Site,
-    count: Rule<Count>,
-    /// The votes that have arrived, each with its sender. Sorted, because the order of arrival makes no difference.
+    config: NodeConfig,
+    count: Constant<Count>,
+    /// The votes received, each with its sender. They are kept sorted, because the order of arrival doesn't matter.
     arrived: Vec<(NodeId, Vote)>,
     learned: Option<char>,
 }
 
 impl Learner {
-    pub(crate) const fn new(site: Site, count: Count) -> Self {
-        Self { site, count: Rule(count), arrived: Vec::new(), learned: None }
+    pub(crate) const fn new(config: NodeConfig, count: Count) -> Self {
+        Self { config, count: Constant(count), arrived: Vec::new(), learned: None }
     }
 
-    /// The value that this node has learned.
+    /// Returns the value that this node has learned, if any.
     #[must_use]
     pub const fn learned(&self) -> Option<char> {
         self.learned
     }
 
-    /// Counts a vote. If its value is chosen now, learns it, sends it to all other nodes, and returns true.
+    /// Counts a vote. If a value is now chosen, learns it, announces it to all the other nodes, and returns true.
     pub fn vote(&mut self, from: NodeId, vote: Vote, out: &mut Effects) -> bool {
-        on_part(|| format!("learner.vote({from}, {} in {})", vote.value, vote.ballot));
+        record_role_call(|| format!("learner.vote({from}, {} in {})", vote.value, vote.ballot));
         if self.learned.is_some() {
             return false;
         }
-        let position = self.arrived.partition_point(|known| *known <= (from, vote.clone()));
+
+        let position = self.arrived.partition_point(|entry| *entry <= (from, vote.clone()));
         self.arrived.insert(position, (from, vote));
-        let nodes = self.site.members.len();
-        let right = || answers::count::count(&self.arrived, nodes);
-        let faults = |chosen: &Option<char>| only(count::fault(self.site.id, &self.arrived, nodes, *chosen));
-        let chosen = judged((self.count.0)(&self.arrived, nodes), right, faults);
+
+        let nodes = self.config.members.len();
+        let expected = || answers::count::count(&self.arrived, nodes);
+        let find_faults =
+            |chosen: &Option<char>| fault_if_any(count::find_fault(self.config.id, &self.arrived, nodes, *chosen));
+        let chosen = check_outcome((self.count.0)(&self.arrived, nodes), expected, find_faults);
         let Some(value) = chosen else { return false };
-        let others = self.site.members.without(self.site.id);
+
+        let others = self.config.members.without(self.config.id);
         if !others.is_empty() {
             out.send(others, Message::Learn { value });
         }
-        self.know(value, out);
+        self.set_learned(value, out);
         true
     }
 
     /// Learns a value that another node has reported as chosen.
     pub fn learn(&mut self, value: char, out: &mut Effects) {
-        on_part(|| format!("learner.learn({value})"));
-        self.know(value, out);
+        record_role_call(|| format!("learner.learn({value})"));
+        self.set_learned(value, out);
     }
 
-    fn know(&mut self, value: char, out: &mut Effects) {
+    fn set_learned(&mut self, value: char, out: &mut Effects) {
         if self.learned.is_none() {
             self.arrived.clear();
             self.learned = Some(value);

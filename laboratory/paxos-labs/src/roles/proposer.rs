@@ -1,114 +1,137 @@
-//! The proposer of a node. Its rule is that of lab 3.
+//! The proposer of the grader's node. It runs both phases of Paxos, and calls the rule from lab 3 to pick the value to
+//! propose.
 
 use paxos_messages::{Ballot, single::Timer};
 use paxos_process::{NodeId, NodeSet};
 
 use crate::{
     choose::{self, Choose},
-    notes::{judged, on_part, only},
-    site::{Rule, Site},
+    config::{Constant, NodeConfig},
+    diagnostics::{check_outcome, fault_if_any, record_role_call},
     types::{Effects, Message, Record, Vote},
 };
 
-/// The proposer of a node, with one value of its own.
+/// A node's proposer, which works on one client value at a time.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Proposer {
-    site: Site,
-    choose: Rule<Choose>,
-    opened: Option<Ballot>,
-    /// The highest ballot that a refusal has named since the last ballot was opened.
-    refused_for: Option<Ballot>,
-    own: Option<char>,
+    config: NodeConfig,
+    choose: Constant<Choose>,
+    /// The last ballot that this proposer started.
+    last_ballot: Option<Ballot>,
+    /// The highest promise reported in a refusal since the last ballot started.
+    highest_refusal: Option<Ballot>,
+    /// The value that this proposer's client asked for.
+    own_value: Option<char>,
     phase: Phase,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Phase {
     Idle,
-    /// The nodes that have promised, and the votes that they have reported, in order of arrival.
+    /// Phase 1. Holds the nodes that have promised, and the votes that they reported, in order of arrival.
     Electing(NodeSet, Vec<Vote>),
+    /// Phase 2. Holds the quorum that promised.
     Proposing(NodeSet),
 }
 
 impl Proposer {
-    pub(crate) const fn new(site: Site, choose: Choose) -> Self {
-        Self { site, choose: Rule(choose), opened: None, refused_for: None, own: None, phase: Phase::Idle }
+    pub(crate) const fn new(config: NodeConfig, choose: Choose) -> Self {
+        Self {
+            config,
+            choose: Constant(choose),
+            last_ballot: None,
+            highest_refusal: None,
+            own_value: None,
+            phase: Phase::Idle,
+        }
     }
 
-    /// Starts to propose `value`. Ignored if the proposer already has a value of its own.
+    /// Starts proposing `value`. Does nothing if the proposer already has a value of its own.
     pub fn propose(&mut self, value: char, out: &mut Effects) {
-        on_part(|| format!("proposer.propose({value})"));
-        if self.own.is_none() {
-            self.own = Some(value);
-            self.open(out);
+        record_role_call(|| format!("proposer.propose({value})"));
+        if self.own_value.is_none() {
+            self.own_value = Some(value);
+            self.start_ballot(out);
         }
     }
 
-    /// Opens a higher ballot, because no value was chosen for some time. Ignored if the proposer has nothing to
-    /// propose.
+    /// Starts a higher ballot, because no value has been chosen for a while. Does nothing if the proposer has nothing
+    /// to propose.
     pub fn retry(&mut self, out: &mut Effects) {
-        on_part(|| "proposer.retry()".to_owned());
+        record_role_call(|| "proposer.retry()".to_owned());
         if self.phase != Phase::Idle {
-            self.open(out);
+            self.start_ballot(out);
         }
     }
 
-    fn open(&mut self, out: &mut Effects) {
-        let Some(ballot) = Ballot::above(self.opened.max(self.refused_for), self.site.id) else { return };
-        let round = self.site.options.0.rounds.iter().find(|round| ballot.round <= **round);
+    /// Phase 1a: records a new ballot and sends `Prepare` to all nodes.
+    fn start_ballot(&mut self, out: &mut Effects) {
+        let Some(ballot) = Ballot::above(self.last_ballot.max(self.highest_refusal), self.config.id) else { return };
+
+        // In a scenario, the proposer skips ahead to the next round that the scenario uses.
+        let round = self.config.options.0.rounds.iter().find(|round| ballot.round <= **round);
         let ballot = round.map_or(ballot, |round| Ballot { round: *round, ..ballot });
-        (self.opened, self.refused_for) = (Some(ballot), None);
+
+        self.last_ballot = Some(ballot);
+        self.highest_refusal = None;
         self.phase = Phase::Electing(NodeSet::EMPTY, Vec::new());
+
         out.persist(Record::Round(ballot));
-        out.send_after_sync(self.site.members, Message::Prepare { ballot });
+        out.send_after_sync(self.config.members, Message::Prepare { ballot });
         out.set_timer(Timer::Retry);
     }
 
-    /// Handles a promise, which can report a vote. After a majority of promises, the proposer proposes a value.
+    /// Handles a promise, which may report a vote. Once a majority has promised, picks a value and sends `Accept`.
     pub fn promise(&mut self, from: NodeId, promised: Ballot, accepted: Option<Vote>, out: &mut Effects) {
         let reported = if accepted.is_some() { "a vote" } else { "no vote" };
-        on_part(|| format!("proposer.promise({from}, {promised}, {reported})"));
-        let (Some(ballot), Some(own)) = (self.opened, self.own) else { return };
+        record_role_call(|| format!("proposer.promise({from}, {promised}, {reported})"));
+
+        let (Some(ballot), Some(own_value)) = (self.last_ballot, self.own_value) else { return };
         let Phase::Electing(promised_by, reports) = &mut self.phase else { return };
         if promised != ballot || !promised_by.insert(from) {
             return;
         }
+
         reports.extend(accepted);
-        if self.site.members.len() < 2 * promised_by.len() {
-            let right = || choose::highest(reports, own);
-            let faults = |value: &char| only(choose::fault(self.site.id, ballot, reports, own, *value));
-            let value = judged((self.choose.0)(reports, own), right, faults);
+        if 2 * promised_by.len() > self.config.members.len() {
+            let expected = || choose::highest_ballot_value(reports, own_value);
+            let find_faults =
+                |value: &char| fault_if_any(choose::find_fault(self.config.id, ballot, reports, own_value, *value));
+            let value = check_outcome((self.choose.0)(reports, own_value), expected, find_faults);
             self.phase = Phase::Proposing(*promised_by);
-            out.send(self.site.members, Message::Accept { ballot, value });
+            out.send(self.config.members, Message::Accept { ballot, value });
         }
     }
 
-    /// Handles a refusal of `ballot`, because the sender has promised the higher ballot `promised`. The next ballot of
-    /// this proposer will be above it.
+    /// Handles a refusal of `ballot` from an acceptor that has `promised` a higher one. This proposer's next ballot
+    /// will be higher still.
     pub fn refused(&mut self, ballot: Ballot, promised: Ballot, out: &mut Effects) {
-        on_part(|| format!("proposer.refused({ballot}, {promised})"));
-        let is_current = self.phase != Phase::Idle && self.opened == Some(ballot);
-        if is_current && Some(promised) > self.opened.max(self.refused_for) {
-            self.refused_for = Some(promised);
+        record_role_call(|| format!("proposer.refused({ballot}, {promised})"));
+        let is_current = self.phase != Phase::Idle && self.last_ballot == Some(ballot);
+        if is_current && Some(promised) > self.last_ballot.max(self.highest_refusal) {
+            self.highest_refusal = Some(promised);
             out.set_timer(Timer::Retry);
         }
     }
 
-    /// Stops, because a value is chosen.
+    /// Stops proposing, because a value has been chosen.
     pub fn stop(&mut self, out: &mut Effects) {
-        on_part(|| "proposer.stop()".to_owned());
+        record_role_call(|| "proposer.stop()".to_owned());
         if self.phase != Phase::Idle {
             out.cancel_timer(Timer::Retry);
         }
-        (self.phase, self.own, self.refused_for) = (Phase::Idle, None, None);
+        self.phase = Phase::Idle;
+        self.own_value = None;
+        self.highest_refusal = None;
     }
 
-    /// Restores the last ballot of this proposer from the disk, so that it is not used again.
+    /// Restores this proposer's last ballot from disk, so that the ballot isn't reused.
     pub fn replay(&mut self, ballot: Ballot) {
-        on_part(|| format!("proposer.replay({ballot})"));
-        self.opened = Some(ballot);
+        record_role_call(|| format!("proposer.replay({ballot})"));
+        self.last_ballot = Some(ballot);
     }
 
+    /// Returns the nodes that have promised the current ballot.
     pub(crate) fn promised_by(&self) -> NodeSet {
         match &self.phase {
             Phase::Idle => NodeSet::EMPTY,
@@ -116,7 +139,8 @@ impl Proposer {
         }
     }
 
+    /// Returns the record from which the last ballot can be restored.
     pub(crate) fn records(&self) -> Option<Record> {
-        self.opened.map(Record::Round)
+        self.last_ballot.map(Record::Round)
     }
 }

@@ -1,12 +1,13 @@
-//! The vote leaves before it is on the disk.
+//! Wrong version M1 for lab 2: the acceptor sends its vote before the vote is durable.
 
 use paxos_labs::vote::{Acceptor, Answer, Disk, Vote};
 
-/// Answers an `Accept`, which asks the acceptor to cast `vote`.
+/// Handles an `Accept`, which asks the acceptor to cast `vote`.
 pub fn accept(acceptor: &mut Acceptor, vote: Vote, disk: &mut Disk) -> Answer {
     if Some(vote.ballot) < acceptor.promised {
         return Answer::Refuse;
     }
+
     disk.write(vote.clone());
     acceptor.promised = Some(vote.ballot);
     acceptor.accepted = Some(vote);

@@ -1,4 +1,4 @@
-//! The proposer keeps its own value.
+//! Wrong version M3b for lab 3: the proposer ignores the reported votes and always proposes its own value.
 
 use paxos_labs::choose::Vote;
 

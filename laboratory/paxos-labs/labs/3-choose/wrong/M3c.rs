@@ -1,4 +1,4 @@
-//! The proposer takes the vote that was reported last.
+//! Wrong version M3c for lab 3: the proposer follows the vote that was reported last, whatever its ballot.
 
 use paxos_labs::choose::Vote;
 

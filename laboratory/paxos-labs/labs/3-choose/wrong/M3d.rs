@@ -1,4 +1,4 @@
-//! The proposer takes the vote with the lowest ballot.
+//! Wrong version M3d for lab 3: the proposer follows the vote with the lowest ballot instead of the highest.
 
 use paxos_labs::choose::Vote;
 

@@ -1,4 +1,4 @@
-//! Half of the nodes, rounded down, is taken for a majority.
+//! Wrong version M10 for lab 4: the learner treats half of the nodes, rounded down, as a majority.
 
 use std::collections::BTreeSet;
 

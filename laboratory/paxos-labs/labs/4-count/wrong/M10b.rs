@@ -1,4 +1,5 @@
-//! Half of the nodes, rounded up, is taken for a majority.
+//! Wrong version M10b for lab 4: the learner treats half of the nodes, rounded up, as a majority. This is too few when
+//! the number of nodes is even.
 
 use std::collections::BTreeSet;
 

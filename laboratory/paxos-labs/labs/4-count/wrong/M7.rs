@@ -1,4 +1,4 @@
-//! One vote is taken for a decision.
+//! Wrong version M7 for lab 4: the learner reports a value as chosen after a single vote.
 
 use paxos_labs::count::{NodeId, Vote};
 

@@ -1,8 +1,8 @@
-//! After a restart, the proposer does not know its last ballot.
+//! Wrong version M6b for lab 5: after a restart, the proposer has forgotten its last ballot and can reuse it.
 
 use paxos_labs::decide::{Parts, Record};
 
-/// Handles one record from the disk after a restart.
+/// Replays one record from disk after a restart.
 pub fn replay(node: &mut Parts, record: Record) {
     match record {
         Record::Round(_) => {}
