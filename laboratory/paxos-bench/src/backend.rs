@@ -1,4 +1,4 @@
-//! The backends of a benchmark: the simulator, or real nodes on this machine.
+//! Selects where a benchmark runs, either in the simulator or on real nodes on this machine, and starts a run there.
 
 use std::{fmt, sync::atomic::AtomicBool};
 
@@ -8,87 +8,93 @@ use paxos_quorums::Quorums;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Cell, Contender, MILLISECOND, Outcome, Processes, Reads, Run, SECOND, Setting, Storage, contender::Kind, own::Host,
-    real, sim::simulate, window::Given, wrong::Wrong,
+    Cell, Contender, MILLISECOND, Outcome, Processes, Reads, Run, SECOND, Setting, Storage, buggy::BuggyNode,
+    contender::Kind, own::OwnLogStore, real, sim::simulate, window::ExplicitSettings,
 };
 
-/// Where the protocols run. The protocols, clients, faults and checks are the same everywhere.
+/// Where the protocols run. Every backend uses the same protocols, clients, faults and checks.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Backend {
-    /// The simulator, in virtual time. The same seed gives the same run.
+    /// The simulator, which runs in virtual time. The same seed always produces the same run.
     Simulator,
-    /// Threads of this program, with loopback connections and without a disk.
+    /// Threads in this process, connected over loopback and without a disk.
     Threads,
-    /// Processes as users run them, with loopback connections.
+    /// Separate processes, started the way users start them and connected over loopback.
     Processes(Processes),
 }
 
 impl Backend {
-    /// Whether the runs are in real time, so that no two runs are the same.
+    /// Whether runs happen in real time, in which case no two runs are the same.
     pub const fn is_real(&self) -> bool {
         !matches!(self, Self::Simulator)
     }
 
-    /// Adapts a setting to this backend. Real nodes need some time until their speed is stable, so a short warm-up or a
-    /// short measurement becomes longer.
-    pub(crate) fn fit(&self, setting: Setting) -> Setting {
+    /// Adapts a setting to this backend. Real nodes take some time to reach a steady speed, so a short warm-up or
+    /// measurement is extended.
+    pub(crate) fn adapt(&self, setting: Setting) -> Setting {
         if !self.is_real() {
             return setting;
         }
-        let (warm_up, length) = (setting.warm_up.max(300 * MILLISECOND), setting.length.max(SECOND));
-        let given = Given { warm_up: true, length: true, ..Given::default() };
-        Setting { warm_up, length, ..setting.clone() }.with_fitting_window(&setting, given)
+
+        let warm_up = setting.warm_up.max(300 * MILLISECOND);
+        let length = setting.length.max(SECOND);
+        let explicit = ExplicitSettings { warm_up: true, length: true, ..ExplicitSettings::default() };
+        Setting { warm_up, length, ..setting.clone() }.with_scaled_window(&setting, explicit)
     }
 
-    /// Checks whether this point of a scenario can run here.
+    /// Checks whether this backend can run `cell`, one data point of a scenario.
     ///
     /// # Errors
     ///
-    /// When this number of nodes has no quorums, or when the backend does not support the protocol or the setting.
+    /// If no quorums exist for this number of nodes, or the backend doesn't support the protocol or the setting.
     pub fn can(&self, cell @ Cell { contender, setting, .. }: &Cell) -> Result<(), String> {
-        contender.quorums_of(setting)?;
-        // A row must not name a value that was not used.
-        let fitted = self.fit(setting.clone());
-        let replaced = [
-            ("network=", self.is_real(), real::NO_DELAY),
-            ("warm_up=", fitted.warm_up != setting.warm_up, "real nodes need a warm-up of at least 300ms"),
-            ("length=", fitted.length != setting.length, "real nodes need a length of at least 1s"),
+        contender.initial_quorums(setting)?;
+
+        // A row's name must not mention a value that this backend would override.
+        let adapted = self.adapt(setting.clone());
+        let overrides = [
+            ("network=", self.is_real(), real::NO_DELAY_ERROR),
+            ("warm_up=", adapted.warm_up != setting.warm_up, "real nodes need a warm-up of at least 300ms"),
+            ("length=", adapted.length != setting.length, "real nodes need a length of at least 1s"),
         ];
-        let is_named = |key: &str| cell.label.contains(key) || cell.series.contains(key);
-        if let Some((.., why)) = replaced.into_iter().find(|(key, is_replaced, _)| *is_replaced && is_named(key)) {
-            return Err(why.into());
+        let is_in_row_name = |key: &str| cell.label.contains(key) || cell.series.contains(key);
+        for (key, is_overridden, reason) in overrides {
+            if is_overridden && is_in_row_name(key) {
+                return Err(reason.into());
+            }
         }
+
         match self {
             Self::Simulator => Ok(()),
-            Self::Threads if cfg!(feature = "threads") => real::check(contender, setting),
-            Self::Threads => Err(NO_THREADS.into()),
+            Self::Threads if cfg!(feature = "threads") => real::check_supported(contender, setting),
+            Self::Threads => Err(NO_THREADS_ERROR.into()),
             Self::Processes(_) => Processes::can(contender, setting),
         }
     }
 
-    /// Runs this point of a scenario once.
+    /// Runs one data point of a scenario once.
     ///
     /// # Errors
     ///
-    /// When it [cannot run here](Self::can), or when the real nodes fail: for example, they do not start, or a node
-    /// ends unexpectedly.
+    /// If the backend [can't run it](Self::can), or if real nodes fail, for example by not starting or by exiting
+    /// unexpectedly.
     pub fn run(&self, cell: &Cell, seed: u64) -> Result<Run, String> {
         self.run_until_stopped(cell, seed, &AtomicBool::new(false))
     }
 
-    /// Like [`run`](Self::run), but ends with an error when `stop` is set.
+    /// Like [`run`](Self::run), but aborts with an error once `stop` is set.
     pub(crate) fn run_until_stopped(&self, cell: &Cell, seed: u64, stop: &AtomicBool) -> Result<Run, String> {
         self.can(cell)?;
         let Cell { contender, setting, .. } = cell;
         let outcome = match self {
-            Self::Simulator | Self::Threads => contender.run(setting, seed, self.is_real(), stop)?,
+            Self::Simulator | Self::Threads => contender.run_in_process(setting, seed, self.is_real(), stop)?,
             Self::Processes(processes) => processes.run_until_stopped(contender, setting, seed, stop)?,
         };
         Ok(Run::new(setting, seed, &outcome))
     }
 }
 
-/// The sentences about the backend in every caption.
+/// Describes the backend for the caption of every result.
 impl fmt::Display for Backend {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = match self {
@@ -103,70 +109,88 @@ impl fmt::Display for Backend {
                  sends a vote."
             }
         };
-        let is_slow = matches!(self, Self::Processes(Processes { optimised: false, .. }));
-        let warning = if is_slow { " Warning: the nodes are not optimised (build with --release)." } else { "" };
+
+        let is_unoptimised = matches!(self, Self::Processes(Processes { optimised: false, .. }));
+        let warning = if is_unoptimised { " Warning: the nodes are not optimised (build with --release)." } else { "" };
         write!(f, "Measured in real time: {text}{warning}")
     }
 }
 
 impl Contender {
-    /// Runs it once in the simulator.
+    /// Runs this protocol once in the simulator.
     ///
     /// # Panics
     ///
-    /// When this number of nodes has no quorums.
+    /// If no quorums exist for this number of nodes.
     pub fn simulated(&self, setting: &Setting, seed: u64) -> Outcome {
-        self.run(setting, seed, false, &AtomicBool::new(false)).unwrap_or_else(|error| panic!("{error}"))
+        self.run_in_process(setting, seed, false, &AtomicBool::new(false)).unwrap_or_else(|error| panic!("{error}"))
     }
 
-    /// Runs it once on threads of this process.
+    /// Runs this protocol once, with its nodes as threads in this process.
     ///
     /// # Errors
     ///
-    /// When threads do not support this setting, when this number of nodes has no quorums, or without the feature
-    /// `threads`.
+    /// If the thread backend doesn't support this setting, if no quorums exist for this number of nodes, or if the
+    /// `threads` feature is disabled.
     pub fn on_threads(&self, setting: &Setting, seed: u64) -> Result<Outcome, String> {
-        self.run(setting, seed, true, &AtomicBool::new(false))
+        self.run_in_process(setting, seed, true, &AtomicBool::new(false))
     }
 
-    fn run(&self, setting: &Setting, seed: u64, is_real: bool, stop: &AtomicBool) -> Result<Outcome, String> {
-        let (quorums, mut setting) = (self.quorums_of(setting)?, setting.clone());
+    fn run_in_process(
+        &self,
+        setting: &Setting,
+        seed: u64,
+        use_threads: bool,
+        stop: &AtomicBool,
+    ) -> Result<Outcome, String> {
+        let quorums = self.initial_quorums(setting)?;
+        let mut setting = setting.clone();
         if matches!(self.kind, Kind::Own { confirms_reads: false, .. }) && setting.workload.reads == 0.0 {
-            setting.workload.read = Reads::Logged; // for the reads at the end of the run
+            setting.workload.read = Reads::Logged; // for the final reads, which every run performs
         }
-        let (setting, timing) = (&setting, setting.timing);
-        let order = Order { contender: self, setting, quorums, seed, is_real, stop };
-        // All logs and Egalitarian Paxos have the same limits for their batches.
+
+        let setting = &setting;
+        let timing = setting.timing;
+        let launcher = Launcher { contender: self, setting, quorums, seed, use_threads, stop };
+
+        // All the replicated logs and Egalitarian Paxos use the same batch limits.
         let Setting { pipeline, batch, .. } = *setting;
-        let store = paxos_kv::Options { pipeline, batch_commands: batch, ..paxos_kv::Options::default() };
-        let mut options =
-            Options { thrifty: self.is_thrifty(), leases: setting.has_leases(), store, ..Options::default() };
+        let store_options = paxos_kv::Options { pipeline, batch_commands: batch, ..paxos_kv::Options::default() };
+        let mut options = Options {
+            thrifty: self.is_thrifty(),
+            leases: setting.has_leases(),
+            store: store_options,
+            ..Options::default()
+        };
         options.log.window = options.log.window.max(pipeline as u64);
+
         match self.kind {
             Kind::Catalogued => {
-                enter(self.protocol.world(), &options, order).expect("the catalogue has a store on each protocol")
+                enter(self.protocol.world(), &options, launcher).expect("the catalogue has a store on each protocol")
             }
-            Kind::Wrong(mistake) => order.store(|id, quorums| {
+            Kind::Buggy(bug) => launcher.store(|id, quorums| {
                 let replica = paxos_multi::Replica::new(id, quorums, options.log).leased(options.leases);
-                Wrong::new(Service::new(replica, store), mistake)
+                BuggyNode::new(Service::new(replica, store_options), bug)
             }),
-            Kind::Own { start, .. } => order.store(|id, quorums| Host::new(start, id, quorums, timing, store)),
+            Kind::Own { start, .. } => {
+                launcher.store(|id, quorums| OwnLogStore::new(start, id, quorums, timing, store_options))
+            }
         }
     }
 }
 
-/// A run in this process.
-struct Order<'a> {
+/// Starts a run in this process. The catalogue calls it with a constructor for the protocol's nodes.
+struct Launcher<'a> {
     contender: &'a Contender,
     setting: &'a Setting,
     quorums: Quorums,
     seed: u64,
-    /// Whether the nodes are threads. Otherwise they are simulated.
-    is_real: bool,
+    /// Whether the nodes run as real threads instead of in the simulator.
+    use_threads: bool,
     stop: &'a AtomicBool,
 }
 
-impl Visitor<String> for Order<'_> {
+impl Visitor<String> for Launcher<'_> {
     type Output = Result<Outcome, String>;
 
     fn tuning(&self) -> Tuning {
@@ -174,16 +198,17 @@ impl Visitor<String> for Order<'_> {
     }
 
     fn store<P: StoreNode>(self, make: impl Make<P>) -> Self::Output {
-        let Self { contender, setting, quorums, seed, is_real, stop } = self;
-        let make = |id| make(id, quorums);
-        if !is_real {
-            simulate(contender, setting, quorums, seed, stop, make)
+        let Self { contender, setting, quorums, seed, use_threads, stop } = self;
+        let make_node = |id| make(id, quorums);
+
+        if !use_threads {
+            simulate(contender, setting, quorums, seed, stop, make_node)
         } else if cfg!(feature = "threads") {
-            real::on_threads(contender, setting, seed, stop, make)
+            real::run_on_threads(contender, setting, seed, stop, make_node)
         } else {
-            Err(NO_THREADS.into())
+            Err(NO_THREADS_ERROR.into())
         }
     }
 }
 
-const NO_THREADS: &str = "this build can't run nodes as threads. Build it with the `threads` feature";
+const NO_THREADS_ERROR: &str = "this build can't run nodes as threads. Build it with the `threads` feature";

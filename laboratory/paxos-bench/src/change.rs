@@ -1,4 +1,4 @@
-//! Parses changes to a setting, such as `workload.payload=4000` or `length=2s`.
+//! Applies changes such as `workload.payload=4000` or `length=2s` to a [`Setting`], and validates the result.
 
 use paxos_kv::MAX_SESSIONS;
 use serde_json::{Value, json};
@@ -7,18 +7,19 @@ use crate::{
     Arrivals, Fault, MICROSECOND, MILLISECOND, SECOND, SHORT_NAMES, Setting, Time, Timing, Unit,
     paths::unit_of,
     units::{self, time},
-    window::Given,
+    window::ExplicitSettings,
 };
 
 impl Setting {
-    /// Returns the setting with one change, written as `KEY=VALUE`. A key is the path of a field in the JSON form of
-    /// the setting, with dots between the names, or a [short name](crate::SHORT_NAMES) such as `network`. A value is
-    /// JSON, a time such as `50ms`, a range such as `200ms..400ms`, or a name with a number such as `poisson:500`. With
-    /// a slow `network`, the timeouts and the run become longer too.
+    /// Returns a copy of this setting with one change applied. The change has the form `KEY=VALUE`.
+    ///
+    /// The key is either the dotted path of a field in the setting's JSON form or a [short name](crate::SHORT_NAMES)
+    /// such as `network`. The value is JSON, a time such as `50ms`, a range such as `200ms..400ms`, or a name and a
+    /// number such as `poisson:500`. Selecting a slow `network` also extends the timeouts and the run.
     ///
     /// # Errors
     ///
-    /// When the key is unknown or the value is invalid. For an unknown key, the error lists the keys that exist.
+    /// If the key is unknown or the value is invalid. The error for an unknown key lists the valid keys.
     ///
     /// ```
     /// let usual = paxos_bench::Setting::default();
@@ -28,61 +29,69 @@ impl Setting {
     /// # Ok::<(), String>(())
     /// ```
     pub fn with(&self, change: &str) -> Result<Self, String> {
-        let mut changed = self.changed(change)?.checked().map_err(|why| format!("{change}: {why}"))?;
+        let mut changed = self.with_unvalidated(change)?.validated().map_err(|reason| format!("{change}: {reason}"))?;
         if key_of(change) == "network" {
-            changed.timing = changed.fitting_timing(self);
-            changed = changed.with_fitting_window(self, Given::default());
+            changed.timing = changed.scaled_timing(self);
+            changed = changed.with_scaled_window(self, ExplicitSettings::default());
         }
         Ok(changed)
     }
 
-    /// The setting with one change, even if it is not possible. A later change can make it possible.
-    pub(crate) fn changed(&self, change: &str) -> Result<Self, String> {
+    /// Applies one change without validating the resulting setting, which a later change may still make valid.
+    pub(crate) fn with_unvalidated(&self, change: &str) -> Result<Self, String> {
         let (key, value) =
             change.split_once('=').ok_or_else(|| format!("invalid setting {change:?}: expected KEY=VALUE"))?;
-        let explain = |why: String| format!("{change}: {why}");
-        if let Some(changed) = self.with_short_name(key.trim(), value.trim()).map_err(explain)? {
+        let with_context = |reason: String| format!("{change}: {reason}");
+        if let Some(changed) = self.with_short_name(key.trim(), value.trim()).map_err(with_context)? {
             return Ok(changed);
         }
-        let mut whole = serde_json::to_value(self).map_err(|error| error.to_string())?;
-        whole["links"] = json!(self.links); // it is left out if it is empty
-        let mut place = &mut whole;
-        for part in key.trim().split('.') {
+
+        let mut root = serde_json::to_value(self).map_err(|error| error.to_string())?;
+        root["links"] = json!(self.links); // an empty list isn't serialised
+        let mut field = &mut root;
+        for segment in key.trim().split('.') {
             let fields =
-                place.as_object_mut().ok_or_else(|| format!("invalid key {key:?}: unknown setting {part:?}"))?;
-            let known = fields.keys().cloned().collect::<Vec<_>>().join(", ");
-            let short: Vec<_> = SHORT_NAMES.iter().map(|(name, ..)| *name).collect();
-            let known = if key == part {
-                format!("one of {} or an advanced setting ({known}). See `bench list SCENARIO`", short.join(", "))
+                field.as_object_mut().ok_or_else(|| format!("invalid key {key:?}: unknown setting {segment:?}"))?;
+            let field_names = fields.keys().cloned().collect::<Vec<_>>().join(", ");
+            let short_names: Vec<_> = SHORT_NAMES.iter().map(|(name, ..)| *name).collect();
+            let valid_keys = if key == segment {
+                format!(
+                    "one of {} or an advanced setting ({field_names}). See `bench list SCENARIO`",
+                    short_names.join(", ")
+                )
             } else {
-                known
+                field_names
             };
-            place = fields.get_mut(part).ok_or_else(|| format!("unknown setting {part:?}: expected {known}"))?;
+            field =
+                fields.get_mut(segment).ok_or_else(|| format!("unknown setting {segment:?}: expected {valid_keys}"))?;
         }
-        let value = typed(unit_of(key.trim()), value.trim()).map_err(explain)?;
-        // JSON for a whole group, such as `workload`, must not have a name that would be ignored.
-        if let (Some(known), Some(given), false) = (place.as_object(), value.as_object(), key.contains('.'))
-            && let Some(unknown) = given.keys().find(|name| !known.contains_key(*name))
+
+        let value = parse_with_unit(unit_of(key.trim()), value.trim()).map_err(with_context)?;
+        // If the value replaces a whole group, such as `workload`, reject unknown fields instead of ignoring them.
+        if !key.contains('.')
+            && let (Some(old_fields), Some(new_fields)) = (field.as_object(), value.as_object())
+            && let Some(unknown) = new_fields.keys().find(|name| !old_fields.contains_key(*name))
         {
-            return Err(explain(format!("unknown setting {unknown:?}")));
+            return Err(with_context(format!("unknown setting {unknown:?}")));
         }
-        *place = value;
-        let changed = serde_json::from_value::<Self>(whole).map_err(|error| explain(plain(&error)))?;
-        let has_other_regions = changed.network.regions.len() != self.network.regions.len();
-        Ok(if has_other_regions { changed.spread() } else { changed })
+        *field = value;
+
+        let changed = serde_json::from_value::<Self>(root).map_err(|error| with_context(reword_error(&error)))?;
+        let region_count_changed = changed.network.regions.len() != self.network.regions.len();
+        Ok(if region_count_changed { changed.spread() } else { changed })
     }
 
-    /// Returns the setting with several changes, with spaces between them.
+    /// Returns a copy of this setting with several space-separated changes applied.
     ///
     /// # Errors
     ///
-    /// The same as for [`with`](Self::with).
+    /// See [`with`](Self::with).
     pub fn with_all(&self, changes: &str) -> Result<Self, String> {
         changes.split_whitespace().try_fold(self.clone(), |setting, change| setting.with(change))
     }
 
-    /// If a change sets a time without a unit, or a percentage that looks like a fraction, returns what it means. The
-    /// text is for the user.
+    /// Returns a hint for the user if a change probably has the wrong unit: a time without a unit, or a percentage that
+    /// looks like a fraction. The hint explains how the value is interpreted.
     ///
     /// ```
     /// use paxos_bench::Setting;
@@ -95,6 +104,7 @@ impl Setting {
     /// ```
     pub fn note_on_unit(change: &str) -> Option<String> {
         let (key, value) = change.split_once('=')?;
+
         let is_matrix = key == "network.one_way" || key == "network" && value.starts_with('{');
         let mut numbers = value.split(['[', ']', ',']).filter_map(|number| number.trim().parse::<Time>().ok());
         if is_matrix && numbers.any(|delay| (1..MICROSECOND).contains(&delay)) {
@@ -102,132 +112,149 @@ impl Setting {
                 r#"Bare numbers in one_way are nanoseconds. For milliseconds, write "21ms", with the quotes"#.into(),
             );
         }
+
         let mut values = value.split(',');
         if key == "reads" || unit_of(key) == Unit::Percent {
-            let part = values.filter_map(|value| value.parse().ok()).find(|part: &f64| 0.0 < *part && *part < 1.0)?;
-            return Some(format!("{key}={part} means {part}%. For half of all operations, write {key}=50"));
+            let mut percentages = values.filter_map(|value| value.parse().ok());
+            let percent = percentages.find(|percent: &f64| 0.0 < *percent && *percent < 1.0)?;
+            return Some(format!("{key}={percent} means {percent}%. For half of all operations, write {key}=50"));
         }
+
         let has_no_unit = |value: &&str| {
-            value.split("..").all(|bound| bound.trim_matches(['[', ']']).parse::<u64>().is_ok_and(|time| 0 < time))
+            value.split("..").all(|bound| bound.trim_matches(['[', ']']).parse::<u64>().is_ok_and(|time| time > 0))
         };
-        let bare = values.find(has_no_unit).filter(|_| matches!(unit_of(key), Unit::Time | Unit::Range))?;
-        let bare = bare.trim_matches(['[', ']']);
-        let in_seconds = bare.split("..").map(|bound| format!("{bound}s")).collect::<Vec<_>>().join("..");
-        Some(format!("{key}={bare} means {bare} nanoseconds. For seconds, write {key}={in_seconds}"))
+        let bare_value = values.find(has_no_unit).filter(|_| matches!(unit_of(key), Unit::Time | Unit::Range))?;
+
+        let bare_value = bare_value.trim_matches(['[', ']']);
+        let in_seconds = bare_value.split("..").map(|bound| format!("{bound}s")).collect::<Vec<_>>().join("..");
+        Some(format!("{key}={bare_value} means {bare_value} nanoseconds. For seconds, write {key}={in_seconds}"))
     }
 
-    /// Whether the nodes of this fault exist, and its factor is not zero.
-    pub(crate) fn can_fail(&self, fault: &Fault) -> bool {
+    /// Whether all the nodes that `fault` refers to exist, and its factor or rate is above zero.
+    pub(crate) fn is_valid_fault(&self, fault: &Fault) -> bool {
         let is_node = |node: &u8| (1..=self.nodes.len()).contains(&(*node).into());
         match fault {
             Fault::Crash(node) | Fault::PowerOff(node) | Fault::Replace(node) => is_node(node),
             Fault::Add(node) | Fault::Remove(node) | Fault::RestartOne(node) => is_node(node),
             Fault::Cut(one, other) | Fault::Swap(one, other) => is_node(one) && is_node(other) && one != other,
-            Fault::Slow(node, times) | Fault::SlowDisk(node, times) => is_node(node) && 0 < *times,
-            Fault::SlowLink(node, rate) => is_node(node) && 0 < *rate,
+            Fault::Slow(node, factor) | Fault::SlowDisk(node, factor) => is_node(node) && *factor > 0,
+            Fault::SlowLink(node, rate) => is_node(node) && *rate > 0,
             Fault::Link(flaw) => flaw.link.is_none_or(|(one, other)| is_node(&one) && is_node(&other)),
             Fault::CrashLeader | Fault::PowerOffLeader | Fault::Restart | Fault::Heal => true,
         }
     }
 
-    /// Refuses numbers with which the virtual time would overflow.
-    fn check_sizes(&self) -> Result<(), &'static str> {
+    /// Rejects values that are large enough to overflow the virtual clock.
+    fn check_upper_limits(&self) -> Result<(), &'static str> {
         let Self { network, costs, timing, .. } = self;
-        let work = [costs.step, costs.send, costs.kilobyte, costs.wire, costs.written, costs.flush, costs.client];
+        let step_costs = [costs.step, costs.send, costs.kilobyte, costs.wire, costs.written, costs.flush, costs.client];
         let mut delays = network.one_way.iter().flatten().chain([&network.jitter, &costs.sync.1]);
         let timeouts = [timing.heartbeat, timing.election.1, timing.retry.1, timing.patience];
+
         let checks = [
-            (work.iter().all(|cost| *cost <= 100 * SECOND), "expected a cost of at most 100s"),
+            (step_costs.iter().all(|cost| *cost <= 100 * SECOND), "expected a cost of at most 100s"),
             (delays.all(|delay| *delay <= 10_000 * SECOND), "expected a delay of at most 10000s"),
             (timeouts.iter().all(|time| *time <= 1_000_000 * SECOND), "expected timeouts of at most 1000000s"),
             (self.cores.is_none_or(|cores| cores <= 4_096), "expected at most 4096 cores"),
         ];
-        checks.into_iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, why)| Err(why))
+        checks.into_iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, message)| Err(message))
     }
 
-    /// Refuses settings with which a run is impossible.
-    pub(crate) fn checked(self) -> Result<Self, String> {
-        self.check_sizes()?;
+    /// Returns the setting if it is valid, and otherwise the first reason why it can't be run.
+    pub(crate) fn validated(self) -> Result<Self, String> {
+        self.check_upper_limits()?;
+
         let Self { nodes, clients, network, workload, costs, .. } = &self;
-        let places = network.regions.len();
+        let region_count = network.regions.len();
         let Timing { heartbeat, election, retry, patience } = self.timing;
         let is_node = |node: u8| (1..=nodes.len()).contains(&node.into());
-        let is_percentage = |part: f64| (0.0..=100.0).contains(&part);
-        let has_clients = !clients.is_empty() && 0 < workload.clients;
-        let has_delays = network.one_way.len() == places && network.one_way.iter().all(|row| row.len() == places);
-        let has_places = nodes.iter().chain(clients).all(|place| *place < places);
-        let has_rate = match workload.arrivals {
-            Arrivals::Poisson(rate) | Arrivals::Constant(rate) => 0.0 < rate && rate <= MOST_RATE,
+        let is_percentage = |percent: f64| (0.0..=100.0).contains(&percent);
+
+        let has_clients = !clients.is_empty() && workload.clients > 0;
+        let has_all_delays =
+            network.one_way.len() == region_count && network.one_way.iter().all(|row| row.len() == region_count);
+        let regions_exist = nodes.iter().chain(clients).all(|region| *region < region_count);
+        let is_rate_valid = match workload.arrivals {
+            Arrivals::Poisson(rate) | Arrivals::Constant(rate) => 0.0 < rate && rate <= MAX_RATE_PER_SECOND,
             Arrivals::Closed | Arrivals::Counted(_) => true,
         };
-        let has_batches = (1..=1_024).contains(&self.pipeline) && 0 < self.batch;
-        let has_faults = self.faults.iter().all(|(_, fault)| self.can_fail(fault));
-        let is_patient = [heartbeat, election.0, retry.0, patience].iter().all(|timeout| SHORTEST <= *timeout);
-        let ends = workload.arrivals != Arrivals::Closed || 0 < network.longest().max(costs.step).max(costs.sync.0);
-        let has_ranges = [costs.sync, election, retry].iter().all(|(least, most)| least <= most);
+        let are_batch_limits_valid = (1..=1_024).contains(&self.pipeline) && self.batch > 0;
+        let are_faults_valid = self.faults.iter().all(|(_, fault)| self.is_valid_fault(fault));
+        let are_timeouts_long_enough =
+            [heartbeat, election.0, retry.0, patience].iter().all(|timeout| *timeout >= MIN_TIMEOUT);
+        let time_advances =
+            workload.arrivals != Arrivals::Closed || network.longest().max(costs.step).max(costs.sync.0) > 0;
+        let are_ranges_ordered = [costs.sync, election, retry].iter().all(|(min, max)| min <= max);
+
         let checks = [
             ((1..=15).contains(&nodes.len()), "expected 1 to 15 nodes"),
             (has_clients, "expected at least one client and at least one location for clients"),
-            (has_delays, "expected a delay from every location to every location"),
-            (has_places, "expected nodes and clients to be in locations from network.regions, numbered from 0"),
+            (has_all_delays, "expected a delay from every location to every location"),
+            (regions_exist, "expected nodes and clients to be in locations from network.regions, numbered from 0"),
             (is_node(self.leader), "expected the leader to be one of the nodes, numbered from 1"),
             (workload.ask.is_none_or(is_node), "expected workload.ask to be one of the nodes, numbered from 1"),
             (workload.clients <= MAX_SESSIONS, "expected at most 4096 clients"),
-            ((1..=MOST_KEYS).contains(&workload.keys), "expected 1 to 10000000 keys"),
-            (has_rate, "expected a rate above 0 and at most 10000000 per second"),
+            ((1..=MAX_KEYS).contains(&workload.keys), "expected 1 to 10000000 keys"),
+            (is_rate_valid, "expected a rate above 0 and at most 10000000 per second"),
             ([workload.reads, workload.conflict].into_iter().all(is_percentage), "expected a percentage from 0 to 100"),
             ((0.0..2.0).contains(&workload.zipf), "expected a zipf exponent of at least 0 and below 2"),
-            (workload.payload <= MOST_PAYLOAD, "expected values of at most 262144 bytes"),
-            (has_batches, "expected a pipeline of 1 to 1024 batches, and batches of at least one command"),
+            (workload.payload <= MAX_PAYLOAD_BYTES, "expected values of at most 262144 bytes"),
+            (are_batch_limits_valid, "expected a pipeline of 1 to 1024 batches, and batches of at least one command"),
             (
-                self.links.iter().all(|flaw| self.can_fail(&Fault::Link(*flaw))),
+                self.links.iter().all(|flaw| self.is_valid_fault(&Fault::Link(*flaw))),
                 "expected a link between existing nodes, numbered from 1",
             ),
             (
-                has_faults,
+                are_faults_valid,
                 "expected faults that refer to existing nodes, with two different nodes for a link and a factor of at \
                  least 1 for a slowdown",
             ),
-            (MILLISECOND <= self.length, "expected a length of at least 1ms"),
+            (self.length >= MILLISECOND, "expected a length of at least 1ms"),
             (
                 self.length.max(self.warm_up) <= 1_000_000 * SECOND,
                 "expected a warm-up and a length of at most 1000000s",
             ),
-            (is_patient, "expected timeouts of at least 100us"),
-            (ends, "expected a network delay or a cost above 0: otherwise no time passes and the run never ends"),
-            (has_ranges, "expected a range from a smaller to a larger value"),
+            (are_timeouts_long_enough, "expected timeouts of at least 100us"),
+            (
+                time_advances,
+                "expected a network delay or a cost above 0: otherwise no time passes and the run never ends",
+            ),
+            (are_ranges_ordered, "expected a range from a smaller to a larger value"),
         ];
-        let wrong = checks.into_iter().find(|(holds, _)| !holds);
-        wrong.map_or(Ok(self), |(_, why)| Err(why.into()))
+
+        match checks.into_iter().find(|(holds, _)| !holds) {
+            Some((_, message)) => Err(message.into()),
+            None => Ok(self),
+        }
     }
 }
 
-/// The key of a change such as `batch=16`.
+/// Returns the key of a change, such as `batch` for `batch=16`.
 pub(crate) fn key_of(change: &str) -> &str {
     change.split('=').next().unwrap_or_default().trim()
 }
 
-/// The size of the longest value that the store accepts, in bytes.
-const MOST_PAYLOAD: usize = 256 << 10;
-/// The maximum number of keys. With more keys, this program could use up the memory.
-const MOST_KEYS: u64 = 10_000_000;
-const MOST_RATE: f64 = 1e7;
+/// The size of the largest value that the store accepts.
+const MAX_PAYLOAD_BYTES: usize = 256 << 10;
+/// With more keys than this, the benchmark could run out of memory.
+const MAX_KEYS: u64 = 10_000_000;
+const MAX_RATE_PER_SECOND: f64 = 1e7;
 
-/// Translates an error of the JSON parser into the terms of the command line.
-fn plain(error: &serde_json::Error) -> String {
-    let words = [
+/// Rewords a JSON parser error in terms that a command-line user understands.
+fn reword_error(error: &serde_json::Error) -> String {
+    let replacements = [
         ("a tuple of size 2", "a range such as 200ms..400ms"),
         ("expected usize", "expected a whole number"),
         ("expected u64", "expected a whole number or a time such as 10ms"),
         ("expected u8", "expected a whole number"),
         ("expected f64", "expected a number"),
     ];
-    words.iter().fold(error.to_string(), |text, (from, to)| text.replace(from, to))
+    replacements.iter().fold(error.to_string(), |text, (from, to)| text.replace(from, to))
 }
 
-/// Converts the value of a setting to JSON. The unit decides what a letter means, so `batch=16ms` is no batch of 16
-/// million.
-fn typed(unit: Unit, text: &str) -> Result<Value, String> {
+/// Converts a setting's value to JSON. The setting's unit determines what a suffix means, so that `batch=16ms` isn't
+/// read as a batch of 16 million.
+fn parse_with_unit(unit: Unit, text: &str) -> Result<Value, String> {
     Ok(match unit {
         _ if text.eq_ignore_ascii_case("null") => Value::Null,
         Unit::Count => units::count(text)?.into(),
@@ -235,8 +262,8 @@ fn typed(unit: Unit, text: &str) -> Result<Value, String> {
         Unit::Percent => units::percent(text)?.into(),
         Unit::Node => units::node(text).ok_or("expected one of the nodes, such as 2 or n2")?.into(),
         Unit::Number => text.parse::<f64>().map_err(|_| "expected a number without a unit")?.into(),
-        Unit::Range if let Some((least, most)) = units::range(text).filter(|_| time(text).is_none()) => {
-            json!([least, most])
+        Unit::Range if let Some((min, max)) = units::range(text).filter(|_| time(text).is_none()) => {
+            json!([min, max])
         }
         Unit::Arrivals if let Some((name, number)) = text.split_once(':').filter(|_| !text.starts_with('{')) => {
             let name = name.trim().to_ascii_lowercase();
@@ -246,64 +273,67 @@ fn typed(unit: Unit, text: &str) -> Result<Value, String> {
                 json!({ name: units::rate(number)? })
             }
         }
-        Unit::Other if ["true", "false"].contains(&&*text.to_ascii_lowercase()) => parse(&text.to_ascii_lowercase()),
-        Unit::Time | Unit::Range | Unit::Arrivals | Unit::Other => parse(text),
+        Unit::Other if ["true", "false"].contains(&&*text.to_ascii_lowercase()) => {
+            parse_value(&text.to_ascii_lowercase())
+        }
+        Unit::Time | Unit::Range | Unit::Arrivals | Unit::Other => parse_value(text),
     })
 }
 
-/// Converts the text of a user to JSON. Text that has no other meaning becomes a string.
-fn parse(text: &str) -> Value {
+/// Converts a user's text to JSON, reading it as JSON, a time or a range if possible, and otherwise as a string.
+fn parse_value(text: &str) -> Value {
     if let Ok(value) = serde_json::from_str(text) {
-        return with_times(value);
+        return convert_times(value);
     }
     if let Some(time) = time(text) {
         return time.into();
     }
-    if let Some((least, most)) = text.split_once("..") {
-        return [parse(least), parse(most)].into_iter().collect();
+    if let Some((min, max)) = text.split_once("..") {
+        return [parse_value(min), parse_value(max)].into_iter().collect();
     }
     text.to_ascii_lowercase().into()
 }
 
 /// Converts strings such as `"10ms"` in a JSON value to nanoseconds.
-fn with_times(value: Value) -> Value {
+fn convert_times(value: Value) -> Value {
     match value {
-        Value::Array(all) => all.into_iter().map(with_times).collect(),
-        Value::Object(all) => all.into_iter().map(|(name, value)| (name, with_times(value))).collect(),
+        Value::Array(elements) => elements.into_iter().map(convert_times).collect(),
+        Value::Object(fields) => fields.into_iter().map(|(name, value)| (name, convert_times(value))).collect(),
         other => other.as_str().and_then(time).map_or(other, Value::from),
     }
 }
 
-/// The shortest timeout. If a timer fired at once, no time would pass, and the run would never end.
-const SHORTEST: Time = 100 * MICROSECOND;
+/// If a timer fired immediately, virtual time would never advance and the run would never end.
+const MIN_TIMEOUT: Time = 100 * MICROSECOND;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn invalid_changes_are_refused_with_a_reason() {
-        let usual = Setting::default();
-        let refused = |change: &str| usual.with(change).expect_err(change);
-        assert!(refused("length").contains("KEY=VALUE"));
-        assert!(refused("lenght=1s").contains("length"), "the error lists the known keys");
-        assert!(refused("length=long").contains("a whole number or a time such as 10ms"));
-        assert!(refused("writes=5").contains("expected one of nodes, clients, rate"));
-        assert!(refused("leader=4").contains("one of the nodes"));
-        assert!(refused("nodes=[0,1,2]").contains("regions"));
-        assert!(refused("workload.clients=0").contains("clients"));
-        assert!(refused(r#"faults=[[0,{"crash":4}]]"#).contains("existing nodes"));
-        assert!(refused("network.one_way=[[0]]").contains("the run never ends"));
-        assert!(refused("timing.election=400ms..200ms").contains("from a smaller to a larger value"));
-        assert!(refused("timing.patience=0ms").contains("100us"));
-        assert!(refused("workload.clients=5000").contains("4096"));
+    fn invalid_changes_are_rejected_with_a_reason() {
+        let defaults = Setting::default();
+        let error_for = |change: &str| defaults.with(change).expect_err(change);
+
+        assert!(error_for("length").contains("KEY=VALUE"));
+        assert!(error_for("lenght=1s").contains("length"), "the error lists the known keys");
+        assert!(error_for("length=long").contains("a whole number or a time such as 10ms"));
+        assert!(error_for("writes=5").contains("expected one of nodes, clients, rate"));
+        assert!(error_for("leader=4").contains("one of the nodes"));
+        assert!(error_for("nodes=[0,1,2]").contains("regions"));
+        assert!(error_for("workload.clients=0").contains("clients"));
+        assert!(error_for(r#"faults=[[0,{"crash":4}]]"#).contains("existing nodes"));
+        assert!(error_for("network.one_way=[[0]]").contains("the run never ends"));
+        assert!(error_for("timing.election=400ms..200ms").contains("from a smaller to a larger value"));
+        assert!(error_for("timing.patience=0ms").contains("100us"));
+        assert!(error_for("workload.clients=5000").contains("4096"));
     }
 
     #[test]
     fn a_change_affects_only_its_setting() {
-        let usual = Setting::default();
-        let changed = usual.with("costs.sync=1ms..2ms").expect("a range");
+        let defaults = Setting::default();
+        let changed = defaults.with("costs.sync=1ms..2ms").expect("a range");
         assert_eq!(changed.costs.sync, (MILLISECOND, 2 * MILLISECOND));
-        assert_eq!(Setting { costs: usual.costs, ..changed }, usual);
+        assert_eq!(Setting { costs: defaults.costs, ..changed }, defaults);
     }
 }

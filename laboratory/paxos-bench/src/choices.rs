@@ -38,12 +38,12 @@ impl Results {
             let ways = [(Reads::Logged, "read=logged"), (Reads::Leased, "read=leased")];
             let ways = ways.into_iter().filter(|(way, _)| *way != read).filter_map(|(_, way)| changed(cell, way));
             // Clients next to a leader with a lease can make millions of reads while the others make a few.
-            all.extend(ways.filter(|it| !it.ignores("read") && !it.setting.has_endless_reads()));
+            all.extend(ways.filter(|it| !it.ignores("read") && !it.setting.has_near_instant_reads()));
         }
         // Single clients cannot move in step, and the further clients of a rate would fill places that have none.
         let has_groups =
-            !setting.is_open() && !setting.is_counted() && setting.clients.len() < setting.workload.clients;
-        if has_groups && is_free(["rate", "workload.arrivals"], &|it| !it.is_open()) {
+            !setting.is_open_loop() && !setting.is_counted() && setting.clients.len() < setting.workload.clients;
+        if has_groups && is_free(["rate", "workload.arrivals"], &|it| !it.is_open_loop()) {
             all.extend(point.with_rate(1.0));
         }
         all.into_iter().map(|cell| point.shortened(cell)).collect()
@@ -55,7 +55,7 @@ impl Results {
         // As with `--set leader=`, the faults of a scenario follow the leader. Those of the user come first, and stay.
         let slow = typed.iter().filter(|key| key.starts_with("slow-")).count();
         let own = if self.has_own_faults() { setting.faults.len() } else { slow.min(setting.faults.len()) };
-        let leaders = setting.leaders(contender, &setting.faults[..own]);
+        let leaders = setting.ranked_leaders(contender, &setting.faults[..own]);
         let (present, _) = leaders.iter().find(|(_, node)| *node == setting.leader)?;
         let (_, leader) = *leaders.iter().find(|(rank, _)| rank != present)?;
         let mut other = changed(cell, &format!("leader={leader}"))?;
@@ -164,7 +164,7 @@ impl Trial {
     fn counts(&self) -> bool {
         let is_valid = self.tried.runs.first().is_some_and(|run| run.verdict.holds() && !run.latency.is_empty());
         is_valid
-            && !(self.tried.setting().is_open()
+            && !(self.tried.setting().is_open_loop()
                 && self.tried.setting().last_failure().is_none()
                 && self.tried.waits_for_clients())
     }
@@ -176,7 +176,7 @@ impl Trial {
             // One outage decides the throughput and the mean. Clients that wait hide it from the percentiles.
             (true, true) => vec!["p50", "p99"],
             (true, false) => vec!["p50"],
-            (false, false) if !setting.is_open() => vec!["answered", setting.latency_column()],
+            (false, false) if !setting.is_open_loop() => vec!["answered", setting.latency_column()],
             (false, _) => vec![setting.latency_column()],
         }
     }

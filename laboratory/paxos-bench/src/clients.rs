@@ -1,88 +1,88 @@
-//! The clients: their next requests, the nodes that receive these requests, and the answers.
+//! The benchmark's clients, which generate operations, send them to the nodes and record the responses.
 //!
-//! Clients have no clock and no network, so the same clients work in virtual time, on threads and over sockets. The
-//! code that runs them passes in the time, the answers and the alarms that are due. It also carries out their
+//! The clients have no clock or network of their own, so the same code runs in virtual time, on threads and over
+//! sockets. A runner passes in the current time, the responses and the alarms that are due, and performs the resulting
 //! [effects](Effect).
 //!
-//! - A client has one operation at a time. It uses a session, so an operation that it sends again is executed only
+//! - Each client has one operation in progress at a time. It uses a session, so a retried operation is executed only
 //!   once.
-//! - A client asks the nearest node, or the leader that this node names. If it gets no answer, it asks another node. If
-//!   there is no leader, it later returns to the nearest one.
-//! - In an open loop, the times at which operations are due do not depend on the answers. If no client is free, an
-//!   operation waits, and this time is a part of its latency.
+//! - A client sends its requests to the nearest node, or to the leader if that node redirects it. If there is no
+//!   response, it tries another node. With a leaderless protocol, it later returns to the nearest node.
+//! - In an open loop, operations become due regardless of the responses. If no client is free, an operation is queued,
+//!   and the time in the queue counts towards its latency.
 
 mod client;
-mod ending;
+mod finish;
 mod keys;
 
 use std::collections::{BTreeMap, VecDeque};
 
 use paxos_judge::{Action, Generator, Kind};
-use paxos_kv::{Ask, Command, Found, Operation as Asked, Outcome, Reply, history::operation};
+use paxos_kv::{Ask, Command, Found, Operation as KvOperation, Outcome, Reply, history::operation};
 use paxos_messages::Bytes;
 use paxos_process::NodeId;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use self::{
-    client::{Client, Doing, client_of},
-    keys::Keys,
+    client::{Client, PendingRequest, client_index},
+    keys::KeySampler,
 };
 use crate::{Arrivals, Operation, Reads, Region, SECOND, Setting, Time};
 
-/// Something that the code that runs the clients must do for them: send a request to a node, or wake them later.
+/// An action that the runner must perform for the clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
     /// Send a request to a node.
-    Ask {
-        /// The region of the client.
-        place: Region,
-        /// The node that must receive the request.
+    Send {
+        /// The client's region.
+        region: Region,
+        /// The recipient.
         node: NodeId,
-        /// A number that must be returned with the answer.
+        /// Identifies the request, and must be returned with the response.
         token: u64,
-        /// The request.
-        ask: Ask,
+        request: Ask,
     },
-    /// Call [`Clients::wake`] with this alarm at this time.
+    /// Call [`Clients::on_alarm`] with this alarm at this time.
     Wake(Time, Alarm),
 }
 
 /// The reason for an [`Effect::Wake`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Alarm {
-    /// The next operation is due at this time. With a real clock, the call may be a little late.
+    /// The next operation is due at this time. With a real clock, the alarm may fire slightly late.
     Arrival(Time),
-    /// If the client still waits for the answer to this token, it sends the request to another node.
-    Again(u64),
+    /// If the request with this token still has no response, its client retries it on another node.
+    Retry(u64),
 }
 
-/// All clients of a run.
+/// All the clients of a run.
 pub(crate) struct Clients {
-    /// The time now. The code that runs the clients sets it before each call.
+    /// The current time, which the runner sets before each call.
     pub(crate) now: Time,
-    /// What must be done after the last call.
+    /// The actions that the runner must perform after a call.
     pub(crate) effects: Vec<Effect>,
     setting: Setting,
     has_leader: bool,
     clients: Vec<Client>,
-    /// For each region with clients, the clients without an operation.
-    free: Vec<VecDeque<usize>>,
-    /// For each region with clients, the due times of the operations that wait for a free client.
-    late: Vec<VecDeque<Time>>,
-    never_begun: Vec<Time>,
-    keys: Keys,
+    /// The clients without an operation, for each region that has clients.
+    free_clients: Vec<VecDeque<usize>>,
+    /// The due times of the operations that are waiting for a free client, for each region that has clients.
+    backlog: Vec<VecDeque<Time>>,
+    /// The due times of the operations that were dropped from the backlog.
+    never_started: Vec<Time>,
+    keys: KeySampler,
     generator: Generator,
     rng: ChaCha8Rng,
     operations: Vec<Operation>,
-    /// The operation of each command in the log, by the session and the number of the command.
-    commands: BTreeMap<(u64, u64), usize>,
-    arrivals: usize,
-    names: u64,
-    begun: bool,
+    /// Maps a command's session and sequence number to the index of its operation.
+    operation_by_command: BTreeMap<(u64, u64), usize>,
+    arrival_count: usize,
+    last_client_id: u64,
+    started: bool,
     stopped: bool,
-    /// Whether the clients make their last reads, after the crash of all nodes. These must not return old values.
-    ending: bool,
+    /// Whether the clients have started their final reads, after all nodes have crashed. These reads are never stale.
+    in_final_reads: bool,
 }
 
 impl Clients {
@@ -90,133 +90,146 @@ impl Clients {
     ///
     /// # Panics
     ///
-    /// When there are no nodes, or when the workload has no clients, no client locations or no keys.
+    /// If there are no nodes, or the workload has no clients, client locations or keys.
     pub(crate) fn new(setting: &Setting, has_leader: bool, seed: u64) -> Self {
-        let Setting { workload, clients: places, nodes, network, .. } = setting;
-        assert!(0 < workload.clients && !places.is_empty(), "a workload needs clients, and locations for them");
-        let client = |number: usize| {
-            let place = number % places.len();
-            // A client asks the nearest node. If several nodes are equally near, the clients are spread over them.
-            let way = |node: &u8| network.way(places[place], nodes[usize::from(*node) - 1]);
-            let all = 1..=nodes.len() as u8;
-            let least = all.clone().map(|node| way(&node)).min().expect("a cluster has nodes");
-            let near: Vec<_> = all.filter(|node| way(node) == least).collect();
-            let nearest = near[number / places.len() % near.len()];
-            Client::new(number as u64 + 1, place, NodeId(workload.ask.unwrap_or(nearest)))
+        let Setting { workload, clients: regions, nodes, network, .. } = setting;
+        assert!(workload.clients > 0 && !regions.is_empty(), "a workload needs clients, and locations for them");
+
+        let new_client = |index: usize| {
+            let region_index = index % regions.len();
+            // Each client starts with its nearest node. If several are equally near, the clients are spread over them.
+            let delay_to = |node: &u8| network.way(regions[region_index], nodes[usize::from(*node) - 1]);
+            let node_ids = 1..=nodes.len() as u8;
+            let min_delay = node_ids.clone().map(|node| delay_to(&node)).min().expect("a cluster has nodes");
+            let nearest_nodes: Vec<_> = node_ids.filter(|node| delay_to(node) == min_delay).collect();
+            let nearest = nearest_nodes[index / regions.len() % nearest_nodes.len()];
+            Client::new(index as u64 + 1, region_index, NodeId(workload.ask.unwrap_or(nearest)))
         };
+
         Self {
             now: 0,
             effects: Vec::new(),
             setting: setting.clone(),
             has_leader,
-            clients: (0..workload.clients).map(client).collect(),
-            free: vec![VecDeque::new(); places.len()],
-            late: vec![VecDeque::new(); places.len()],
-            never_begun: Vec::new(),
-            keys: Keys::new(workload),
-            generator: Generator::new(workload.payload, Some(RENAMED_AT)),
+            clients: (0..workload.clients).map(new_client).collect(),
+            free_clients: vec![VecDeque::new(); regions.len()],
+            backlog: vec![VecDeque::new(); regions.len()],
+            never_started: Vec::new(),
+            keys: KeySampler::new(workload),
+            generator: Generator::new(workload.payload, Some(MAX_USES_PER_KEY)),
             rng: ChaCha8Rng::seed_from_u64(seed),
             operations: Vec::new(),
-            commands: BTreeMap::new(),
-            arrivals: 0,
-            names: workload.clients as u64,
-            begun: false,
+            operation_by_command: BTreeMap::new(),
+            arrival_count: 0,
+            last_client_id: workload.clients as u64,
+            started: false,
             stopped: false,
-            ending: false,
+            in_final_reads: false,
         }
     }
 
-    fn name(&mut self) -> u64 {
-        self.names += 1;
-        self.names
+    fn next_client_id(&mut self) -> u64 {
+        self.last_client_id += 1;
+        self.last_client_id
     }
 
-    /// Lets every client open its session. Call [`begin`](Self::begin) only when [all have one](Self::is_open).
-    pub(crate) fn open(&mut self) {
-        (0..self.clients.len()).for_each(|client| self.open_session(client));
+    /// Makes every client open a session. Wait until [all are open](Self::all_sessions_open) before you call
+    /// [`start_workload`](Self::start_workload).
+    pub(crate) fn open_sessions(&mut self) {
+        for client in 0..self.clients.len() {
+            self.open_session(client);
+        }
     }
 
-    /// Whether every client has its session.
-    pub(crate) fn is_open(&self) -> bool {
+    pub(crate) fn all_sessions_open(&self) -> bool {
         self.clients.iter().all(|client| client.session.is_some())
     }
 
-    /// Call this when all sessions are open. Each client now asks `leader`, or without one its nearest node. So it does
-    /// not matter which node has opened its session.
-    pub(crate) fn settle(&mut self, leader: NodeId) {
+    /// Points each client at `leader`, or at its nearest node if the protocol is leaderless. Call this once all
+    /// sessions are open, so that the results don't depend on which node opened a client's session.
+    pub(crate) fn reset_targets(&mut self, leader: NodeId) {
         for client in &mut self.clients {
-            if self.has_leader { client.node = leader } else { client.come_back(Time::MAX) }
+            if self.has_leader { client.target = leader } else { client.return_to_initial_target(Time::MAX) }
         }
     }
 
-    /// Whether no client waits for an answer, and no operation waits for a client.
+    /// Whether no request is in flight and no operation is waiting for a client.
     pub(crate) fn is_idle(&self) -> bool {
-        self.clients.iter().all(|client| client.doing.is_none()) && self.late.iter().all(VecDeque::is_empty)
+        self.clients.iter().all(|client| client.pending.is_none()) && self.backlog.iter().all(VecDeque::is_empty)
     }
 
-    /// Begins the workload. In an open loop, the first operation is due now. Clients that still wait for an answer
-    /// continue when they have it.
-    pub(crate) fn begin(&mut self) {
-        self.begun = true;
-        self.free.iter_mut().for_each(VecDeque::clear);
-        self.next_of_idle();
+    /// Starts the workload. In an open loop, the first operation is due immediately. A client with a request in flight
+    /// joins in once it has the response.
+    pub(crate) fn start_workload(&mut self) {
+        self.started = true;
+        for free_in_region in &mut self.free_clients {
+            free_in_region.clear();
+        }
+        self.advance_idle_clients();
+
         if matches!(self.setting.workload.arrivals, Arrivals::Poisson(_) | Arrivals::Constant(_)) {
             self.effects.push(Effect::Wake(self.now, Alarm::Arrival(self.now)));
         }
     }
 
-    /// Gives each client without a request its next operation.
-    fn next_of_idle(&mut self) {
-        let idle: Vec<_> = (0..self.clients.len()).filter(|client| self.clients[*client].doing.is_none()).collect();
-        idle.into_iter().for_each(|client| self.next(client));
+    /// Gives each client that has no request in flight its next operation.
+    fn advance_idle_clients(&mut self) {
+        let idle: Vec<_> = (0..self.clients.len()).filter(|client| self.clients[*client].pending.is_none()).collect();
+        for client in idle {
+            self.advance_client(client);
+        }
     }
 
-    /// The region of the client that sent the request with this token.
-    pub(crate) fn place(&self, token: u64) -> Region {
-        self.setting.clients[self.clients[client_of(token)].place]
+    /// Returns the region of the client that sent the request with this token.
+    pub(crate) fn region_of(&self, token: u64) -> Region {
+        self.setting.clients[self.clients[client_index(token)].region_index]
     }
 
-    /// Records that the command with this session and number was chosen.
-    pub(crate) fn chosen(&mut self, now: Time, session: u64, sequence: u64) {
-        if let Some(operation) = self.commands.remove(&(session, sequence)) {
-            self.operations[operation].chosen.get_or_insert(now);
+    /// Records when the command with this session and sequence number was chosen.
+    pub(crate) fn on_chosen(&mut self, now: Time, session: u64, sequence: u64) {
+        if let Some(index) = self.operation_by_command.remove(&(session, sequence)) {
+            self.operations[index].chosen.get_or_insert(now);
         }
     }
 
     /// Handles an alarm that was requested with [`Effect::Wake`].
-    pub(crate) fn wake(&mut self, alarm: Alarm) {
+    pub(crate) fn on_alarm(&mut self, alarm: Alarm) {
         match alarm {
             Alarm::Arrival(_) if self.stopped => {}
             Alarm::Arrival(intended) => {
-                // With fewer clients than regions, only the first regions have one.
-                let place = self.arrivals % self.late.len().min(self.clients.len());
-                self.arrivals += 1;
-                self.late[place].push_back(intended);
-                self.take_up(place);
-                let gap = match self.setting.workload.arrivals {
+                // If there are fewer clients than regions, only the first regions have a client.
+                let region_index = self.arrival_count % self.backlog.len().min(self.clients.len());
+                self.arrival_count += 1;
+                self.backlog[region_index].push_back(intended);
+                self.drain_backlog(region_index);
+
+                let interval_secs = match self.setting.workload.arrivals {
                     Arrivals::Poisson(rate) => -(1.0 - self.rng.random::<f64>()).ln() / rate,
                     Arrivals::Constant(rate) => 1.0 / rate,
                     Arrivals::Closed | Arrivals::Counted(_) => return,
                 };
-                let next = intended + ((gap * SECOND as f64) as Time).min(Time::MAX / 2); // a tiny rate must not overflow
-                self.effects.push(Effect::Wake(next, Alarm::Arrival(next)));
+                // Cap the interval, so that a tiny rate can't cause an overflow.
+                let interval = ((interval_secs * SECOND as f64) as Time).min(Time::MAX / 2);
+                let next_due = intended + interval;
+                self.effects.push(Effect::Wake(next_due, Alarm::Arrival(next_due)));
             }
-            Alarm::Again(token) => {
-                let client = client_of(token);
-                if self.clients[client].waits_for(token) {
-                    self.ask_another(client);
+            Alarm::Retry(token) => {
+                let client = client_index(token);
+                if self.clients[client].is_latest_attempt(token) {
+                    self.retry_on_next_node(client);
                 }
             }
         }
     }
 
-    /// Handles the answer of a node.
-    pub(crate) fn hear(&mut self, node: NodeId, token: u64, reply: Reply) {
-        let client = client_of(token);
-        let asked = &mut self.clients[client];
-        if !asked.is_about(token) {
-            return; // the client no longer waits for this answer
+    /// Handles a node's response.
+    pub(crate) fn on_response(&mut self, node: NodeId, token: u64, reply: Reply) {
+        let client = client_index(token);
+        let state = &mut self.clients[client];
+        if !state.is_for_pending_request(token) {
+            return; // the client is no longer waiting for this response
         }
+
         match reply {
             Reply::Status(_)
             | Reply::Inspected(_)
@@ -225,151 +238,170 @@ impl Clients {
             | Reply::Members(_)
             | Reply::Founding { .. }
             | Reply::Objection(_) => {}
-            // The client has sent its request again since, and waits for the answer to that.
-            Reply::NotLeader { .. } | Reply::Busy | Reply::Unknown if !asked.waits_for(token) => {}
-            // Follow only one redirect: two nodes may each believe that the other one is the leader.
-            Reply::NotLeader { leader: Some(leader) } if leader != node && !asked.sent_on => {
-                (asked.node, asked.sent_on) = (leader, true);
-                self.ask(client);
+            // The client has already retried the request and is waiting for the response to the later attempt.
+            Reply::NotLeader { .. } | Reply::Busy | Reply::Unknown if !state.is_latest_attempt(token) => {}
+            // Follow only one redirect, because two nodes may each believe that the other is the leader.
+            Reply::NotLeader { leader: Some(leader) } if leader != node && !state.redirected => {
+                state.target = leader;
+                state.redirected = true;
+                self.send_attempt(client);
             }
-            // Ask the next node after a short pause. Then there may be a leader, or less load.
+            // Try the next node after a short delay, by which time there may be a leader or less load.
             Reply::NotLeader { .. } | Reply::Busy | Reply::Unknown => {
-                asked.sent_on = false;
-                let pause = self.setting.timing.heartbeat.min(SECOND) / 5;
-                self.effects.push(Effect::Wake(self.now + pause, Alarm::Again(token)));
+                state.redirected = false;
+                let delay = self.setting.timing.heartbeat.min(SECOND) / 5;
+                self.effects.push(Effect::Wake(self.now + delay, Alarm::Retry(token)));
             }
             Reply::Done(Outcome::Opened(session)) => {
-                (asked.session, asked.sequence, asked.doing) = (Some(session), 0, None);
-                if self.begun {
-                    self.next(client);
+                state.session = Some(session);
+                state.sequence = 0;
+                state.pending = None;
+                if self.started {
+                    self.advance_client(client);
                 }
             }
-            Reply::Done(Outcome::Wrote(_)) => self.end(client, None),
+            Reply::Done(Outcome::Wrote(_)) => self.finish_operation(client, None),
             Reply::Done(Outcome::Found(found)) | Reply::Found(found) => {
                 let Found::Value(value) = found else { return };
-                self.end(client, Some(value.as_ref().map(number)));
+                self.finish_operation(client, Some(value.as_ref().map(write_number)));
             }
-            // The command was not executed, or its outcome is no longer known. A new client with a new session
-            // continues.
+            // The command wasn't executed, or its outcome is no longer known. Continue with a new ID and a new session.
             Reply::Done(Outcome::Failed(_)) | Reply::Failed(_) => {
-                let name = self.name();
-                let renewed = &mut self.clients[client];
-                (renewed.name, renewed.session, renewed.sent_on) = (name, None, false);
+                let new_id = self.next_client_id();
+                let state = &mut self.clients[client];
+                state.id = new_id;
+                state.session = None;
+                state.redirected = false;
                 self.open_session(client);
             }
         }
     }
 
-    /// Handles a broken connection to this node. Clients that wait for its answer ask another node.
-    pub(crate) fn lost(&mut self, node: NodeId) {
+    /// Handles a broken connection. The clients that were waiting for a response from `node` retry on another node.
+    pub(crate) fn on_disconnect(&mut self, node: NodeId) {
         for client in 0..self.clients.len() {
-            if *self.clients[client].asks() == node && self.clients[client].doing.is_some() {
-                self.ask_another(client);
+            if *self.clients[client].current_target() == node && self.clients[client].pending.is_some() {
+                self.retry_on_next_node(client);
             }
         }
     }
 
     fn open_session(&mut self, client: usize) {
-        let ask = Ask::Execute(Command::Open { nonce: self.rng.random() });
-        self.request(client, Doing { operation: None, ask });
+        let request = Ask::Execute(Command::Open { nonce: self.rng.random() });
+        self.send_new_request(client, PendingRequest { operation: None, request });
     }
 
-    /// Gives the waiting operations of this region to its free clients.
-    fn take_up(&mut self, place: usize) {
-        while !self.late[place].is_empty() {
-            let Some(client) = self.free[place].pop_front() else { return };
-            let intended = self.late[place].pop_front().expect("it is not empty");
-            self.start(client, intended);
+    /// Assigns a region's queued operations to its free clients.
+    fn drain_backlog(&mut self, region_index: usize) {
+        while !self.backlog[region_index].is_empty() {
+            let Some(client) = self.free_clients[region_index].pop_front() else { return };
+            let intended = self.backlog[region_index].pop_front().expect("it is not empty");
+            self.start_operation(client, intended);
         }
     }
 
     /// Gives a client its next operation. In an open loop, the client may have to wait until one is due.
-    fn next(&mut self, client: usize) {
-        if let Some(key) = self.clients[client].last.pop() {
-            return self.operate(client, key, &Action::get(), self.now);
+    fn advance_client(&mut self, client: usize) {
+        if let Some(key) = self.clients[client].final_reads.pop() {
+            return self.submit_operation(client, key, &Action::get(), self.now);
         }
-        let goes_on = match self.setting.workload.arrivals {
+
+        let has_more_work = match self.setting.workload.arrivals {
             Arrivals::Closed => !self.stopped,
-            Arrivals::Counted(most) => !self.stopped && (self.operations.len() as u64) < most,
+            Arrivals::Counted(limit) => !self.stopped && (self.operations.len() as u64) < limit,
             Arrivals::Poisson(_) | Arrivals::Constant(_) => {
-                let place = self.clients[client].place;
-                self.free[place].push_back(client);
-                return self.take_up(place);
+                let region_index = self.clients[client].region_index;
+                self.free_clients[region_index].push_back(client);
+                return self.drain_backlog(region_index);
             }
         };
-        if goes_on {
-            self.start(client, self.now);
+        if has_more_work {
+            self.start_operation(client, self.now);
         }
     }
 
-    fn start(&mut self, client: usize, intended: Time) {
+    /// Generates the workload's next operation, which was due at `intended`, and makes `client` send it.
+    fn start_operation(&mut self, client: usize, intended: Time) {
         if !self.has_leader {
-            self.clients[client].come_back(self.now);
+            self.clients[client].return_to_initial_target(self.now);
         }
-        let key = self.keys.draw(client, self.clients[client].place, &mut self.rng);
+
+        let key = self.keys.sample(client, self.clients[client].region_index, &mut self.rng);
         let kind = if self.rng.random_bool(self.setting.workload.reads / 100.0) { Kind::Get } else { Kind::Put };
         let (key, action) = self.generator.next(&key, kind, self.operations.len() as u64);
-        self.operate(client, key, &action, intended);
+        self.submit_operation(client, key, &action, intended);
     }
 
-    fn operate(&mut self, client: usize, key: String, action: &Action, intended: Time) {
-        let (number, read) = (self.operations.len(), self.setting.workload.read);
-        let Client { name, place, session, sequence, .. } = self.clients[client];
+    /// Records an operation and sends the request for it.
+    fn submit_operation(&mut self, client: usize, key: String, action: &Action, intended: Time) {
+        let index = self.operations.len();
+        let read_mode = self.setting.workload.read;
+        let Client { id, region_index, session, sequence, .. } = self.clients[client];
         let reads = matches!(action, Action::Get { .. });
-        let stale = reads && read == Reads::Stale && !self.ending;
-        let ask = match operation(&key, action) {
-            Asked::Read(query) if stale => Ask::ReadStale(query),
-            Asked::Read(query) if read != Reads::Logged => Ask::Read(query),
+        let stale = reads && read_mode == Reads::Stale && !self.in_final_reads;
+
+        let request = match operation(&key, action) {
+            KvOperation::Read(query) if stale => Ask::ReadStale(query),
+            KvOperation::Read(query) if read_mode != Reads::Logged => Ask::Read(query),
             operation => {
                 let session = session.expect("a client that sends commands has a session");
                 self.clients[client].sequence += 1;
-                self.commands.insert((session.0, sequence), number);
+                self.operation_by_command.insert((session.0, sequence), index);
                 Ask::Execute(Command::Do { session, sequence, acknowledged: sequence, operation })
             }
         };
-        let (place, sent) = (self.setting.clients[place], self.now);
-        let operation = Operation { client: name, place, key, reads, stale, intended, sent, ..Operation::default() };
+
+        let region = self.setting.clients[region_index];
+        let sent = self.now;
+        let operation =
+            Operation { client: id, place: region, key, reads, stale, intended, sent, ..Operation::default() };
         self.operations.push(operation);
-        self.request(client, Doing { operation: Some(number), ask });
+        self.send_new_request(client, PendingRequest { operation: Some(index), request });
     }
 
-    fn end(&mut self, client: usize, found: Option<Option<u64>>) {
-        self.clients[client].sent_on = false;
-        let Some(Doing { operation: Some(number), .. }) = self.clients[client].doing.take() else { return };
-        let operation = &mut self.operations[number];
+    /// Records the response to a client's operation. For a read, `found` is the [result](Operation::found).
+    fn finish_operation(&mut self, client: usize, found: Option<Option<u64>>) {
+        self.clients[client].redirected = false;
+        let Some(PendingRequest { operation: Some(index), .. }) = self.clients[client].pending.take() else { return };
+
+        let operation = &mut self.operations[index];
         operation.answered = Some(self.now);
         operation.found = found.filter(|_| operation.reads);
-        self.next(client);
+        self.advance_client(client);
     }
 
-    /// Sends a new request.
-    fn request(&mut self, client: usize, doing: Doing) {
-        self.clients[client].begin(doing);
-        self.ask(client);
+    fn send_new_request(&mut self, client: usize, pending: PendingRequest) {
+        self.clients[client].start_request(pending);
+        self.send_attempt(client);
     }
 
-    /// Sends the current request of a client to the node that it asks.
-    fn ask(&mut self, client: usize) {
-        let asking = &mut self.clients[client];
-        let (place, node) = (self.setting.clients[asking.place], *asking.asks());
-        let Some((token, ask)) = asking.ask(client) else { return };
-        self.effects.push(Effect::Ask { place, node, token, ask });
-        let patience = self.now.saturating_add(self.setting.timing.patience);
-        self.effects.push(Effect::Wake(patience, Alarm::Again(token)));
+    /// Sends a client's pending request to its current target, and sets an alarm for the retry.
+    fn send_attempt(&mut self, client: usize) {
+        let state = &mut self.clients[client];
+        let region = self.setting.clients[state.region_index];
+        let node = *state.current_target();
+        let Some((token, request)) = state.next_attempt(client) else { return };
+        self.effects.push(Effect::Send { region, node, token, request });
+
+        let deadline = self.now.saturating_add(self.setting.timing.patience);
+        self.effects.push(Effect::Wake(deadline, Alarm::Retry(token)));
     }
 
-    /// Sends the request to the next node, which may be able to answer it.
-    fn ask_another(&mut self, client: usize) {
-        self.clients[client].move_on(self.setting.nodes.len() as u8, self.now, self.setting.timing.patience);
-        self.ask(client);
+    fn retry_on_next_node(&mut self, client: usize) {
+        self.clients[client].switch_to_next_node(
+            self.setting.nodes.len() as u8,
+            self.now,
+            self.setting.timing.patience,
+        );
+        self.send_attempt(client);
     }
 }
 
-/// The number of the write that has written this value. Each value begins with this number.
-fn number(value: &Bytes) -> u64 {
+/// Returns the number of the write that produced `value`. Every value starts with this number.
+fn write_number(value: &Bytes) -> u64 {
     let digits = value.as_slice().iter().take_while(|byte| byte.is_ascii_digit());
     digits.fold(0, |number, digit| number * 10 + u64::from(digit - b'0'))
 }
 
-/// A key gets a new name after this many uses, so that its history stays short and can be checked quickly.
-const RENAMED_AT: u64 = 250;
+/// A key is renamed after this many uses, which keeps its history short and fast to check.
+const MAX_USES_PER_KEY: u64 = 250;

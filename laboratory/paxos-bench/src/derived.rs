@@ -6,7 +6,7 @@
 
 use crate::{
     Cell, MILLISECOND, Measured, Results, Time, Timing, limits::MUCH, remarks::Remark, scope::Quantity, statistic,
-    window::shown,
+    window::format_time,
 };
 
 impl Results {
@@ -17,13 +17,13 @@ impl Results {
         let longest_wait = COLUMNS.iter().map(|name| point.number(&statistic(name))).fold(0.0, f64::max);
         let loses = setting.flaws().any(|flaw| 0.0 < flaw.loss());
         let fails = setting.last_failure().is_some();
-        let half_of = |(least, most): (Time, Time)| format!("{}..{}", shown(least / 2), shown(most / 2));
+        let half_of = |(least, most): (Time, Time)| format!("{}..{}", format_time(least / 2), format_time(most / 2));
         let all = [
-            ("timing.patience", patience, shown(patience / 2), true),
+            ("timing.patience", patience, format_time(patience / 2), true),
             // After a closed connection, a node waits only for a part of its election timeout.
             ("timing.election", if fails { election.0 / 10 } else { election.0 }, half_of(election), true),
             // Heartbeats repeat lost messages. Without loss, they only change the random numbers of an election.
-            ("timing.heartbeat", heartbeat, shown(heartbeat / 2), loses),
+            ("timing.heartbeat", heartbeat, format_time(heartbeat / 2), loses),
             // `limits` tries the pauses after collisions.
             ("timing.retry", retry.0, half_of(retry), loses || fails),
         ];
@@ -44,7 +44,7 @@ impl Results {
         let is_derived = !self.changed().is_empty() && !self.changed_keys().contains(&"length");
         let percent = 100.0 * point.number(&statistic("gap")) * MILLISECOND as f64 / setting.length as f64;
         (is_derived && !setting.is_counted() && setting.last_failure().is_some() && LONG_OUTAGE < percent)
-            .then(|| (LENGTH.to_owned(), format!("{percent:.0}% of {}", shown(setting.length))))
+            .then(|| (LENGTH.to_owned(), format!("{percent:.0}% of {}", format_time(setting.length))))
     }
 }
 

@@ -46,7 +46,7 @@ impl Cell {
             (matches!(protocol, Basic | Fast | Cas), &["timing.heartbeat"], "the nodes send no heartbeats"),
             (is_log, KEYS, "a log orders all commands and the keys affect only the size of its snapshots"),
             (!is_log && 100.0 <= workload.conflict, &KEYS[1..], "all operations use the shared key"),
-            (!is_log && workload.keys_of_a_client() == 1, &["workload.zipf"], "each client has only one key"),
+            (!is_log && workload.keys_per_client() == 1, &["workload.zipf"], "each client has only one key"),
             (!is_log && setting.clients.len() == 1, &["workload.local"], "all clients are in one region"),
             (!is_log && workload.private, &["workload.local"], "each client has its own keys"),
             (!(has_reads || has_leader && read == Reads::Leased), READ, "the workload has no reads (use reads=50)"),

@@ -1,72 +1,84 @@
-//! Which node leads: `leader=` with the name of a place, and the order of the nodes as leaders.
+//! Selects a run's initial leader. Resolves the value of `leader=`, and ranks the nodes by how well they would lead.
 
 use paxos_process::NodeId;
 
 use crate::{Contender, Fault, Network, Reads, Region, Setting, Time, contenders};
 
-/// The value of `leader=` that selects the first of [`Setting::leaders`].
-pub(crate) const BEST: &str = "best";
+/// The value of `leader=` that selects the first node in [`Setting::ranked_leaders`].
+pub(crate) const BEST_LEADER: &str = "best";
 
 impl Setting {
-    /// The number of the node that the value of `leader=` means: a node, a place, or [`BEST`].
-    pub(crate) fn leader_named(&self, value: &str) -> Result<u8, String> {
-        if value.eq_ignore_ascii_case(BEST) {
+    /// Resolves the value of `leader=` to a node number. The value is a node, the name of a location, or
+    /// [`BEST_LEADER`].
+    pub(crate) fn resolve_leader(&self, value: &str) -> Result<u8, String> {
+        if value.eq_ignore_ascii_case(BEST_LEADER) {
             return Ok(self.best_leader(&contenders()[0]));
         }
-        let place = self.network.place_named(value);
-        let there = (1..).zip(&self.nodes).find(|(_, region)| Some(**region) == place).map(|(node, _)| node);
+
+        let named_region = self.network.place_named(value);
+        let node_in_region =
+            (1..).zip(&self.nodes).find(|(_, region)| Some(**region) == named_region).map(|(node, _)| node);
         let number = value.strip_prefix(['n', 'N']).unwrap_or(value).parse().ok();
-        value.parse().ok().or(there).or(number).ok_or_else(|| {
+
+        value.parse().ok().or(node_in_region).or(number).ok_or_else(|| {
             let has_node = |(region, _): &(Region, _)| self.nodes.contains(region);
-            let places = self.network.regions.iter().enumerate().filter(has_node).map(|(_, name)| name.as_str());
-            let cause = if place.is_some() { "there is no node in this location" } else { "unknown location" };
-            let places = places.collect::<Vec<_>>().join("; ");
-            format!("{cause}: expected a node number, `{BEST}` or one of {places}")
+            let locations = self.network.regions.iter().enumerate().filter(has_node).map(|(_, name)| name.as_str());
+            let cause = if named_region.is_some() { "there is no node in this location" } else { "unknown location" };
+            let locations = locations.collect::<Vec<_>>().join("; ");
+            format!("{cause}: expected a node number, `{BEST_LEADER}` or one of {locations}")
         })
     }
 
-    /// The first of the [leaders](Self::leaders). It knows nothing of faults that come later.
+    /// Returns the [highest-ranked](Self::ranked_leaders) node, considering only the faults that occur at time 0.
     pub(crate) fn best_leader(&self, contender: &Contender) -> u8 {
-        let at_once: Vec<_> = self.faults.iter().filter(|(at, _)| *at == 0).cloned().collect();
-        self.leaders(contender, &at_once).first().map_or(self.leader, |(_, node)| *node)
+        let initial_faults: Vec<_> = self.faults.iter().filter(|(at, _)| *at == 0).cloned().collect();
+        self.ranked_leaders(contender, &initial_faults).first().map_or(self.leader, |(_, node)| *node)
     }
 
-    /// The members, the best leader first. A node comes last if it has a link with loss, or if one of `faults` names
-    /// it. Otherwise the distances decide. Each node has its rank, which is equal for equally good nodes.
-    pub(crate) fn leaders(&self, contender: &Contender, faults: &[(Time, Fault)]) -> Vec<((bool, Time), u8)> {
-        // `leader=best` is read before the setting is checked.
-        if self.clone().checked().is_err() {
+    /// Returns the initial members with their ranks, best leader first. Nodes that have a lossy link or appear in
+    /// `faults` come last, and otherwise the network delay decides. Equally good nodes have the same rank.
+    pub(crate) fn ranked_leaders(&self, contender: &Contender, faults: &[(Time, Fault)]) -> Vec<((bool, Time), u8)> {
+        // `leader=best` is resolved before the setting is validated.
+        if self.clone().validated().is_err() {
             return Vec::new();
         }
-        let lossy = self.links.iter().filter(|flaw| 0.0 < flaw.loss()).map(|flaw| Fault::Link(*flaw));
-        let faults: Vec<Fault> = faults.iter().map(|(_, fault)| fault.clone()).chain(lossy).collect();
-        let names = |fault: &Fault, node| {
-            let mut without = fault.clone();
-            without.exchange(node, 0);
-            without != *fault
+
+        let lossy_links = self.links.iter().filter(|flaw| flaw.loss() > 0.0).map(|flaw| Fault::Link(*flaw));
+        let faults: Vec<Fault> = faults.iter().map(|(_, fault)| fault.clone()).chain(lossy_links).collect();
+        // Replacing a node with the nonexistent node 0 changes a fault only if the fault mentions that node.
+        let mentions = |fault: &Fault, node| {
+            let mut replaced = fault.clone();
+            replaced.exchange(node, 0);
+            replaced != *fault
         };
-        let rank = |node| (faults.iter().any(|fault| names(fault, node)), self.distance(contender, node));
-        let mut all: Vec<_> = self.first_members().iter().map(|NodeId(node)| (rank(node), node)).collect();
-        all.sort_by_key(|(rank, node)| (*rank, *node != self.leader));
-        all
+        let rank = |node| (faults.iter().any(|fault| mentions(fault, node)), self.mean_network_delay(contender, node));
+
+        let mut ranking: Vec<_> = self.first_members().iter().map(|NodeId(node)| (rank(node), node)).collect();
+        ranking.sort_by_key(|(rank, node)| (*rank, *node != self.leader));
+        ranking
     }
 
-    /// The mean time that an operation is on the network: from its client to this leader, to a quorum, and back.
-    fn distance(&self, contender: &Contender, leader: u8) -> Time {
-        let place = |node: u8| self.nodes[usize::from(node) - 1];
-        let trip = |to| round_trip(&self.network, place(leader), to);
-        let added = |node| {
-            let delays = self.links.iter().filter(|flaw| flaw.covers(leader, node) && 0 < flaw.delay());
+    /// Returns the mean time that an operation spends on the network: from its client to `leader`, on to a quorum, and
+    /// back.
+    fn mean_network_delay(&self, contender: &Contender, leader: u8) -> Time {
+        let region_of = |node: u8| self.nodes[usize::from(node) - 1];
+        let round_trip_to = |to| round_trip(&self.network, region_of(leader), to);
+        let extra_delay = |node| {
+            let delays = self.links.iter().filter(|flaw| flaw.covers(leader, node) && flaw.delay() > 0);
             delays.map(|flaw| 2 * flaw.delay()).next_back().unwrap_or(0)
         };
-        let vote = |NodeId(node)| if node == leader { 0 } else { trip(place(node)) + added(node) };
-        let mut votes: Vec<Time> = self.first_members().iter().map(vote).collect();
-        votes.sort_unstable();
-        let needed = contender.chosen_by.map_or(votes.len() / 2 + 1, usize::from).min(votes.len());
-        let local = if self.workload.read == Reads::Leased { self.workload.reads / 100.0 } else { 0.0 };
-        let places = &self.clients[..self.clients.len().min(self.workload.clients)];
-        let to_leader = places.iter().copied().map(trip).sum::<Time>() / places.len() as Time;
-        to_leader + (votes[needed - 1] as f64 * (1.0 - local)) as Time
+
+        let vote_delay =
+            |NodeId(node)| if node == leader { 0 } else { round_trip_to(region_of(node)) + extra_delay(node) };
+        let mut vote_delays: Vec<Time> = self.first_members().iter().map(vote_delay).collect();
+        vote_delays.sort_unstable();
+        let quorum_size = contender.phase2_quorum.map_or(vote_delays.len() / 2 + 1, usize::from).min(vote_delays.len());
+
+        // Leased reads don't wait for a quorum.
+        let leased_fraction = if self.workload.read == Reads::Leased { self.workload.reads / 100.0 } else { 0.0 };
+        let client_regions = &self.clients[..self.clients.len().min(self.workload.clients)];
+        let to_leader = client_regions.iter().copied().map(round_trip_to).sum::<Time>() / client_regions.len() as Time;
+        to_leader + (vote_delays[quorum_size - 1] as f64 * (1.0 - leased_fraction)) as Time
     }
 }
 

@@ -39,12 +39,12 @@ mod units;
 mod window;
 mod workload;
 
-mod store;
+mod node_common;
 
+mod buggy;
 mod contender;
 mod leader;
 mod own;
-mod wrong;
 
 mod clients;
 

@@ -14,7 +14,7 @@ use crate::{
     median, percentile_of,
     scope::Quantity,
     statistic,
-    window::shown,
+    window::format_time,
 };
 
 impl Results {
@@ -89,21 +89,24 @@ impl Measured {
         let room =
             pipeline.saturating_mul(if protocol == Protocol::Epaxos && !has_conflicts { setting.batch } else { 1 });
         let fills_pipeline = !self.cell.ignores("pipeline") && (room as f64) < 1.5 * self.in_progress();
-        let lacks_clients = setting.is_open() && setting.last_failure().is_none() && self.waits_for_clients();
+        let lacks_clients = setting.is_open_loop() && setting.last_failure().is_none() && self.waits_for_clients();
         let pauses = protocol == Protocol::Cas && has_conflicts;
         let collides = matches!(protocol, Protocol::Basic | Protocol::Fast) || pauses;
         let changes = [
             (fills_pipeline, format!("pipeline={}", (16 * pipeline).min(1_024))),
             (lacks_clients, format!("clients={}", (4 * workload.clients).min(MAX_SESSIONS))),
-            (pauses, format!("timing.retry={}..{}", shown(timing.retry.0 / 10), shown(timing.retry.1 / 10))),
+            (
+                pauses,
+                format!("timing.retry={}..{}", format_time(timing.retry.0 / 10), format_time(timing.retry.1 / 10)),
+            ),
             (collides && workload.ask.is_none() && setting.faults.is_empty(), "workload.ask=1".to_owned()),
             (!protocol.has_leader(), "workload.ask=null".to_owned()),
         ];
         let trial = |(is_reached, label): (bool, String)| {
             let mut changed = setting.with(&label).ok().filter(|changed| is_reached && changed != setting)?;
             // A faster cluster answers more operations in the same time, and all of them must fit into the memory.
-            if setting.faults.is_empty() && !setting.is_open() && !setting.is_counted() {
-                let faster: Time = (setting.pace() / changed.pace().max(1) / 2).max(1);
+            if setting.faults.is_empty() && !setting.is_open_loop() && !setting.is_counted() {
+                let faster: Time = (setting.estimated_latency() / changed.estimated_latency().max(1) / 2).max(1);
                 (changed.warm_up, changed.length) = (changed.warm_up / faster, changed.length / faster);
             }
             Some(Cell { setting: changed, label, ..self.cell.clone() })

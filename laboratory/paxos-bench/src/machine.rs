@@ -1,170 +1,208 @@
-//! A model of a real machine, with which the simulator predicts the speed of a cluster whose nodes all run there.
+//! A cost model of a real machine. The simulator uses it to predict the performance of a cluster whose nodes all run on
+//! that machine.
 //!
-//! The model comes from measured runs with a few loads. It assigns a cost to each kind of work, such as a message or a
-//! sync. The costs are chosen so that the computed times match the measured times of the processors and the disks.
+//! The model is calibrated from measured runs under a few different loads. It assigns a cost to each kind of work, such
+//! as a message or a sync, so that the computed CPU and disk times match the measured ones.
 //!
-//! There are only a few costs, and each is an average. For example, all messages cost the same, to receive and to send.
-//! So the model can be wrong for other loads. The scenario `machine` measures such loads too, and compares them with
-//! the predictions.
+//! There are only a few costs, and each is an average. For example, sending and receiving cost the same, whatever the
+//! kind of message. The model can therefore be inaccurate for other loads. The `machine` scenario also measures such
+//! loads and compares them with the predictions.
 
 use std::thread;
 
 use crate::{Contender, Costs, Metric, Network, Run, SECOND, Setting, Time, Traffic};
 
-/// The costs of a real machine on which all nodes and clients run.
+/// The cost model of a real machine that runs all the nodes and clients.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Machine {
-    /// The times of single steps.
+    /// The time that each kind of work takes.
     pub costs: Costs,
-    /// The delay of a message apart from these costs. Most of it is the time until the waiting thread wakes up.
+    /// The one-way delay of a message, on top of `costs`. Most of it is the time that the waiting thread takes to wake
+    /// up.
     pub way: Time,
-    /// The number of processors.
+    /// The number of CPU cores.
     pub cores: usize,
-    /// The factor by which all processor times grow because other programs use the machine. On an idle machine it is 1.
+    /// The CPU contention factor: how much longer all CPU work takes because other programs share the machine. It is 1
+    /// on an idle machine.
     pub crowded: f64,
 }
 
 impl Machine {
-    /// Estimates the costs of a machine from runs of `contender`. At least one run must have a single client. Others
-    /// should have many clients, with short and with long values. Every run must have answers.
+    /// Calibrates a model from measured runs of `contender`. At least one run must have a single client. The others
+    /// should have many clients, and cover both small and large values. Every run must have received responses.
     ///
     /// # Panics
     ///
-    /// When no run has a single client, or when the system does not report processor times.
+    /// If no run has a single client, or the operating system doesn't report CPU times.
     pub fn of_runs(contender: &Contender, runs: &[(&Setting, &Run)]) -> Self {
-        let [message, kilobyte, flush] = fit(runs, processor_bill);
-        let [sync, written] = fit(runs, |_, run| {
-            (sum(run, |node| node.syncing), [sum(run, |node| node.syncs), sum(run, |node| node.written) / 1e3])
+        let [message, kilobyte, flush] = fit_costs(runs, cpu_usage);
+        let [sync, written] = fit_costs(runs, |_, run| {
+            (
+                sum_over_nodes(run, |node| node.syncing),
+                [sum_over_nodes(run, |node| node.syncs), sum_over_nodes(run, |node| node.written) / 1e3],
+            )
         });
-        let [client] = fit(runs, |_, run| {
-            let asking = run.did.asking.expect("the system reports the clients' CPU time");
-            (asking as f64, [sum(run, |node| node.answers)])
+        let [client] = fit_costs(runs, |_, run| {
+            let client_cpu_time = run.did.asking.expect("the system reports the clients' CPU time");
+            (client_cpu_time as f64, [sum_over_nodes(run, |node| node.answers)])
         });
-        let (sync, step, send) = ((sync, sync), message, message);
-        let costs = Costs { step, send, kilobyte, wire: 0, sync, written, flush, client };
+
+        let costs =
+            Costs { step: message, send: message, kilobyte, wire: 0, sync: (sync, sync), written, flush, client };
         let cores = thread::available_parallelism().map_or(1, usize::from);
-        Self { costs, way: 0, cores, crowded: 1.0 }.paced_like(contender, runs)
+        Self { costs, way: 0, cores, crowded: 1.0 }.fit_delay_and_contention(contender, runs)
     }
 
-    /// Finds `way` and `crowded`, which no counter of a node measures. A single client mostly waits for messages, so
-    /// its runs determine `way`. Many clients wait for processors, so their runs determine `crowded`.
-    fn paced_like(mut self, contender: &Contender, runs: &[(&Setting, &Run)]) -> Self {
+    /// Fits `way` and `crowded`, which a node's counters don't measure. A single client mostly waits for messages, so
+    /// its runs determine `way`. Many clients mostly wait for the CPU, so their runs determine `crowded`.
+    fn fit_delay_and_contention(mut self, contender: &Contender, runs: &[(&Setting, &Run)]) -> Self {
+        // Average the response interval over all runs of each setting.
         let mut loads: Vec<(&Setting, Vec<f64>)> = Vec::new();
         for (setting, run) in runs {
             match loads.iter_mut().find(|(other, _)| other == setting) {
-                Some((_, paces)) => paces.push(pace(run)),
-                None => loads.push((setting, vec![pace(run)])),
+                Some((_, intervals)) => intervals.push(response_interval(run)),
+                None => loads.push((setting, vec![response_interval(run)])),
             }
         }
-        let loads = loads.into_iter().map(|(setting, paces)| (setting, paces.iter().sum::<f64>() / paces.len() as f64));
-        let (alone, many): (Vec<_>, Vec<_>) = loads.partition(|(setting, _)| setting.workload.clients == 1);
-        let (one, found) = *alone.first().expect("at least one run has a single client");
-        for _ in 0..ROUNDS {
-            let (mut least, mut most) = (1.0_f64, MOST_CROWDED);
-            for _ in 0..HALVINGS {
-                self.crowded = (least * most).sqrt();
-                let late = many.iter().map(|(setting, found)| (self.pace(contender, setting) / found).ln());
-                *(if late.sum::<f64>() < 0.0 { &mut least } else { &mut most }) = self.crowded;
+        let loads = loads
+            .into_iter()
+            .map(|(setting, intervals)| (setting, intervals.iter().sum::<f64>() / intervals.len() as f64));
+        let (single_client, multi_client): (Vec<_>, Vec<_>) =
+            loads.partition(|(setting, _)| setting.workload.clients == 1);
+        let (single_client_setting, single_client_interval) =
+            *single_client.first().expect("at least one run has a single client");
+
+        for _ in 0..CALIBRATION_ROUNDS {
+            // Bisect on a logarithmic scale until the predictions for many clients are neither too fast nor too slow.
+            let mut low = 1.0_f64;
+            let mut high = MAX_CONTENTION;
+            for _ in 0..BISECTION_STEPS {
+                self.crowded = (low * high).sqrt();
+                let log_errors = multi_client
+                    .iter()
+                    .map(|(setting, measured)| (self.predicted_interval(contender, setting) / measured).ln());
+                if log_errors.sum::<f64>() < 0.0 {
+                    low = self.crowded;
+                } else {
+                    high = self.crowded;
+                }
             }
-            let missing = (found - self.pace(contender, one)) / DELAYS;
-            self.way = (self.way as f64 + missing).max(0.0) as Time;
+
+            let shortfall = single_client_interval - self.predicted_interval(contender, single_client_setting);
+            self.way = (self.way as f64 + shortfall / MESSAGE_DELAYS_PER_OPERATION).max(0.0) as Time;
         }
         self
     }
 
-    /// This machine with the costs of one run, which can be of any protocol. The processor times of the nodes keep
+    /// Returns this model rescaled to the costs of a single run, which can use any protocol. The nodes' CPU costs keep
     /// their proportions.
     pub(crate) fn with_costs_of(&self, setting: &Setting, run: &Run) -> Self {
         let Costs { step, kilobyte, flush, .. } = self.costs;
-        let (busy, amounts @ [.., syncs]) = processor_bill(setting, run);
-        let prices = [step, kilobyte, flush].map(|price| price as f64);
-        let billed: f64 = prices.iter().zip(amounts).map(|(price, amount)| price * amount).sum();
-        let [step, kilobyte, flush] = prices.map(|price| (price * busy / billed.max(1.0)) as Time);
-        let sync = (sum(run, |node| node.syncing) / syncs.max(1.0)) as Time;
-        let client = (run.did.asking.unwrap_or(0) as f64 / sum(run, |node| node.answers).max(1.0)) as Time;
-        // Nodes report only the mean. Equal syncs would keep the nodes in step, which real ones never are.
+        let (measured_cpu_time, amounts @ [.., syncs]) = cpu_usage(setting, run);
+        let unit_costs = [step, kilobyte, flush].map(|cost| cost as f64);
+        let modelled_cpu_time: f64 = unit_costs.iter().zip(amounts).map(|(cost, amount)| cost * amount).sum();
+        let [step, kilobyte, flush] =
+            unit_costs.map(|cost| (cost * measured_cpu_time / modelled_cpu_time.max(1.0)) as Time);
+
+        let sync = (sum_over_nodes(run, |node| node.syncing) / syncs.max(1.0)) as Time;
+        let client = (run.did.asking.unwrap_or(0) as f64 / sum_over_nodes(run, |node| node.answers).max(1.0)) as Time;
+        // Nodes report only the mean sync time. Identical syncs would keep them in lockstep, which real nodes never
+        // are.
         let sync = (0, 2 * sync);
         Self { costs: Costs { step, send: step, kilobyte, wire: 0, sync, written: 0, flush, client }, ..self.clone() }
     }
 
-    /// The predicted mean time from one answer to the next, in nanoseconds.
-    fn pace(&self, contender: &Contender, setting: &Setting) -> f64 {
-        pace(&self.predict(contender, &Setting { length: setting.length / 4, ..setting.clone() }, 1))
+    /// Predicts the mean time between two responses, in nanoseconds.
+    fn predicted_interval(&self, contender: &Contender, setting: &Setting) -> f64 {
+        response_interval(&self.predict(contender, &Setting { length: setting.length / 4, ..setting.clone() }, 1))
     }
 
     /// Predicts a run of `contender` on this machine.
     ///
     /// # Panics
     ///
-    /// When this number of nodes has no quorums.
+    /// If no quorums exist for this number of nodes.
     pub fn predict(&self, contender: &Contender, setting: &Setting, seed: u64) -> Run {
         let Costs { step, send, kilobyte, flush, client, .. } = self.costs;
-        let crowded = |time: Time| (time as f64 * self.crowded) as Time;
-        let [step, send, kilobyte, flush, client] = [step, send, kilobyte, flush, client].map(crowded);
+        let add_contention = |time: Time| (time as f64 * self.crowded) as Time;
+        let [step, send, kilobyte, flush, client] = [step, send, kilobyte, flush, client].map(add_contention);
         let costs = Costs { step, send, kilobyte, flush, client, ..self.costs };
+
         let network = Network::lan(self.way);
-        let here = Setting { network, costs, cores: Some(self.cores), ..setting.clone() };
-        let mut outcome = contender.simulated(&here, seed);
-        // In the simulation, other programs make all processor times longer by the factor `crowded`. A real system does
-        // not count this part, so remove it.
-        let ours = |time: &mut Option<Time>| *time = time.map(|time| (time as f64 / self.crowded) as Time);
-        outcome.did.traffic.iter_mut().for_each(|node| ours(&mut node.busy));
-        ours(&mut outcome.did.asking);
-        Run::new(&here, seed, &outcome)
+        let local_setting = Setting { network, costs, cores: Some(self.cores), ..setting.clone() };
+        let mut outcome = contender.simulated(&local_setting, seed);
+
+        // The simulation inflated all CPU times by the factor `crowded` to account for other programs. A real system
+        // doesn't count that time, so remove it again.
+        let remove_contention = |time: &mut Option<Time>| *time = time.map(|time| (time as f64 / self.crowded) as Time);
+        for node in &mut outcome.did.traffic {
+            remove_contention(&mut node.busy);
+        }
+        remove_contention(&mut outcome.did.asking);
+        Run::new(&local_setting, seed, &outcome)
     }
 }
 
-/// The processor time of all nodes in a run, and their messages, kilobytes and syncs.
-fn processor_bill(setting: &Setting, run: &Run) -> (f64, [f64; 3]) {
-    let (answers, others) = (sum(run, |node| node.answers), setting.nodes.len() as f64 - 1.0);
-    // Each message between nodes is counted by its sender and by its receiver. The requests and answers of
-    // clients count too.
-    let messages = 2.0 * sum(run, Traffic::messages) + 2.0 * answers;
-    // A message to all other nodes is encoded once, and decoded by each of them.
-    let bytes =
-        sum(run, Traffic::bytes) * (1.0 + 1.0 / others) + answers * (setting.workload.payload as f64 + QUESTION);
-    let busy = sum(run, |node| node.busy.expect("the system reports each node's CPU time"));
-    (busy, [messages, bytes / 1e3, sum(run, |node| node.syncs)])
+/// Returns the total CPU time of a run's nodes, and the messages, kilobytes and syncs that they spent it on.
+fn cpu_usage(setting: &Setting, run: &Run) -> (f64, [f64; 3]) {
+    let responses = sum_over_nodes(run, |node| node.answers);
+    let peer_count = setting.nodes.len() as f64 - 1.0;
+
+    // Both the sender and the receiver spend time on a message between nodes. Client requests and responses count too.
+    let messages = 2.0 * sum_over_nodes(run, Traffic::messages) + 2.0 * responses;
+    // A broadcast is encoded once and decoded by each peer.
+    let bytes = sum_over_nodes(run, Traffic::bytes) * (1.0 + 1.0 / peer_count)
+        + responses * (setting.workload.payload as f64 + REQUEST_OVERHEAD_BYTES);
+
+    let cpu_time = sum_over_nodes(run, |node| node.busy.expect("the system reports each node's CPU time"));
+    (cpu_time, [messages, bytes / 1e3, sum_over_nodes(run, |node| node.syncs)])
 }
 
-fn sum(run: &Run, of: fn(&Traffic) -> u64) -> f64 {
-    run.did.traffic.iter().map(of).sum::<u64>() as f64
+fn sum_over_nodes(run: &Run, counter: fn(&Traffic) -> u64) -> f64 {
+    run.did.traffic.iter().map(counter).sum::<u64>() as f64
 }
 
-/// The mean time from one answer to the next, in nanoseconds.
-fn pace(run: &Run) -> f64 {
+/// Returns the mean time between two responses, in nanoseconds.
+fn response_interval(run: &Run) -> f64 {
     SECOND as f64 / run.number(Metric::Answered)
 }
 
-/// Finds the cost of each kind of work. `bill` returns the time of a run, and the amount of each kind. With these
-/// costs, the computed time of each run is as near as possible to the measured time. This is a least-squares fit of
-/// relative errors without negative costs. It adjusts one cost after the other, and repeats this `SWEEPS` times.
-fn fit<const N: usize>(runs: &[(&Setting, &Run)], bill: impl Fn(&Setting, &Run) -> (f64, [f64; N])) -> [Time; N] {
-    let bills = runs.iter().map(|(setting, run)| bill(setting, run)).filter(|(paid, _)| 0.0 < *paid);
-    let rows: Vec<[f64; N]> = bills.map(|(paid, had)| had.map(|had| had / paid)).collect();
-    let mut prices = [0.0; N];
-    for _ in 0..SWEEPS {
-        for which in 0..N {
-            let square: f64 = rows.iter().map(|row| row[which] * row[which]).sum();
-            let missing = rows.iter().map(|row| {
-                let others = (0..N).filter(|other| *other != which).map(|other| row[other] * prices[other]);
-                row[which] * (1.0 - others.sum::<f64>())
+/// Finds the unit cost of each of `N` kinds of work, such that each run's computed time is as close as possible to its
+/// measured time. `usage` returns a run's measured time and its amount of each kind of work.
+///
+/// This is a non-negative least-squares fit of the relative errors. It uses coordinate descent, which adjusts one cost
+/// at a time and makes `FIT_PASSES` passes over all the costs.
+fn fit_costs<const N: usize>(
+    runs: &[(&Setting, &Run)],
+    usage: impl Fn(&Setting, &Run) -> (f64, [f64; N]),
+) -> [Time; N] {
+    let samples = runs.iter().map(|(setting, run)| usage(setting, run)).filter(|(time, _)| *time > 0.0);
+    let rows: Vec<[f64; N]> = samples.map(|(time, amounts)| amounts.map(|amount| amount / time)).collect();
+
+    let mut unit_costs = [0.0; N];
+    for _ in 0..FIT_PASSES {
+        for kind in 0..N {
+            let sum_of_squares: f64 = rows.iter().map(|row| row[kind] * row[kind]).sum();
+            let weighted_residuals = rows.iter().map(|row| {
+                let others = (0..N).filter(|other| *other != kind).map(|other| row[other] * unit_costs[other]);
+                row[kind] * (1.0 - others.sum::<f64>())
             });
-            prices[which] = if 0.0 < square { (missing.sum::<f64>() / square).max(0.0) } else { 0.0 };
+            unit_costs[kind] =
+                if sum_of_squares > 0.0 { (weighted_residuals.sum::<f64>() / sum_of_squares).max(0.0) } else { 0.0 };
         }
     }
-    prices.map(|price| price.round() as Time)
+    unit_costs.map(|cost| cost.round() as Time)
 }
 
-/// The number of messages that a client waits for, one after the other, until it has the answer of a leader.
-const DELAYS: f64 = 4.0;
+/// The number of consecutive one-way message delays that a client waits for until it has the leader's response.
+const MESSAGE_DELAYS_PER_OPERATION: f64 = 4.0;
 /// The highest value of `crowded` that the search tries.
-const MOST_CROWDED: f64 = 16.0;
-/// The number of times that the search for `crowded` halves its range.
-const HALVINGS: usize = 7;
-/// The number of times that `way` and `crowded` are adjusted. Each depends on the other.
-const ROUNDS: usize = 4;
-/// The number of times that all costs are adjusted.
-const SWEEPS: usize = 20_000;
-/// The size of a request without its value, in bytes.
-const QUESTION: f64 = 40.0;
+const MAX_CONTENTION: f64 = 16.0;
+/// How many times the search for `crowded` halves its range.
+const BISECTION_STEPS: usize = 7;
+/// How many times `way` and `crowded` are adjusted in turn, since each depends on the other.
+const CALIBRATION_ROUNDS: usize = 4;
+/// How many times [`fit_costs`] adjusts each cost.
+const FIT_PASSES: usize = 20_000;
+/// The size of a request, excluding its value.
+const REQUEST_OVERHEAD_BYTES: f64 = 40.0;

@@ -5,7 +5,7 @@
 
 use paxos_plot::Chart;
 
-use crate::{Arrivals, Cell, Contender, Flaw, Measured, Results, Setting, window::shown};
+use crate::{Arrivals, Cell, Contender, Flaw, Measured, Results, Setting, window::format_time};
 
 impl Contender {
     /// The text to show for its [`title`](Self::title).
@@ -57,7 +57,7 @@ impl Results {
             self.cells_beside(cell).all(|other| (value(&other.setting) - other.x).abs() < 1e-9)
         };
         match AXES.iter().find(|(_, value)| is_axis(*value)) {
-            Some(("network", _)) => format!("network={}", shown(cell.setting.network.longest())),
+            Some(("network", _)) => format!("network={}", format_time(cell.setting.network.longest())),
             Some((name, _)) => format!("{name}={}", cell.x),
             None => format!("at {}", cell.x),
         }

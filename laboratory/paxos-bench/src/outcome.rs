@@ -1,4 +1,5 @@
-//! The result of a run: the operations of the clients, the work of the nodes, and the results of the checks.
+//! The raw result of a run: the clients' operations, the work that the nodes did, and the results of the correctness
+//! checks.
 
 use std::collections::BTreeMap;
 
@@ -8,116 +9,119 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Region, Time};
 
-/// One operation of a client.
+/// A read or write performed by a client.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Operation {
-    /// The number of the client. After an operation with an unknown outcome, a client gets a new number.
+    /// The client's ID. A client gets a new ID after an operation with an unknown outcome.
     pub client: u64,
-    /// The region of the client.
+    /// The client's region.
     pub place: Region,
     /// The key that the operation reads or writes.
     pub key: String,
-    /// Whether it is a read. Otherwise it is a write.
+    /// True for a read and false for a write.
     pub reads: bool,
-    /// Whether it is a read that may return an old value.
+    /// Whether this is a read that may return a stale value.
     pub stale: bool,
-    /// The time at which it was due.
+    /// When the operation was due to start.
     pub intended: Time,
-    /// The time at which it was sent. This is later than `intended` if no client was free.
+    /// When the request was sent. This is later than `intended` if no client was free.
     pub sent: Time,
-    /// The time at which a quorum had voted for it. Only the simulator knows this, and only for commands of a log.
+    /// When a quorum had voted for the operation. Only the simulator knows this, and only for commands in a log.
     pub chosen: Option<Time>,
-    /// The time at which the client received the answer.
+    /// When the client received the response.
     pub answered: Option<Time>,
-    /// The result of a read: the number of the write that it found, or `Some(None)` if the key had no value. `None` for
-    /// a write, and for a read without an answer.
+    /// The result of a read: the number of the write whose value it returned, or `Some(None)` if the key had no value.
+    /// This is `None` for a write, and for a read that got no response.
     pub found: Option<Option<u64>>,
 }
 
 impl Operation {
-    /// The time from when it was due until the answer. `None` if there is no answer.
+    /// Returns the time from when the operation was due until its response arrived, or `None` if there was no response.
     pub fn latency(&self) -> Option<Time> {
         Some(self.answered? - self.intended)
     }
 }
 
-/// The work of a node during the measurement.
+/// Counters for the work that one node did during the measurement.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Traffic {
-    /// The number and the bytes of its messages to other nodes, for each phase. Processes do not count phases, so all
-    /// their messages are under the name `all`.
+    /// The number and total bytes of the messages sent to other nodes, by protocol phase. Real processes don't count
+    /// messages by phase, so they report everything under `all`.
     pub sent: BTreeMap<String, (u64, u64)>,
-    /// The number of answers to clients.
+    /// The number of responses to clients.
     pub answers: u64,
     /// The number of disk syncs.
     pub syncs: u64,
-    /// The total time of these syncs.
+    /// The total duration of these syncs.
     pub syncing: Time,
     /// The number of bytes written to the disk.
     pub written: u64,
-    /// The processor time. `None` if the system does not report it.
+    /// The CPU time used, or `None` if the operating system doesn't report it.
     pub busy: Option<Time>,
 }
 
 impl Traffic {
-    /// No work yet. There is an entry for the messages of each phase.
-    pub(crate) fn none() -> Self {
+    /// Returns counters that are all zero, with an entry for every phase.
+    pub(crate) fn zeroed() -> Self {
         let sent = Phase::ALL.map(|phase| (phase.name().to_owned(), (0, 0)));
         Self { sent: sent.into(), busy: Some(0), ..Self::default() }
     }
 
-    /// Counts messages of this phase. Each of them has this number of bytes.
-    pub(crate) fn count(&mut self, phase: Phase, messages: u64, bytes: u64) {
-        let sent = self.sent.get_mut(phase.name()).expect("every phase has an entry");
-        *sent = (sent.0 + messages, sent.1 + messages * bytes);
+    /// Counts `messages` messages in `phase`, each `bytes_each` long.
+    pub(crate) fn record_sent(&mut self, phase: Phase, messages: u64, bytes_each: u64) {
+        let (total_messages, total_bytes) = self.sent.get_mut(phase.name()).expect("every phase has an entry");
+        *total_messages += messages;
+        *total_bytes += messages * bytes_each;
     }
 
-    /// The number of all messages to other nodes.
+    /// Returns the total number of messages sent to other nodes.
     pub fn messages(&self) -> u64 {
         self.sent.values().map(|(messages, _)| messages).sum()
     }
 
-    /// The bytes of all messages to other nodes.
+    /// Returns the total size of the messages sent to other nodes, in bytes.
     pub fn bytes(&self) -> u64 {
         self.sent.values().map(|(_, bytes)| bytes).sum()
     }
 }
 
-/// The work of all nodes and clients during the measurement.
+/// The work that all nodes and clients did during the measurement.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Did {
-    /// The work of each node.
+    /// The counters of each node.
     pub traffic: Vec<Traffic>,
-    /// The processor time of the clients. If it is too long, the clients slow down the measurement. `None` if it is
-    /// unknown.
+    /// The clients' CPU time, or `None` if it is unknown. If it is too high, the clients are slowing down the
+    /// measurement.
     pub asking: Option<Time>,
-    /// The number of slots that were chosen in a fast ballot, and in any ballot. `None` with real nodes, because only
-    /// the simulator counts votes.
+    /// The number of slots chosen in a fast ballot, and the total number of chosen slots. This is `None` for real
+    /// nodes, because only the simulator counts votes.
     pub fast: Option<(u64, u64)>,
-    /// The longest time in which no node believed that it led. `None` without a leader, and with real nodes.
+    /// The longest period in which no node considered itself the leader. This is `None` for leaderless protocols and
+    /// for real nodes.
     #[serde(default)]
     pub leaderless: Option<Time>,
-    /// The nodes that returned before the end of the measurement. Empty with real nodes, which do not report this.
+    /// The node restarts that happened before the end of the measurement. This is empty for real nodes, which don't
+    /// report them.
     #[serde(skip)]
     pub returns: Vec<Return>,
 }
 
-/// How a node caught up with the others after it was away.
+/// Describes how a node caught up with the others after a restart.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Return {
-    /// The time at which it returned.
+    /// When the node restarted.
     pub since: Time,
-    /// The part of the log that it lacked then, in bytes.
+    /// The size of the part of the log that the node was missing at that time, in bytes.
     pub missing: u64,
-    /// The time at which it had caught up. `None` if it was still behind at the end of the measurement.
+    /// When the node caught up, or `None` if it was still behind at the end of the measurement.
     pub caught_up: Option<Time>,
-    /// The bytes that were added to the log until then.
+    /// The number of bytes added to the log while the node was catching up.
     pub added: u64,
-    /// The bytes that were sent to it until then.
+    /// The number of bytes sent to the node while it was catching up.
     pub received: u64,
-    /// How long it knew no leader, until the end of the measurement.
+    /// How long the node didn't know of a leader, between its restart and the end of the measurement.
     pub leaderless: Time,
-    /// How often a node became the leader, until the end of the measurement.
+    /// How many times any node became the leader, between the restart and the end of the measurement.
     pub elections: u64,
 }
 
@@ -125,48 +129,52 @@ pub struct Return {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Storage {
-    /// A simulated disk, with the times in [`Costs`](crate::Costs).
+    /// A simulated disk, whose speed is set by [`Costs`](crate::Costs).
     #[default]
     Simulated,
-    /// Memory. A node that crashes finds its data again, but a restart of the machine destroys the data.
+    /// Memory. The data survives the crash of a node, but not a reboot of the machine.
     Memory,
-    /// A disk. Each node syncs it before it sends a vote.
+    /// A real disk, which each node syncs before it sends a vote.
     Disk,
 }
 
-/// The results of the checks of a run. `None` means that a check does not apply, was not made, or could not be decided.
+/// The results of a run's correctness checks. `None` means that a check didn't apply, wasn't performed or was
+/// inconclusive.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Verdict {
-    /// The client history is linearizable. It includes the reads after the crash of all nodes.
+    /// Whether the client history is linearizable, including the final reads after all nodes have crashed.
     pub linearizable: Option<bool>,
-    /// No invariant is violated, so no slot has two chosen values. Only the simulator checks this.
+    /// Whether the invariants hold, so that no slot has two chosen values, and all membership changes have completed.
+    /// Only the simulator checks this.
     pub agreement: Option<bool>,
-    /// After all nodes had crashed and restarted, the clients got their answers. `Some(false)` also if the clients
-    /// could not open their sessions at the beginning.
+    /// Whether the clients got their responses after all nodes had crashed and restarted. This is also `Some(false)` if
+    /// the clients couldn't open their sessions at the start.
     pub durable: Option<bool>,
-    /// Nodes that have applied the same slots hold the same state.
+    /// Whether nodes that have applied the same slots have the same state.
     pub digests: Option<bool>,
-    /// Descriptions of everything that was wrong.
+    /// A description of each problem that was found.
     pub why: Vec<String>,
 }
 
 impl Verdict {
-    /// Whether the history was checked and no check failed.
+    /// Whether the history was found to be linearizable and no other check failed.
     pub fn holds(&self) -> bool {
-        let all = [self.linearizable, self.agreement, self.durable, self.digests];
-        self.linearizable == Some(true) && !all.contains(&Some(false))
+        let checks = [self.linearizable, self.agreement, self.durable, self.digests];
+        self.linearizable == Some(true) && !checks.contains(&Some(false))
     }
 
-    /// Checks whether the client history is linearizable. If it is not, or if this is undecided, the reason is added to
+    /// Checks whether the client history is linearizable. If it isn't, or the check is inconclusive, adds the reason to
     /// `why`.
-    pub(crate) fn judge(&mut self, history: &[Call]) {
-        let judged = judge(history);
-        self.linearizable = match &judged {
-            Ok(paxos_judge::Verdict::Linearizable { .. }) => return self.linearizable = Some(true),
+    pub(crate) fn check_history(&mut self, history: &[Call]) {
+        let result = judge(history);
+        self.linearizable = match &result {
+            Ok(paxos_judge::Verdict::Linearizable { .. }) => Some(true),
             Ok(paxos_judge::Verdict::Undecided { .. }) => None,
             Ok(paxos_judge::Verdict::NotLinearizable(_)) | Err(_) => Some(false),
         };
-        self.why.push(judged.map_or_else(|misuse| misuse.to_string(), |verdict| verdict.to_string()));
+        if self.linearizable != Some(true) {
+            self.why.push(result.map_or_else(|misuse| misuse.to_string(), |verdict| verdict.to_string()));
+        }
     }
 }
 
@@ -175,24 +183,24 @@ impl Verdict {
 pub struct Outcome {
     /// All operations, including those before and after the measurement.
     pub operations: Vec<Operation>,
-    /// For each operation that no client ever began, the time at which it was due.
+    /// The due time of each operation that no client ever started.
     pub never_begun: Vec<Time>,
-    /// The beginning and the end of the measurement. The end is not included.
+    /// The start (inclusive) and end (exclusive) of the measurement.
     pub measured: (Time, Time),
-    /// The time at which the clients stopped waiting for missing answers.
+    /// When the clients stopped waiting for outstanding responses.
     pub given_up: Time,
-    /// The work during the measurement.
+    /// The work done during the measurement.
     pub did: Did,
     /// Where the nodes stored their data.
     pub storage: Storage,
-    /// The results of the checks.
+    /// The results of the correctness checks.
     pub verdict: Verdict,
 }
 
 impl Outcome {
-    /// The operations that were due during the measurement.
+    /// Returns the operations that were due during the measurement.
     pub fn measured_operations(&self) -> impl Iterator<Item = &Operation> {
         let (from, until) = self.measured;
-        self.operations.iter().filter(move |operation| from <= operation.intended && operation.intended < until)
+        self.operations.iter().filter(move |operation| (from..until).contains(&operation.intended))
     }
 }

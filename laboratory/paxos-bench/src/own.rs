@@ -1,7 +1,7 @@
-//! A protocol from outside this workspace.
+//! Lets you benchmark a replicated log from outside this workspace.
 //!
-//! The tools of the laboratory copy, compare and print whole processes, and they read their votes. A protocol of
-//! another author may allow none of this. So a [`Guest`] hides its type, and passes its messages and records on as
+//! The laboratory's tools clone, compare and print whole processes and inspect their votes, and an external protocol
+//! may not support any of that. [`ErasedLog`] therefore hides the log's type and passes its messages and records on as
 //! bytes.
 
 mod early_raft;
@@ -32,12 +32,14 @@ use crate::Timing;
 
 pub(crate) use early_raft::EarlyRaft;
 
-/// A replicated log of your own. [`Contender::own`](crate::Contender::own) puts the key-value store on it.
+/// A replicated log of your own. [`Contender::own`](crate::Contender::own) runs the key-value store on top of it.
 ///
-/// - A node reports [`Leads`](Output::Leads) when it accepts commands, and [`Follows`](Output::Follows) when it no
-///   longer does, or knows another leader. At [`Campaign`](Request::Campaign), it should become the leader.
-/// - It reports each [chosen](Output::Chosen) command in the order of the slots, and after a restart from slot 0 again.
-/// - It may ignore all other requests, except [`Propose`](Request::Propose). [`Process::checkpoint`] is never called.
+/// - A node must report [`Leads`](Output::Leads) when it starts accepting commands, and [`Follows`](Output::Follows)
+///   when it stops or learns of another leader. On [`Campaign`](Request::Campaign), it should become the leader.
+/// - A node must report every [chosen](Output::Chosen) command in slot order, starting again from slot 0 after a
+///   restart.
+/// - A node must handle [`Propose`](Request::Propose), and may ignore all other requests. [`Process::checkpoint`] is
+///   never called.
 pub trait OwnLog:
     Process<
         Message: Serialize + DeserializeOwned,
@@ -48,59 +50,70 @@ pub trait OwnLog:
     > + Send
     + 'static
 {
-    /// Whether it answers [`Request::Read`]. If not, clients read through the log.
+    /// Whether the log handles [`Request::Read`].
+    ///
+    /// If it doesn't, a workload with [confirmed reads](crate::Reads::Confirmed), the default mode, is rejected. Use
+    /// `--set read=logged` to send its reads through the log. Only a workload without reads is switched to logged reads
+    /// automatically, for the final reads that end every run.
     const CONFIRMS_READS: bool = false;
 
-    /// Creates a node without data. `timing` has the lengths that its timers will have.
+    /// Creates a node with no data. `timing` contains the durations that its timers will have.
     fn new(id: NodeId, quorums: Quorums, timing: Timing) -> Self;
 
-    /// The shortest and the longest time of a timer, if the setting should not decide them.
+    /// Returns the minimum and maximum duration of a timer, or `None` to use the durations from the setting.
     #[must_use]
     fn length(_timer: Timer) -> Option<RangeInclusive<Duration>> {
         None
     }
 }
 
-/// [`OwnLog::length`].
-pub(crate) type Length = fn(Timer) -> Option<RangeInclusive<Duration>>;
-/// Starts a node with the records on its disk.
-pub(crate) type Start = fn(NodeId, Quorums, Timing, &[Encoded]) -> Running;
-/// The steps of a running node.
-type Running = Arc<Mutex<dyn FnMut(EventOf<Guest>, &mut EffectsOf<Guest>) + Send>>;
+/// A pointer to an implementation of [`OwnLog::length`].
+pub(crate) type TimerLengthFn = fn(Timer) -> Option<RangeInclusive<Duration>>;
+/// Starts a node from the records on its disk.
+pub(crate) type StartFn = fn(NodeId, Quorums, Timing, &[Encoded]) -> StepFn;
+/// The step function of a running node, which owns the node's log.
+type StepFn = Arc<Mutex<dyn FnMut(EventOf<ErasedLog>, &mut EffectsOf<ErasedLog>) + Send>>;
 
-pub(crate) fn start<L: OwnLog>(id: NodeId, quorums: Quorums, timing: Timing, records: &[Encoded]) -> Running {
+/// Creates a log of type `L`, replays `records` into it, and returns a step function that encodes and decodes its
+/// messages and records.
+pub(crate) fn start_log<L: OwnLog>(id: NodeId, quorums: Quorums, timing: Timing, records: &[Encoded]) -> StepFn {
     let mut log = L::new(id, quorums, timing);
-    records.iter().for_each(|record| log.replay(record.decoded()));
-    Arc::new(Mutex::new(move |event: EventOf<Guest>, out: &mut EffectsOf<Guest>| {
+    for record in records {
+        log.replay(record.decode());
+    }
+
+    Arc::new(Mutex::new(move |event: EventOf<ErasedLog>, out: &mut EffectsOf<ErasedLog>| {
         let event = match event {
             Event::Start => Event::Start,
-            Event::Receive { from, message } => Event::Receive { from, message: message.decoded() },
+            Event::Receive { from, message } => Event::Receive { from, message: message.decode() },
             Event::Timeout(timer) => Event::Timeout(timer),
             Event::Request(request) => Event::Request(request),
         };
-        let mut own = Effects::new();
-        log.step(event, &mut own);
-        let encoded = |Outgoing { to, message }| Outgoing { to, message: Encoded::of(&message) };
-        out.sends.extend(own.sends.into_iter().map(encoded));
-        out.sends_after_sync.extend(own.sends_after_sync.into_iter().map(encoded));
-        out.records.extend(own.records.iter().map(Encoded::of));
-        out.timers.append(&mut own.timers);
-        out.outputs.append(&mut own.outputs);
+
+        let mut log_effects = Effects::new();
+        log.step(event, &mut log_effects);
+
+        let encode_outgoing = |Outgoing { to, message }| Outgoing { to, message: Encoded::encode(&message) };
+        out.sends.extend(log_effects.sends.into_iter().map(encode_outgoing));
+        out.sends_after_sync.extend(log_effects.sends_after_sync.into_iter().map(encode_outgoing));
+        out.records.extend(log_effects.records.iter().map(Encoded::encode));
+        out.timers.append(&mut log_effects.timers);
+        out.outputs.append(&mut log_effects.outputs);
     }))
 }
 
-/// A message or a record of a guest.
+/// A serialised message or record of an [`OwnLog`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Encoded(Bytes);
 
 impl Encoded {
-    fn of(value: &impl Serialize) -> Self {
+    fn encode(value: &impl Serialize) -> Self {
         let bytes =
             encode_long(value).unwrap_or_else(|error| panic!("a message or a record cannot be encoded: {error}"));
         Self(bytes.into())
     }
 
-    fn decoded<T: DeserializeOwned>(&self) -> T {
+    fn decode<T: DeserializeOwned>(&self) -> T {
         decode_long(self.0.as_slice())
             .unwrap_or_else(|error| panic!("a message or a record cannot be decoded: {error}"))
     }
@@ -118,20 +131,22 @@ impl Heartbeat for Encoded {
     }
 }
 
-/// A node of an [`OwnLog`]. The log exists only from the first step on. A run copies a node only before that step, to
-/// restart it from its disk, so no two copies share a running log.
+/// A node of an [`OwnLog`], with its type erased.
+///
+/// The log itself is created in the first step. A run clones a node only before that step, in order to restart it from
+/// its disk, so two clones never share a running log.
 #[derive(Clone)]
-pub(crate) struct Guest {
-    start: Start,
+pub(crate) struct ErasedLog {
+    start: StartFn,
     id: NodeId,
     quorums: Quorums,
     timing: Timing,
-    /// The records that were replayed or written.
+    /// All the records that have been replayed or written.
     records: Vec<Encoded>,
-    running: Option<Running>,
+    step_fn: Option<StepFn>,
 }
 
-impl Process for Guest {
+impl Process for ErasedLog {
     type Message = Encoded;
     type Record = Encoded;
     type Timer = Timer;
@@ -139,12 +154,13 @@ impl Process for Guest {
     type Output = Output<Batch>;
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
-        let Self { start, id, quorums, timing, records, running } = self;
-        let running = running.get_or_insert_with(|| start(*id, *quorums, *timing, records));
-        assert_eq!(Arc::strong_count(running), 1, "a running node was copied");
-        let earlier = out.records.len();
-        running.lock().expect("a panic ends the run")(event, out);
-        records.extend_from_slice(&out.records[earlier..]);
+        let Self { start, id, quorums, timing, records, step_fn } = self;
+        let step_fn = step_fn.get_or_insert_with(|| start(*id, *quorums, *timing, records));
+        assert_eq!(Arc::strong_count(step_fn), 1, "a running node was copied");
+
+        let first_new_record = out.records.len();
+        step_fn.lock().expect("a panic ends the run")(event, out);
+        records.extend_from_slice(&out.records[first_new_record..]);
     }
 
     fn replay(&mut self, record: Encoded) {
@@ -156,8 +172,8 @@ impl Process for Guest {
     }
 }
 
-/// A guest shows only what it delivers, and no votes.
-impl Observed for Guest {
+/// The simulator can observe which commands the log delivers, but not its votes.
+impl Observed for ErasedLog {
     type Decree = Entry<Batch>;
 
     fn said(&self, _: &Encoded) -> Option<Fact<Self::Decree>> {
@@ -181,23 +197,24 @@ impl Observed for Guest {
     }
 }
 
-/// The key-value store on a guest.
+/// The key-value store, running on an [`ErasedLog`].
 #[derive(Clone)]
-pub(crate) struct Host {
-    store: Service<Guest>,
-    /// Whether this node or a copy of it has had the event `Start`. The simulator starts each node before the run,
-    /// where nothing is observed and nothing may be written. So a host ignores this start, and the run restarts it.
+pub(crate) struct OwnLogStore {
+    store: Service<ErasedLog>,
+    /// Whether this node or one of its clones has received `Event::StartFn`. The simulator starts each node before the
+    /// run, when nothing is observed and nothing may be written. The node ignores that first start, and the run
+    /// restarts it.
     was_started: Arc<AtomicBool>,
 }
 
-impl Host {
-    pub(crate) fn new(start: Start, id: NodeId, quorums: Quorums, timing: Timing, store: paxos_kv::Options) -> Self {
-        let guest = Guest { start, id, quorums, timing, records: Vec::new(), running: None };
-        Self { store: Service::new(guest, store), was_started: Arc::default() }
+impl OwnLogStore {
+    pub(crate) fn new(start: StartFn, id: NodeId, quorums: Quorums, timing: Timing, store: paxos_kv::Options) -> Self {
+        let log = ErasedLog { start, id, quorums, timing, records: Vec::new(), step_fn: None };
+        Self { store: Service::new(log, store), was_started: Arc::default() }
     }
 }
 
-impl Process for Host {
+impl Process for OwnLogStore {
     type Message = Encoded;
     type Record = Encoded;
     type Timer = Timer;
@@ -223,32 +240,32 @@ impl Process for Host {
     }
 }
 
-impl Wrapper for Host {
-    type Inner = Service<Guest>;
+impl Wrapper for OwnLogStore {
+    type Inner = Service<ErasedLog>;
 
     fn inner(&self) -> &Self::Inner {
         &self.store
     }
 }
 
-/// Only a search compares nodes, and guests are not searched.
-impl PartialEq for Host {
+/// Only a search compares nodes, and an [`OwnLog`] is never searched.
+impl PartialEq for OwnLogStore {
     fn eq(&self, other: &Self) -> bool {
         self.store.replica().records == other.store.replica().records
     }
 }
 
-impl Eq for Host {}
+impl Eq for OwnLogStore {}
 
-impl Hash for Host {
+impl Hash for OwnLogStore {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.store.replica().records.len().hash(state);
     }
 }
 
-impl Subject for Host {}
+impl Subject for OwnLogStore {}
 
-impl StoreNode for Host {
+impl StoreNode for OwnLogStore {
     fn about(_: &Encoded) -> (Option<String>, Option<Slot>) {
         (None, None)
     }

@@ -47,13 +47,13 @@ pub fn placements(
     let (network, nodes, clients) = (network.clone(), nodes.to_vec(), clients.to_vec());
     let mut setting = Setting { network, nodes, clients, pipeline: 64, ..Setting::default() };
     // The clients take turns, so that no write waits for another one. The first ones find the leader.
-    let pace = setting.pace().max(MILLISECOND);
+    let pace = setting.estimated_latency().max(MILLISECOND);
     let (round, places) = (2 * pace * setting.clients.len().div_ceil(32) as Time, setting.clients.len());
     let arrivals = Arrivals::Constant(places as f64 * SECOND as f64 / round as f64);
     setting.workload = Workload { arrivals, clients: places, ..Workload::default() };
     (setting.timing, setting.warm_up, setting.length) =
-        (setting.fitting_timing(&Setting::default()), 3 * round, 3 * round);
-    let setting = setting.checked()?;
+        (setting.scaled_timing(&Setting::default()), 3 * round, 3 * round);
+    let setting = setting.validated()?;
     let placement = |(leader, place): (u8, &Region)| {
         let (name, setting) = (setting.network.regions[*place].clone(), Setting { leader, ..setting.clone() });
         let cell =

@@ -1,4 +1,4 @@
-//! The command line of a program that compares its own protocols with those of this crate.
+//! The command-line interface for a program that compares its own protocols with the built-in ones.
 
 use std::{error::Error, ffi::OsString, io::Write, path::PathBuf, process::ExitCode, sync::atomic::AtomicBool};
 
@@ -47,58 +47,73 @@ struct Flags {
     out: Option<PathBuf>,
 }
 
-/// The whole `main` of a program with [protocols of its own](Contender::own). It reads a scenario and its changes from
-/// the command line, and prints the table of `paxos bench compare`. `command` starts the program, and stands below its
-/// figures.
+/// Implements `main` for a program that has [its own protocols](Contender::own). It reads a scenario and any changes to
+/// its settings from the command line, and prints the same table as `paxos bench compare`. `command` is the command
+/// that starts your program, and is printed below the figures.
 pub fn compare_with(own: &[&'static Contender], command: &str) -> ExitCode {
     compare_as_asked(own, command, std::env::args_os().collect(), &mut std::io::stdout())
 }
 
-/// [`compare_with`] for a test, which passes the command line and reads the output.
+/// Like [`compare_with`], but lets a test supply the arguments and capture the output.
 #[doc(hidden)]
 pub fn compare_as_asked(
     own: &[&'static Contender],
     command: &str,
-    words: Vec<OsString>,
+    args: Vec<OsString>,
     out: &mut dyn Write,
 ) -> ExitCode {
-    let flags = Flags::parse_from(words);
-    let failed = |code, why: &dyn std::fmt::Display| {
-        let _ = writeln!(std::io::stderr(), "error: {why}");
+    let flags = Flags::parse_from(args);
+    let fail = |code, reason: &dyn std::fmt::Display| {
+        let _ = writeln!(std::io::stderr(), "error: {reason}");
         ExitCode::from(code)
     };
-    let experiment = match flags.run(own, command) {
+
+    let experiment = match flags.run_experiment(own, command) {
         Ok(experiment) => experiment,
-        Err(why) => return failed(2, &why),
+        Err(reason) => return fail(2, &reason),
     };
-    let _ = writeln!(out, "{}", flags.shown(&experiment)); // the reader of a pipe may have ended
+
+    let _ = writeln!(out, "{}", flags.format_results(&experiment)); // the other end of a pipe may be closed
     let points = &experiment.results.points;
     let is_valid = points.iter().any(Measured::holds) && !points.iter().any(Measured::is_void);
-    flags.write(experiment).map_or_else(|why| failed(4, &why), |()| ExitCode::from(u8::from(!is_valid)))
+    match flags.write_report(experiment) {
+        Ok(()) => ExitCode::from(u8::from(!is_valid)),
+        Err(reason) => fail(4, &reason),
+    }
 }
 
 impl Flags {
-    fn run(&self, own: &[&'static Contender], command: &str) -> Result<Experiment, String> {
-        let unknown =
-            |name: &str, known: Vec<&str>| format!("invalid name {name:?}: expected one of {}", known.join(", "));
-        let names = || scenarios().iter().map(|scenario| &*scenario.name).collect();
-        let scenario = scenario(&self.scenario.to_lowercase()).ok_or_else(|| unknown(&self.scenario, names()))?;
-        let names = || contenders().iter().map(|contender| contender.name).collect();
-        let others =
-            self.protocols.iter().map(|name| contender(&name.to_lowercase()).ok_or_else(|| unknown(name, names())));
-        let protocols = others.chain(own.iter().copied().map(Ok)).collect::<Result<Vec<_>, _>>()?;
+    fn run_experiment(&self, own: &[&'static Contender], command: &str) -> Result<Experiment, String> {
+        let unknown_name_error = |name: &str, valid_names: Vec<&str>| {
+            format!("invalid name {name:?}: expected one of {}", valid_names.join(", "))
+        };
+        let scenario_names = || scenarios().iter().map(|scenario| &*scenario.name).collect();
+        let scenario = scenario(&self.scenario.to_lowercase())
+            .ok_or_else(|| unknown_name_error(&self.scenario, scenario_names()))?;
+        let protocol_names = || contenders().iter().map(|contender| contender.name).collect();
+        let built_in = self
+            .protocols
+            .iter()
+            .map(|name| contender(&name.to_lowercase()).ok_or_else(|| unknown_name_error(name, protocol_names())));
+        let protocols = built_in.chain(own.iter().copied().map(Ok)).collect::<Result<Vec<_>, _>>()?;
+
         let (effort, seeds) =
             if self.quick { (Effort::Quick, scenario.seeds.0) } else { (Effort::Full, scenario.seeds.1) };
-        let (usual, warn) = (scenario.cells_of(effort, &protocols), |text| _ = writeln!(std::io::stderr(), "{text}"));
-        let cells = changed_points((scenario, usual), &self.changes, self.schedule.as_deref(), &warn)?;
+        let default_cells = scenario.cells_of(effort, &protocols);
+        let warn = |text| _ = writeln!(std::io::stderr(), "{text}");
+        let cells = changed_points((scenario, default_cells), &self.changes, self.schedule.as_deref(), &warn)?;
+
+        // Reconstruct the options, so that the results can show the command that reproduces them.
         let schedule = self.schedule.as_ref().map(|file| format!(" --schedule {}", file.display()));
         let changes = self.changes.iter().map(|change| format!(" --set '{change}'"));
         let options = [self.quick.then(|| " --quick".to_owned()), self.seeds.map(|seeds| format!(" --runs {seeds}"))];
         let options: String = options.into_iter().flatten().chain(schedule).chain(changes).collect();
         let options = format!(" --protocols {}{options}", self.protocols.join(","));
+
         let mut results = Results::new(cells, Backend::Simulator, self.seeds.unwrap_or(seeds), false, &options);
         results.measure(0..results.seeds, &AtomicBool::new(false), &|| {});
         results.try_without_limits(&AtomicBool::new(false));
+
         let mut experiment = Experiment::new(scenario, results);
         for figure in &mut experiment.shown.figures {
             figure.command = format!("{command} {}{options}", scenario.name);
@@ -106,16 +121,20 @@ impl Flags {
         Ok(experiment)
     }
 
-    fn shown(&self, experiment: &Experiment) -> String {
+    fn format_results(&self, experiment: &Experiment) -> String {
         if self.json { experiment.to_json(false).to_string() } else { experiment.table(false) }
     }
 
-    fn write(&self, experiment: Experiment) -> Result<(), Box<dyn Error>> {
+    /// Writes the report to the `--out` directory, if one was given.
+    fn write_report(&self, experiment: Experiment) -> Result<(), Box<dyn Error>> {
         let Some(directory) = &self.out else { return Ok(()) };
-        let (all, pulse) = ([experiment], Pulse::take(&std::env::temp_dir()));
-        let report = report(&all, facts(), &validity(&all, &pulse, &pulse));
-        let written = write(directory, &all, &report, (&pulse, &pulse));
-        written.map_err(|error| format!("cannot write to {}: {error}", directory.display()))?;
+
+        let experiments = [experiment];
+        let pulse = Pulse::take(&std::env::temp_dir());
+        let report = report(&experiments, facts(), &validity(&experiments, &pulse, &pulse));
+
+        let result = write(directory, &experiments, &report, (&pulse, &pulse));
+        result.map_err(|error| format!("cannot write to {}: {error}", directory.display()))?;
         Ok(writeln!(std::io::stderr(), "Wrote the report to {}.", directory.join("report.html").display())?)
     }
 }

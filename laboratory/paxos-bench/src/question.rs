@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use self::names::{Changed, differing, named_by_settings};
-use crate::{Cell, Effort, Flaw, Scenario, Setting, change::key_of, leader::BEST, window::Given};
+use crate::{Cell, Effort, Flaw, Scenario, Setting, change::key_of, leader::BEST_LEADER, window::ExplicitSettings};
 
 /// The changes of a user to a scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -66,7 +66,7 @@ impl Question {
             for cell in &cells {
                 let mut unfitted = self.change(&cell.setting, &combination, &differ)?;
                 // The best place depends on the quorums of the protocol.
-                if combination.iter().any(|change| change.eq_ignore_ascii_case(&format!("leader={BEST}"))) {
+                if combination.iter().any(|change| change.eq_ignore_ascii_case(&format!("leader={BEST_LEADER}"))) {
                     unfitted.leader = unfitted.best_leader(cell.contender);
                 }
                 let (fields, cell) = (fields(&unfitted), Cell { setting: self.fit(unfitted, cell), ..cell.clone() });
@@ -88,7 +88,7 @@ impl Question {
 
     /// Adapts the faults, the clients and the times of a point of the scenario to its changed setting.
     fn fit(&self, mut changed: Setting, Cell { setting: usual, contender, .. }: &Cell) -> Setting {
-        let given = Given { protocol: Some(contender.protocol), ..self.given() };
+        let given = ExplicitSettings { protocol: Some(contender.protocol), ..self.given() };
         // The faults of a scenario are about its leader, or about followers. They come last.
         let of_scenario = changed.faults.iter_mut().rev().take(if given.faults { 0 } else { usual.faults.len() });
         of_scenario.for_each(|(_, fault)| fault.exchange(usual.leader, changed.leader));
@@ -97,19 +97,19 @@ impl Question {
         links.for_each(|flaw| flaw.exchange(usual.leader, changed.leader));
         let is_number = |(key, values): &(String, Vec<String>)| key == "clients" && !values[0].starts_with('[');
         if !self.changes.iter().any(is_number) && !self.has("workload.clients") {
-            changed.workload.clients = changed.workload.clients.max(changed.enough_clients());
+            changed.workload.clients = changed.workload.clients.max(changed.required_clients());
         }
-        changed.with_fitting_window(usual, given)
+        changed.with_scaled_window(usual, given)
     }
 
     fn has(&self, wanted: &str) -> bool {
         self.changes.iter().any(|(key, _)| key == wanted)
     }
 
-    fn given(&self) -> Given {
+    fn given(&self) -> ExplicitSettings {
         let has = |key| self.has(key);
         let faults = has("faults") || self.faults.is_some();
-        Given { warm_up: has("warm_up"), length: has("length"), faults, protocol: None }
+        ExplicitSettings { warm_up: has("warm_up"), length: has("length"), faults, protocol: None }
     }
 
     /// Every combination of values, as changes such as `batch=16`. The first key changes most slowly.
@@ -126,7 +126,7 @@ impl Question {
     fn change(&self, usual: &Setting, combination: &[String], differ: &[String]) -> Result<Setting, String> {
         let apply = |setting: Setting, is_next: &dyn Fn(&str) -> bool| {
             let mut changes = combination.iter().filter(|change| is_next(key_of(change)));
-            changes.try_fold(setting, |setting, change| setting.changed(change))
+            changes.try_fold(setting, |setting, change| setting.with_unvalidated(change))
         };
         let is_late = |key: &str| key.starts_with("timing") || key.starts_with("slow-");
         let mut changed = apply(usual.clone(), &|key| key == "nodes")?;
@@ -154,20 +154,20 @@ impl Question {
         }
         changed = apply(changed, &|key| key != "nodes" && !key.starts_with("network") && !is_late(key))?;
         if !differ.iter().any(|field| field == "timing.election") {
-            changed.timing = changed.fitting_timing(usual);
+            changed.timing = changed.scaled_timing(usual);
         }
-        if usual.patience_for_link() < changed.patience_for_link() {
-            changed.timing.patience = changed.timing.patience.max(changed.patience_for_link());
+        if usual.client_timeout_for_bandwidth() < changed.client_timeout_for_bandwidth() {
+            changed.timing.patience = changed.timing.patience.max(changed.client_timeout_for_bandwidth());
         }
         changed = apply(changed, &|key| key.starts_with("timing"))?;
         if !self.has("timing.heartbeat") && !self.has("timing") {
             changed.timing.heartbeat =
                 changed.timing.heartbeat.min(usual.timing.heartbeat.max(changed.timing.election.0 / 5));
         }
-        let check = |setting: Setting| setting.checked().map_err(|why| format!("{}: {why}", combination.join(" ")));
+        let check = |setting: Setting| setting.validated().map_err(|why| format!("{}: {why}", combination.join(" ")));
         if let Some((file, lines)) = &self.faults {
             changed = check(Setting { faults: Vec::new(), ..changed })?;
-            let length = changed.clone().with_fitting_window(usual, self.given()).length;
+            let length = changed.clone().with_scaled_window(usual, self.given()).length;
             let failing = Setting { length, ..changed.clone() }.failing(lines);
             changed.faults = failing.map_err(|problem| format!("{file}: {problem}"))?.faults;
             // Without this error, a run without faults would look like a cluster that survives them.

@@ -1,22 +1,22 @@
-//! Runs with real nodes, in real time. The clients are the same as in the simulator.
+//! Runs a benchmark against real nodes in real time, using the same clients as the simulator.
 //!
-//! A plain thread runs the clients. It waits for answers until the next event is due. The timers of an asynchronous
-//! runtime would be too coarse: they count in milliseconds, and an operation takes less than one. This thread is late
-//! by only some tens of microseconds. Even this delay is measured, because the latency of an operation counts from the
-//! time when it *should* have begun.
+//! The clients run on an ordinary thread, which waits for responses until the next event is due. An async runtime's
+//! timers would be too coarse, because they have millisecond resolution and an operation takes less than that. The
+//! thread wakes up only tens of microseconds late. Even that delay is included in the results, because an operation's
+//! latency counts from when it *should* have started.
 //!
-//! The nodes are a [`Cluster`]. `processes` runs them as users do, and `threads` runs them in this process, without a
-//! disk. In both cases, they use loopback connections.
+//! The nodes form a [`Cluster`]. The `processes` module runs them the way users do, and `threads` runs them inside this
+//! process, without a disk. Both connect the nodes over loopback.
 
-mod lines;
-mod processor;
+mod connections;
+mod cpu_time;
 
 mod threads;
 
 mod processes;
 
 pub use processes::Processes;
-pub(crate) use threads::on_threads;
+pub(crate) use threads::run_on_threads;
 
 use std::{
     collections::BTreeMap,
@@ -34,65 +34,72 @@ use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 use paxos_sim::timed::Agenda;
 
-use self::lines::Lines;
+use self::connections::Connections;
 use crate::{
     Contender, Costs, Did, Fault, MILLISECOND, Outcome, Region, SECOND, Setting, Storage, Time, Traffic, Verdict,
     clients::{Alarm, Clients},
     contender::Kind,
-    steps::{Due, OURS, Runner, check_stop, compare_digests, position, run_steps},
+    steps::{RUNNER_TOKEN, Runner, StepEvent, check_interrupted, compare_digests, node_index, run_steps},
 };
 
-/// The answer of a node, with the token of the request. Without a reply, the node is down, or it has stopped before it
-/// could answer.
-type Answer = (NodeId, u64, Option<Reply>);
+/// A node's response, with the token of the request. The reply is `None` if the node is down or stopped before it could
+/// respond.
+type Response = (NodeId, u64, Option<Reply>);
 
-/// Nodes that run in real time.
+/// A set of real nodes that a run can start, crash and measure.
 trait Cluster {
-    /// Starts each of these nodes that is down.
+    /// Starts those of `nodes` that are down.
     fn start(&mut self, nodes: NodeSet) -> Result<(), String>;
 
     /// Waits until all nodes are ready.
-    fn ready(&mut self) -> Result<(), String> {
+    fn wait_until_ready(&mut self) -> Result<(), String> {
         Ok(())
     }
 
-    /// Asks this node to become the leader, if the protocol has a leader.
-    fn lead(&mut self, node: NodeId) -> Result<(), String>;
+    /// Asks `node` to become the leader, if the protocol has one.
+    fn make_leader(&mut self, node: NodeId) -> Result<(), String>;
 
-    /// Crashes these nodes at the same time.
+    /// Crashes all of `nodes` at once.
     fn crash(&mut self, nodes: NodeSet);
 
-    /// Returns a function that counts the work of a node since its last start. Counting may take a while, so the
-    /// function does not run on the thread of the clients.
-    fn count(&mut self, node: NodeId) -> Count;
+    /// Returns a function that reads the work that `node` has done since it last started. Reading can be slow, so the
+    /// function can be moved off the clients' thread.
+    fn counter_reader(&mut self, node: NodeId) -> CounterReader;
 }
 
-/// Counts the work of a node.
-type Count = Box<dyn FnOnce() -> Result<Traffic, String> + Send>;
+/// Reads the work counters of one node.
+type CounterReader = Box<dyn FnOnce() -> Result<Traffic, String> + Send>;
 
-/// The work of a node that has not started. The clients count the answers.
-const NOTHING: Traffic = Traffic { sent: BTreeMap::new(), answers: 0, syncs: 0, syncing: 0, written: 0, busy: Some(0) };
+/// The counters of a node that isn't running. Responses are counted on the clients' side.
+const NO_WORK: Traffic = Traffic { sent: BTreeMap::new(), answers: 0, syncs: 0, syncing: 0, written: 0, busy: Some(0) };
 
-pub(crate) const NO_DELAY: &str = "real nodes connect over loopback, without a delay or jitter. Use the simulator";
+pub(crate) const NO_DELAY_ERROR: &str =
+    "real nodes connect over loopback, without a delay or jitter. Use the simulator";
 
-/// Refuses settings that only the simulator can use.
-pub(crate) fn check(contender: &Contender, setting: &Setting) -> Result<(), String> {
+/// Rejects contenders and settings that only the simulator supports.
+pub(crate) fn check_supported(contender: &Contender, setting: &Setting) -> Result<(), String> {
     if let Kind::Own { .. } = contender.kind {
         return Err(format!("{} runs only in the simulator", contender.display_title()));
     }
-    let can = |fault: &Fault| {
+
+    let is_supported = |fault: &Fault| {
         matches!(fault, Fault::Crash(_) | Fault::CrashLeader | Fault::Restart | Fault::RestartOne(_) | Fault::Heal)
     };
-    let places = setting.network.regions.len();
-    if 1 < places {
-        return Err(format!("real nodes all run on this machine and can't span {places} locations. Use the simulator"));
+
+    let region_count = setting.network.regions.len();
+    if region_count > 1 {
+        return Err(format!(
+            "real nodes all run on this machine and can't span {region_count} locations. Use the simulator"
+        ));
     }
-    if setting.network.one_way != Setting::default().network.one_way || 0 < setting.network.jitter {
-        return Err(NO_DELAY.into());
+    if setting.network.one_way != Setting::default().network.one_way || setting.network.jitter > 0 {
+        return Err(NO_DELAY_ERROR.into());
     }
+
     if let Some(flaw) = setting.flaws().next() {
         return Err(format!("cannot apply {flaw} to real nodes, which connect over loopback. Use the simulator"));
     }
+
     if setting.cores.is_some() {
         return Err(
             "real nodes use all of this machine's CPU cores. To limit them, use taskset or the simulator".into()
@@ -101,14 +108,15 @@ pub(crate) fn check(contender: &Contender, setting: &Setting) -> Result<(), Stri
     if ![Costs::FREE, Costs::SERVER].contains(&setting.costs) {
         return Err("the CPU, disk and network costs of real nodes can't be configured. Use the simulator".into());
     }
-    match setting.faults.iter().find(|(_, fault)| !can(fault)) {
+
+    match setting.faults.iter().find(|(_, fault)| !is_supported(fault)) {
         Some((_, fault)) => Err(format!("cannot inject the fault `{fault}` into real nodes. Use the simulator")),
         None => Ok(()),
     }
 }
 
-/// Runs all steps with these nodes. `config` is what clients need to connect to them.
-fn run(
+/// Runs all the steps of a benchmark against `cluster`. `config` tells the clients how to connect to it.
+fn run_on_cluster(
     cluster: Box<dyn Cluster + '_>,
     config: &Config,
     storage: Storage,
@@ -117,241 +125,262 @@ fn run(
     seed: u64,
     stop: &AtomicBool,
 ) -> Result<Outcome, String> {
-    let (sender, answers) = channel();
-    let mut live = Live {
+    let (sender, responses) = channel();
+    let mut runner = RealRunner {
         nodes: NodeSet::first(setting.nodes.len() as u8),
-        pause: setting.timing.heartbeat / 5,
-        began: Instant::now(),
+        retry_delay: setting.timing.heartbeat / 5,
+        started_at: Instant::now(),
         clients: Clients::new(setting, has_leader, seed),
         has_leader,
         agenda: Agenda::new(),
-        answered: BTreeMap::new(),
-        worked: None,
-        earlier: vec![Ok(NOTHING); setting.nodes.len()],
-        before: None,
+        response_counts: BTreeMap::new(),
+        baseline_client_cpu_time: None,
+        work_before_crash: vec![Ok(NO_WORK); setting.nodes.len()],
+        baseline_work: None,
         statuses: BTreeMap::new(),
-        lines: Lines::new(config, sender)?,
+        connections: Connections::new(config, sender)?,
         cluster,
         stop,
-        answers,
+        responses,
     };
-    run_steps(&mut live, setting, storage)
+    run_steps(&mut runner, setting, storage)
 }
 
-/// A run in progress.
-struct Live<'a> {
-    lines: Lines,
+/// The state of a run against real nodes.
+struct RealRunner<'a> {
+    connections: Connections,
     cluster: Box<dyn Cluster + 'a>,
     stop: &'a AtomicBool,
-    answers: Receiver<Vec<Answer>>,
+    responses: Receiver<Vec<Response>>,
     nodes: NodeSet,
     has_leader: bool,
-    /// The pause before a client asks another node, if the node that it has asked is down.
-    pause: Time,
-    began: Instant,
+    /// How long a client waits before it retries on another node, if its target is down.
+    retry_delay: Time,
+    started_at: Instant,
     clients: Clients,
-    agenda: Agenda<Due>,
-    /// The number of answers of each node since the measurement began.
-    answered: BTreeMap<NodeId, u64>,
-    /// The processor time of the clients before the measurement.
-    worked: Option<Time>,
-    /// The work of each node until its last crash.
-    earlier: Vec<Result<Traffic, String>>,
-    /// The work of the nodes before the measurement.
-    before: Option<JoinHandle<Result<Vec<Traffic>, String>>>,
-    /// The answers to our last question for the status of all nodes. `None` for a node that is down.
+    agenda: Agenda<StepEvent>,
+    /// The number of responses from each node since the measurement started.
+    response_counts: BTreeMap<NodeId, u64>,
+    /// The clients' CPU time at the start of the measurement.
+    baseline_client_cpu_time: Option<Time>,
+    /// The work that each node did up to its last crash.
+    work_before_crash: Vec<Result<Traffic, String>>,
+    /// The thread that reads the nodes' counters at the start of the measurement.
+    baseline_work: Option<JoinHandle<Result<Vec<Traffic>, String>>>,
+    /// The responses to the latest status request. The value is `None` for a node that is down.
     statuses: BTreeMap<NodeId, Option<Status>>,
 }
 
-impl Live<'_> {
-    /// Handles the next event if it is due. Otherwise waits for an answer until the next event is due, or until `end`.
-    fn turn(&mut self, end: Time) {
+impl RealRunner<'_> {
+    /// Handles the next event if it is due. Otherwise waits for responses until that event is due or `deadline` is
+    /// reached.
+    fn poll(&mut self, deadline: Time) {
         let now = self.now();
-        if let Some((_, due)) = self.agenda.next_before(now) {
-            match due {
-                Due::Wake(alarm) => self.act(|clients| clients.wake(alarm)),
-                Due::Fault(fault) => self.fail(&fault),
-                Due::Measure => {
-                    self.answered.clear();
-                    self.worked = self.work();
-                    self.before = Some(self.count());
+        if let Some((_, event)) = self.agenda.next_before(now) {
+            match event {
+                StepEvent::Wake(alarm) => self.with_clients(|clients| clients.on_alarm(alarm)),
+                StepEvent::Fault(fault) => self.apply_fault(&fault),
+                StepEvent::StartMeasurement => {
+                    self.response_counts.clear();
+                    self.baseline_client_cpu_time = self.client_cpu_time();
+                    self.baseline_work = Some(self.spawn_counter_read());
                 }
             }
             return;
         }
-        self.lines.flush();
-        let next = self.agenda.next_at().map_or(end, |next| next.min(end));
-        // `lines` keeps a sender, so the only error is the end of the time.
-        if let Ok(first) = self.answers.recv_timeout(Duration::from_nanos(next.saturating_sub(now))) {
-            let later: Vec<_> = self.answers.try_iter().flatten().collect();
-            first.into_iter().chain(later).for_each(|answer| self.hear(answer));
-            self.lines.flush();
+
+        self.connections.flush();
+        let wake_at = self.agenda.next_at().map_or(deadline, |at| at.min(deadline));
+        // `connections` keeps the channel open, so the only possible error is a timeout.
+        if let Ok(first_batch) = self.responses.recv_timeout(Duration::from_nanos(wake_at.saturating_sub(now))) {
+            let queued: Vec<_> = self.responses.try_iter().flatten().collect();
+            for response in first_batch.into_iter().chain(queued) {
+                self.on_response(response);
+            }
+            self.connections.flush();
         }
     }
 
-    /// The processor time of the clients: of this thread, and of the thread that transports their requests.
-    fn work(&self) -> Option<Time> {
-        Some(processor::thread("/proc/thread-self".as_ref())? + self.lines.carried()?)
+    /// Returns the clients' CPU time, which is that of this thread plus that of the connection thread.
+    fn client_cpu_time(&self) -> Option<Time> {
+        Some(cpu_time::of_thread("/proc/thread-self".as_ref())? + self.connections.cpu_time()?)
     }
 
-    /// Counts the work of all nodes since the beginning of the run.
-    fn count(&mut self) -> JoinHandle<Result<Vec<Traffic>, String>> {
-        let counts: Vec<Count> = self.nodes.iter().map(|node| self.cluster.count(node)).collect();
-        let all = counts.into_iter().zip(self.earlier.clone());
-        thread::spawn(move || all.map(|(count, earlier)| Ok(combined(&earlier?, &count()?, u64::add))).collect())
+    /// Spawns a thread that reads the work that each node has done since the start of the run.
+    fn spawn_counter_read(&mut self) -> JoinHandle<Result<Vec<Traffic>, String>> {
+        let readers: Vec<CounterReader> = self.nodes.iter().map(|node| self.cluster.counter_reader(node)).collect();
+        let per_node = readers.into_iter().zip(self.work_before_crash.clone());
+        thread::spawn(move || {
+            per_node.map(|(read, past_work)| Ok(combine_counters(&past_work?, &read()?, u64::add))).collect()
+        })
     }
 
-    /// Injects a fault, or ends one. Other faults were refused before the run.
-    fn fail(&mut self, fault: &Fault) {
-        self.lines.flush();
-        // No node crashes while its work is counted.
-        while self.before.as_ref().is_some_and(|counting| !counting.is_finished()) {
+    /// Injects or ends a fault. [`check_supported`] has already rejected the faults that aren't handled here.
+    fn apply_fault(&mut self, fault: &Fault) {
+        self.connections.flush();
+
+        // Don't crash a node while its counters are being read.
+        while self.baseline_work.as_ref().is_some_and(|reader| !reader.is_finished()) {
             thread::sleep(Duration::from_millis(1));
         }
+
         match *fault {
             Fault::Crash(node) => self.crash(NodeId(node)),
             Fault::CrashLeader => {
-                let leader = self.leader();
+                let leader = self.find_leader();
                 self.crash(leader.unwrap_or(NodeId(1)));
             }
-            // If a node does not start, the end of the run reports it. The clients do not wait until it is ready.
+            // The clients don't wait for a restarted node. If it fails to start, the end of the run reports the error.
             Fault::Restart => drop(self.cluster.start(self.nodes)),
             Fault::RestartOne(node) => drop(self.cluster.start(NodeSet::only(NodeId(node)))),
             _ => {}
         }
     }
 
-    /// The node that leads in the highest ballot.
-    fn leader(&mut self) -> Option<NodeId> {
-        self.ask_all(|statuses| statuses.len());
-        let leads = |(node, status): (&NodeId, &Option<Status>)| Some((status.filter(|it| it.leads)?.ballot, *node));
-        self.statuses.iter().filter_map(leads).max().map(|(_, node)| node)
+    /// Returns the node that claims to lead in the highest ballot.
+    fn find_leader(&mut self) -> Option<NodeId> {
+        self.collect_statuses(|statuses| statuses.len());
+        let leadership_claim =
+            |(node, status): (&NodeId, &Option<Status>)| Some((status.filter(|status| status.leads)?.ballot, *node));
+        self.statuses.iter().filter_map(leadership_claim).max().map(|(_, node)| node)
     }
 
-    /// Crashes a node. Its counters will begin again, so its work is counted before.
+    /// Crashes a node. A restart resets its counters, so they are saved first.
     fn crash(&mut self, node: NodeId) {
-        let work = self.cluster.count(node)();
-        let earlier = &mut self.earlier[position(node)];
-        *earlier = earlier.clone().and_then(|earlier| Ok(combined(&earlier, &work?, u64::add)));
+        let work = self.cluster.counter_reader(node)();
+        let total = &mut self.work_before_crash[node_index(node)];
+        *total = total.clone().and_then(|past_work| Ok(combine_counters(&past_work, &work?, u64::add)));
         self.cluster.crash(NodeSet::only(node));
     }
 
-    /// Asks all nodes for their status, and waits until `count` has counted all nodes, but not for long.
-    fn ask_all(&mut self, count: impl Fn(&BTreeMap<NodeId, Option<Status>>) -> usize) {
+    /// Requests every node's status, and waits up to `STATUS_TIMEOUT` for `count_done` to reach the number of nodes.
+    fn collect_statuses(&mut self, count_done: impl Fn(&BTreeMap<NodeId, Option<Status>>) -> usize) {
         self.statuses.clear();
-        self.nodes.iter().for_each(|node| self.lines.ask(node, OURS, Ask::Status));
-        let end = self.now() + STATUS_TIMEOUT;
-        while count(&self.statuses) < self.nodes.len() && self.now() < end && check_stop(self.stop).is_ok() {
-            self.turn(end.min(self.now() + TURN));
+        for node in self.nodes {
+            self.connections.enqueue(node, RUNNER_TOKEN, Ask::Status);
+        }
+
+        let deadline = self.now() + STATUS_TIMEOUT;
+        while count_done(&self.statuses) < self.nodes.len()
+            && self.now() < deadline
+            && check_interrupted(self.stop).is_ok()
+        {
+            self.poll(deadline.min(self.now() + POLL_INTERVAL));
         }
     }
 
-    fn hear(&mut self, (node, token, reply): Answer) {
+    fn on_response(&mut self, (node, token, reply): Response) {
         match reply {
-            Some(Reply::Status(status)) if token == OURS => _ = self.statuses.insert(node, Some(status)),
-            None if token == OURS => _ = self.statuses.insert(node, None),
+            Some(Reply::Status(status)) if token == RUNNER_TOKEN => _ = self.statuses.insert(node, Some(status)),
+            None if token == RUNNER_TOKEN => _ = self.statuses.insert(node, None),
             Some(reply) => {
-                *self.answered.entry(node).or_default() += 1;
-                self.act(|clients| clients.hear(node, token, reply));
+                *self.response_counts.entry(node).or_default() += 1;
+                self.with_clients(|clients| clients.on_response(node, token, reply));
             }
-            None => self.agenda.enter(self.now() + self.pause, Due::Wake(Alarm::Again(token))),
+            None => self.agenda.enter(self.now() + self.retry_delay, StepEvent::Wake(Alarm::Retry(token))),
         }
     }
 }
 
-impl Runner for Live<'_> {
-    fn stop(&self) -> &AtomicBool {
+impl Runner for RealRunner<'_> {
+    fn stop_flag(&self) -> &AtomicBool {
         self.stop
     }
 
     fn now(&self) -> Time {
-        self.began.elapsed().as_nanos() as Time
+        self.started_at.elapsed().as_nanos() as Time
     }
 
     fn clients(&mut self) -> &mut Clients {
         &mut self.clients
     }
 
-    fn enter(&mut self, at: Time, due: Due) {
-        self.agenda.enter(at, due);
+    fn schedule(&mut self, at: Time, event: StepEvent) {
+        self.agenda.enter(at, event);
     }
 
-    fn ask(&mut self, _: Region, node: NodeId, token: u64, ask: Ask) {
-        self.lines.ask(node, token, ask);
+    fn send_request(&mut self, _: Region, node: NodeId, token: u64, request: Ask) {
+        self.connections.enqueue(node, token, request);
     }
 
-    fn run_until(&mut self, most: Time, done: fn(&Clients) -> bool) -> Result<bool, String> {
-        let mut end = self.now().saturating_add(most.min(LONGEST));
-        while !done(&self.clients) {
-            check_stop(self.stop)?;
+    fn run_until(&mut self, timeout: Time, is_done: fn(&Clients) -> bool) -> Result<bool, String> {
+        let mut deadline = self.now().saturating_add(timeout.min(MAX_RUN_UNTIL_TIMEOUT));
+        while !is_done(&self.clients) {
+            check_interrupted(self.stop)?;
             let now = self.now();
-            // Events that were due before the end still happen, however late. For example, each operation begins.
-            if end <= now && self.agenda.next_at().is_none_or(|next| end < next) {
+            // Events that were due by the deadline still happen, however late, so that every operation starts.
+            if now >= deadline && self.agenda.next_at().is_none_or(|next| next > deadline) {
                 return Ok(false);
             }
-            self.turn(end.min(now + TURN));
-            // If the machine stalls, the nodes cannot answer, so this time does not count. But each turn uses up a part
-            // of the time, so the loop ends on a slow machine too.
-            end += (self.now() - now).saturating_sub(2 * TURN);
+
+            self.poll(deadline.min(now + POLL_INTERVAL));
+            // Nodes can't respond while the machine is stalled, so extend the deadline by the stall. Each iteration
+            // still uses up some of the time, so the loop also terminates on a slow machine.
+            deadline += (self.now() - now).saturating_sub(2 * POLL_INTERVAL);
         }
         Ok(true)
     }
 
-    fn start(&mut self) -> Result<(), String> {
+    fn start_nodes(&mut self) -> Result<(), String> {
         self.cluster.start(self.nodes)?;
-        self.cluster.ready()?;
-        self.lines.connect()
+        self.cluster.wait_until_ready()?;
+        self.connections.connect_all()
     }
 
-    fn lead(&mut self, node: NodeId) -> Result<(), String> {
-        self.cluster.lead(node)
+    fn make_leader(&mut self, node: NodeId) -> Result<(), String> {
+        self.cluster.make_leader(node)
     }
 
-    fn replace_leader_by(&mut self, node: NodeId) -> bool {
-        let is_other = self.has_leader && self.leader() != Some(node);
-        if is_other {
-            let _ = self.cluster.lead(node); // if this fails, the next call tries it again
+    fn request_leadership_transfer(&mut self, node: NodeId) -> bool {
+        let needs_transfer = self.has_leader && self.find_leader() != Some(node);
+        if needs_transfer {
+            let _ = self.cluster.make_leader(node); // on failure, the next call tries again
         }
-        is_other
+        needs_transfer
     }
 
-    fn measured(&mut self) -> Result<Did, String> {
-        let asking = self.work().zip(self.worked).map(|(after, before)| after - before);
-        let answered = std::mem::take(&mut self.answered);
-        let before = self.before.take(); // a measurement that becomes due from now on is too late
-        // On a busy machine, the first count can still run. It must not see more work than the second one.
-        while before.as_ref().is_some_and(|counting| !counting.is_finished()) {
-            self.turn(self.now() + MILLISECOND);
+    fn finish_measurement(&mut self) -> Result<Did, String> {
+        let client_cpu_time =
+            self.client_cpu_time().zip(self.baseline_client_cpu_time).map(|(after, before)| after - before);
+        let response_counts = std::mem::take(&mut self.response_counts);
+        let baseline_reader = self.baseline_work.take(); // it is too late for a measurement that hasn't started yet
+
+        // On a busy machine, the first read may still be running. Wait for it, or it could see more work than the
+        // second.
+        while baseline_reader.as_ref().is_some_and(|reader| !reader.is_finished()) {
+            self.poll(self.now() + MILLISECOND);
         }
-        let after = self.count();
-        while !after.is_finished() {
-            self.turn(self.now() + MILLISECOND);
+        let final_reader = self.spawn_counter_read();
+        while !final_reader.is_finished() {
+            self.poll(self.now() + MILLISECOND);
         }
-        let result = |counting: JoinHandle<_>| counting.join().expect("counting does not panic");
-        // If the clients finished all operations before the measurement was due to begin, count the work of the whole
-        // run.
-        let before = before.map_or_else(|| Ok(vec![NOTHING; self.nodes.len()]), result)?;
-        let did = |((after, before), node): ((Traffic, Traffic), NodeId)| Traffic {
-            answers: answered.get(&node).copied().unwrap_or(0),
-            // The processor time of a process can fall, because it leaves out the threads that have ended.
-            ..combined(&after, &before, u64::saturating_sub)
+
+        let join = |reader: JoinHandle<_>| reader.join().expect("counting does not panic");
+        // If the clients finished all their operations before the measurement was due to start, count the work of the
+        // whole run.
+        let baseline = baseline_reader.map_or_else(|| Ok(vec![NO_WORK; self.nodes.len()]), join)?;
+        let measured_work = |((after, before), node): ((Traffic, Traffic), NodeId)| Traffic {
+            answers: response_counts.get(&node).copied().unwrap_or(0),
+            // A process's CPU time can decrease, because it excludes threads that have exited.
+            ..combine_counters(&after, &before, u64::saturating_sub)
         };
-        let traffic = result(after)?.into_iter().zip(before).zip(self.nodes.iter()).map(did).collect();
-        Ok(Did { traffic, asking, ..Did::default() })
+        let traffic = join(final_reader)?.into_iter().zip(baseline).zip(self.nodes.iter()).map(measured_work).collect();
+        Ok(Did { traffic, asking: client_cpu_time, ..Did::default() })
     }
 
-    fn compare(&mut self, verdict: &mut Verdict) -> Result<(), String> {
-        // Nodes that have applied different slots cannot be compared yet, so they are asked again.
-        let last = self.now() + CATCHING_UP;
-        while verdict.digests.is_none() && self.now() < last {
-            check_stop(self.stop)?;
-            self.ask_all(|statuses| statuses.values().flatten().count());
-            let known = self.statuses.iter().filter_map(|(node, status)| Some((node, status.as_ref()?)));
-            let logs = known.clone().filter(|(_, status)| Slot(0) < status.applied);
-            if known.count() == self.nodes.len() && logs.clone().next().is_none() {
-                return Ok(());
+    fn check_consistency(&mut self, verdict: &mut Verdict) -> Result<(), String> {
+        // Nodes that have applied different slots can't be compared, so keep polling until two of them match.
+        let deadline = self.now() + CATCH_UP_TIMEOUT;
+        while verdict.digests.is_none() && self.now() < deadline {
+            check_interrupted(self.stop)?;
+            self.collect_statuses(|statuses| statuses.values().flatten().count());
+
+            let running = self.statuses.iter().filter_map(|(node, status)| Some((node, status.as_ref()?)));
+            let with_log = running.clone().filter(|(_, status)| status.applied > Slot(0));
+            if running.count() == self.nodes.len() && with_log.clone().next().is_none() {
+                return Ok(()); // registers have no log to compare
             }
-            compare_digests(logs, verdict);
+            compare_digests(with_log, verdict);
         }
         Ok(())
     }
@@ -361,11 +390,13 @@ impl Runner for Live<'_> {
     }
 }
 
-fn combined(one: &Traffic, other: &Traffic, combine: fn(u64, u64) -> u64) -> Traffic {
+/// Applies `combine` to each pair of corresponding counters. The result's response count is zero.
+fn combine_counters(one: &Traffic, other: &Traffic, combine: fn(u64, u64) -> u64) -> Traffic {
     let sent = |phase: &String| {
         let [one, other] = [one, other].map(|work| work.sent.get(phase).copied().unwrap_or_default());
         (phase.clone(), (combine(one.0, other.0), combine(one.1, other.1)))
     };
+
     Traffic {
         sent: one.sent.keys().chain(other.sent.keys()).map(sent).collect(),
         answers: 0,
@@ -377,10 +408,10 @@ fn combined(one: &Traffic, other: &Traffic, combine: fn(u64, u64) -> u64) -> Tra
 }
 
 /// The maximum duration of one call of [`run_until`](Runner::run_until), in real time.
-const LONGEST: Time = 600 * SECOND;
-/// The longest wait for an answer between two checks of the clock.
-const TURN: Time = 100 * MILLISECOND;
-/// The longest time that a run waits for the status of all nodes, before it asks them again.
+const MAX_RUN_UNTIL_TIMEOUT: Time = 600 * SECOND;
+/// The longest wait for a response between two checks of the clock.
+const POLL_INTERVAL: Time = 100 * MILLISECOND;
+/// How long a run waits for the status of all nodes before it gives up on that request.
 const STATUS_TIMEOUT: Time = 5 * SECOND;
-/// The longest time in which two nodes must have applied the same slots.
-const CATCHING_UP: Time = 60 * SECOND;
+/// How long a run waits for two nodes to have applied the same slots.
+const CATCH_UP_TIMEOUT: Time = 60 * SECOND;

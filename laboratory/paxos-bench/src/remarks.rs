@@ -54,11 +54,11 @@ impl Measured {
         }
         // Fast regions make most operations, so the halves of all operations can hide a slow region that still changes.
         let of_region = |(nth, region): (usize, &usize)| {
-            let change = self.halves(|run| *run.places_halves.get(nth)?)?.change()?;
+            let change = self.halves(|run| *run.places_halves.get(nth)?)?.describe_drift()?;
             Some(format!("in {}, {change}", network.name_of(*region)))
         };
         let mut regions = clients.iter().enumerate().filter(|_| has_regions);
-        self.halves(|run| run.halves)?.change().or_else(|| regions.find_map(of_region))
+        self.halves(|run| run.halves)?.describe_drift().or_else(|| regions.find_map(of_region))
     }
 }
 
@@ -78,7 +78,7 @@ impl Results {
         let ignored = point.cell.ignoring(&changed, &is_for_a_rival);
         let mut all: Vec<Remark> = ignored.into_iter().map(|it| (it, String::new())).collect();
         if self.has_own_faults() {
-            all.extend(point.cell.idle_faults().map(|it| (it, String::new())));
+            all.extend(point.cell.ineffective_fault_warnings().map(|it| (it, String::new())));
         }
         if scope.shows_speed(point) {
             all.extend(self.remarks_on_speed(point, &rivals));
@@ -199,7 +199,7 @@ fn findings(point: &Measured, scope: Scope<'_>) -> Vec<Remark> {
 
 /// Whether `point` has rivals, and is ahead of them in its throughput and in all latencies.
 fn wins(point: &Measured, rivals: &[&Measured]) -> bool {
-    let figures = if point.cell.setting.is_open() { &FIGURES[1..] } else { &FIGURES[..] };
+    let figures = if point.cell.setting.is_open_loop() { &FIGURES[1..] } else { &FIGURES[..] };
     !rivals.is_empty() && rivals.iter().all(|rival| figures.iter().all(|name| is_ahead(point, rival, name)))
 }
 
@@ -214,7 +214,7 @@ fn busiest_place(Measured { cell, runs, .. }: &Measured) -> Option<(&str, f64)> 
     let (place, most) = setting.clients.iter().zip(places).max_by_key(|(_, times)| times.len())?;
     let share = most.len() as f64 / places.iter().map(|times| times.len()).sum::<u64>() as f64;
     let fair = 1.0 / places.len().min(setting.workload.clients) as f64;
-    let is_skewed = !setting.is_open() && (1.5 * fair).max(0.5) < share;
+    let is_skewed = !setting.is_open_loop() && (1.5 * fair).max(0.5) < share;
     is_skewed.then(|| (setting.network.name_of(*place), 100.0 * share))
 }
 
@@ -222,7 +222,7 @@ fn busiest_place(Measured { cell, runs, .. }: &Measured) -> Option<(&str, f64)> 
 fn surprises(Cell { contender, setting, .. }: &Cell, changed: &[&str]) -> [(bool, &'static str, String); 5] {
     let Setting { network, nodes, workload, .. } = setting;
     let places: Vec<&str> = nodes.iter().map(|node| network.name_of(*node)).collect();
-    let has_one_key = workload.private && workload.keys_of_a_client() == 1;
+    let has_one_key = workload.private && workload.keys_per_client() == 1;
     [
         (
             changed.contains(&"network") && !changed.contains(&"nodes") && nodes.len() < network.regions.len(),

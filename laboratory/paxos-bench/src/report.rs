@@ -7,7 +7,7 @@ use crate::{
     results::program,
     scenario::{own, starts_at_zero},
     statistics::statistic,
-    window::shown,
+    window::format_time,
 };
 
 /// A scenario with its results.
@@ -77,7 +77,7 @@ impl Experiment {
         let changed = self.changed();
         let range = |of: fn(&Setting) -> Time| {
             let times = || self.results.points.iter().map(|measured| of(&measured.cell.setting));
-            let [least, most] = [times().min(), times().max()].map(|time| shown(time.unwrap_or(0)));
+            let [least, most] = [times().min(), times().max()].map(|time| format_time(time.unwrap_or(0)));
             if least == most { least } else { format!("{least} to {most}") }
         };
         let is_counted = self.results.points.iter().all(|measured| measured.cell.setting.is_counted());

@@ -144,7 +144,7 @@ impl Results {
     pub fn new(cells: Vec<Cell>, backend: Backend, seeds: u64, whole: bool, options: &str) -> Self {
         let point = |cell: Cell| {
             let possible = backend.can(&cell).map_err(Missing::Impossible);
-            let cell = Cell { setting: backend.fit(cell.setting), ..cell };
+            let cell = Cell { setting: backend.adapt(cell.setting), ..cell };
             let missing = possible.and_then(|()| cell.setting.check_window().map_err(Missing::Failed)).err();
             Measured { cell, missing, runs: Vec::new(), gains: None, choices: Vec::new(), lacks_trials: false }
         };

@@ -1,4 +1,4 @@
-//! The numbers of one run.
+//! Summarises the raw [`Outcome`] of a run as latency histograms and [metrics](Metric).
 
 mod conflicts;
 mod halves;
@@ -9,74 +9,75 @@ use std::collections::HashSet;
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 
 pub use times::Times;
-pub(crate) use times::histogram;
+pub(crate) use times::empty_histogram;
 
 pub(crate) use self::halves::Halves;
 use crate::{Did, MILLISECOND, Operation, Outcome, SECOND, Setting, Time, Traffic, Verdict};
 
-/// The numbers of a run. Latencies are in microseconds.
+/// The measurements from one run. Latencies are in microseconds.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Run {
-    /// The seed of the random numbers. In the simulator, the same seed repeats the run.
+    /// The random seed. In the simulator, the same seed reproduces the run.
     pub seed: u64,
-    /// The time from when an operation was due until its client received the answer. An operation without an answer
-    /// counts with the time until the clients stopped waiting. If these operations were left out, a store that does not
-    /// answer them would look fast.
+    /// The time from when an operation was due until its client received the response. An operation without a response
+    /// is counted up to the time when the clients stopped waiting. Leaving such operations out would make a store that
+    /// never responds to them look fast.
     pub latency: Times,
-    /// The latency in each region, without the operations that no client began.
+    /// The latency in each region, excluding operations that never started.
     pub places: Vec<Times>,
-    /// The time from when an operation was sent until its client received the answer. Many benchmarks measure only this
-    /// time. It does not show how long an operation waited before it was sent.
+    /// The time from when a request was sent until its client received the response. Many benchmarks measure only this,
+    /// but it hides how long an operation waited to be sent.
     pub from_sending: Times,
-    /// The time from when an operation was due until a quorum had voted for it, or in Egalitarian Paxos until a node
-    /// had committed it. Empty where this is unknown.
+    /// The time from when an operation was due until a quorum had voted for it or, in Egalitarian Paxos, until a node
+    /// had committed it. Empty if this is unknown.
     pub until_chosen: Times,
-    /// The same in each region.
+    /// [`until_chosen`](Self::until_chosen) for each region.
     #[serde(default)]
     pub places_until_chosen: Vec<Times>,
-    /// The number of answers in each tenth of a second.
+    /// The number of responses in each tenth of a second.
     pub timeline: Vec<u64>,
-    /// The latency in both halves of the measurement. Earlier versions did not store it.
+    /// The mean latency in each half of the measurement. Results saved by earlier versions don't include it.
     #[serde(default)]
     pub(crate) halves: Option<Halves>,
-    /// The same in each region.
+    /// `halves` for each region.
     #[serde(default)]
     pub(crate) places_halves: Vec<Option<Halves>>,
-    /// The percentage of the operations that were the first on their keys, in the region that had most. Earlier
-    /// versions did not store it.
+    /// The percentage of operations that were the first to use their key, in the region where it is highest. Results
+    /// saved by earlier versions don't include it.
     #[serde(default)]
     pub(crate) new_keys: f64,
-    /// The work of the nodes and the clients.
+    /// The work done by the nodes and the clients.
     pub did: Did,
+    /// The value of each [`Metric`], indexed by its discriminant.
     #[serde(deserialize_with = "read_numbers")]
     numbers: [f64; Metric::ALL.len()],
-    /// The results of the checks.
+    /// The results of the correctness checks.
     pub verdict: Verdict,
 }
 
 macro_rules! metrics {
-    ($($metric:ident, $name:literal, $unit:literal, $column:literal, $what:literal;)*) => {
-        /// A number of a run.
+    ($($metric:ident, $name:literal, $unit:literal, $column:literal, $description:literal;)*) => {
+        /// A quantity that is measured once per run.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Metric {
-            $(#[doc = $what] $metric,)*
+            $(#[doc = $description] $metric,)*
         }
 
         impl Metric {
             /// All metrics.
             pub const ALL: [Self; [$(Self::$metric),*].len()] = [$(Self::$metric),*];
 
-            /// Its name in files.
+            /// Returns the name used in files.
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$metric => $name,)* }
             }
 
-            /// Its unit.
+            /// Returns the unit.
             pub const fn unit(self) -> &'static str {
                 match self { $(Self::$metric => $unit,)* }
             }
 
-            /// The name of its column in `points.csv`, with the unit in words.
+            /// Returns the name of the column in `points.csv`, which spells out the unit.
             pub(crate) const fn column(self) -> &'static str {
                 match self { $(Self::$metric => $column,)* }
             }
@@ -108,36 +109,51 @@ metrics! {
 }
 
 impl Run {
-    /// Computes the numbers of a run with this setting.
+    /// Computes the measurements from the outcome of a run with this setting.
     pub fn new(setting: &Setting, seed: u64, outcome: &Outcome) -> Self {
         let (from, until) = outcome.measured;
-        let all: Vec<&Operation> = outcome.measured_operations().collect();
-        let waited = |operation: &&Operation| operation.answered.unwrap_or(outcome.given_up) - operation.intended;
-        let never_begun = never_begun(outcome).map(|intended| outcome.given_up - intended);
-        let of_place = |place: &usize| all.iter().filter(|operation| operation.place == *place).map(waited).collect();
-        let there =
-            |place: Option<usize>| all.iter().filter(move |operation| place.is_none_or(|it| operation.place == it));
-        let until_chosen = |place| there(place).filter_map(|it| Some(it.chosen? - it.intended)).collect();
-        let halves = |place| Halves::of(there(place).map(|it| (it.intended, waited(it))), from.midpoint(until));
-        let mut answers: Vec<Time> = outcome.operations.iter().filter_map(|operation| operation.answered).collect();
-        answers.sort_unstable();
+        let measured: Vec<&Operation> = outcome.measured_operations().collect();
+        let latency_of = |operation: &&Operation| operation.answered.unwrap_or(outcome.given_up) - operation.intended;
+        let unstarted_latencies = never_started(outcome).map(|intended| outcome.given_up - intended);
+
+        // For these closures, `None` stands for all regions.
+        let operations_in = |region: Option<usize>| {
+            measured.iter().filter(move |operation| region.is_none_or(|region| operation.place == region))
+        };
+        let latency_in = |region| operations_in(region).map(latency_of).collect();
+        let until_chosen_in = |region| {
+            operations_in(region).filter_map(|operation| Some(operation.chosen? - operation.intended)).collect()
+        };
+        let halves_in = |region| {
+            let samples = operations_in(region).map(|operation| (operation.intended, latency_of(operation)));
+            Halves::from_samples(samples, from.midpoint(until))
+        };
+
+        let mut response_timestamps: Vec<Time> =
+            outcome.operations.iter().filter_map(|operation| operation.answered).collect();
+        response_timestamps.sort_unstable();
         let mut timeline = vec![0; usize::try_from((until - from).div_ceil(SECOND / 10)).unwrap_or(0)];
-        for at in answers.iter().filter(|at| (from..until).contains(at)) {
+        for at in response_timestamps.iter().filter(|at| (from..until).contains(at)) {
             timeline[((at - from) / (SECOND / 10)) as usize] += 1;
         }
+
         Self {
             seed,
-            latency: all.iter().map(waited).chain(never_begun).collect(),
-            places: setting.clients.iter().map(of_place).collect(),
-            from_sending: all.iter().filter_map(|operation| Some(operation.answered? - operation.sent)).collect(),
-            until_chosen: until_chosen(None),
-            places_until_chosen: setting.clients.iter().map(|place| until_chosen(Some(*place))).collect(),
+            latency: measured.iter().map(latency_of).chain(unstarted_latencies).collect(),
+            places: setting.clients.iter().map(|region| latency_in(Some(*region))).collect(),
+            from_sending: measured.iter().filter_map(|operation| Some(operation.answered? - operation.sent)).collect(),
+            until_chosen: until_chosen_in(None),
+            places_until_chosen: setting.clients.iter().map(|region| until_chosen_in(Some(*region))).collect(),
             timeline,
-            halves: halves(None),
-            places_halves: setting.clients.iter().map(|place| halves(Some(*place))).collect(),
-            new_keys: setting.clients.iter().map(|place| new_keys(outcome, &all, *place)).fold(0.0, f64::max),
+            halves: halves_in(None),
+            places_halves: setting.clients.iter().map(|region| halves_in(Some(*region))).collect(),
+            new_keys: setting
+                .clients
+                .iter()
+                .map(|region| new_key_percent(outcome, &measured, *region))
+                .fold(0.0, f64::max),
             did: outcome.did.clone(),
-            numbers: numbers(outcome, &all, &answers),
+            numbers: compute_metrics(outcome, &measured, &response_timestamps),
             verdict: outcome.verdict.clone(),
         }
     }
@@ -147,84 +163,102 @@ impl Run {
         self.numbers[metric as usize]
     }
 
-    /// Whether no client got an answer from this time of the measurement on, to a tenth of a second.
+    /// Whether no client received a response from `at` until the end of the measurement. `at` counts from the start of
+    /// the measurement, and is rounded down to a tenth of a second.
     pub(crate) fn is_silent_from(&self, at: Time) -> bool {
-        let rest = self.timeline.get((at / (SECOND / 10)) as usize..).unwrap_or_default();
-        !rest.is_empty() && rest.iter().all(|answers| *answers == 0)
+        let remaining = self.timeline.get((at / (SECOND / 10)) as usize..).unwrap_or_default();
+        !remaining.is_empty() && remaining.iter().all(|responses| *responses == 0)
     }
 }
 
-/// JSON has no NaN, so an unknown number is written as `null`.
-fn read_numbers<'de, D: Deserializer<'de>, const N: usize>(from: D) -> Result<[f64; N], D::Error> {
-    let mut numbers = Vec::<Option<f64>>::deserialize(from)?;
+/// Deserialises the metric values. JSON has no NaN, so an unknown value is stored as `null`.
+fn read_numbers<'de, D: Deserializer<'de>, const N: usize>(deserializer: D) -> Result<[f64; N], D::Error> {
+    let mut numbers = Vec::<Option<f64>>::deserialize(deserializer)?;
     if (Metric::Leaderless as usize..N).contains(&numbers.len()) {
-        numbers.resize(N, None); // earlier versions did not measure these
+        numbers.resize(N, None); // earlier versions didn't measure these metrics
     }
+
     let numbers: Vec<f64> = numbers.into_iter().map(|number| number.unwrap_or(f64::NAN)).collect();
     numbers
         .try_into()
         .map_err(|_| D::Error::custom("the results were saved by a version that records different metrics"))
 }
 
-/// For each operation of the measurement that no client ever began, the time at which it was due.
-fn never_begun(outcome: &Outcome) -> impl Iterator<Item = Time> {
+/// Returns the due times of the operations that were due during the measurement but never started.
+fn never_started(outcome: &Outcome) -> impl Iterator<Item = Time> {
     let (from, until) = outcome.measured;
     outcome.never_begun.iter().copied().filter(move |at| (from..until).contains(at))
 }
 
-/// The percentage of the `measured` operations of this place whose keys no earlier operation has used.
-fn new_keys(outcome: &Outcome, measured: &[&Operation], place: usize) -> f64 {
+/// Returns the percentage of a region's `measured` operations whose key no earlier operation had used.
+fn new_key_percent(outcome: &Outcome, measured: &[&Operation], region: usize) -> f64 {
     let warm_up = outcome.operations.iter().filter(|operation| operation.intended < outcome.measured.0);
-    let mut used: HashSet<&str> = warm_up.map(|operation| operation.key.as_str()).collect();
-    let new = measured.iter().filter(|operation| used.insert(&operation.key) && operation.place == place).count();
-    100.0 * new as f64 / measured.iter().filter(|operation| operation.place == place).count().max(1) as f64
+    let mut used_keys: HashSet<&str> = warm_up.map(|operation| operation.key.as_str()).collect();
+    let first_uses =
+        measured.iter().filter(|operation| used_keys.insert(&operation.key) && operation.place == region).count();
+    let region_total = measured.iter().filter(|operation| operation.place == region).count();
+    100.0 * first_uses as f64 / region_total.max(1) as f64
 }
 
-/// The longest time of the measurement in which an operation was due, and no client got an answer.
-fn gap(outcome: &Outcome) -> Time {
+/// Returns the longest period of the measurement in which an operation was outstanding and no client received a
+/// response.
+fn longest_gap(outcome: &Outcome) -> Time {
     let (from, until) = outcome.measured;
-    let ends =
+    // Pair each operation's end time with its due time, and sort by end time.
+    let completions =
         outcome.operations.iter().map(|operation| (operation.answered.unwrap_or(until).min(until), operation.intended));
-    let mut ends: Vec<(Time, Time)> = ends.filter(|(end, _)| from <= *end).chain([(from, from)]).collect();
-    ends.sort_unstable();
-    // Backwards in time, `due` is the earliest time at which an operation that still waits was due.
-    let (mut longest, mut due) = (0, until);
-    for pair in ends.windows(2).rev() {
-        due = due.min(pair[1].1);
-        longest = longest.max(pair[1].0.saturating_sub(pair[0].0.max(due)));
+    let mut completions: Vec<(Time, Time)> =
+        completions.filter(|(end, _)| *end >= from).chain([(from, from)]).collect();
+    completions.sort_unstable();
+
+    // Go backwards in time, tracking the earliest due time among the operations that are still outstanding.
+    let mut longest = 0;
+    let mut earliest_due = until;
+    for pair in completions.windows(2).rev() {
+        let (previous_end, _) = pair[0];
+        let (end, due_at) = pair[1];
+        earliest_due = earliest_due.min(due_at);
+        longest = longest.max(end.saturating_sub(previous_end.max(earliest_due)));
     }
     longest
 }
 
-fn numbers(outcome: &Outcome, all: &[&Operation], answers: &[Time]) -> [f64; Metric::ALL.len()] {
+/// Computes every [`Metric`]. `response_timestamps` covers the whole run, including the warm-up.
+fn compute_metrics(
+    outcome: &Outcome,
+    measured: &[&Operation],
+    response_timestamps: &[Time],
+) -> [f64; Metric::ALL.len()] {
     let (from, until) = outcome.measured;
     let seconds = (until - from) as f64 / SECOND as f64;
-    let answered = all.iter().filter(|operation| operation.answered.is_some()).count();
-    let in_time = answers.iter().filter(|at| (from..until).contains(at)).count();
-    let offered = all.len() + never_begun(outcome).count();
-    let prompt = all.iter().filter(|operation| operation.answered.is_some_and(|at| at < until)).count();
-    let total = |of: fn(&Traffic) -> u64| outcome.did.traffic.iter().map(of).sum::<u64>() as f64;
-    // The work of the nodes is counted only during the measurement, so it is divided by the answers of the same time.
-    let each = |total: f64| total / (in_time as f64).max(1.0);
-    let busy: Option<Time> = outcome.did.traffic.iter().map(|node| node.busy).sum();
+    let answered = measured.iter().filter(|operation| operation.answered.is_some()).count();
+    let responses_in_window = response_timestamps.iter().filter(|at| (from..until).contains(at)).count();
+    let offered = measured.len() + never_started(outcome).count();
+    let answered_in_time = measured.iter().filter(|operation| operation.answered.is_some_and(|at| at < until)).count();
+
+    let total = |counter: fn(&Traffic) -> u64| outcome.did.traffic.iter().map(counter).sum::<u64>() as f64;
+    // The nodes' work is counted only during the measurement, so divide it by the responses from the same period.
+    let per_operation = |total: f64| total / (responses_in_window as f64).max(1.0);
+    let cpu_time: Option<Time> = outcome.did.traffic.iter().map(|node| node.busy).sum();
     let bytes = total(Traffic::bytes);
-    let busiest = outcome.did.traffic.iter().map(Traffic::bytes).max().unwrap_or(0) as f64;
-    let most_asked = outcome.did.traffic.iter().map(|node| node.answers).max().unwrap_or(0) as f64;
+    let max_node_bytes = outcome.did.traffic.iter().map(Traffic::bytes).max().unwrap_or(0) as f64;
+    let max_node_responses = outcome.did.traffic.iter().map(|node| node.answers).max().unwrap_or(0) as f64;
+
     Metric::ALL.map(|metric| match metric {
         Metric::Offered => offered as f64 / seconds,
-        Metric::Answered => in_time as f64 / seconds,
-        Metric::InTime => 100.0 * prompt as f64 / (offered as f64).max(1.0),
+        Metric::Answered => responses_in_window as f64 / seconds,
+        Metric::InTime => 100.0 * answered_in_time as f64 / (offered as f64).max(1.0),
         Metric::Unanswered => (offered - answered) as f64,
-        Metric::Messages => each(total(Traffic::messages)),
-        Metric::Bytes => each(bytes),
-        Metric::Syncs => each(total(|node| node.syncs)),
-        Metric::Written => each(total(|node| node.written)),
-        Metric::Busiest => 100.0 * busiest / bytes.max(1.0),
-        Metric::Processor => busy.map_or(f64::NAN, |busy| each(busy as f64) / 1_000.0),
-        Metric::Fast => outcome.did.fast.map_or(f64::NAN, |(fast, all)| 100.0 * fast as f64 / all as f64),
-        Metric::Gap => gap(outcome) as f64 / MILLISECOND as f64,
+        Metric::Messages => per_operation(total(Traffic::messages)),
+        Metric::Bytes => per_operation(bytes),
+        Metric::Syncs => per_operation(total(|node| node.syncs)),
+        Metric::Written => per_operation(total(|node| node.written)),
+        Metric::Busiest => 100.0 * max_node_bytes / bytes.max(1.0),
+        Metric::Processor => cpu_time.map_or(f64::NAN, |time| per_operation(time as f64) / 1_000.0),
+        Metric::Fast => outcome.did.fast.map_or(f64::NAN, |(fast, chosen)| 100.0 * fast as f64 / chosen as f64),
+        Metric::Gap => longest_gap(outcome) as f64 / MILLISECOND as f64,
         Metric::Leaderless => outcome.did.leaderless.map_or(f64::NAN, |time| time as f64 / MILLISECOND as f64),
-        Metric::Conflicts => 100.0 * conflicts::count(all) as f64 / (all.len() as f64).max(1.0),
-        Metric::MostAsked => 100.0 * most_asked / total(|node| node.answers).max(1.0),
+        Metric::Conflicts => 100.0 * conflicts::count(measured) as f64 / (measured.len() as f64).max(1.0),
+        Metric::MostAsked => 100.0 * max_node_responses / total(|node| node.answers).max(1.0),
     })
 }

@@ -225,8 +225,9 @@ impl Scenario {
 
     /// A product or a quotient in a claim, such as `0.7 * multi@20`.
     fn number(&self, text: &str, results: &Results, of: &str) -> Estimate {
-        let quotient = |text: &str| text.split('/').map(|it| self.value(it.trim(), results, of)).reduce(Estimate::over);
-        text.split('*').filter_map(quotient).fold(Estimate::exactly(1.0), Estimate::times)
+        let quotient =
+            |text: &str| text.split('/').map(|it| self.value(it.trim(), results, of)).reduce(Estimate::divided_by);
+        text.split('*').filter_map(quotient).fold(Estimate::exactly(1.0), Estimate::multiplied_by)
     }
 
     /// A number in a claim, such as `20` or `multi.p50@20`. NaN if the point is not valid.
@@ -262,7 +263,7 @@ fn filled(text: &str, runs: usize, number: impl Fn(&str) -> Estimate) -> String 
     while let (Some(what), Some(rest)) = (parts.next(), parts.next()) {
         let (what, decimals) = what.split_once(':').unwrap_or((what, "0"));
         let decimals = decimals.parse().expect("a number of decimals");
-        filled += &(number(what).shown(decimals, runs) + rest);
+        filled += &(number(what).format(decimals, runs) + rest);
     }
     filled
 }

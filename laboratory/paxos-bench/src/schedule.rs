@@ -1,7 +1,7 @@
-//! Reads a schedule: a time and a fault on each line.
+//! Parses and prints fault schedules, in which each line gives a time and a fault, such as `500ms crash-leader`.
 
-mod idle;
-mod lines;
+mod ineffective;
+mod tokenise;
 
 use std::fmt;
 
@@ -9,10 +9,10 @@ use crate::{
     Fault, Flaw, Setting, Time,
     flaw::Harm,
     units::{self, time},
-    window::shown,
+    window::format_time,
 };
 
-/// The faults of a schedule: the form of each, an example, and its effect.
+/// The faults that a schedule can contain. Each entry has the syntax, an example and a description of the effect.
 pub const FAULTS: [(&str, &str, &str); 16] = [
     (
         "crash N",
@@ -53,12 +53,12 @@ pub const FAULTS: [(&str, &str, &str); 16] = [
 ];
 
 impl Setting {
-    /// Returns the setting with these faults instead of its own. Each line has a time, counted from the moment when the
-    /// clients begin, and one of the [`FAULTS`]. The text can also be a table with a header.
+    /// Returns a copy of this setting with its faults replaced by the schedule in `text`. Each line contains a time,
+    /// counted from when the clients start, and one of the [`FAULTS`]. The schedule may also be a table with a header.
     ///
     /// # Errors
     ///
-    /// When a line is invalid, names a node that does not exist, or has a time after the end of the run.
+    /// If a line is invalid, refers to a node that doesn't exist, or has a time after the end of the run.
     ///
     /// ```
     /// let faults = "
@@ -73,92 +73,101 @@ impl Setting {
     /// # Ok::<(), String>(())
     /// ```
     pub fn failing(&self, text: &str) -> Result<Self, String> {
-        let planned = lines::read(text)?
+        let faults = tokenise::split_lines(text)?
             .into_iter()
-            .map(|(number, words)| self.planned(&words).map_err(|why| format!("line {number}: {why}")));
-        Ok(Self { faults: planned.collect::<Result<_, _>>()?, ..self.clone() })
+            .map(|(number, words)| self.parse_line(&words).map_err(|reason| format!("line {number}: {reason}")));
+        Ok(Self { faults: faults.collect::<Result<_, _>>()?, ..self.clone() })
     }
 
-    fn planned(&self, words: &[String]) -> Result<(Time, Fault), String> {
+    /// Parses the words of one line into a time and a fault.
+    fn parse_line(&self, words: &[String]) -> Result<(Time, Fault), String> {
         let [at, name, arguments @ ..] = words else {
             let line = words.join(" ");
             return Err(format!("invalid fault {line:?}: expected a time and a fault, such as `500ms crash-leader`"));
         };
-        let time = time(at).or((at == "0").then_some(0)).ok_or_else(|| {
+
+        let fault_time = time(at).or((at == "0").then_some(0)).ok_or_else(|| {
             let cause = units::count(at.trim_end_matches(char::is_alphabetic)).err().filter(|_| at.contains(','));
             let expected = "expected a time with its unit at the start of the line, such as 500ms";
             format!("invalid time {at:?}: {}", cause.as_deref().unwrap_or(expected))
         })?;
-        // A comma between two digits separates arguments, as in `cut 1,3`, or belongs to a number, as in `loss 0,5`.
-        let parts: Vec<&str> = arguments.iter().flat_map(|argument| argument.split(',')).collect();
-        let whole: Vec<&str> = arguments.iter().map(String::as_str).collect();
-        let fault = self.fault(name, &parts).or_else(|_| self.fault(name, &whole))?;
-        if self.warm_up + self.length <= time {
+
+        // A comma between digits may separate arguments, as in `cut 1,3`, or be a decimal comma, as in `loss 0,5`.
+        let split_arguments: Vec<&str> = arguments.iter().flat_map(|argument| argument.split(',')).collect();
+        let unsplit_arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+        let fault = self.parse_fault(name, &split_arguments).or_else(|_| self.parse_fault(name, &unsplit_arguments))?;
+
+        if fault_time >= self.warm_up + self.length {
             return Err(format!(
                 "the run ends before the fault at {at}\nhelp: make the run longer, for example with --set length={}",
-                shown(2 * time)
+                format_time(2 * fault_time)
             ));
         }
-        Ok((time, fault))
+        Ok((fault_time, fault))
     }
 
-    fn fault(&self, name: &str, arguments: &[&str]) -> Result<Fault, String> {
-        let count = self.nodes.len();
-        let node = |text: &str| {
-            units::node(text).filter(|node| (1..=count).contains(&(*node).into())).ok_or_else(|| {
+    fn parse_fault(&self, name: &str, arguments: &[&str]) -> Result<Fault, String> {
+        let node_count = self.nodes.len();
+        let parse_node = |text: &str| {
+            units::node(text).filter(|node| (1..=node_count).contains(&(*node).into())).ok_or_else(|| {
                 let advice = "the `nodes` setting must also count the nodes that the schedule adds";
-                format!("unknown node {text:?}: expected a node from 1 to {count}\nnote: {advice}")
+                format!("unknown node {text:?}: expected a node from 1 to {node_count}\nnote: {advice}")
             })
         };
-        let both = |one, other| match (node(one)?, node(other)?) {
+        let parse_pair = |one, other| match (parse_node(one)?, parse_node(other)?) {
             (one, other) if one == other => Err(format!("{name} needs two different nodes, but both are n{one}")),
-            both => Ok(both),
+            pair => Ok(pair),
         };
-        let factor = |text: &str| {
-            let factor = units::factor(text).filter(|factor| 0 < *factor);
+        let parse_factor = |text: &str| {
+            let factor = units::factor(text).filter(|factor| *factor > 0);
             factor.ok_or_else(|| format!("invalid factor {text:?}: expected a whole number of at least 1"))
         };
+
         Ok(match (name, arguments) {
             ("crash-leader", []) | ("crash", ["leader"]) => Fault::CrashLeader,
             ("power-off-leader", []) | ("power-off", ["leader"]) => Fault::PowerOffLeader,
             ("restart", [] | ["all"]) => Fault::Restart,
             ("heal", [] | ["all"]) => Fault::Heal,
-            ("crash", [one]) => Fault::Crash(node(one)?),
-            ("power-off", [one]) => Fault::PowerOff(node(one)?),
-            ("restart", [one]) => Fault::RestartOne(node(one)?),
-            ("replace", [one]) => Fault::Replace(node(one)?),
-            ("add", [one]) => Fault::Add(node(one)?),
-            ("remove", [one]) => Fault::Remove(node(one)?),
-            ("cut", [one, other]) => both(one, other).map(|(one, other)| Fault::Cut(one, other))?,
-            ("swap", [old, new]) => both(old, new).map(|(old, new)| Fault::Swap(old, new))?,
-            ("slow" | "slow-node", [one, times]) => Fault::Slow(node(one)?, factor(times)?),
-            ("slow-disk", [one, times]) => Fault::SlowDisk(node(one)?, factor(times)?),
-            ("slow-link", [one, speed]) => Fault::SlowLink(node(one)?, units::speed(speed)?),
+            ("crash", [node]) => Fault::Crash(parse_node(node)?),
+            ("power-off", [node]) => Fault::PowerOff(parse_node(node)?),
+            ("restart", [node]) => Fault::RestartOne(parse_node(node)?),
+            ("replace", [node]) => Fault::Replace(parse_node(node)?),
+            ("add", [node]) => Fault::Add(parse_node(node)?),
+            ("remove", [node]) => Fault::Remove(parse_node(node)?),
+            ("cut", [one, other]) => parse_pair(one, other).map(|(one, other)| Fault::Cut(one, other))?,
+            ("swap", [old, new]) => parse_pair(old, new).map(|(old, new)| Fault::Swap(old, new))?,
+            ("slow" | "slow-node", [node, factor]) => Fault::Slow(parse_node(node)?, parse_factor(factor)?),
+            ("slow-disk", [node, factor]) => Fault::SlowDisk(parse_node(node)?, parse_factor(factor)?),
+            ("slow-link", [node, speed]) => Fault::SlowLink(parse_node(node)?, units::speed(speed)?),
             ("loss" | "delay", [amount]) => Fault::Link(Flaw::parse(name, None, amount)?),
             ("loss" | "delay", [one, other, amount]) => {
-                both(one, other)?;
+                parse_pair(one, other)?;
                 Fault::Link(Flaw::parse(name, Some((one, other)), amount)?)
             }
-            _ => return Err(wrong_form(name, arguments)),
+            _ => return Err(usage_error(name, arguments)),
         })
     }
 }
 
-fn wrong_form(name: &str, arguments: &[&str]) -> String {
-    let names = FAULTS.map(|(form, ..)| form.split(' ').next().unwrap_or(form));
-    let Some(((form, example, _), _)) = FAULTS.iter().zip(names).find(|(_, known)| *known == name) else {
+/// Returns the error message for an unknown fault, or for a known fault with the wrong arguments.
+fn usage_error(name: &str, arguments: &[&str]) -> String {
+    let names = FAULTS.map(|(syntax, ..)| syntax.split(' ').next().unwrap_or(syntax));
+    let Some(((syntax, example, _), _)) = FAULTS.iter().zip(names).find(|(_, known_name)| *known_name == name) else {
         return format!("unknown fault {name:?}: expected one of {}", names.join(", "));
     };
-    let (typed, example) = ([&[name], arguments].concat().join(" "), format!(", such as {example}"));
+
+    let input = [&[name], arguments].concat().join(" ");
+    let example = format!(", such as {example}");
     format!(
-        "invalid fault {typed:?}: expected {form}{}",
-        if form.contains(' ') { &example } else { " without arguments" }
+        "invalid fault {input:?}: expected {syntax}{}",
+        if syntax.contains(' ') { &example } else { " without arguments" }
     )
 }
 
 impl Fault {
-    /// What happens, as a sentence. It names the role of each number, so that a user sees swapped columns.
-    pub(crate) fn in_words(&self) -> String {
+    /// Describes the fault in a sentence. The sentence shows the role of each number, so that users notice swapped
+    /// columns.
+    pub(crate) fn describe(&self) -> String {
         match *self {
             Self::Crash(node) => format!("n{node} crashes"),
             Self::CrashLeader => "the leader crashes".into(),
@@ -169,16 +178,16 @@ impl Fault {
             Self::Cut(one, other) => format!("the link between n{one} and n{other} breaks"),
             Self::Heal => "all scheduled cuts, losses and delays end".into(),
             Self::Slow(node, 1) => format!("n{node} returns to normal speed"),
-            Self::Slow(node, times) => format!("n{node} becomes {times} times slower"),
+            Self::Slow(node, factor) => format!("n{node} becomes {factor} times slower"),
             Self::SlowDisk(node, 1) => format!("n{node}'s disk returns to normal speed"),
-            Self::SlowDisk(node, times) => format!("n{node}'s disk becomes {times} times slower"),
+            Self::SlowDisk(node, factor) => format!("n{node}'s disk becomes {factor} times slower"),
             Self::SlowLink(node, speed) => format!("n{node}'s links are limited to {} MB/s", speed as f64 / 1e6),
             Self::Link(Flaw { link, harm }) => {
                 let link =
                     link.map_or("each link".into(), |(one, other)| format!("the link between n{one} and n{other}"));
                 match harm {
                     Harm::Loss(percent) => format!("{link} loses {percent}% of its messages"),
-                    Harm::Delay(time) => format!("{link} gets an extra delay of {}", shown(time)),
+                    Harm::Delay(time) => format!("{link} gets an extra delay of {}", format_time(time)),
                 }
             }
             Self::Replace(node) => format!("n{node} gets an empty disk"),
@@ -189,7 +198,7 @@ impl Fault {
     }
 }
 
-/// The fault as a schedule has it.
+/// Formats the fault in the syntax of a schedule.
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -201,14 +210,14 @@ impl fmt::Display for Fault {
             Self::RestartOne(node) => write!(f, "restart {node}"),
             Self::Cut(one, other) => write!(f, "cut {one} {other}"),
             Self::Heal => f.write_str("heal"),
-            Self::Slow(node, times) => write!(f, "slow {node} {times}"),
-            Self::SlowDisk(node, times) => write!(f, "slow-disk {node} {times}"),
+            Self::Slow(node, factor) => write!(f, "slow {node} {factor}"),
+            Self::SlowDisk(node, factor) => write!(f, "slow-disk {node} {factor}"),
             Self::SlowLink(node, speed) => write!(f, "slow-link {node} {speed}"),
             Self::Link(Flaw { link, harm }) => {
                 let link = link.map(|(one, other)| format!("{one} {other} ")).unwrap_or_default();
                 match harm {
                     Harm::Loss(percent) => write!(f, "loss {link}{percent}%"),
-                    Harm::Delay(time) => write!(f, "delay {link}{}", shown(*time)),
+                    Harm::Delay(time) => write!(f, "delay {link}{}", format_time(*time)),
                 }
             }
             Self::Replace(node) => write!(f, "replace {node}"),

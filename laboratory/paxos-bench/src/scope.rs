@@ -43,7 +43,7 @@ impl Scope<'_> {
     /// Whether the reader sees a number that depends on how fast the operations of `point` are. At a fixed request
     /// rate, throughput doesn't, unless the cluster is overloaded.
     pub(crate) fn shows_speed(self, point: &Measured) -> bool {
-        let is_saturated = || !point.cell.setting.is_open() || point.is_overloaded();
+        let is_saturated = || !point.cell.setting.is_open_loop() || point.is_overloaded();
         self.shows(&[Median, Mean, P99]) || self.shows(&[Throughput, Other]) && is_saturated()
     }
 

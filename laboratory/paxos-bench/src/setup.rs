@@ -3,7 +3,7 @@
 
 use paxos_catalogue::Protocol;
 
-use crate::{Arrivals, Backend, Cell, Measured, Reads, Region, Results, Setting, window::shown};
+use crate::{Arrivals, Backend, Cell, Measured, Reads, Region, Results, Setting, window::format_time};
 
 impl Results {
     /// A sentence for each part of the set-up. If the rows differ in a part, each of its sentences names its rows.
@@ -74,7 +74,7 @@ fn nodes(setting @ Setting { nodes, network, .. }: &Setting, backend: &Backend) 
     if backend.is_real() {
         format!("{} on this machine", nodes.len())
     } else if network.regions.len() == 1 {
-        let time = shown(network.way(0, 0));
+        let time = format_time(network.way(0, 0));
         let more = if setting.longest_delay_of_links() == 0 { "" } else { " plus any extra delay on the link" };
         format!("{} in the same region as the clients, with a message delay of {time}{more}", nodes.len())
     } else {
@@ -90,7 +90,8 @@ fn node_in_place(Setting { nodes, network, .. }: &Setting, node: u8) -> String {
 
 fn jitter(Cell { setting, .. }: &Cell) -> Option<String> {
     let mean = setting.network.jitter;
-    (0 < mean).then(|| format!("{} on average for messages between nodes, and none for client messages", shown(mean)))
+    (0 < mean)
+        .then(|| format!("{} on average for messages between nodes, and none for client messages", format_time(mean)))
 }
 
 fn leader(Cell { contender, setting, .. }: &Cell) -> Option<String> {
@@ -105,7 +106,7 @@ fn clients(Cell { setting, series, label, .. }: &Cell) -> String {
         Arrivals::Constant(_) => "Requests arrive at regular intervals",
     };
     // With a rate, the number of clients is no part of the load. And the name of a row need not be repeated.
-    let has_count = !setting.is_open() && !series.contains("clients") && !label.contains("clients");
+    let has_count = !setting.is_open_loop() && !series.contains("clients") && !label.contains("clients");
     if network.regions.len() == 1 {
         return if has_count { format!("{}. {kind}", workload.clients) } else { kind.to_lowercase() };
     }
@@ -138,16 +139,17 @@ fn reads(Cell { contender, setting, .. }: &Cell) -> Option<String> {
 /// The faults as they were understood.
 fn faults(Cell { setting, .. }: &Cell) -> Option<String> {
     let lines: Vec<_> =
-        setting.faults.iter().map(|(at, fault)| format!("at {}, {}", shown(*at), fault.in_words())).collect();
+        setting.faults.iter().map(|(at, fault)| format!("at {}, {}", format_time(*at), fault.describe())).collect();
     (!lines.is_empty()).then(|| lines.join("; "))
 }
 
 /// What the name of a protocol means, if its leader does not simply ask all nodes.
 fn variant(Cell { contender, setting, .. }: &Cell) -> Option<String> {
     let nodes = setting.first_members().len();
-    let quorums = contender.chosen_by.map(usize::from).filter(|few| *few <= nodes).map_or_else(String::new, |few| {
-        format!(". Choosing a value takes {few} of the {nodes} nodes, and an election takes {}", nodes + 1 - few)
-    });
+    let quorums =
+        contender.phase2_quorum.map(usize::from).filter(|few| *few <= nodes).map_or_else(String::new, |few| {
+            format!(". Choosing a value takes {few} of the {nodes} nodes, and an election takes {}", nodes + 1 - few)
+        });
     let name = contender.name;
     contender
         .is_thrifty()

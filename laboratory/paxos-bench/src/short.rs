@@ -49,7 +49,7 @@ impl Setting {
                 let read = serde_json::from_value(value.to_lowercase().into());
                 workload.read = read.map_err(|_| "expected confirmed, leased, logged or stale")?;
             }
-            "leader" => changed.leader = self.leader_named(value)?,
+            "leader" => changed.leader = self.resolve_leader(value)?,
             "value" => workload.payload = units::bytes(value)? as usize,
             "network" if value.eq_ignore_ascii_case("regions") => changed = self.in_regions(),
             "network" if value.starts_with('{') => return Ok(None),
@@ -114,7 +114,7 @@ impl Setting {
         let fault = parts.and_then(|(node, times)| Some(fault(units::node(node)?, units::factor(times)?)));
         let fault = fault.ok_or("expected a node and a factor, such as 2:10")?;
         let wrong = || format!("expected a node from 1 to {} and a factor of at least 1", self.nodes.len());
-        if self.can_fail(&fault) { Ok(fault) } else { Err(wrong()) }
+        if self.is_valid_fault(&fault) { Ok(fault) } else { Err(wrong()) }
     }
 }
 

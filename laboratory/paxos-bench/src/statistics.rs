@@ -1,161 +1,172 @@
-//! Statistics over several runs, with confidence intervals.
+//! Computes statistics over several runs, with confidence intervals.
 //!
-//! An interval comes from the differences between whole runs, not between operations. The operations of one run depend
-//! on each other, because one random event can delay a thousand of them.
+//! An interval is based on the variation between whole runs. The operations within a run aren't independent samples,
+//! because a single random event can delay a thousand of them.
 //!
-//! A percentile is computed from the operations of all runs together. The mean of the percentiles of single runs would
-//! not be a percentile.
+//! A percentile is computed over the pooled operations of all runs, because the mean of each run's percentile wouldn't
+//! be a percentile.
 
 use hdrhistogram::Histogram;
 use paxos_plot::Bar;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::{Metric, Run, Times, run::histogram};
+use crate::{Metric, Run, Times, run::empty_histogram};
 
-/// A value with its 95 % confidence interval. If the whole experiment were repeated 100 times, about 95 of the
-/// intervals would contain the true value. With few runs, the intervals of `estimate` are too short: with five runs,
-/// only about 82 of them would contain it.
+/// A value with its 95% confidence interval.
+///
+/// If the whole experiment were repeated 100 times, about 95 of the intervals would contain the true value. With few
+/// runs, the computed intervals are too narrow: with five runs, only about 82 of them would contain it.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Estimate {
-    /// The value.
+    /// The estimated value.
     pub value: f64,
-    /// The lower end of the interval.
+    /// The lower bound of the interval.
     pub low: f64,
-    /// The upper end of the interval.
+    /// The upper bound of the interval.
     pub high: f64,
 }
 
 impl Estimate {
-    /// A number that is certain.
+    /// Returns an estimate with no uncertainty.
     pub(crate) const fn exactly(value: f64) -> Self {
         Self { value, low: value, high: value }
     }
 
-    /// The product of two numbers that are not negative. Its interval assumes the worst for both, so it is a little too
-    /// wide.
-    pub(crate) fn times(self, other: Self) -> Self {
+    /// Multiplies two non-negative estimates. The interval assumes the worst case for both, so it is slightly too wide.
+    pub(crate) fn multiplied_by(self, other: Self) -> Self {
         Self { value: self.value * other.value, low: self.low * other.low, high: self.high * other.high }
     }
 
-    /// The quotient, like the [product](Self::times).
-    pub(crate) fn over(self, other: Self) -> Self {
+    /// Divides two estimates, making the same assumptions as [`multiplied_by`](Self::multiplied_by).
+    pub(crate) fn divided_by(self, other: Self) -> Self {
         Self { value: self.value / other.value, low: self.low / other.high, high: self.high / other.low }
     }
 
-    /// The distance to the farther end of the interval.
+    /// Returns the distance from the value to the farther bound of the interval.
     pub(crate) fn margin(&self) -> f64 {
         (self.high - self.value).max(self.value - self.low)
     }
 
-    /// The value with this many decimals. Its margin follows, if it comes from several `runs`.
-    pub(crate) fn shown(&self, decimals: usize, runs: usize) -> String {
-        let margin = if 1 < runs { format!(" ± {:.decimals$}", self.margin()) } else { String::new() };
+    /// Formats the value with `decimals` decimal places, followed by its margin if it is based on more than one run.
+    pub(crate) fn format(&self, decimals: usize, run_count: usize) -> String {
+        let margin = if run_count > 1 { format!(" ± {:.decimals$}", self.margin()) } else { String::new() };
         format!("{:.decimals$}{margin}", self.value)
     }
 
-    /// A bar of this length, with its expected value.
-    pub(crate) const fn bar(self, theory: Option<f64>) -> Bar {
+    /// Converts the estimate to a bar for a chart. `theory` is the theoretically expected value.
+    pub(crate) const fn to_bar(self, theory: Option<f64>) -> Bar {
         let Self { value, low, high } = self;
         Bar { value, low, high, theory }
     }
 }
 
-/// A number that is computed from several runs.
+/// A function that computes one number from several runs.
 pub type Statistic<'a> = &'a dyn Fn(&[&Run]) -> f64;
 
-/// The same, with its data.
+/// An owned [`Statistic`].
 pub type Number = Box<dyn Fn(&[&Run]) -> f64>;
 
-/// Computes `statistic` for all runs. The interval comes from random samples of these runs (the percentile bootstrap of
-/// Efron, 1979). With a single run, both ends of the interval are the value itself. There must be a run.
+/// Computes `statistic` over `runs`, which must not be empty. The confidence interval comes from resampling the runs
+/// (the percentile bootstrap; Efron, 1979). With a single run, both bounds equal the value.
 pub(crate) fn estimate(runs: &[Run], statistic: Statistic<'_>) -> Estimate {
     let value = statistic(&runs.iter().collect::<Vec<_>>());
+
     let mut rng = ChaCha8Rng::seed_from_u64(runs.len() as u64);
-    let draw = |_| statistic(&runs.iter().map(|_| &runs[rng.random_range(0..runs.len())]).collect::<Vec<_>>());
-    let draws = (100 * DRAWS / runs.len()).clamp(DRAWS / 5, DRAWS);
-    let mut again: Vec<f64> = if runs.len() == 1 { vec![value] } else { (0..draws).map(draw).collect() };
-    again.sort_by(f64::total_cmp);
-    let part = |part: f64| again[((again.len() - 1) as f64 * part).round() as usize];
-    Estimate { value, low: part(0.025).min(value), high: part(0.975).max(value) }
+    let resample = |_| statistic(&runs.iter().map(|_| &runs[rng.random_range(0..runs.len())]).collect::<Vec<_>>());
+    let resample_count = (100 * MAX_RESAMPLES / runs.len()).clamp(MAX_RESAMPLES / 5, MAX_RESAMPLES);
+    let mut resampled: Vec<f64> =
+        if runs.len() == 1 { vec![value] } else { (0..resample_count).map(resample).collect() };
+    resampled.sort_by(f64::total_cmp);
+
+    let quantile = |fraction: f64| resampled[((resampled.len() - 1) as f64 * fraction).round() as usize];
+    Estimate { value, low: quantile(0.025).min(value), high: quantile(0.975).max(value) }
 }
 
-/// A percentile of the latency, in milliseconds, over the operations of all runs.
+/// Returns a statistic that computes a latency percentile in milliseconds, over the operations of all runs.
 pub fn percentile(percent: f64) -> impl Fn(&[&Run]) -> f64 {
     percentile_of(percent, |run| &run.latency)
 }
 
-/// A percentile of another time, such as the time until a command is chosen. NaN if there is no such time.
+/// Like [`percentile`], but for the histogram that `times` selects, such as the time until a command is chosen. The
+/// result is NaN if that histogram is empty in every run.
 pub fn percentile_of(percent: f64, times: impl Fn(&Run) -> &Histogram<u32>) -> impl Fn(&[&Run]) -> f64 {
     move |runs| {
-        let all = merged(runs, &times);
-        if all.is_empty() { f64::NAN } else { all.value_at_quantile(percent / 100.0) as f64 / 1_000.0 }
+        let pooled = merge_histograms(runs, &times);
+        if pooled.is_empty() { f64::NAN } else { pooled.value_at_quantile(percent / 100.0) as f64 / 1_000.0 }
     }
 }
 
-/// The mean of a time in milliseconds, over the operations of all runs.
+/// Returns a statistic that computes the mean of the histogram that `times` selects, in milliseconds, over the
+/// operations of all runs.
 pub fn mean_of(times: impl Fn(&Run) -> &Histogram<u32>) -> impl Fn(&[&Run]) -> f64 {
-    move |runs| merged(runs, &times).mean() / 1_000.0
+    move |runs| merge_histograms(runs, &times).mean() / 1_000.0
 }
 
-/// The times of all runs together.
-fn merged(runs: &[&Run], times: impl Fn(&Run) -> &Histogram<u32>) -> Histogram<u32> {
-    let mut all = histogram();
-    runs.iter().for_each(|run| all.add(times(run)).expect("a histogram that grows has room"));
-    all
+/// Merges the selected histogram of all runs into one.
+fn merge_histograms(runs: &[&Run], times: impl Fn(&Run) -> &Histogram<u32>) -> Histogram<u32> {
+    let mut pooled = empty_histogram();
+    for run in runs {
+        pooled.add(times(run)).expect("a histogram that grows has room");
+    }
+    pooled
 }
 
-/// The median of a metric over the runs.
+/// Returns a statistic that computes the median of a metric over the runs.
 pub fn median(metric: Metric) -> impl Fn(&[&Run]) -> f64 {
     move |runs| {
-        let mut numbers: Vec<f64> = runs.iter().map(|run| run.number(metric)).collect();
-        numbers.sort_by(f64::total_cmp);
-        let middle = numbers.len() / 2;
-        if numbers.len() % 2 == 1 { numbers[middle] } else { f64::midpoint(numbers[middle - 1], numbers[middle]) }
+        let mut values: Vec<f64> = runs.iter().map(|run| run.number(metric)).collect();
+        values.sort_by(f64::total_cmp);
+        let middle = values.len() / 2;
+        if values.len() % 2 == 1 { values[middle] } else { f64::midpoint(values[middle - 1], values[middle]) }
     }
 }
 
-/// The smallest value of a metric that this percentage of the runs does not exceed.
-fn over_runs(metric: Metric, percent: f64) -> impl Fn(&[&Run]) -> f64 {
+/// Returns a statistic that computes a nearest-rank percentile of a metric: the smallest value that at least `percent`
+/// percent of the runs don't exceed.
+fn percentile_over_runs(metric: Metric, percent: f64) -> impl Fn(&[&Run]) -> f64 {
     move |runs| {
-        let mut numbers: Vec<f64> = runs.iter().map(|run| run.number(metric)).collect();
-        numbers.sort_by(f64::total_cmp);
-        numbers[((percent * numbers.len() as f64 / 100.0).ceil() as usize).clamp(1, numbers.len()) - 1]
+        let mut values: Vec<f64> = runs.iter().map(|run| run.number(metric)).collect();
+        values.sort_by(f64::total_cmp);
+        let rank = (percent * values.len() as f64 / 100.0).ceil() as usize;
+        values[rank.clamp(1, values.len()) - 1]
     }
 }
 
-/// The mean of the mean latencies of the regions. So each region has the same weight, although clients near the leader
+/// Averages the regions' mean latencies. This gives every region the same weight, even though clients near the leader
 /// send more requests.
 fn mean_of_regions(runs: &[&Run], times: fn(&Run) -> &[Times]) -> f64 {
-    let places = runs.iter().map(|run| times(run).len()).min().unwrap_or(0);
-    let means = (0..places).map(|place| mean_of(|run| &times(run)[place])(runs)).filter(|mean| 0.0 < *mean);
+    let region_count = runs.iter().map(|run| times(run).len()).min().unwrap_or(0);
+    let means = (0..region_count).map(|region| mean_of(|run| &times(run)[region])(runs)).filter(|mean| *mean > 0.0);
     let (count, sum) = means.fold((0, 0.0), |(count, sum), mean| (count + 1, sum + mean));
     sum / f64::from(count)
 }
 
-/// The number with this name:
+/// Returns the statistic with this name. The name is one of:
 ///
-/// - a metric such as `answered`: its median over the runs,
-/// - a metric with a percentile, such as `gap-p99`: this percentile over the runs,
-/// - a metric with `-mean`, such as `gap-mean`: its mean over the runs,
-/// - a percentile of the latency such as `p99`,
-/// - `committed`: the mean time of the regions until a command is chosen,
-/// - or `mean`: the mean latency of the regions.
+/// - a metric, such as `answered`, for its median over the runs;
+/// - a metric and a percentile, such as `gap-p99`, for that percentile over the runs;
+/// - a metric and `-mean`, such as `gap-mean`, for its mean over the runs;
+/// - a percentile, such as `p99`, for that percentile of the latency;
+/// - `committed`, for the mean time until a command is chosen, averaged over the regions;
+/// - `mean`, or any unrecognised name, for the mean latency, averaged over the regions.
 pub fn statistic(name: &str) -> Number {
-    let metric = |name: &str| Metric::ALL.into_iter().find(|metric| metric.name() == name);
-    let percent = |name: &str| name.strip_prefix('p')?.parse().ok();
-    if let Some(metric) = name.strip_suffix("-mean").and_then(metric) {
+    let parse_metric = |name: &str| Metric::ALL.into_iter().find(|metric| metric.name() == name);
+    let parse_percent = |name: &str| name.strip_prefix('p')?.parse().ok();
+    if let Some(metric) = name.strip_suffix("-mean").and_then(parse_metric) {
         return Box::new(move |runs| runs.iter().map(|run| run.number(metric)).sum::<f64>() / runs.len() as f64);
     }
-    let both = name.rsplit_once('-').and_then(|(first, last)| metric(first).zip(percent(last)));
-    match (metric(name), both, percent(name)) {
+
+    let metric_and_percent =
+        name.rsplit_once('-').and_then(|(first, last)| parse_metric(first).zip(parse_percent(last)));
+    match (parse_metric(name), metric_and_percent, parse_percent(name)) {
         (Some(metric), ..) => Box::new(median(metric)),
-        (_, Some((metric, percent)), _) => Box::new(over_runs(metric, percent)),
+        (_, Some((metric, percent)), _) => Box::new(percentile_over_runs(metric, percent)),
         (.., Some(percent)) => Box::new(percentile(percent)),
         _ if name == "committed" => Box::new(|runs| mean_of_regions(runs, |run| &run.places_until_chosen)),
         _ => Box::new(|runs| mean_of_regions(runs, |run| &run.places)),
     }
 }
 
-/// The number of random samples for an interval. With more than 100 runs there are fewer, because each takes longer.
-const DRAWS: usize = 200;
+/// The number of bootstrap samples for an interval. Fewer are used above 100 runs, because each sample takes longer.
+const MAX_RESAMPLES: usize = 200;

@@ -1,13 +1,13 @@
-//! The steps of a run. They are the same in the simulator and with real nodes.
+//! The steps of a benchmark run, which are the same for simulated and real nodes.
 //!
 //! 1. Each client opens a session.
-//! 2. The clients work, and this work is measured.
-//! 3. Broken links and slow nodes are repaired, and crashed nodes restart. Then nodes that have applied the same slots
-//!    must have the same state.
-//! 4. The clients continue. While they work, all nodes crash at the same time, and restart.
-//! 5. The clients read the keys of the last acknowledged operations.
+//! 2. The clients run the workload while it is measured.
+//! 3. Broken links and slow nodes are restored, and crashed nodes restart. Nodes that have applied the same slots must
+//!    then have the same state.
+//! 4. The clients resume the workload. While it is running, all nodes crash at the same time and restart.
+//! 5. The clients read back the keys of the last acknowledged operations.
 //!
-//! The user can interrupt a run at any of these steps. It then ends with an error and has no outcome.
+//! The user can interrupt a run during any step, in which case it returns an error instead of an outcome.
 
 use std::{
     collections::BTreeMap,
@@ -30,201 +30,217 @@ use crate::{
     clients::{Alarm, Clients, Effect},
 };
 
-/// Something that is due at a planned time.
-pub(crate) enum Due {
-    /// An alarm that the clients have set.
+/// An event that is scheduled for a particular time.
+pub(crate) enum StepEvent {
+    /// An alarm set by the clients fires.
     Wake(Alarm),
-    /// A fault begins or ends.
+    /// A fault starts or ends.
     Fault(Fault),
-    /// The measurement begins: the work of the nodes counts from this time on.
-    Measure,
+    /// The measurement starts, and the nodes' work counts from now on.
+    StartMeasurement,
 }
 
-/// The nodes, the clients and the clock of a run. The nodes are simulated or real.
+/// Provides the nodes, the clients and the clock for a run. There is one implementation for the simulator and one for
+/// real nodes.
 pub(crate) trait Runner {
-    /// The flag that interrupts the run.
-    fn stop(&self) -> &AtomicBool;
+    /// Returns the flag that interrupts the run.
+    fn stop_flag(&self) -> &AtomicBool;
 
-    /// The time since the beginning of the run.
+    /// Returns the time since the start of the run.
     fn now(&self) -> Time;
 
-    /// The clients.
     fn clients(&mut self) -> &mut Clients;
 
-    /// Plans something for this time.
-    fn enter(&mut self, at: Time, due: Due);
+    /// Schedules `event` for the time `at`.
+    fn schedule(&mut self, at: Time, event: StepEvent);
 
-    /// Sends a request of a client in the region `place` to a node.
-    fn ask(&mut self, place: Region, node: NodeId, token: u64, ask: Ask);
+    /// Sends a request from a client in `region` to `node`.
+    fn send_request(&mut self, region: Region, node: NodeId, token: u64, request: Ask);
 
-    /// Calls `act` with the clients, and carries out their effects.
-    fn act(&mut self, act: impl FnOnce(&mut Clients)) {
+    /// Updates the clients' clock, calls `action` on them, and performs the resulting effects.
+    fn with_clients(&mut self, action: impl FnOnce(&mut Clients)) {
         self.clients().now = self.now();
-        act(self.clients());
-        self.pass_effects();
+        action(self.clients());
+        self.perform_effects();
     }
 
-    /// The part of `act` that need not be compiled for each closure.
-    fn pass_effects(&mut self) {
+    /// Performs the clients' effects. This is separate from `with_clients` so that it isn't compiled once per closure.
+    fn perform_effects(&mut self) {
         for effect in take(&mut self.clients().effects) {
             match effect {
-                Effect::Wake(at, alarm) => self.enter(at, Due::Wake(alarm)),
-                Effect::Ask { place, node, token, ask } => self.ask(place, node, token, ask),
+                Effect::Wake(at, alarm) => self.schedule(at, StepEvent::Wake(alarm)),
+                Effect::Send { region, node, token, request } => self.send_request(region, node, token, request),
             }
         }
     }
 
-    /// Continues the run until `done` is true, but at most for the time `most`. Returns whether `done` became true.
+    /// Continues the run until `is_done` returns true or `timeout` has elapsed. Returns false on a timeout.
     ///
     /// # Errors
     ///
-    /// When the run is interrupted.
-    fn run_until(&mut self, most: Time, done: fn(&Clients) -> bool) -> Result<bool, String>;
+    /// If the run is interrupted.
+    fn run_until(&mut self, timeout: Time, is_done: fn(&Clients) -> bool) -> Result<bool, String>;
 
     /// Starts every node that is down.
     ///
     /// # Errors
     ///
-    /// When a node does not start.
-    fn start(&mut self) -> Result<(), String>;
+    /// If a node fails to start.
+    fn start_nodes(&mut self) -> Result<(), String>;
 
-    /// Asks this node to become the leader, if the protocol has a leader.
+    /// Asks `node` to become the leader, if the protocol has one.
     ///
     /// # Errors
     ///
-    /// When the node reports that it did not become the leader. Only processes report this.
-    fn lead(&mut self, node: NodeId) -> Result<(), String>;
+    /// If the node reports that it didn't become the leader. Only real processes report this.
+    fn make_leader(&mut self, node: NodeId) -> Result<(), String>;
 
-    /// If another node than this one leads, asks it to hand over, and returns true.
-    fn replace_leader_by(&mut self, node: NodeId) -> bool;
+    /// Requests a leadership transfer to `node`, unless it already leads or the protocol is leaderless. Returns whether
+    /// a transfer was requested.
+    fn request_leadership_transfer(&mut self, node: NodeId) -> bool;
 
-    /// Returns the work that was counted since [`Due::Measure`].
+    /// Returns the work done since [`StepEvent::StartMeasurement`].
     ///
     /// # Errors
     ///
-    /// When the work of a node is unknown.
-    fn measured(&mut self) -> Result<Did, String>;
+    /// If a node's counters can't be read.
+    fn finish_measurement(&mut self) -> Result<Did, String>;
 
-    /// Repairs all links, slow nodes and slow disks. Nodes that are down stay down. The only faults of real nodes are
-    /// crashes, so there is nothing to repair.
-    fn mend(&mut self) {}
+    /// Restores all links, slow nodes and slow disks, but doesn't restart any nodes. The default does nothing, which
+    /// suits real nodes because their only faults are crashes.
+    fn clear_faults(&mut self) {}
 
-    /// Compares the states that the nodes report, and writes the result into `verdict`.
+    /// Compares the states that the nodes report, and records the result in `verdict`.
     ///
     /// # Errors
     ///
-    /// When the run is interrupted.
-    fn compare(&mut self, verdict: &mut Verdict) -> Result<(), String>;
+    /// If the run is interrupted.
+    fn check_consistency(&mut self, verdict: &mut Verdict) -> Result<(), String>;
 
     /// Crashes all nodes at the same time.
     fn crash_all(&mut self);
 }
 
-/// Runs all steps, and checks the results. `storage` is where the nodes store their data.
+/// Runs all the steps and checks the results. `storage` says where the nodes store their data.
 ///
 /// # Errors
 ///
-/// When the runner cannot continue.
+/// If the runner can't continue.
 pub(crate) fn run_steps<S: Runner>(runner: &mut S, setting: &Setting, storage: Storage) -> Result<Outcome, String> {
     let mut outcome = Outcome { storage, measured: (0, 1), given_up: 1, ..Outcome::default() };
-    carry_out(runner, setting, &mut outcome)?;
+    perform_steps(runner, setting, &mut outcome)?;
     (outcome.operations, outcome.never_begun) = runner.clients().operations();
     Ok(outcome)
 }
 
-fn carry_out<S: Runner>(runner: &mut S, setting: &Setting, outcome: &mut Outcome) -> Result<(), String> {
+/// Performs the steps listed at the top of this file. If the setup fails, returns early with the reason in the verdict.
+fn perform_steps<S: Runner>(runner: &mut S, setting: &Setting, outcome: &mut Outcome) -> Result<(), String> {
     let leader = NodeId(setting.leader);
     let verdict = &mut outcome.verdict;
 
-    runner.start()?;
-    runner.lead(leader)?;
-    runner.act(Clients::open);
-    let far = setting.network.longest();
-    let beginning = BEGINNING.max(40 * setting.fail_over());
-    if !runner.run_until(beginning, Clients::is_open)? {
+    // Step 1: start the nodes and open the sessions.
+    runner.start_nodes()?;
+    runner.make_leader(leader)?;
+    runner.with_clients(Clients::open_sessions);
+    let max_delay = setting.network.longest();
+    let startup_timeout = STARTUP_TIMEOUT.max(40 * setting.estimated_failover_time());
+    if !runner.run_until(startup_timeout, Clients::all_sessions_open)? {
         verdict.durable = Some(false);
         verdict.why.push("some clients could not open a session, so nothing was measured".into());
         return Ok(());
     }
-    runner.run_until(20 * far, |_| false)?; // until the last messages about the sessions have arrived
+    runner.run_until(20 * max_delay, |_| false)?; // let the last session messages arrive
 
-    // With leases, no node votes soon after its start. Then the timer of another node can win the first election.
-    let mut attempts = 0..HANDOVERS;
-    while runner.replace_leader_by(leader) {
+    // With leases, nodes don't vote for a while after they start, so another node's timer can win the first election.
+    let mut attempts = 0..MAX_TRANSFER_ATTEMPTS;
+    while runner.request_leadership_transfer(leader) {
         if attempts.next().is_none() {
             verdict.why.push(format!("{leader} did not become the leader, so nothing was measured"));
             return Ok(());
         }
-        runner.run_until(2 * setting.fail_over(), |_| false)?;
+        runner.run_until(2 * setting.estimated_failover_time(), |_| false)?;
     }
-    runner.clients().settle(leader);
+    runner.clients().reset_targets(leader);
 
-    let begin = runner.now();
-    let from = begin + setting.warm_up;
-    runner.enter(from, Due::Measure);
-    setting.links.iter().for_each(|flaw| runner.enter(begin, Due::Fault(Fault::Link(*flaw))));
-    setting.faults.iter().for_each(|(after, fault)| runner.enter(begin + after, Due::Fault(fault.clone())));
-    runner.act(Clients::begin);
-    let counted = setting.is_counted();
-    let until = if counted {
+    // Step 2: run and measure the workload.
+    let workload_start = runner.now();
+    let from = workload_start + setting.warm_up;
+    runner.schedule(from, StepEvent::StartMeasurement);
+    for flaw in &setting.links {
+        runner.schedule(workload_start, StepEvent::Fault(Fault::Link(*flaw)));
+    }
+    for (offset, fault) in &setting.faults {
+        runner.schedule(workload_start + offset, StepEvent::Fault(fault.clone()));
+    }
+
+    runner.with_clients(Clients::start_workload);
+    let is_counted = setting.is_counted();
+    let until = if is_counted {
         runner.run_until(1_000 * setting.timing.patience.min(10 * SECOND), Clients::is_idle)?;
         runner.now() + 1
     } else {
         runner.run_until(setting.warm_up + setting.length, |_| false)?;
         runner.now()
     };
-    // Read the counters now, and not after the pause below, so that they cover the same time as the answers.
-    outcome.did = runner.measured()?;
+
+    // Read the counters before the wait below, so that they cover the same period as the responses.
+    outcome.did = runner.finish_measurement()?;
     outcome.measured = (from, until.max(from + 1));
-    if counted {
-        runner.run_until(20 * far, |_| false)?; // until messages have arrived that no client waits for
+    if is_counted {
+        runner.run_until(20 * max_delay, |_| false)?; // deliver the messages that no client is waiting for
     }
 
-    runner.clients().stop();
-    runner.mend();
-    runner.start()?;
+    // Step 3: end the faults and compare the nodes' states.
+    runner.clients().stop_workload();
+    runner.clear_faults();
+    runner.start_nodes()?;
     runner.run_until(8 * setting.timing.patience.min(10 * SECOND), Clients::is_idle)?;
-    runner.clients().give_up();
+    runner.clients().drop_backlog();
     outcome.given_up = runner.now();
-    let has_alarms = setting.timing.heartbeat < SECOND;
-    if has_alarms {
-        runner.run_until(10 * setting.timing.heartbeat, |_| false)?; // nodes that lag behind learn the chosen values
-    }
-    runner.compare(verdict)?;
 
-    // Let the clients write until just before the crash. If a node does not wait for its disk, only its latest writes
-    // are missing there, so only these can reveal the mistake.
-    if has_alarms || !counted {
-        runner.act(Clients::go_on);
+    let has_fast_heartbeats = setting.timing.heartbeat < SECOND;
+    if has_fast_heartbeats {
+        runner.run_until(10 * setting.timing.heartbeat, |_| false)?; // let lagging nodes learn the chosen values
+    }
+    runner.check_consistency(verdict)?;
+
+    // Step 4: crash all nodes, with the clients writing until just before. A node that doesn't wait for its disk loses
+    // only its latest writes, so only those can reveal the bug.
+    if has_fast_heartbeats || !is_counted {
+        runner.with_clients(Clients::resume_workload);
         runner.run_until(setting.timing.heartbeat, |_| false)?;
     }
-    let last = runner.clients().answered_last(SAMPLE);
+    let keys_to_read = runner.clients().recently_used_keys(MAX_FINAL_READS);
     runner.crash_all();
-    // Clients must not write now: a new value could replace one that was lost in the crash, and so hide the loss.
-    runner.clients().let_go();
-    runner.start()?;
-    runner.lead(leader)?;
-    let mut answered = runner.run_until(beginning, Clients::is_idle)?;
-    runner.act(|clients| clients.read(last));
-    // Raft does not elect a node whose log is behind. With equal timers, the other nodes would then split their
-    // votes in every term. So each node campaigns in turn.
+    // The clients must stop writing, because a new value could overwrite one that was lost in the crash and hide the
+    // loss.
+    runner.clients().abort_workload();
+    runner.start_nodes()?;
+    runner.make_leader(leader)?;
+
+    // Step 5: read the keys back, and check the history.
+    let mut all_responded = runner.run_until(startup_timeout, Clients::is_idle)?;
+    runner.with_clients(|clients| clients.start_final_reads(keys_to_read));
+    // Raft doesn't elect a node whose log is behind. With identical timers, the other nodes would then split their
+    // votes in every term, so make each node campaign in turn.
     for node in NodeSet::first(setting.nodes.len() as u8) {
-        if !runner.run_until(beginning / 8, Clients::is_idle)? {
-            runner.lead(node)?;
+        if !runner.run_until(startup_timeout / 8, Clients::is_idle)? {
+            runner.make_leader(node)?;
         }
     }
-    answered &= runner.run_until(beginning, Clients::is_idle)?;
-    verdict.durable = Some(answered);
-    if !answered {
+    all_responded &= runner.run_until(startup_timeout, Clients::is_idle)?;
+
+    verdict.durable = Some(all_responded);
+    if !all_responded {
         verdict.why.push("after all nodes had crashed and restarted, some clients got no reply".into());
     }
     let history = runner.clients().history();
-    *verdict = with_checked_history(take(verdict), history, runner.stop())?;
+    *verdict = with_checked_history(take(verdict), history, runner.stop_flag())?;
     Ok(())
 }
 
 /// Returns an error if the run has been interrupted.
-pub(crate) fn check_stop(stop: &AtomicBool) -> Result<(), String> {
+pub(crate) fn check_interrupted(stop: &AtomicBool) -> Result<(), String> {
     if stop.load(Relaxed) { Err("the run was interrupted".into()) } else { Ok(()) }
 }
 
@@ -233,51 +249,52 @@ pub(crate) fn check_stop(stop: &AtomicBool) -> Result<(), String> {
 /// The checker can search for a long time and has no way to cancel its search. It therefore runs on its own thread,
 /// which an interrupted run leaves to finish in the background.
 fn with_checked_history(mut verdict: Verdict, history: Vec<Call>, stop: &AtomicBool) -> Result<Verdict, String> {
-    check_stop(stop)?;
+    check_interrupted(stop)?;
     let (sender, receiver) = channel();
     let checker = thread::spawn(move || {
-        verdict.judge(&history);
+        verdict.check_history(&history);
         drop(sender);
         verdict
     });
 
     // The channel closes when the check ends, even if it panics.
     while receiver.recv_timeout(STOP_POLL_INTERVAL) == Err::<(), _>(RecvTimeoutError::Timeout) {
-        check_stop(stop)?;
+        check_interrupted(stop)?;
     }
     Ok(checker.join().unwrap_or_else(|panic| resume_unwind(panic)))
 }
 
 /// Checks that nodes that have applied the same slots have the same state.
 pub(crate) fn compare_digests<'a>(statuses: impl IntoIterator<Item = (&'a NodeId, &'a Status)>, verdict: &mut Verdict) {
-    let mut digests = BTreeMap::new();
+    let mut first_by_slot = BTreeMap::new();
     for (id, Status { applied, digest, .. }) in statuses.into_iter().filter(|(_, status)| status.digest != 0) {
-        let Some((first, known)) = digests.get(applied) else {
-            digests.insert(*applied, (*id, *digest));
+        let Some((first_node, first_digest)) = first_by_slot.get(applied) else {
+            first_by_slot.insert(*applied, (*id, *digest));
             continue;
         };
+
         verdict.digests.get_or_insert(true);
-        if known != digest {
+        if first_digest != digest {
             verdict.digests = Some(false);
-            let both = format!("{first} and {id} have both applied all slots below {applied}");
-            verdict.why.push(format!("{both}, but their states differ"));
+            let context = format!("{first_node} and {id} have both applied all slots below {applied}");
+            verdict.why.push(format!("{context}, but their states differ"));
         }
     }
 }
 
-/// The position of a node in the list of all nodes.
-pub(crate) fn position(node: NodeId) -> usize {
+/// Returns a node's index in the list of all nodes.
+pub(crate) fn node_index(node: NodeId) -> usize {
     usize::from(node.0) - 1
 }
 
-/// The token of requests that do not come from a client.
-pub(crate) const OURS: u64 = u64::MAX;
-/// The longest time that clients wait for their sessions, and for their answers after the crash of all nodes. Long
-/// timeouts make it longer.
-const BEGINNING: Time = 120 * SECOND;
-/// How often another leader is asked to hand over.
-const HANDOVERS: usize = 20;
-/// The maximum number of keys that the clients read at the end.
-const SAMPLE: usize = 200;
+/// The token for the runner's own requests, which don't come from a client.
+pub(crate) const RUNNER_TOKEN: u64 = u64::MAX;
+/// How long the clients wait for their sessions, and for their responses after all nodes have crashed. A setting with
+/// long timeouts extends this.
+const STARTUP_TIMEOUT: Time = 120 * SECOND;
+/// How many times a run tries to transfer leadership to the configured leader.
+const MAX_TRANSFER_ATTEMPTS: usize = 20;
+/// The maximum number of keys that the clients read back at the end.
+const MAX_FINAL_READS: usize = 200;
 /// How often a run checks for an interruption while it waits for the linearizability checker.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(20);

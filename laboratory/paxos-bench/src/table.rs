@@ -9,7 +9,7 @@ use crate::{
     remarks::Remark,
     scope::{Quantity, Scope},
     statistic,
-    window::FEW,
+    window::MIN_OPERATIONS_FOR_P99,
 };
 
 impl Measured {
@@ -41,7 +41,8 @@ impl Measured {
     /// Whether an outage has lasted until the end of a run.
     fn stays_down(&self) -> bool {
         let setting = &self.cell.setting;
-        let recovered = setting.last_failure().map(|at| (at + setting.fail_over()).saturating_sub(setting.warm_up));
+        let recovered =
+            setting.last_failure().map(|at| (at + setting.estimated_failover_time()).saturating_sub(setting.warm_up));
         recovered.is_some_and(|at| self.runs.iter().any(|run| run.is_silent_from(at)))
     }
 
@@ -49,7 +50,7 @@ impl Measured {
     pub(crate) fn is_overloaded(&self) -> bool {
         let is_late = self.number(&median(Metric::InTime)) < OVERLOADED;
         // If no operation waits for a client, a few are late only because the measurement is short.
-        self.cell.setting.is_open() && is_late && self.waits_for_clients() && !self.stays_down()
+        self.cell.setting.is_open_loop() && is_late && self.waits_for_clients() && !self.stays_down()
     }
 
     /// The first line of [`why`](Self::why), worded for display. The other lines are a client history.
@@ -165,9 +166,11 @@ impl Experiment {
 impl Results {
     /// The warnings about these points.
     pub(crate) fn warnings_in(&self, scope: Scope<'_>) -> Vec<String> {
-        let has_few = |it: &Measured| it.runs.iter().map(|run| run.latency.len()).sum::<u64>() < FEW;
-        let fails_early = |it: &Measured| it.cell.setting.failures().any(|at| at < it.cell.setting.warm_up);
-        let few = format!("With fewer than {FEW} operations, p99 is unreliable (increase --runs or length)");
+        let has_few = |it: &Measured| it.runs.iter().map(|run| run.latency.len()).sum::<u64>() < MIN_OPERATIONS_FOR_P99;
+        let fails_early = |it: &Measured| it.cell.setting.failure_times().any(|at| at < it.cell.setting.warm_up);
+        let few = format!(
+            "With fewer than {MIN_OPERATIONS_FOR_P99} operations, p99 is unreliable (increase --runs or length)"
+        );
         let shows_outage = scope.shows(&[Quantity::Gap, Quantity::Leaderless]);
         let still_down = if shows_outage {
             "An outage lasted until the end of a run, so its full length wasn't measured"

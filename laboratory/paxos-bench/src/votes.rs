@@ -1,6 +1,6 @@
-//! Counts the votes of all nodes. So the simulator knows when a value is chosen, before any node does.
+//! Counts the votes of all simulated nodes, so that the benchmark knows when a value is chosen before any node does.
 //!
-//! In Egalitarian Paxos, a command counts when a node has committed it, as in the papers.
+//! In Egalitarian Paxos, a command counts as chosen once a node has committed it, as in the papers.
 
 use std::collections::BTreeMap;
 
@@ -9,70 +9,76 @@ use paxos_messages::{Ballot, Fact, Slot, Vote, multi::Entry};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 
-/// The votes in a slot, and the nodes that have cast each of them.
-type Cast = BTreeMap<Vote<Entry<Batch>>, NodeSet>;
+/// The votes in one slot, each with the nodes that have cast it.
+type SlotVotes = BTreeMap<Vote<Entry<Batch>>, NodeSet>;
 
-/// The votes of a run.
+/// Tallies the votes in every slot of a run.
 #[derive(Clone, Debug)]
-pub(crate) struct Votes {
+pub(crate) struct VoteTally {
     members: Configuration,
+    /// Whether each slot belongs to one node's command, as in Egalitarian Paxos.
     has_owners: bool,
-    /// For each slot, the votes and the nodes that have cast them. `None` if a value is chosen there.
-    slots: BTreeMap<Slot, Option<Cast>>,
-    /// The number of slots that were chosen in a fast ballot, and in any ballot.
-    pub(crate) chosen: (u64, u64),
+    /// The votes in each slot, or `None` once a value has been chosen there.
+    slots: BTreeMap<Slot, Option<SlotVotes>>,
+    /// The number of slots chosen in a fast ballot, and the total number of chosen slots.
+    pub(crate) chosen_counts: (u64, u64),
 }
 
-impl Votes {
+impl VoteTally {
     pub(crate) const fn new(quorums: Quorums, has_owners: bool) -> Self {
-        Self { members: Configuration::first(quorums, 1), has_owners, slots: BTreeMap::new(), chosen: (0, 0) }
+        Self { members: Configuration::first(quorums, 1), has_owners, slots: BTreeMap::new(), chosen_counts: (0, 0) }
     }
 
-    /// Counts the votes of a node. Returns the session and the number of each command that is chosen with these votes.
-    pub(crate) fn hear(&mut self, node: NodeId, fact: &Fact<Entry<Batch>>) -> Vec<(u64, u64)> {
+    /// Counts any votes that `fact` reports for `node`. Returns the session and sequence number of each command that
+    /// becomes chosen as a result.
+    pub(crate) fn observe(&mut self, node: NodeId, fact: &Fact<Entry<Batch>>) -> Vec<(u64, u64)> {
         match fact {
-            Fact::Voted { slot, vote } => self.vote(node, *slot, vote.clone()),
+            Fact::Voted { slot, vote } => self.count_vote(node, *slot, vote.clone()),
             Fact::VotedAll { ballot, from, values } => {
                 let votes = values.iter().map(|value| Vote { ballot: *ballot, value: value.clone() });
-                (from.0..).map(Slot).zip(votes).flat_map(|(slot, vote)| self.vote(node, slot, vote)).collect()
+                (from.0..).map(Slot).zip(votes).flat_map(|(slot, vote)| self.count_vote(node, slot, vote)).collect()
             }
             Fact::Learned { slot, value } if self.has_owners => {
                 let Some(Some(votes)) = self.slots.insert(*slot, None) else { return Vec::new() };
-                self.chosen = (
-                    self.chosen.0 + u64::from(votes.keys().all(|vote| vote.ballot == Ballot::FAST)),
-                    self.chosen.1 + 1,
-                );
-                commands(value)
+                let is_fast = votes.keys().all(|vote| vote.ballot == Ballot::FAST);
+                self.chosen_counts.0 += u64::from(is_fast);
+                self.chosen_counts.1 += 1;
+                command_ids(value)
             }
             _ => Vec::new(),
         }
     }
 
-    fn vote(&mut self, node: NodeId, slot: Slot, vote: Vote<Entry<Batch>>) -> Vec<(u64, u64)> {
-        let Some(votes) = self.slots.entry(slot).or_insert_with(|| Some(Cast::new())) else { return Vec::new() };
+    fn count_vote(&mut self, node: NodeId, slot: Slot, vote: Vote<Entry<Batch>>) -> Vec<(u64, u64)> {
+        let Some(votes) = self.slots.entry(slot).or_insert_with(|| Some(SlotVotes::new())) else { return Vec::new() };
         let voters = votes.entry(vote.clone()).or_default();
         voters.insert(node);
-        let (is_fast, quorums) = (vote.ballot == Ballot::FAST, self.members.voters(slot));
-        if self.has_owners || !(if is_fast { quorums.is_fast(*voters) } else { quorums.is_phase2(*voters) }) {
+
+        let is_fast = vote.ballot == Ballot::FAST;
+        let quorums = self.members.voters(slot);
+        let is_quorum = |voters| if is_fast { quorums.is_fast(voters) } else { quorums.is_phase2(voters) };
+        if self.has_owners || !is_quorum(*voters) {
             return Vec::new();
         }
-        self.chosen = (self.chosen.0 + u64::from(is_fast), self.chosen.1 + 1);
+
+        self.chosen_counts.0 += u64::from(is_fast);
+        self.chosen_counts.1 += 1;
         self.slots.insert(slot, None);
         if let Entry::Command(batch) = &vote.value
-            && let Some(next) = batch.change().and_then(|change| self.members.after(slot, &change))
+            && let Some(next_members) = batch.change().and_then(|change| self.members.after(slot, &change))
         {
-            self.members = next;
+            self.members = next_members;
         }
-        commands(&vote.value)
+        command_ids(&vote.value)
     }
 }
 
-/// The session and the number of each command of a client in this value.
-fn commands(value: &Entry<Batch>) -> Vec<(u64, u64)> {
+/// Returns the session and sequence number of each client command in `value`.
+fn command_ids(value: &Entry<Batch>) -> Vec<(u64, u64)> {
     let Entry::Command(batch) = value else { return Vec::new() };
-    let done = batch.commands().filter_map(|command| match command {
+    let ids = batch.commands().filter_map(|command| match command {
         Ok(Command::Do { session, sequence, .. }) => Some((session.0, sequence)),
         _ => None,
     });
-    done.collect()
+    ids.collect()
 }

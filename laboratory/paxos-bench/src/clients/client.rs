@@ -1,122 +1,128 @@
-//! One client, and its request without an answer.
+//! The state of a single benchmark client: its session, its pending request and the node that it sends requests to.
 
 use paxos_kv::{Ask, SessionId};
 use paxos_process::NodeId;
 
 use crate::Time;
 
-/// One client. It has one request at a time.
+/// A client, which has at most one request in flight.
 #[derive(Clone, Debug)]
 pub(super) struct Client {
-    /// No other client of the run has this name. If the outcome of an operation is unknown, the client gets a new name:
-    /// in a client history, a client may not have an operation after one without an answer.
-    pub(super) name: u64,
-    /// Its region, as a position in the list of regions with clients.
-    pub(super) place: usize,
+    /// Unique within the run. The client gets a new ID after an operation with an unknown outcome, because a history
+    /// doesn't allow a client to continue after an operation that never returned.
+    pub(super) id: u64,
+    /// The client's region, as an index into the list of regions that have clients.
+    pub(super) region_index: usize,
     pub(super) session: Option<SessionId>,
     pub(super) sequence: u64,
-    /// The node that the client asks. At first, this is the nearest node, or the one that the workload names. It
-    /// changes after a redirect, and when the node refuses a request or does not answer.
-    pub(super) node: NodeId,
-    /// The node that it asks for reads that may return old values. At first it is the same node as `node`, and it
-    /// changes only if this node does not answer.
-    home: NodeId,
-    /// The node that it has asked first.
-    nearest: NodeId,
-    /// How often it has left that node since the last answer from there, and the time from which it tries it again.
-    left: (u32, Time),
-    pub(super) doing: Option<Doing>,
-    /// Counts how often it has sent any request, so that each attempt has its own token.
-    attempt: u64,
-    /// The first attempt to send its current request.
-    first: u64,
-    /// Whether it has followed a redirect since its last answer or pause.
-    pub(super) sent_on: bool,
-    /// The keys that it must still read at the end of the run.
-    pub(super) last: Vec<String>,
+    /// The node that receives the client's requests. It starts as the nearest node, or the one that the workload
+    /// specifies, and changes when a node redirects a request, rejects it or doesn't respond.
+    pub(super) target: NodeId,
+    /// The node that receives stale reads. It starts out the same as `target`, and changes only if it doesn't respond.
+    stale_read_target: NodeId,
+    initial_target: NodeId,
+    /// How often the client has left `initial_target` since that node last responded, and when it may try the node
+    /// again.
+    backoff: (u32, Time),
+    pub(super) pending: Option<PendingRequest>,
+    /// Counts the attempts for all requests, so that each attempt has its own token.
+    last_attempt: u64,
+    /// The number of the pending request's first attempt.
+    first_attempt: u64,
+    /// Whether the client has followed a redirect since its last response or retry delay.
+    pub(super) redirected: bool,
+    /// The keys that the client still has to read at the end of the run.
+    pub(super) final_reads: Vec<String>,
 }
 
-/// A request without an answer.
+/// A request that is waiting for its response.
 #[derive(Clone, Debug)]
-pub(super) struct Doing {
-    /// The number of the operation. `None` if the request opens a session.
+pub(super) struct PendingRequest {
+    /// The index of the operation, or `None` if the request opens a session.
     pub(super) operation: Option<usize>,
-    pub(super) ask: Ask,
+    pub(super) request: Ask,
 }
 
 impl Client {
-    pub(super) fn new(name: u64, place: usize, node: NodeId) -> Self {
-        let (session, doing, last) = (None, None, Vec::new());
-        let (sequence, attempt, first, sent_on) = (0, 0, 0, false);
+    pub(super) const fn new(id: u64, region_index: usize, target: NodeId) -> Self {
         Self {
-            name,
-            place,
-            session,
-            sequence,
-            node,
-            home: node,
-            nearest: node,
-            left: (0, 0),
-            doing,
-            attempt,
-            first,
-            sent_on,
-            last,
+            id,
+            region_index,
+            session: None,
+            sequence: 0,
+            target,
+            stale_read_target: target,
+            initial_target: target,
+            backoff: (0, 0),
+            pending: None,
+            last_attempt: 0,
+            first_attempt: 0,
+            redirected: false,
+            final_reads: Vec::new(),
         }
     }
 
-    /// The node that must receive the current request.
-    pub(super) const fn asks(&mut self) -> &mut NodeId {
-        if matches!(self.doing, Some(Doing { ask: Ask::ReadStale(_), .. })) { &mut self.home } else { &mut self.node }
-    }
-
-    /// Asks the next one of `nodes` nodes from now on.
-    pub(super) fn move_on(&mut self, nodes: u8, now: Time, patience: Time) {
-        if self.node == self.nearest {
-            // The pause doubles, because each attempt at a dead machine costs the whole patience.
-            self.left = (self.left.0 + 1, now.saturating_add(patience.saturating_mul(1 << self.left.0.min(16))));
-        }
-        let asked = self.asks();
-        *asked = NodeId(asked.0 % nodes + 1);
-    }
-
-    /// Call this between two requests if every node answers clients. After a pause, the client asks the nearest node
-    /// again.
-    pub(super) fn come_back(&mut self, now: Time) {
-        if self.node == self.nearest {
-            self.left = (0, 0);
-        } else if self.left.1 <= now {
-            self.node = self.nearest;
+    /// Returns the node that should receive the pending request.
+    pub(super) const fn current_target(&mut self) -> &mut NodeId {
+        if matches!(self.pending, Some(PendingRequest { request: Ask::ReadStale(_), .. })) {
+            &mut self.stale_read_target
+        } else {
+            &mut self.target
         }
     }
 
-    /// Replaces the current request.
-    pub(super) fn begin(&mut self, doing: Doing) {
-        (self.doing, self.first) = (Some(doing), self.attempt + 1);
+    /// Switches to the next node, wrapping around after the last one.
+    pub(super) fn switch_to_next_node(&mut self, node_count: u8, now: Time, timeout: Time) {
+        if self.target == self.initial_target {
+            // Back off exponentially, because each attempt to reach a dead machine costs a full timeout.
+            let (failures, _) = self.backoff;
+            let delay = timeout.saturating_mul(1 << failures.min(16));
+            self.backoff = (failures + 1, now.saturating_add(delay));
+        }
+
+        let target = self.current_target();
+        *target = NodeId(target.0 % node_count + 1);
     }
 
-    /// The current request, with a new token for this attempt. `client` is the position of this client.
-    pub(super) fn ask(&mut self, client: usize) -> Option<(u64, Ask)> {
-        let ask = self.doing.as_ref()?.ask.clone();
-        self.attempt += 1;
-        Some(((client as u64) << ATTEMPTS | self.attempt, ask))
+    /// Switches back to the initial target once the backoff has expired. Call this between requests if the protocol
+    /// lets every node serve clients.
+    pub(super) fn return_to_initial_target(&mut self, now: Time) {
+        let (_, retry_at) = self.backoff;
+        if self.target == self.initial_target {
+            self.backoff = (0, 0);
+        } else if now >= retry_at {
+            self.target = self.initial_target;
+        }
     }
 
-    /// Whether this is the token of its last attempt, and it still waits for the answer.
-    pub(super) const fn waits_for(&self, token: u64) -> bool {
-        self.doing.is_some() && token % (1 << ATTEMPTS) == self.attempt
+    /// Replaces the pending request.
+    pub(super) fn start_request(&mut self, pending: PendingRequest) {
+        self.pending = Some(pending);
+        self.first_attempt = self.last_attempt + 1;
     }
 
-    /// Whether this is a token of its current request, from any attempt.
-    pub(super) const fn is_about(&self, token: u64) -> bool {
-        self.doing.is_some() && self.first <= token % (1 << ATTEMPTS)
+    /// Returns a new token and a copy of the pending request, if there is one. `index` is this client's index.
+    pub(super) fn next_attempt(&mut self, index: usize) -> Option<(u64, Ask)> {
+        let request = self.pending.as_ref()?.request.clone();
+        self.last_attempt += 1;
+        Some(((index as u64) << ATTEMPT_BITS | self.last_attempt, request))
+    }
+
+    /// Whether `token` belongs to the latest attempt of the pending request.
+    pub(super) const fn is_latest_attempt(&self, token: u64) -> bool {
+        self.pending.is_some() && token % (1 << ATTEMPT_BITS) == self.last_attempt
+    }
+
+    /// Whether `token` belongs to any attempt of the pending request.
+    pub(super) const fn is_for_pending_request(&self, token: u64) -> bool {
+        self.pending.is_some() && token % (1 << ATTEMPT_BITS) >= self.first_attempt
     }
 }
 
-/// The position of the client that has sent a request with this token.
-pub(super) const fn client_of(token: u64) -> usize {
-    (token >> ATTEMPTS) as usize
+/// Returns the index of the client that sent the request with this token.
+pub(super) const fn client_index(token: u64) -> usize {
+    (token >> ATTEMPT_BITS) as usize
 }
 
-/// The number of bits in a token for the attempt. The others are for the client.
-const ATTEMPTS: u32 = 44;
+/// The number of low bits in a token that hold the attempt number. The high bits hold the client's index.
+const ATTEMPT_BITS: u32 = 44;

@@ -1,4 +1,4 @@
-//! The keys that clients use.
+//! Picks the key for each operation, following the workload's key distribution.
 
 use rand::{
     RngExt,
@@ -8,37 +8,41 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::Workload;
 
-/// The keys of a run.
+/// Samples keys for all the clients of a run.
 #[derive(Clone, Debug)]
-pub(super) struct Keys {
+pub(super) struct KeySampler {
     workload: Workload,
-    /// The number of keys from which a client draws.
-    keys: usize,
-    chances: Option<WeightedIndex<f64>>,
+    /// The number of keys that each client picks from, not counting the shared key.
+    keys_per_client: usize,
+    /// The Zipf distribution over a client's keys, or `None` if all keys are equally likely.
+    zipf_distribution: Option<WeightedIndex<f64>>,
 }
 
-impl Keys {
+impl KeySampler {
     pub(super) fn new(workload: &Workload) -> Self {
-        assert!(0 < workload.keys, "a workload needs at least one key");
-        let keys = workload.keys_of_a_client() as usize;
+        assert!(workload.keys > 0, "a workload needs at least one key");
+
+        let keys_per_client = workload.keys_per_client() as usize;
         let weight = |rank: usize| (rank as f64).powf(-workload.zipf);
-        let uneven = 0.0 < workload.zipf;
-        let chances = uneven.then(|| WeightedIndex::new((1..=keys).map(weight)).expect("weights above zero"));
-        Self { workload: workload.clone(), keys, chances }
+        let is_skewed = workload.zipf > 0.0;
+        let zipf_distribution =
+            is_skewed.then(|| WeightedIndex::new((1..=keys_per_client).map(weight)).expect("weights above zero"));
+        Self { workload: workload.clone(), keys_per_client, zipf_distribution }
     }
 
-    /// The key of the next operation of a client in the region `place`. `conflict` percent of the operations use `k0`,
-    /// which all regions share.
-    pub(super) fn draw(&self, client: usize, place: usize, rng: &mut ChaCha8Rng) -> String {
+    /// Picks the key for a client's next operation. `conflict` percent of the operations use `k0`, which all regions
+    /// share.
+    pub(super) fn sample(&self, client: usize, region_index: usize, rng: &mut ChaCha8Rng) -> String {
         let Workload { conflict, local, private, .. } = self.workload;
-        let hot = 0.0 < conflict && rng.random_bool(conflict / 100.0);
-        let before = self.keys * if private { client } else { place * usize::from(local) };
-        let position = match &self.chances {
-            _ if hot => 0,
-            Some(chances) => 1 + before + chances.sample(rng),
-            None => 1 + before + rng.random_range(0..self.keys),
+        let uses_shared_key = conflict > 0.0 && rng.random_bool(conflict / 100.0);
+        let offset = self.keys_per_client * if private { client } else { region_index * usize::from(local) };
+
+        let key_number = match &self.zipf_distribution {
+            _ if uses_shared_key => 0,
+            Some(distribution) => 1 + offset + distribution.sample(rng),
+            None => 1 + offset + rng.random_range(0..self.keys_per_client),
         };
-        format!("k{position}")
+        format!("k{key_number}")
     }
 }
 
@@ -49,16 +53,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_used_as_often_as_requested() {
+    fn key_frequencies_match_the_workload() {
         let conflict = Workload { conflict: 25.0, ..Workload::default() };
-        // The first key has 1 / H(100) of all uses, which is about a fifth. H(100) is the sum of 1, 1/2, 1/3 and so on
-        // to 1/100.
+        // The first key gets 1 / H(100) of all uses, or about a fifth, where H(100) = 1 + 1/2 + … + 1/100.
         let zipf = Workload { zipf: 0.99, keys: 100, ..Workload::default() };
+
         for (workload, key, expected) in
             [(conflict, "k0", 2_300..2_700), (zipf.clone(), "k1", 1_700..2_200), (zipf, "k100", 0..100)]
         {
-            let (keys, mut rng) = (Keys::new(&workload), ChaCha8Rng::seed_from_u64(1));
-            let uses = (0..10_000).filter(|_| keys.draw(0, 0, &mut rng) == key).count();
+            let sampler = KeySampler::new(&workload);
+            let mut rng = ChaCha8Rng::seed_from_u64(1);
+            let uses = (0..10_000).filter(|_| sampler.sample(0, 0, &mut rng) == key).count();
             assert!(expected.contains(&uses), "{key}: {uses}");
         }
     }
@@ -66,9 +71,13 @@ mod tests {
     #[test]
     fn a_region_can_have_its_own_keys() {
         let workload = Workload { keys: 2, local: true, ..Workload::default() };
-        let (keys, mut rng) = (Keys::new(&workload), ChaCha8Rng::seed_from_u64(1));
-        for (place, names) in [["k1", "k2"], ["k3", "k4"], ["k5", "k6"]].iter().enumerate() {
-            (0..20).for_each(|_| assert!(names.contains(&keys.draw(0, place, &mut rng).as_str())));
+        let sampler = KeySampler::new(&workload);
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
+
+        for (region, region_keys) in [["k1", "k2"], ["k3", "k4"], ["k5", "k6"]].iter().enumerate() {
+            for _ in 0..20 {
+                assert!(region_keys.contains(&sampler.sample(0, region, &mut rng).as_str()));
+            }
         }
     }
 }

@@ -1,5 +1,7 @@
-//! Raft as its paper of 2014 has measured it. Two rules of `paxos-raft` come from Ongaro's later dissertation, and are
-//! switched off here: a candidate asks for pre-votes first (§9.6), and a leader without a quorum steps down (§6.2).
+//! Raft as it was measured in the 2014 paper, for the `raft-2014` contender.
+//!
+//! This wrapper disables two rules that `paxos-raft` takes from Ongaro's later dissertation: a candidate first requests
+//! pre-votes (§9.6), and a leader without a quorum steps down (§6.2).
 
 use paxos_kv::Batch;
 use paxos_messages::multi::{Output, Request, Timer};
@@ -10,6 +12,7 @@ use paxos_raft::{Message, Options, Record, Replica};
 use super::OwnLog;
 use crate::Timing;
 
+/// A Raft replica without pre-votes, whose leader doesn't check that it still has a quorum.
 pub(crate) struct EarlyRaft(Replica<Batch>);
 
 impl OwnLog for EarlyRaft {
@@ -28,15 +31,20 @@ impl Process for EarlyRaft {
     type Output = Output<Batch>;
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
+        // A leader's election timer triggers its quorum check, so ignore the timer.
         if event == Event::Timeout(Timer::Election) && self.0.leads().is_some() {
             return;
         }
         self.0.step(event, out);
-        // The question does not leave this node, and all others seem to agree at once.
-        let asked = out.sends.iter().position(|sent| matches!(sent.message, Message::PreVote { .. }));
-        if let Some(Outgoing { to, message: Message::PreVote { round, .. } }) = asked.map(|at| out.sends.remove(at)) {
+
+        // Intercept any pre-vote request, and pretend that all its recipients have granted it immediately.
+        let pre_vote_index = out.sends.iter().position(|sent| matches!(sent.message, Message::PreVote { .. }));
+        let pre_vote = pre_vote_index.map(|index| out.sends.remove(index));
+        if let Some(Outgoing { to, message: Message::PreVote { round, .. } }) = pre_vote {
             let message = Message::Willing { round, term: self.0.term() };
-            to.iter().for_each(|from| self.0.step(Event::Receive { from, message: message.clone() }, out));
+            for from in to {
+                self.0.step(Event::Receive { from, message: message.clone() }, out);
+            }
         }
     }
 

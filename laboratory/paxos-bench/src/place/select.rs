@@ -56,7 +56,7 @@ impl Network {
     pub(crate) fn place_named(&self, name: &str) -> Option<Region> {
         let fits = |place: &Region| {
             let known = &*self.regions[*place];
-            let mut names = known.split(['(', ')']).chain([known]).chain(Self::city_of(known));
+            let mut names = known.split(['(', ')']).chain([known]).chain(Self::book_name(known));
             names.any(|known| !known.is_empty() && loose(known) == loose(name))
         };
         let mut similar = (0..self.regions.len()).filter(fits);

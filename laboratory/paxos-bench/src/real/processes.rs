@@ -1,7 +1,7 @@
-//! Nodes as users run them with `paxos cluster`: each node is a process, with sockets, disk syncs and a cluster key.
+//! The backend that runs each node as a separate process, as `paxos cluster` does, with sockets, disk syncs and a
+//! cluster key.
 //!
-//! To crash a node, its process is killed. At the end of a run, all nodes are killed, and the whole cluster is started
-//! again.
+//! Crashing a node kills its process. At the end of a run, all nodes are killed and the whole cluster is restarted.
 
 use std::{
     collections::BTreeMap,
@@ -21,52 +21,53 @@ use paxos_server::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{Cluster, Count, NOTHING, check, processor, run};
+use super::{Cluster, CounterReader, NO_WORK, check_supported, cpu_time, run_on_cluster};
 use crate::{Contender, Outcome, Setting, Storage, Time, Timing, Traffic};
 
-/// Runs nodes as processes, with `paxos cluster`.
+/// A backend that runs nodes as separate processes, as `paxos cluster` does.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Processes {
-    /// The path of the program `paxos`.
+    /// The path of the `paxos` binary.
     pub program: PathBuf,
-    /// An existing directory. Each cluster has its own subdirectory, which is removed at the end. Data on a disk is
-    /// durable, and data [in memory](Self::in_memory) is not.
+    /// An existing directory for the data. Each cluster gets its own subdirectory, which is removed after the run. The
+    /// data is durable on a disk, but not [in memory](Self::in_memory).
     pub place: PathBuf,
-    /// Whether the program was compiled with optimisation. If not, every caption says so.
+    /// Whether the binary was compiled with optimisation. If not, every caption carries a warning.
     pub optimised: bool,
 }
 
 impl Processes {
-    /// A directory in memory, if the system has one. Data in it is not durable.
+    /// Returns a memory-backed directory, if the system has one. Data in it isn't durable.
     pub fn in_memory() -> Option<PathBuf> {
-        let place = Path::new("/dev/shm");
-        (Storage::of(place) == Storage::Memory).then(|| place.to_owned())
+        let directory = Path::new("/dev/shm");
+        (Storage::of_directory(directory) == Storage::Memory).then(|| directory.to_owned())
     }
 
-    /// Whether the clusters store their data on a disk or in memory.
+    /// Returns whether the clusters store their data on a disk or in memory.
     pub fn storage(&self) -> Storage {
-        Storage::of(&self.place)
+        Storage::of_directory(&self.place)
     }
 
     /// Checks whether `paxos cluster` can run this protocol with this setting.
     ///
     /// # Errors
     ///
-    /// When it does not run this protocol, or has no options for this setting.
+    /// If `paxos cluster` doesn't support the protocol, or has no options for this setting.
     pub fn can(contender: &Contender, setting: &Setting) -> Result<(), String> {
         if contender.cluster.is_none() {
             return Err(format!("{} can't run as real processes", contender.display_title()));
         }
-        check(contender, setting)?;
+        check_supported(contender, setting)?;
+
         let Setting { batch, timing, .. } = Setting::default();
-        let waits = |Timing { heartbeat, election, retry, .. }: Timing| (heartbeat, election, retry);
+        let node_timeouts = |Timing { heartbeat, election, retry, .. }: Timing| (heartbeat, election, retry);
         if setting.batch != batch {
             return Err(format!("real processes always use batches of at most {batch} commands"));
         }
-        if 64 < setting.pipeline {
+        if setting.pipeline > 64 {
             return Err("real processes support a pipeline of at most 64 batches. Use --on threads".into());
         }
-        if waits(setting.timing) != waits(timing) {
+        if node_timeouts(setting.timing) != node_timeouts(timing) {
             return Err("real processes always use the timeouts for a local network. Use --set timing.heartbeat=40ms \
                  --set timing.election=200ms..400ms --set timing.retry=40ms..120ms"
                 .into());
@@ -74,17 +75,17 @@ impl Processes {
         Ok(())
     }
 
-    /// Runs a cluster once. `seed` determines the requests of the clients.
+    /// Runs the benchmark once on a new cluster. `seed` determines the clients' requests.
     ///
     /// # Errors
     ///
-    /// When it [cannot run](Self::can), which is checked first, when it does not start, or when a node ends
-    /// unexpectedly.
+    /// If the setting [isn't supported](Self::can), which is checked first, if the cluster doesn't start, or if a node
+    /// exits unexpectedly.
     pub fn run(&self, contender: &Contender, setting: &Setting, seed: u64) -> Result<Outcome, String> {
         self.run_until_stopped(contender, setting, seed, &AtomicBool::new(false))
     }
 
-    /// Like [`run`](Self::run), but ends with an error when `stop` is set.
+    /// Like [`run`](Self::run), but aborts with an error once `stop` is set.
     pub(crate) fn run_until_stopped(
         &self,
         contender: &Contender,
@@ -93,53 +94,70 @@ impl Processes {
         stop: &AtomicBool,
     ) -> Result<Outcome, String> {
         Self::can(contender, setting)?;
+
         let directory = tempfile::Builder::new().prefix("paxos-bench-").tempdir_in(&self.place);
         let directory =
             directory.map_err(|error| format!("cannot create a cluster in {}: {error}", self.place.display()))?;
-        let running = Running::create(&self.program, contender, setting, directory.path());
-        let running = running.map_err(|error| format!("cannot start a cluster: {error:#}"))?;
-        let config = running.config.clone();
-        // The processes end with `run`, before their directory is removed.
-        run(Box::new(running), &config, self.storage(), contender.protocol.has_leader(), setting, seed, stop)
+        let cluster = ProcessCluster::create(&self.program, contender, setting, directory.path());
+        let cluster = cluster.map_err(|error| format!("cannot start a cluster: {error:#}"))?;
+
+        let config = cluster.config.clone();
+        // The processes are stopped when this call returns, before their directory is removed.
+        run_on_cluster(Box::new(cluster), &config, self.storage(), contender.protocol.has_leader(), setting, seed, stop)
     }
 }
 
-/// A cluster that is being measured.
-struct Running {
+/// A cluster whose nodes are child processes.
+struct ProcessCluster {
     supervisor: Supervisor,
     remote: Remote,
     config: Config,
-    /// Whether the protocol has a leader.
-    leads: bool,
-    /// The nodes that are ready.
-    ready: NodeSet,
-    /// The last words of the nodes that have ended, although this program did not kill them.
-    lost: BTreeMap<NodeId, String>,
+    has_leader: bool,
+    ready_nodes: NodeSet,
+    /// The last output of each node that exited without being killed by the benchmark.
+    unexpected_exits: BTreeMap<NodeId, String>,
 }
 
-impl Running {
+impl ProcessCluster {
     fn create(program: &Path, contender: &Contender, setting: &Setting, directory: &Path) -> anyhow::Result<Self> {
-        let (count, protocol) = (u8::try_from(setting.nodes.len())?, contender.protocol);
-        let mut cluster =
-            LocalCluster::create(&directory.join("cluster"), protocol, contender.rule(count), count, None)?;
-        let leads = protocol.has_leader();
-        let leases = (leads && setting.has_leases()).then_some("--leases");
-        cluster.options = contender.cluster.into_iter().flatten().copied().chain(leases).map(str::to_owned).collect();
+        let node_count = u8::try_from(setting.nodes.len())?;
+        let protocol = contender.protocol;
+        let mut cluster = LocalCluster::create(
+            &directory.join("cluster"),
+            protocol,
+            contender.quorum_rule(node_count),
+            node_count,
+            None,
+        )?;
+
+        let has_leader = protocol.has_leader();
+        let leases_flag = (has_leader && setting.has_leases()).then_some("--leases");
+        cluster.options =
+            contender.cluster.into_iter().flatten().copied().chain(leases_flag).map(str::to_owned).collect();
         cluster.options.push(format!("--pipeline={}", setting.pipeline));
-        let (config, events) = (cluster.config(), Events::new());
+
+        let config = cluster.config();
+        let events = Events::new();
         let remote = events.remote();
         let mut supervisor = Supervisor::new(cluster, events)?;
         program.clone_into(&mut supervisor.program);
-        Ok(Self { supervisor, remote, config, leads, ready: NodeSet::EMPTY, lost: BTreeMap::new() })
+        Ok(Self {
+            supervisor,
+            remote,
+            config,
+            has_leader,
+            ready_nodes: NodeSet::EMPTY,
+            unexpected_exits: BTreeMap::new(),
+        })
     }
 
-    /// Handles the next event of the nodes. Returns the node that has ended, if one has. Returns an error if there is
-    /// no event until `end`.
-    fn next_event(&mut self, end: Instant) -> Result<Option<NodeId>, String> {
-        match self.supervisor.next_event(end).map_err(|error| format!("{error:#}"))? {
-            Some(Event::Ready { node, .. }) => _ = self.ready.insert(node),
+    /// Handles the supervisor's next event. If a node has exited, returns that node. Fails if no event arrives by
+    /// `deadline`.
+    fn handle_next_event(&mut self, deadline: Instant) -> Result<Option<NodeId>, String> {
+        match self.supervisor.next_event(deadline).map_err(|error| format!("{error:#}"))? {
+            Some(Event::Ready { node, .. }) => _ = self.ready_nodes.insert(node),
             Some(Event::Ended { node, .. }) => {
-                self.ready = self.ready.without(node);
+                self.ready_nodes = self.ready_nodes.without(node);
                 return Ok(Some(node));
             }
             Some(Event::Printed { .. } | Event::Interrupted) => {}
@@ -149,36 +167,38 @@ impl Running {
     }
 }
 
-impl Cluster for Running {
+impl Cluster for ProcessCluster {
     fn start(&mut self, nodes: NodeSet) -> Result<(), String> {
         for node in self.config.nodes.keys() {
             if nodes.contains(*node) && self.supervisor.pid(*node).is_none() {
-                let started = self.supervisor.start(*node);
-                started.map_err(|error| format!("cannot start the nodes: {error:#}"))?;
+                let result = self.supervisor.start(*node);
+                result.map_err(|error| format!("cannot start the nodes: {error:#}"))?;
             }
         }
         Ok(())
     }
 
-    fn ready(&mut self) -> Result<(), String> {
-        let end = Instant::now() + STEP_TIMEOUT;
-        while self.ready.len() < self.config.nodes.len() {
-            let Some(node) = self.next_event(end)? else { continue };
-            let why = self.supervisor.cluster.last_words(node);
+    fn wait_until_ready(&mut self) -> Result<(), String> {
+        let deadline = Instant::now() + STEP_TIMEOUT;
+        while self.ready_nodes.len() < self.config.nodes.len() {
+            let Some(node) = self.handle_next_event(deadline)? else { continue };
+            let reason = self.supervisor.cluster.last_words(node);
             if self.supervisor.cluster.cause(node) != Cause::PortTaken {
-                return Err(format!("{node} exited while starting: {why}"));
+                return Err(format!("{node} exited while starting: {reason}"));
             }
-            thread::sleep(AGAIN);
+
+            thread::sleep(PORT_RETRY_DELAY);
             self.start(self.config.nodes.keys().copied().collect())?;
         }
         Ok(())
     }
 
-    fn lead(&mut self, node: NodeId) -> Result<(), String> {
-        if !self.leads {
+    fn make_leader(&mut self, node: NodeId) -> Result<(), String> {
+        if !self.has_leader {
             return Ok(());
         }
-        // A node that has just restarted is refused until it has caught up.
+
+        // The transfer to a node that has just restarted is rejected until the node has caught up.
         let deadline = Instant::now() + STEP_TIMEOUT;
         loop {
             match transfer(&self.config, node, deadline) {
@@ -188,71 +208,81 @@ impl Cluster for Running {
         }
     }
 
-    /// Kills the nodes, and waits until they have ended.
+    /// Kills the nodes and waits for them to exit.
     fn crash(&mut self, nodes: NodeSet) {
-        let mut nodes: NodeSet = nodes.iter().filter(|node| self.supervisor.pid(*node).is_some()).collect();
-        nodes.iter().for_each(|node| self.remote.kill(node));
-        while !nodes.is_empty() {
-            let Ok(ended) = self.next_event(Instant::now() + STEP_TIMEOUT) else { return };
-            nodes = ended.map_or(nodes, |node| nodes.without(node));
+        let mut alive: NodeSet = nodes.iter().filter(|node| self.supervisor.pid(*node).is_some()).collect();
+        for node in alive {
+            self.remote.kill(node);
+        }
+
+        while !alive.is_empty() {
+            let Ok(exited) = self.handle_next_event(Instant::now() + STEP_TIMEOUT) else { return };
+            if let Some(node) = exited {
+                alive = alive.without(node);
+            }
         }
     }
 
-    fn count(&mut self, node: NodeId) -> Count {
-        // A node that has ended until now was not killed by this program.
-        while let Ok(ended) = self.next_event(Instant::now()) {
-            self.lost.extend(ended.map(|node| (node, self.supervisor.cluster.last_words(node))));
+    fn counter_reader(&mut self, node: NodeId) -> CounterReader {
+        // `crash` consumes the exits that it causes, so any exit that is still queued was unexpected.
+        while let Ok(exited) = self.handle_next_event(Instant::now()) {
+            self.unexpected_exits.extend(exited.map(|node| (node, self.supervisor.cluster.last_words(node))));
         }
-        let (config, lost) = (self.config.clone(), self.lost.get(&node).cloned());
-        let pid = self.supervisor.pid(node).filter(|_| self.ready.contains(node));
-        Box::new(move || match (lost, pid) {
-            (Some(why), _) => Err(format!("{node} exited unexpectedly: {why}")),
-            (None, Some(pid)) => work(&config, node, pid),
-            (None, None) => Ok(NOTHING),
+
+        let config = self.config.clone();
+        let exit_reason = self.unexpected_exits.get(&node).cloned();
+        let pid = self.supervisor.pid(node).filter(|_| self.ready_nodes.contains(node));
+        Box::new(move || match (exit_reason, pid) {
+            (Some(reason), _) => Err(format!("{node} exited unexpectedly: {reason}")),
+            (None, Some(pid)) => read_counters(&config, node, pid),
+            (None, None) => Ok(NO_WORK),
         })
     }
 }
 
-/// The work of a node since its last start.
-fn work(config: &Config, node: NodeId, pid: u32) -> Result<Traffic, String> {
-    // If the machine stalls during the handshake, the node closes the connection. So there is a second attempt.
-    let asked = || ask(config, node, &Ask::Inspect, Instant::now() + STEP_TIMEOUT);
-    let counters = match asked().or_else(|_| asked()) {
+/// Queries a node for the work that it has done since it last started.
+fn read_counters(config: &Config, node: NodeId, pid: u32) -> Result<Traffic, String> {
+    // Try twice, because the node closes the connection if the machine stalls during the handshake.
+    let inspect = || ask(config, node, &Ask::Inspect, Instant::now() + STEP_TIMEOUT);
+    let counters = match inspect().or_else(|_| inspect()) {
         Ok(Reply::Inspected(counters)) => counters,
         Ok(_) => return Err(format!("{node} sent an unexpected response when asked for its counters")),
         Err(error) => return Err(format!("cannot read {node}'s counters: {error}")),
     };
+
     let Inspection { peers, syncs, sync_time, bytes_appended, .. } = *counters;
     let (messages, bytes) = peers.iter().fold((0, 0), |sum, peer| (sum.0 + peer.sent, sum.1 + peer.bytes_sent));
     Ok(Traffic {
-        // Processes do not count messages by phase.
+        // Real processes don't count messages by phase.
         sent: [("all".to_owned(), (messages, bytes))].into(),
         answers: 0,
         syncs,
         syncing: sync_time.as_nanos() as Time,
         written: bytes_appended,
-        busy: processor::process(pid),
+        busy: cpu_time::of_process(pid),
     })
 }
 
 impl Storage {
-    /// The storage of this directory. If the system does not report it, it counts as a disk.
-    fn of(place: &Path) -> Self {
-        let (mounts, place) = (fs::read_to_string("/proc/mounts").unwrap_or_default(), place.canonicalize());
-        let mounts = mounts.lines().filter_map(|line| {
-            let mut words = line.split(' ').skip(1);
-            Some((words.next()?, words.next()?))
+    /// Determines whether a directory is on a disk or in memory. Assumes a disk if the operating system doesn't say.
+    fn of_directory(directory: &Path) -> Self {
+        let mount_table = fs::read_to_string("/proc/mounts").unwrap_or_default();
+        let canonical = directory.canonicalize();
+        let mounts = mount_table.lines().filter_map(|line| {
+            let mut fields = line.split(' ').skip(1);
+            Some((fields.next()?, fields.next()?))
         });
-        let above = mounts.filter(|(mount, _)| place.as_ref().is_ok_and(|place| place.starts_with(mount)));
-        match above.max_by_key(|(mount, _)| mount.len()) {
+
+        let enclosing_mounts = mounts.filter(|(mount, _)| canonical.as_ref().is_ok_and(|path| path.starts_with(mount)));
+        match enclosing_mounts.max_by_key(|(mount, _)| mount.len()) {
             Some((_, "tmpfs" | "ramfs")) => Self::Memory,
             _ => Self::Disk,
         }
     }
 }
 
-/// The pause before a node is started again, if another program uses its port for a moment.
-const AGAIN: Duration = Duration::from_millis(100);
-/// The longest time until all nodes are ready, one of them leads, or a node reports its counters, even on a busy
-/// machine.
+/// The delay before restarting a node whose port was briefly taken by another program.
+const PORT_RETRY_DELAY: Duration = Duration::from_millis(100);
+/// How long to wait for all nodes to be ready, for a node to become the leader, or for a node's counters. It allows for
+/// a busy machine.
 const STEP_TIMEOUT: Duration = Duration::from_secs(120);

@@ -1,8 +1,8 @@
-//! Nodes as threads of this process, with memory instead of a disk.
+//! The backend that runs nodes as threads in this process, with memory in place of a disk.
 //!
-//! So these runs show how much time the protocol, its store and its connections need without a disk. A crash ends the
-//! threads of a node, and the state of its process is lost. The records that the node has written are still there when
-//! it starts again. This is like the end of a process, not like a power failure of the machine.
+//! These runs show how much time the protocol, the store and the connections take on their own. A crash stops a node's
+//! threads and discards its state, but the records that it has written are still there when it restarts. This models a
+//! process crash, and doesn't model a power failure.
 
 use std::{
     convert::Infallible,
@@ -12,67 +12,83 @@ use std::{
 };
 
 use paxos_catalogue::StoreNode;
-use paxos_kv::{Ask, Output, Reply, Request, client::Config as Clients};
+use paxos_kv::{Ask, Output, Reply, Request, client::Config as ClientConfig};
 use paxos_messages::Timed as _;
 use paxos_node::{Carried, Config, Disk, Identity, Node, Observer, free_addresses};
 use paxos_process::{EventOf, NodeId, NodeSet};
 use serde::Serialize;
 
-use super::{Cluster, Count, NOTHING, check, processor, run};
+use super::{Cluster, CounterReader, NO_WORK, check_supported, cpu_time, run_on_cluster};
 use crate::{
     Contender, Outcome, Setting, Storage, Time, Traffic,
-    steps::position,
-    store::{size, timeouts},
+    node_common::{framed_size, node_timeouts},
+    steps::node_index,
 };
 
-/// Runs a cluster on threads. `make` creates the process of each node. `seed` determines all random numbers. Two runs
-/// with the same seed still differ, because the speed of the threads does.
-pub(crate) fn on_threads<P: StoreNode>(
+/// Runs the benchmark once on a cluster of threads. `make` creates each node's process, and `seed` determines all
+/// random numbers. Two runs with the same seed still differ, because thread timing varies.
+pub(crate) fn run_on_threads<P: StoreNode>(
     contender: &Contender,
     setting: &Setting,
     seed: u64,
     stop: &AtomicBool,
     make: impl Fn(NodeId) -> P,
 ) -> Result<Outcome, String> {
-    check(contender, setting)?;
+    check_supported(contender, setting)?;
+
     let members = NodeSet::first(setting.nodes.len() as u8);
     let addresses = free_addresses(members).map_err(|error| format!("cannot start a cluster: {error}"))?;
-    let clients = Clients::new(addresses, "threads".into());
-    let nodes =
-        members.iter().map(|id| Thread { id, driving: Driving::new(id), records: Memory(Arc::default()), node: None });
-    let threads = Threads { make, setting, seed, clients: &clients, nodes: nodes.collect() };
-    run(Box::new(threads), &clients, Storage::Memory, contender.protocol.has_leader(), setting, seed, stop)
+    let client_config = ClientConfig::new(addresses, "threads".into());
+
+    let nodes = members.iter().map(|id| Member {
+        id,
+        observer: NodeObserver::new(id),
+        disk: MemoryDisk(Arc::default()),
+        node: None,
+    });
+    let cluster = ThreadCluster { make, setting, seed, client_config: &client_config, nodes: nodes.collect() };
+    run_on_cluster(
+        Box::new(cluster),
+        &client_config,
+        Storage::Memory,
+        contender.protocol.has_leader(),
+        setting,
+        seed,
+        stop,
+    )
 }
 
-struct Threads<'a, P: StoreNode, M: Fn(NodeId) -> P> {
+/// A cluster whose nodes run as threads in this process.
+struct ThreadCluster<'a, P: StoreNode, M: Fn(NodeId) -> P> {
     make: M,
     setting: &'a Setting,
     seed: u64,
-    clients: &'a Clients,
-    nodes: Vec<Thread<P>>,
+    client_config: &'a ClientConfig,
+    nodes: Vec<Member<P>>,
 }
 
-/// A node, which runs on threads while it is up.
-struct Thread<P: StoreNode> {
+/// A member of the cluster. Its records outlive its threads.
+struct Member<P: StoreNode> {
     id: NodeId,
-    records: Memory<P::Record>,
+    disk: MemoryDisk<P::Record>,
+    /// The running node, or `None` while it is down.
     node: Option<Node<P, Carried<P, Ask, Reply>>>,
-    driving: Driving,
+    observer: NodeObserver,
 }
 
-/// What a node reports since its last start.
+/// Collects a node's measurements since it last started.
 #[derive(Clone)]
-struct Driving {
+struct NodeObserver {
     id: NodeId,
-    /// The path in `/proc` of the thread that runs the process, as soon as it has an event.
-    thread: Arc<OnceLock<Option<PathBuf>>>,
-    /// The messages to other nodes.
+    /// The `/proc` directory of the thread that runs the process. It is set when the first event arrives.
+    thread_path: Arc<OnceLock<Option<PathBuf>>>,
+    /// Counts the messages sent to other nodes.
     sent: Arc<Mutex<Traffic>>,
 }
 
-impl Driving {
+impl NodeObserver {
     fn new(id: NodeId) -> Self {
-        Self { id, thread: Arc::default(), sent: Arc::new(Mutex::new(Traffic::none())) }
+        Self { id, thread_path: Arc::default(), sent: Arc::new(Mutex::new(Traffic::zeroed())) }
     }
 
     fn sent(&self) -> MutexGuard<'_, Traffic> {
@@ -80,104 +96,113 @@ impl Driving {
     }
 }
 
-impl<P: StoreNode> Observer<P> for Driving {
+impl<P: StoreNode> Observer<P> for NodeObserver {
     fn stepping(&mut self, _: &EventOf<P>) {
-        self.thread.get_or_init(processor::this_thread);
+        self.thread_path.get_or_init(cpu_time::current_thread_path);
     }
 
     fn sending(&mut self, to: NodeSet, message: &P::Message) {
-        self.sent().count(P::phase(message), to.without(self.id).len() as u64, size(message));
+        self.sent().record_sent(P::phase(message), to.without(self.id).len() as u64, framed_size(message));
     }
 }
 
-impl<P: StoreNode, M: Fn(NodeId) -> P> Drop for Threads<'_, P, M> {
+impl<P: StoreNode, M: Fn(NodeId) -> P> Drop for ThreadCluster<'_, P, M> {
     fn drop(&mut self) {
         self.crash(NodeSet::first(self.nodes.len() as u8));
     }
 }
 
-impl<P: StoreNode, M: Fn(NodeId) -> P> Cluster for Threads<'_, P, M> {
-    /// A node listens as soon as it has started, so it is ready at once.
+impl<P: StoreNode, M: Fn(NodeId) -> P> Cluster for ThreadCluster<'_, P, M> {
+    /// A node is listening as soon as it has started, so there is no need to wait for it to be ready.
     fn start(&mut self, nodes: NodeSet) -> Result<(), String> {
-        let down = self.nodes.iter_mut().filter(|thread| thread.node.is_none() && nodes.contains(thread.id));
-        for Thread { id, records, node, driving } in down {
-            let mut peers = self.clients.nodes.clone();
+        let stopped_members = self.nodes.iter_mut().filter(|member| member.node.is_none() && nodes.contains(member.id));
+        for Member { id, disk, node, observer } in stopped_members {
+            let mut peers = self.client_config.nodes.clone();
             let listen = peers.remove(id).expect("every node has an address");
-            let (timeouts, cluster) = (timeouts(&self.setting.timing), self.clients.cluster.clone());
+            let timeouts = node_timeouts(&self.setting.timing);
+            let cluster = self.client_config.cluster.clone();
             let config = Config {
                 identity: Identity { node: *id, cluster, membership: String::new(), protocol: String::new() },
                 listen,
                 peers,
                 durations: Box::new(move |timer: P::Timer| timer.length(&timeouts)),
-                answers: Carried::new(request, Output::answer),
+                answers: Carried::new(to_node_request, Output::answer),
                 key: None,
                 seed: self.seed ^ (u64::from(id.0) << 32),
                 delay: Duration::ZERO,
             };
-            let stored = records.lock().0.clone();
-            *driving = Driving::new(*id);
-            let started = Node::start(config, (self.make)(*id), stored, records.clone(), driving.clone());
-            *node = Some(started.map_err(|error| format!("cannot start the nodes: {error}"))?);
+
+            let stored_records = disk.lock().0.clone();
+            *observer = NodeObserver::new(*id);
+            let result = Node::start(config, (self.make)(*id), stored_records, disk.clone(), observer.clone());
+            *node = Some(result.map_err(|error| format!("cannot start the nodes: {error}"))?);
         }
         Ok(())
     }
 
-    fn lead(&mut self, node: NodeId) -> Result<(), String> {
-        for Thread { id, node: running, .. } in &self.nodes {
-            let ask = Ask::Transfer(if *id == node { ITSELF } else { node });
-            drop(running.as_ref().map(|running| running.handle().ask(ask))); // there is no answer
+    fn make_leader(&mut self, node: NodeId) -> Result<(), String> {
+        for Member { id, node: running, .. } in &self.nodes {
+            let transfer = Ask::Transfer(if *id == node { CAMPAIGN_MARKER } else { node });
+            drop(running.as_ref().map(|running| running.handle().ask(transfer))); // there is no response
         }
         Ok(())
     }
 
     fn crash(&mut self, nodes: NodeSet) {
-        let ending = self.nodes.iter_mut().filter(|thread| nodes.contains(thread.id));
-        let ending: Vec<_> = ending.filter_map(|thread| thread.node.take()).collect();
-        ending.iter().for_each(|node| node.handle().stop());
-        ending.into_iter().for_each(|node| node.join().expect("a node does not panic"));
+        let crashing = self.nodes.iter_mut().filter(|member| nodes.contains(member.id));
+        let running: Vec<_> = crashing.filter_map(|member| member.node.take()).collect();
+
+        for node in &running {
+            node.handle().stop();
+        }
+        for node in running {
+            node.join().expect("a node does not panic");
+        }
     }
 
-    fn count(&mut self, node: NodeId) -> Count {
-        let Thread { node, driving, .. } = &self.nodes[position(node)];
-        let Some(running) = node else { return Box::new(|| Ok(NOTHING)) };
+    fn counter_reader(&mut self, node: NodeId) -> CounterReader {
+        let Member { node, observer, .. } = &self.nodes[node_index(node)];
+        let Some(running) = node else { return Box::new(|| Ok(NO_WORK)) };
+
         let counts = running.handle().stats().counts();
         let work = Traffic {
             syncs: counts.syncs,
             syncing: counts.sync_time.as_nanos() as Time,
             written: counts.bytes_appended,
-            busy: driving.thread.get().map_or(Some(0), |thread| processor::thread(thread.as_ref()?)),
-            ..driving.sent().clone()
+            busy: observer.thread_path.get().map_or(Some(0), |path| cpu_time::of_thread(path.as_ref()?)),
+            ..observer.sent().clone()
         };
         Box::new(move || Ok(work))
     }
 }
 
-/// The request of a client.
-fn request(token: u64, ask: Ask) -> Request {
-    if ask == Ask::Transfer(ITSELF) { Request::Campaign } else { Request::client(token, ask) }
+/// Converts a client's request into a request for the node's process.
+fn to_node_request(token: u64, ask: Ask) -> Request {
+    if ask == Ask::Transfer(CAMPAIGN_MARKER) { Request::Campaign } else { Request::client(token, ask) }
 }
 
-/// No node has this ID. A node that must hand over to it campaigns itself, because clients have no request for this.
-const ITSELF: NodeId = NodeId(0);
+/// An ID that no node has. Clients have no request that starts an election, so a leadership transfer to this ID is used
+/// to make the recipient campaign.
+const CAMPAIGN_MARKER: NodeId = NodeId(0);
 
-/// A replacement for a disk. It has the records of the last checkpoint of a node, and all that it has written since.
-/// They are still there after a crash of the node. A sync takes no time. The number counts the written bytes.
+/// An in-memory disk that survives the crash of its node and syncs instantly. It holds the records from the last
+/// checkpoint onwards, and the total number of bytes appended.
 #[derive(Clone)]
-struct Memory<R>(Arc<Mutex<(Vec<R>, u64)>>);
+struct MemoryDisk<R>(Arc<Mutex<(Vec<R>, u64)>>);
 
-impl<R> Memory<R> {
+impl<R> MemoryDisk<R> {
     fn lock(&self) -> MutexGuard<'_, (Vec<R>, u64)> {
         self.0.lock().expect("the lock is not poisoned")
     }
 }
 
-impl<R: Clone + Serialize> Disk<R> for Memory<R> {
+impl<R: Clone + Serialize> Disk<R> for MemoryDisk<R> {
     type Error = Infallible;
 
     fn append(&mut self, record: &R) -> Result<(), Infallible> {
         let (records, written) = &mut *self.lock();
         records.push(record.clone());
-        *written += size(record);
+        *written += framed_size(record);
         Ok(())
     }
 
@@ -186,7 +211,7 @@ impl<R: Clone + Serialize> Disk<R> for Memory<R> {
     }
 
     fn is_long(&self) -> bool {
-        LONG < self.lock().0.len()
+        self.lock().0.len() > MAX_LOG_RECORDS
     }
 
     fn len_bytes(&self) -> u64 {
@@ -199,5 +224,5 @@ impl<R: Clone + Serialize> Disk<R> for Memory<R> {
     }
 }
 
-/// If a log has more records than this, a checkpoint replaces it.
-const LONG: usize = 1 << 18;
+/// A log with more records than this is replaced by a checkpoint.
+const MAX_LOG_RECORDS: usize = 1 << 18;

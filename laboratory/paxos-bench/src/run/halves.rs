@@ -1,39 +1,41 @@
-//! Compares the two halves of a measurement. In a steady state, they have the same latency.
+//! Detects runs that haven't reached a steady state, by comparing the latency in the two halves of the measurement.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{MILLISECOND, Time};
 
-/// The mean latencies of the operations that were due in each half, in milliseconds.
+/// The mean latency of the operations that were due in each half of a measurement, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Halves {
     pub(crate) first: f64,
     pub(crate) second: f64,
-    /// The variance of their difference, if the operations are independent.
+    /// The variance of the difference between the two means, assuming that the operations are independent.
     pub(crate) variance: f64,
 }
 
 impl Halves {
-    /// Takes the time at which each operation was due, and its latency. `None` if a half has fewer than two.
-    pub(super) fn of(operations: impl Iterator<Item = (Time, Time)> + Clone, middle: Time) -> Option<Self> {
-        let half = |is_first: bool| {
-            let within = operations.clone().filter(|(due, _)| (*due < middle) == is_first);
-            let latencies: Vec<f64> = within.map(|(_, latency)| latency as f64 / MILLISECOND as f64).collect();
+    /// Computes the means from each operation's due time and latency. Returns `None` if either half has fewer than two
+    /// operations.
+    pub(super) fn from_samples(samples: impl Iterator<Item = (Time, Time)> + Clone, midpoint: Time) -> Option<Self> {
+        let mean_and_variance = |is_first: bool| {
+            let in_half = samples.clone().filter(|(due, _)| (*due < midpoint) == is_first);
+            let latencies: Vec<f64> = in_half.map(|(_, latency)| latency as f64 / MILLISECOND as f64).collect();
             let count = latencies.len() as f64;
             let mean = latencies.iter().sum::<f64>() / count;
-            let squares: f64 = latencies.iter().map(|latency| (latency - mean) * (latency - mean)).sum();
-            (1.0 < count).then(|| (mean, squares / (count - 1.0) / count))
+            let squared_deviations: f64 = latencies.iter().map(|latency| (latency - mean) * (latency - mean)).sum();
+            (count > 1.0).then(|| (mean, squared_deviations / (count - 1.0) / count))
         };
-        let (first, of_first) = half(true)?;
-        let (second, of_second) = half(false)?;
-        Some(Self { first, second, variance: of_first + of_second })
+
+        let (first, first_variance) = mean_and_variance(true)?;
+        let (second, second_variance) = mean_and_variance(false)?;
+        Some(Self { first, second, variance: first_variance + second_variance })
     }
 
-    /// Both means in words, if they differ by more than a twentieth, and by more than chance explains.
-    pub(crate) fn change(self) -> Option<String> {
+    /// Describes the two means if they differ by more than 5% and by more than three standard errors.
+    pub(crate) fn describe_drift(self) -> Option<String> {
         let Self { first, second, variance } = self;
-        let least = (first.min(second) / 20.0).max(3.0 * variance.sqrt());
-        (least < (first - second).abs()).then(|| {
+        let threshold = (first.min(second) / 20.0).max(3.0 * variance.sqrt());
+        ((first - second).abs() > threshold).then(|| {
             format!("latency averaged {first:.2} ms in the first half of the run and {second:.2} ms in the second")
         })
     }

@@ -1,32 +1,33 @@
-//! Latencies as a histogram.
+//! A latency histogram that can be saved with the results.
 
 use std::ops::Deref;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use hdrhistogram::{
     Histogram,
-    serialization::{Deserializer as Reader, Serializer as _, V2DeflateSerializer},
+    serialization::{Deserializer as HistogramDeserializer, Serializer as _, V2DeflateSerializer},
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, ser::Error as _};
 
 use crate::{MICROSECOND, Time};
 
-/// Times in microseconds, with three significant digits. They are stored as text, in the compressed form of
-/// HdrHistogram.
+/// A histogram of durations in microseconds, accurate to three significant digits. It is serialised as Base64 text in
+/// HdrHistogram's compressed format.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Times(Histogram<u32>);
 
-/// A histogram that grows if a value is too large for it.
-pub(crate) fn histogram() -> Histogram<u32> {
+/// Returns an empty histogram that grows to fit any value.
+pub(crate) fn empty_histogram() -> Histogram<u32> {
     Histogram::new(3).expect("three digits are possible")
 }
 
 impl FromIterator<Time> for Times {
     fn from_iter<T: IntoIterator<Item = Time>>(times: T) -> Self {
-        let mut all = histogram();
-        let mut record = |time| all.record(time / MICROSECOND).expect("a histogram that grows has room");
-        times.into_iter().for_each(&mut record);
-        Self(all)
+        let mut recorded = empty_histogram();
+        for time in times {
+            recorded.record(time / MICROSECOND).expect("a histogram that grows has room");
+        }
+        Self(recorded)
     }
 }
 
@@ -39,18 +40,18 @@ impl Deref for Times {
 }
 
 impl Serialize for Times {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut bytes = Vec::new();
-        let written = V2DeflateSerializer::new().serialize(&self.0, &mut bytes);
-        written.map_err(|error| S::Error::custom(format!("{error:?}")))?;
-        STANDARD.encode(bytes).serialize(to)
+        let result = V2DeflateSerializer::new().serialize(&self.0, &mut bytes);
+        result.map_err(|error| S::Error::custom(format!("{error:?}")))?;
+        STANDARD.encode(bytes).serialize(serializer)
     }
 }
 
 impl<'de> Deserialize<'de> for Times {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let bytes = STANDARD.decode(String::deserialize(from)?).map_err(D::Error::custom)?;
-        let read = Reader::new().deserialize(&mut bytes.as_slice());
-        read.map(Self).map_err(|error| D::Error::custom(format!("{error:?}")))
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let bytes = STANDARD.decode(String::deserialize(deserializer)?).map_err(D::Error::custom)?;
+        let result = HistogramDeserializer::new().deserialize(&mut bytes.as_slice());
+        result.map(Self).map_err(|error| D::Error::custom(format!("{error:?}")))
     }
 }

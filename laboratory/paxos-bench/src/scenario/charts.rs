@@ -146,7 +146,7 @@ fn bars(results: &Results, y: Axis, of: Statistic<'_>, theory: &dyn Fn(&Cell) ->
     let series = |(name, hue): (String, u8)| {
         let at = |(x, _): &(f64, String)| {
             let measured = results.at(&name, *x)?;
-            Some(measured.estimate(of)?.bar(theory(&measured.cell)))
+            Some(measured.estimate(of)?.to_bar(theory(&measured.cell)))
         };
         Series { bars: places.iter().map(at).collect(), name, hue }
     };

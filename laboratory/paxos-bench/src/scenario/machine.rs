@@ -48,9 +48,13 @@ pub(super) fn batches(results: &Results, machine: Option<&Machine>) -> Vec<Claim
         let runs: Vec<Run> = measured.runs.iter().map(again).collect();
         let [messages, syncs] = [Metric::Messages, Metric::Syncs].map(|metric| {
             let [simulated, real] = [&runs, &measured.runs].map(|runs| estimate(runs, &median(metric)));
-            let (ratio, name) = (simulated.over(real), metric.name());
-            let found =
-                format!("{name} per write {:.3} / {:.3} = {}", simulated.value, real.value, ratio.shown(2, runs.len()));
+            let (ratio, name) = (simulated.divided_by(real), metric.name());
+            let found = format!(
+                "{name} per write {:.3} / {:.3} = {}",
+                simulated.value,
+                real.value,
+                ratio.format(2, runs.len())
+            );
             ((1.0 / FACTOR..=FACTOR).contains(&ratio.value), found)
         });
         let says = format!(

@@ -22,9 +22,10 @@ fn theory(cell: &Cell, client: usize) -> Option<f64> {
     ways.sort_unstable();
     let needed = match cell.contender.protocol {
         Protocol::Epaxos => {
-            ways.len() - usize::from(Egalitarian::of(&cell.contender.quorums_of(&cell.setting).ok()?).outside_fast())
+            ways.len()
+                - usize::from(Egalitarian::of(&cell.contender.initial_quorums(&cell.setting).ok()?).outside_fast())
         }
-        _ => cell.contender.chosen_by.map_or(nodes.len() / 2, |few| usize::from(few) - 1),
+        _ => cell.contender.phase2_quorum.map_or(nodes.len() / 2, |few| usize::from(few) - 1),
     };
     let farthest = needed.checked_sub(1).map_or(0, |last| ways[last]);
     Some(2.0 * (network.way(client, nodes[asked]) + farthest) as f64 / MILLISECOND as f64)
@@ -56,7 +57,7 @@ pub(super) fn bars(y: Axis, results: &Results) -> Bars {
         let of_region = |client: usize| {
             measured.runs.first().filter(|run| run.places.get(client).is_some_and(|times| !times.is_empty()))?;
             let found = measured.estimate(&mean_of(|run| &run.places[client]))?;
-            Some(found.bar(theory(&measured.cell, client)))
+            Some(found.to_bar(theory(&measured.cell, client)))
         };
         Series {
             name: measured.cell.series.clone(),

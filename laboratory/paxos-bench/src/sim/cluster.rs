@@ -1,4 +1,4 @@
-//! The cluster of a setting, as the engine needs it.
+//! Describes a benchmark's [`Setting`] to the simulation engine, by implementing its [`System`] trait.
 
 use std::{any::Any, ops::RangeInclusive, time::Duration};
 
@@ -12,31 +12,31 @@ use paxos_sim::{
     timed::{Conditions, Costs, Hardware, Jitter, Limits, System},
 };
 
-use super::gauges::Gauges;
+use super::monitor::Monitor;
 use crate::{
     Setting,
-    own::Length,
-    steps::OURS,
-    store::{size, timeouts},
+    node_common::{framed_size, node_timeouts},
+    own::TimerLengthFn,
+    steps::RUNNER_TOKEN,
 };
 
-/// The cluster of a setting. `make` creates its nodes.
+/// The cluster that the engine simulates. `make` creates the process for each node.
 pub(super) struct Cluster<'a, M> {
     pub(super) setting: &'a Setting,
     pub(super) quorums: Quorums,
     pub(super) make: M,
-    /// The lengths of timers that a protocol from outside has chosen itself.
-    pub(super) own_length: Option<Length>,
+    /// Overrides the timer durations, for an [`OwnLog`](crate::OwnLog) that chooses its own.
+    pub(super) timer_length: Option<TimerLengthFn>,
 }
 
 impl<M> Cluster<'_, M> {
-    /// The delays and costs of the setting, without random faults.
+    /// Returns the setting's delays and costs, without any random faults.
     pub(super) fn conditions(&self) -> Conditions {
         let Setting { nodes, network, costs, .. } = self.setting;
-        let row = |from: &usize| nodes.iter().map(|to| network.way(*from, *to)).collect();
+        let delays_from = |from: &usize| nodes.iter().map(|to| network.way(*from, *to)).collect();
         Conditions {
-            latency: nodes.iter().map(row).collect(),
-            jitter: if 0 < network.jitter { Jitter::Exponential(network.jitter) } else { Jitter::None },
+            latency: nodes.iter().map(delays_from).collect(),
+            jitter: if network.jitter > 0 { Jitter::Exponential(network.jitter) } else { Jitter::None },
             costs: Costs { step: costs.step, byte: 0, sync: costs.sync },
             ..Conditions::calm(nodes.len())
         }
@@ -45,11 +45,12 @@ impl<M> Cluster<'_, M> {
 
 impl<P: StoreNode, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
     type Process = P;
-    type Load = Gauges;
+    type Load = Monitor;
 
     fn setting(&self) -> paxos_sim::Setting {
-        let all = NodeSet::first(self.setting.nodes.len() as u8);
-        let with_spare_nodes = Quorums::majority(all).ok().filter(|_| all != self.quorums.members());
+        // Nodes that join later must be simulated too, so in that case use majority quorums over all nodes.
+        let all_nodes = NodeSet::first(self.setting.nodes.len() as u8);
+        let with_spare_nodes = Quorums::majority(all_nodes).ok().filter(|_| all_nodes != self.quorums.members());
         paxos_sim::Setting::new(with_spare_nodes.unwrap_or(self.quorums))
     }
 
@@ -58,8 +59,8 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
     }
 
     fn clock(&self, timer: P::Timer) -> RangeInclusive<Duration> {
-        let own = self.own_length.and_then(|length| length(*(&timer as &dyn Any).downcast_ref()?));
-        own.unwrap_or_else(|| timer.length(&timeouts(&self.setting.timing)))
+        let overridden = self.timer_length.and_then(|length| length(*(&timer as &dyn Any).downcast_ref()?));
+        overridden.unwrap_or_else(|| timer.length(&node_timeouts(&self.setting.timing)))
     }
 
     fn measures_delays(&self) -> bool {
@@ -78,27 +79,27 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
         true
     }
 
-    fn load(&self, _: u64) -> Gauges {
-        Gauges::new(self.quorums, P::HAS_OWNERS, self.setting.nodes.len())
+    fn load(&self, _: u64) -> Monitor {
+        Monitor::new(self.quorums, P::HAS_OWNERS, self.setting.nodes.len())
     }
 
-    /// They are checked at the end of the run.
+    /// The runner checks the invariants itself, at the end of the run.
     fn invariants(&self) -> Vec<Invariant> {
         Vec::new()
     }
 
-    /// The steps of the run decide when it ends.
+    /// Sets no limits, because the benchmark's steps decide when the run ends.
     fn limits(&self) -> Limits {
         Limits { faults: Duration::MAX, healing: Duration::MAX, choices: usize::MAX }
     }
 
     fn size(&self, message: &P::Message) -> usize {
-        size(message) as usize
+        framed_size(message) as usize
     }
 
     fn answer(&self, output: &Output) -> Option<usize> {
         let Output::Answer { token, reply } = output else { return None };
-        (*token != OURS).then(|| size(reply) as usize)
+        (*token != RUNNER_TOKEN).then(|| framed_size(reply) as usize)
     }
 
     fn hardware(&self) -> Hardware {

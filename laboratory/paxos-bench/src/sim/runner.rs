@@ -1,4 +1,5 @@
-//! Runs the steps of `steps` in the simulator: the clients, and their connections to the nodes.
+//! Implements [`Runner`] for the simulator. The engine simulates the nodes, and this file adds the clients, their
+//! connections and the faults.
 
 use std::{collections::VecDeque, mem::take, sync::atomic::AtomicBool};
 
@@ -18,15 +19,16 @@ use crate::{
     clients::{Alarm, Clients},
     contender::Kind,
     flaw::Harm,
-    steps::{Due as Planned, OURS, Runner, check_stop, compare_digests, position, run_steps},
-    store::size,
+    node_common::framed_size,
+    steps::{RUNNER_TOKEN, Runner, StepEvent, check_interrupted, compare_digests, node_index, run_steps},
 };
 
-/// Runs a cluster in the simulator. `make` creates the process of each node, and `seed` determines all random numbers.
+/// Runs the benchmark once in the simulator. `make` creates each node's process, and `seed` determines all random
+/// numbers.
 ///
 /// # Errors
 ///
-/// When `stop` is set before the run ends.
+/// If `stop` is set before the run ends.
 pub(crate) fn simulate<P: StoreNode>(
     contender: &Contender,
     setting: &Setting,
@@ -35,48 +37,48 @@ pub(crate) fn simulate<P: StoreNode>(
     stop: &AtomicBool,
     make: impl Fn(NodeId) -> P,
 ) -> Result<Outcome, String> {
-    let own_length = if let Kind::Own { length, .. } = contender.kind { Some(length) } else { None };
-    let (cluster, mut unwatched) = (Cluster { setting, quorums, make, own_length }, ());
-    let engine = Engine::new(&cluster, cluster.conditions(), !seed, &mut unwatched);
-    let (nodes, clients) =
-        (NodeSet::first(setting.nodes.len() as u8), Clients::new(setting, contender.protocol.has_leader(), seed));
-    let (agenda, changes, silent) = (Agenda::new(), VecDeque::new(), NodeSet::EMPTY);
+    let timer_length = if let Kind::Own { timer_length, .. } = contender.kind { Some(timer_length) } else { None };
+    let cluster = Cluster { setting, quorums, make, timer_length };
+    let mut no_watcher = ();
+    let engine = Engine::new(&cluster, cluster.conditions(), !seed, &mut no_watcher);
+
     let mut simulation = Simulation {
         contender,
         setting,
         stop,
-        nodes,
+        nodes: NodeSet::first(setting.nodes.len() as u8),
         engine,
-        clients,
-        agenda,
-        changes,
-        silent,
-        unread: Vec::new(),
-        client_processor: (0, 0),
+        clients: Clients::new(setting, contender.protocol.has_leader(), seed),
+        agenda: Agenda::new(),
+        membership_changes: VecDeque::new(),
+        powered_off: NodeSet::EMPTY,
+        unprocessed_responses: Vec::new(),
+        client_cpu: (0, 0),
     };
+
     if let Kind::Own { .. } = contender.kind {
-        simulation.crash_all(); // see `Host`
+        simulation.crash_all(); // see `OwnLogStore::was_started`
     }
     run_steps(&mut simulation, setting, Storage::Simulated)
 }
 
-/// An event outside of the nodes that is due.
-enum Due {
-    /// A request of a client arrives at a node.
-    Ask(NodeId, u64, Ask),
-    /// An answer arrives at the clients.
-    Answer(NodeId, u64, Reply),
-    /// The clients begin to process the answers that have arrived.
-    Read,
-    /// A client has processed an answer.
-    Heard(NodeId, u64, Reply),
-    /// The operator takes the next step of a change of members.
-    Operate,
-    /// An event that every run has, with simulated or real nodes.
-    Planned(Planned),
+/// A scheduled event that happens outside the nodes.
+enum SimEvent {
+    /// A client's request arrives at a node.
+    RequestArrives(NodeId, u64, Ask),
+    /// A response arrives at the clients.
+    ResponseArrives(NodeId, u64, Reply),
+    /// The clients start to process the responses that have arrived.
+    ProcessResponses,
+    /// A client has finished processing a response.
+    ResponseProcessed(NodeId, u64, Reply),
+    /// The operator takes the next step of a membership change.
+    AdvanceMembershipChange,
+    /// An event that simulated and real runs have in common.
+    Common(StepEvent),
 }
 
-/// A run in progress.
+/// The state of a simulated run.
 struct Simulation<'a, P: StoreNode, M: Fn(NodeId) -> P> {
     contender: &'a Contender,
     setting: &'a Setting,
@@ -84,147 +86,166 @@ struct Simulation<'a, P: StoreNode, M: Fn(NodeId) -> P> {
     nodes: NodeSet,
     engine: Engine<'a, Cluster<'a, M>>,
     clients: Clients,
-    agenda: Agenda<Due>,
-    /// The changes of members that are not complete: the node that joins, and the node that leaves.
-    changes: VecDeque<(Option<NodeId>, Option<NodeId>)>,
-    /// The nodes whose machines are off.
-    silent: NodeSet,
-    /// The answers that wait for the processor of the clients.
-    unread: Vec<(NodeId, u64, Reply)>,
-    /// The time at which the processor of the clients becomes free, and the time that it has worked since the
-    /// measurement began.
-    client_processor: (Time, Time),
+    agenda: Agenda<SimEvent>,
+    /// The unfinished membership changes, each as the node that joins and the node that leaves.
+    membership_changes: VecDeque<(Option<NodeId>, Option<NodeId>)>,
+    powered_off: NodeSet,
+    /// The responses that are waiting for the clients' CPU.
+    unprocessed_responses: Vec<(NodeId, u64, Reply)>,
+    /// When the clients' CPU becomes free, and how long it has been busy since the measurement started.
+    client_cpu: (Time, Time),
 }
 
 impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
-    /// Gives the clients what the nodes have produced in the last event.
-    fn hear(&mut self) {
-        for (session, sequence) in take(&mut self.engine.load.chosen) {
-            self.clients.chosen(self.engine.now(), session, sequence);
+    /// Passes the commands chosen and the responses sent during the last event on to the clients.
+    fn collect_node_outputs(&mut self) {
+        for (session, sequence) in take(&mut self.engine.load.newly_chosen) {
+            self.clients.on_chosen(self.engine.now(), session, sequence);
         }
-        for (left, node, token, reply) in take(&mut self.engine.load.answers) {
-            let way = self.setting.network.way(self.setting.nodes[position(node)], self.clients.place(token));
-            self.agenda.enter(left + way, Due::Answer(node, token, reply));
+        for (sent_at, node, token, reply) in take(&mut self.engine.load.responses) {
+            let delay = self.setting.network.way(self.setting.nodes[node_index(node)], self.clients.region_of(token));
+            self.agenda.enter(sent_at + delay, SimEvent::ResponseArrives(node, token, reply));
         }
     }
 
-    fn carry_out(&mut self, due: Due) {
-        match due {
-            Due::Ask(node, token, ask) => {
-                let bytes = size(&ask) as usize;
-                if !self.engine.request(node, Request::client(token, ask), bytes) && !self.silent.contains(node) {
-                    // The node is down. The client notices this after a short time, and asks another node.
-                    let soon = self.now() + self.setting.timing.heartbeat / 5;
-                    self.enter(soon, Planned::Wake(Alarm::Again(token)));
+    fn handle_event(&mut self, event: SimEvent) {
+        match event {
+            SimEvent::RequestArrives(node, token, request) => {
+                let bytes = framed_size(&request) as usize;
+                if !self.engine.request(node, Request::client(token, request), bytes)
+                    && !self.powered_off.contains(node)
+                {
+                    // The node is down. The client notices after a short time and retries on another node.
+                    let retry_at = self.now() + self.setting.timing.heartbeat / 5;
+                    self.schedule(retry_at, StepEvent::Wake(Alarm::Retry(token)));
                 }
             }
-            Due::Answer(node, token, reply) => {
-                if self.unread.is_empty() {
-                    self.agenda.enter(self.now().max(self.client_processor.0), Due::Read);
+            SimEvent::ResponseArrives(node, token, reply) => {
+                if self.unprocessed_responses.is_empty() {
+                    self.agenda.enter(self.now().max(self.client_cpu.0), SimEvent::ProcessResponses);
                 }
-                self.unread.push((node, token, reply));
+                self.unprocessed_responses.push((node, token, reply));
             }
-            Due::Read => self.read(),
-            Due::Heard(node, token, reply) => self.act(|clients| clients.hear(node, token, reply)),
-            Due::Operate => self.operate(),
-            Due::Planned(Planned::Wake(alarm)) => self.act(|clients| clients.wake(alarm)),
-            Due::Planned(Planned::Fault(fault)) => self.fail(fault),
-            Due::Planned(Planned::Measure) => {
-                self.client_processor.1 = 0;
+            SimEvent::ProcessResponses => self.process_responses(),
+            SimEvent::ResponseProcessed(node, token, reply) => {
+                self.with_clients(|clients| clients.on_response(node, token, reply))
+            }
+            SimEvent::AdvanceMembershipChange => self.advance_membership_change(),
+            SimEvent::Common(StepEvent::Wake(alarm)) => self.with_clients(|clients| clients.on_alarm(alarm)),
+            SimEvent::Common(StepEvent::Fault(fault)) => self.apply_fault(fault),
+            SimEvent::Common(StepEvent::StartMeasurement) => {
+                self.client_cpu.1 = 0;
                 self.engine.load.reset(self.engine.now());
                 self.engine.take_work();
             }
         }
-        self.hear();
+        self.collect_node_outputs();
     }
 
-    /// The clients share a thread and its connections, so they also work in batches.
-    fn read(&mut self) {
-        let (begins, ends) = self.engine.compute(self.now(), self.unread.len() as Time * self.setting.costs.client);
-        self.client_processor = (ends, self.client_processor.1 + ends - begins);
-        for (node, token, reply) in take(&mut self.unread) {
-            self.agenda.enter(ends, Due::Heard(node, token, reply));
+    /// Processes all waiting responses as one batch, because the clients share a thread and its connections.
+    fn process_responses(&mut self) {
+        let cost = self.unprocessed_responses.len() as Time * self.setting.costs.client;
+        let (started_at, finished_at) = self.engine.compute(self.now(), cost);
+        self.client_cpu = (finished_at, self.client_cpu.1 + finished_at - started_at);
+
+        for (node, token, reply) in take(&mut self.unprocessed_responses) {
+            self.agenda.enter(finished_at, SimEvent::ResponseProcessed(node, token, reply));
         }
     }
 
     fn crash(&mut self, node: NodeId) {
-        if self.engine.crash(position(node)) {
-            self.engine.close(position(node));
-            self.act(|clients| clients.lost(node));
+        if self.engine.crash(node_index(node)) {
+            self.engine.close(node_index(node));
+            self.with_clients(|clients| clients.on_disconnect(node));
         }
     }
 
-    fn fail(&mut self, fault: Fault) {
-        let place = |node: u8| position(NodeId(node));
+    fn apply_fault(&mut self, fault: Fault) {
+        let index_of = |node: u8| node_index(NodeId(node));
         let leader = self.engine.load.leaders.iter().next().unwrap_or(NodeId(1));
+
         match fault {
             Fault::Crash(node) => self.crash(NodeId(node)),
             Fault::CrashLeader => self.crash(leader),
             Fault::PowerOff(node) => {
-                self.engine.crash(place(node));
-                self.silent.insert(NodeId(node));
+                self.engine.crash(index_of(node));
+                self.powered_off.insert(NodeId(node));
             }
-            Fault::PowerOffLeader => self.fail(Fault::PowerOff(leader.0)),
-            Fault::Restart => _ = self.start(),
+            Fault::PowerOffLeader => self.apply_fault(Fault::PowerOff(leader.0)),
+            Fault::Restart => _ = self.start_nodes(),
             Fault::RestartOne(node) => {
-                self.silent = self.silent.without(NodeId(node));
-                self.engine.restart(place(node));
+                self.powered_off = self.powered_off.without(NodeId(node));
+                self.engine.restart(index_of(node));
             }
             Fault::Cut(one, other) => {
-                self.engine.cut(place(one), place(other), Time::MAX);
-                self.engine.cut(place(other), place(one), Time::MAX);
+                self.engine.cut(index_of(one), index_of(other), Time::MAX);
+                self.engine.cut(index_of(other), index_of(one), Time::MAX);
             }
             Fault::Heal => self.heal(&self.setting.links),
             Fault::Link(flaw) => self.impair(flaw),
-            Fault::Slow(node, times) => self.engine.slow_down(place(node), times),
-            Fault::SlowDisk(node, times) => self.engine.slow_disk(place(node), times),
-            Fault::SlowLink(node, rate) => self.engine.set_rate(place(node), Some(rate)),
-            Fault::Replace(node) if !self.engine.world().is_up(NodeId(node)) => self.engine.refuse(place(node)),
+            Fault::Slow(node, factor) => self.engine.slow_down(index_of(node), factor),
+            Fault::SlowDisk(node, factor) => self.engine.slow_disk(index_of(node), factor),
+            Fault::SlowLink(node, rate) => self.engine.set_rate(index_of(node), Some(rate)),
+            Fault::Replace(node) if !self.engine.world().is_up(NodeId(node)) => self.engine.refuse(index_of(node)),
             Fault::Replace(_) => {}
             Fault::Add(_) | Fault::Remove(_) | Fault::Swap(..) => {
-                self.changes.extend(fault.change());
-                self.agenda.enter(self.now(), Due::Operate);
+                self.membership_changes.extend(fault.change());
+                self.agenda.enter(self.now(), SimEvent::AdvanceMembershipChange);
             }
         }
     }
 
+    /// Applies a loss or an extra delay to the links that `flaw` covers.
     fn impair(&mut self, flaw: Flaw) {
-        let (nodes, Setting { nodes: places, network, .. }) = (self.nodes, self.setting);
+        let nodes = self.nodes;
+        let Setting { nodes: regions, network, .. } = self.setting;
         let links = nodes.iter().flat_map(|from| nodes.without(from).iter().map(move |to| (from, to)));
         for (from, to) in links.filter(|(from, to)| flaw.covers(from.0, to.0)) {
-            let (from, to) = (position(from), position(to));
+            let (from, to) = (node_index(from), node_index(to));
             match flaw.harm {
                 Harm::Loss(_) => self.engine.set_loss(from, to, flaw.loss()),
-                Harm::Delay(time) => self.engine.set_latency(from, to, network.way(places[from], places[to]) + time),
+                Harm::Delay(time) => self.engine.set_latency(from, to, network.way(regions[from], regions[to]) + time),
             }
         }
     }
 
-    /// Ends all outages, losses and delays of links, except those that are `lasting`.
-    fn heal(&mut self, lasting: &[Flaw]) {
-        let sound = [Harm::Loss(0.0), Harm::Delay(0)].map(|harm| Flaw { link: None, harm });
-        sound.iter().chain(lasting).for_each(|flaw| self.impair(*flaw));
+    /// Restores all cut links and removes all losses and delays, except those in `permanent`.
+    fn heal(&mut self, permanent: &[Flaw]) {
+        let resets = [Harm::Loss(0.0), Harm::Delay(0)].map(|harm| Flaw { link: None, harm });
+        for flaw in resets.iter().chain(permanent) {
+            self.impair(*flaw);
+        }
         self.engine.heal();
     }
 
-    /// Asks the leader for the next step of the first change, again and again, as `paxos members` does.
-    fn operate(&mut self) {
-        let Some((joins, leaves)) = self.changes.front().copied() else { return };
-        self.agenda.enter(self.now() + (self.setting.timing.heartbeat / 2).max(MILLISECOND), Due::Operate);
+    /// Sends the leader the next step of the oldest unfinished membership change, and schedules another attempt, as
+    /// `paxos members` does.
+    fn advance_membership_change(&mut self) {
+        let Some((joins, leaves)) = self.membership_changes.front().copied() else { return };
+        self.agenda.enter(
+            self.now() + (self.setting.timing.heartbeat / 2).max(MILLISECOND),
+            SimEvent::AdvanceMembershipChange,
+        );
+
         let Some(leader) = self.engine.load.leaders.iter().next() else { return };
-        let Some(now) = self.engine.world().process(leader).configuration() else { return };
-        let voters = now.members.voters().union(joins.into_iter().collect()).difference(leaves.into_iter().collect());
-        let (joins, rule) = (joins.map(|node| (node, node.to_string())), self.contender.rule(voters.len() as u8));
-        match (Goal { joins, only_learns: false, leaves, rule: Some(rule) }).next(now) {
-            Ok(Some(next)) => _ = self.engine.request(leader, Request::client(OURS, Ask::Change(Box::new(next))), 0),
-            Ok(None) => _ = self.changes.pop_front(),
-            Err(_) => {} // if this does not end, `compare` reports it
+        let Some(current) = self.engine.world().process(leader).configuration() else { return };
+        let voters =
+            current.members.voters().union(joins.into_iter().collect()).difference(leaves.into_iter().collect());
+        let joins = joins.map(|node| (node, node.to_string()));
+        let rule = self.contender.quorum_rule(voters.len() as u8);
+
+        match (Goal { joins, only_learns: false, leaves, rule: Some(rule) }).next(current) {
+            Ok(Some(next)) => {
+                _ = self.engine.request(leader, Request::client(RUNNER_TOKEN, Ask::Change(Box::new(next))), 0)
+            }
+            Ok(None) => _ = self.membership_changes.pop_front(),
+            Err(_) => {} // if the error persists, `check_consistency` reports it
         }
     }
 }
 
 impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
-    fn stop(&self) -> &AtomicBool {
+    fn stop_flag(&self) -> &AtomicBool {
         self.stop
     }
 
@@ -236,25 +257,26 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
         &mut self.clients
     }
 
-    fn enter(&mut self, at: Time, due: Planned) {
-        self.agenda.enter(at, Due::Planned(due));
+    fn schedule(&mut self, at: Time, event: StepEvent) {
+        self.agenda.enter(at, SimEvent::Common(event));
     }
 
-    fn ask(&mut self, place: Region, node: NodeId, token: u64, ask: Ask) {
-        let way = self.setting.network.way(place, self.setting.nodes[position(node)]);
-        self.agenda.enter(self.now() + way, Due::Ask(node, token, ask));
+    fn send_request(&mut self, region: Region, node: NodeId, token: u64, request: Ask) {
+        let delay = self.setting.network.way(region, self.setting.nodes[node_index(node)]);
+        self.agenda.enter(self.now() + delay, SimEvent::RequestArrives(node, token, request));
     }
 
-    fn run_until(&mut self, most: Time, done: fn(&Clients) -> bool) -> Result<bool, String> {
-        let end = self.now().saturating_add(most);
-        while !done(&self.clients) {
-            check_stop(self.stop)?;
-            // Requests that arrive at the same time come first, so that a node can process them in one batch.
-            let next = self.agenda.next_at().map_or(end, |at| at.min(end));
+    fn run_until(&mut self, timeout: Time, is_done: fn(&Clients) -> bool) -> Result<bool, String> {
+        let deadline = self.now().saturating_add(timeout);
+        while !is_done(&self.clients) {
+            check_interrupted(self.stop)?;
+
+            // Requests that arrive at the same time go first, so that a node can process them in one batch.
+            let next = self.agenda.next_at().map_or(deadline, |at| at.min(deadline));
             if self.engine.next_before(next) {
-                self.hear();
-            } else if let Some((_, due)) = self.agenda.next_before(end) {
-                self.carry_out(due);
+                self.collect_node_outputs();
+            } else if let Some((_, event)) = self.agenda.next_before(deadline) {
+                self.handle_event(event);
             } else {
                 return Ok(false);
             }
@@ -262,44 +284,51 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
         Ok(true)
     }
 
-    fn start(&mut self) -> Result<(), String> {
-        self.silent = NodeSet::EMPTY;
-        self.nodes.iter().for_each(|node| self.engine.restart(position(node)));
+    fn start_nodes(&mut self) -> Result<(), String> {
+        self.powered_off = NodeSet::EMPTY;
+        for node in self.nodes {
+            self.engine.restart(node_index(node));
+        }
         Ok(())
     }
 
-    fn lead(&mut self, node: NodeId) -> Result<(), String> {
+    fn make_leader(&mut self, node: NodeId) -> Result<(), String> {
         self.engine.request(node, Request::Campaign, 0);
         Ok(())
     }
 
-    fn replace_leader_by(&mut self, node: NodeId) -> bool {
+    fn request_leadership_transfer(&mut self, node: NodeId) -> bool {
         let leaders = self.engine.load.leaders;
         if !self.contender.protocol.has_leader() || leaders.contains(node) {
             return false;
         }
-        leaders.iter().for_each(|leader| _ = self.engine.request(leader, Request::Transfer(node), 0));
+
+        for leader in leaders {
+            self.engine.request(leader, Request::Transfer(node), 0);
+        }
         self.engine.request(node, Request::Campaign, 0);
         true
     }
 
-    fn measured(&mut self) -> Result<Did, String> {
-        let (now, work) = (self.now(), self.engine.take_work());
-        let all = |(sent, work): (&Traffic, Work)| {
+    fn finish_measurement(&mut self) -> Result<Did, String> {
+        let now = self.now();
+        let work = self.engine.take_work();
+        let merge_counters = |(sent, work): (&Traffic, Work)| {
             let Work { busy, syncs, syncing, written } = work;
             Traffic { syncs, syncing, written, busy: Some(busy), ..sent.clone() }
         };
-        let load = &mut self.engine.load;
+
+        let monitor = &mut self.engine.load;
         Ok(Did {
-            traffic: load.traffic.iter().zip(work).map(all).collect(),
-            asking: Some(self.client_processor.1),
-            fast: Some(load.votes.chosen),
-            leaderless: self.contender.protocol.has_leader().then(|| load.leaderless(now)),
-            returns: load.progress.finish(now),
+            traffic: monitor.traffic.iter().zip(work).map(merge_counters).collect(),
+            asking: Some(self.client_cpu.1),
+            fast: Some(monitor.votes.chosen_counts),
+            leaderless: self.contender.protocol.has_leader().then(|| monitor.longest_leaderless_period(now)),
+            returns: monitor.catch_up.finish(now),
         })
     }
 
-    fn mend(&mut self) {
+    fn clear_faults(&mut self) {
         self.heal(&[]);
         for node in 0..self.setting.nodes.len() {
             self.engine.set_rate(node, None);
@@ -308,33 +337,39 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
         }
     }
 
-    /// Also checks the invariants. Only the simulator can do this, because it sees the messages and disks of all nodes.
-    fn compare(&mut self, verdict: &mut Verdict) -> Result<(), String> {
+    /// Also checks the invariants. Only the simulator can do so, because it sees every node's messages and disk.
+    fn check_consistency(&mut self, verdict: &mut Verdict) -> Result<(), String> {
         self.engine.load.statuses.clear();
         for node in self.nodes {
-            self.engine.request(node, Request::client(OURS, Ask::Status), 0);
+            self.engine.request(node, Request::client(RUNNER_TOKEN, Ask::Status), 0);
         }
         self.run_until(1, |_| false)?;
         if self.engine.load.statuses.values().all(|status| status.applied == Slot(0)) {
             return Ok(()); // registers have no log, and report no facts
         }
-        // A client requests single commands, and the store proposes batches of them. So no value is valid for
-        // `Validity`. `Visibility` compares all pairs of commands, which would take too long. The client history shows
-        // their order. A guest does not show its votes, so only the order of its deliveries can be checked.
+
+        // `Validity` would reject every value, because clients request single commands and the store proposes batches.
+        // `Visibility` compares all pairs of commands, which would take too long, and the client history already shows
+        // their order. An `OwnLog` doesn't expose its votes, so only the order of its deliveries can be checked.
         let is_checked = |invariant: &Invariant| match self.contender.kind {
             Kind::Own { .. } => *invariant == Invariant::LogsArePrefixes,
-            Kind::Catalogued | Kind::Wrong(_) => ![Invariant::Validity, Invariant::Visibility].contains(invariant),
+            Kind::Catalogued | Kind::Buggy(_) => ![Invariant::Validity, Invariant::Visibility].contains(invariant),
         };
-        let checked: Vec<_> = Invariant::ALL.into_iter().filter(is_checked).collect();
-        let violated = self.engine.world().violated(&checked);
-        verdict.agreement = Some(violated.is_none() && self.changes.is_empty());
-        verdict.why.extend(self.changes.drain(..).next().map(|_| "a membership change did not complete".to_owned()));
+        let invariants: Vec<_> = Invariant::ALL.into_iter().filter(is_checked).collect();
+        let violated = self.engine.world().violated(&invariants);
+
+        verdict.agreement = Some(violated.is_none() && self.membership_changes.is_empty());
+        verdict.why.extend(
+            self.membership_changes.drain(..).next().map(|_| "a membership change did not complete".to_owned()),
+        );
         verdict.why.extend(violated.map(|invariant| format!("the run violates {invariant}")));
         compare_digests(&self.engine.load.statuses, verdict);
         Ok(())
     }
 
     fn crash_all(&mut self) {
-        self.nodes.iter().for_each(|node| self.crash(node));
+        for node in self.nodes {
+            self.crash(node);
+        }
     }
 }
