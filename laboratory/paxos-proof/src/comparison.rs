@@ -18,7 +18,7 @@ use self::runs::{Method, Sample, samples};
 use self::tree::{Tree, describes, fill};
 use crate::finite::{Atom, Finite, Model, atom};
 use crate::trusted::machine::library::{Library, library};
-use crate::trusted::machine::{Driver, Machine, Round, WORLD};
+use crate::trusted::machine::{Environment, Iteration, Machine, WORLD};
 use crate::trusted::path::{Path, explore};
 use crate::trusted::program::{Program, Statement};
 use crate::trusted::protocol::{BASIC, Protocol, SMALL};
@@ -107,11 +107,12 @@ struct Used {
 
 /// A path that does what the compiled code has done.
 fn allowing_path(program: &Program, library: &Library, sample: &Sample) -> Outcome<Option<Used>> {
-    let state = program.any(if matches!(sample.method, Method::Probe(_)) { "Probe" } else { "Replica" }, "state")?;
+    let state = program
+        .symbolic_value_of(if matches!(sample.method, Method::Probe(_)) { "Probe" } else { "Replica" }, "state")?;
     let out = Value::Handle("Effects", [].into());
     let (name, arguments) = match &sample.method {
-        Method::Step(_) => ("step", vec![program.any("Event", "input")?, out]),
-        Method::Replay(_) => ("replay", vec![program.any("Record", "input")?]),
+        Method::Step(_) => ("step", vec![program.symbolic_value_of("Event", "input")?, out]),
+        Method::Replay(_) => ("replay", vec![program.symbolic_value_of("Record", "input")?]),
         Method::Checkpoint(_) => ("checkpoint", Vec::new()),
         Method::Probe(name) => {
             let code = program.function(&format!("Probe::{name}")).expect("a probe").code.clone()?;
@@ -137,7 +138,7 @@ fn allowing_path(program: &Program, library: &Library, sample: &Sample) -> Outco
             conditions.push(describes(&result, records));
         }
         if real.can_hold(&conditions, &Model::new()) {
-            found = Some(Used { lines: machine.lines, rules: machine.rules });
+            found = Some(Used { lines: machine.lines, rules: machine.used_rules });
         }
         Ok(())
     };
@@ -189,15 +190,15 @@ impl Real<'_> {
     }
 }
 
-impl Driver for Real<'_> {
+impl Environment for Real<'_> {
     /// The real step has not panicked.
     fn require(&self, _: &Machine<'_>, _: &Line, _: Option<&Statement>, condition: Term) -> Outcome<()> {
-        if self.follows(&condition) { Ok(()) } else { Err(Stop::End) }
+        if self.should_explore(&condition) { Ok(()) } else { Err(Stop::End) }
     }
 
     /// Each round must add a real effect, except in a probe. So the loop ends. To leave out rounds can only make the
     /// test fail.
-    fn repeat(&self, machine: &mut Machine<'_>, _: &Line, round: Round<'_>) -> Outcome<()> {
+    fn run_loop(&self, machine: &mut Machine<'_>, _: &Line, round: Iteration<'_>) -> Outcome<()> {
         let is_probe = matches!(self.sample.method, Method::Probe(_));
         for _ in 0..=if is_probe { 3 } else { self.sample.effects.len() } {
             let before = machine.effects.len();
@@ -213,7 +214,7 @@ impl Driver for Real<'_> {
         Err(Stop::End)
     }
 
-    fn follows(&self, fact: &Term) -> bool {
+    fn should_explore(&self, fact: &Term) -> bool {
         !self.evaluate(fact, &Model::new()).is(false)
     }
 }

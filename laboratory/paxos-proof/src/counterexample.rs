@@ -8,19 +8,19 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use self::notation::Notation;
-use crate::trusted::cluster::{Aim, Case, Story};
-use crate::trusted::induction::{Critic, Goal, name_of};
+use crate::trusted::cluster::{Case, Obligation, Trace};
+use crate::trusted::induction::{FailureReporter, Goal, statement_name};
 use crate::trusted::machine::EffectKind;
-use crate::trusted::program::{Program, Role, Texts};
-use crate::trusted::protocol::{Action, is_of_proof};
+use crate::trusted::program::{Program, Sources, StatementKind};
+use crate::trusted::protocol::{Action, is_proof_file};
 use crate::trusted::solver::Z3;
 use crate::trusted::stop::{Line, Outcome};
 use crate::trusted::term::{Sort, Term};
-use crate::trusted::value::{Step, Value};
+use crate::trusted::value::{Projection, Value};
 
 pub(crate) struct Explainer<'a> {
     pub(crate) program: &'a Program,
-    pub(crate) texts: &'a Texts,
+    pub(crate) texts: &'a Sources,
     /// Whether `texts` differ from the files, so that no other command runs the same code.
     pub(crate) is_edited: bool,
     pub(crate) z3: Z3,
@@ -32,7 +32,7 @@ pub(crate) struct Failure {
     pub(crate) text: String,
 }
 
-impl Critic for Explainer<'_> {
+impl FailureReporter for Explainer<'_> {
     type Report = Failure;
 
     fn counterexample(&mut self, goal: &Goal<'_>) -> Outcome<Option<Failure>> {
@@ -51,7 +51,7 @@ impl Critic for Explainer<'_> {
             if let Some(case) = goal.case {
                 text += &state(&notation, &world.field("me")?, case)?;
             }
-            if goal.is_of_other {
+            if goal.is_about_other {
                 text += &state(&notation, &world.field("other")?, goal.case.expect("only a case has two nodes"))?;
             }
         }
@@ -69,7 +69,7 @@ impl Critic for Explainer<'_> {
     fn give_up(&mut self, goal: &Goal<'_>) -> Failure {
         let mut text = "z3 found no proof within its limits, and no counterexample with three nodes.\n".to_owned();
         if let Some(case) = goal.case {
-            text += &format!("The unproved case runs these lines:\n{}", self.lines(&case.story.lines));
+            text += &format!("The unproved case runs these lines:\n{}", self.lines(&case.trace.lines));
         }
         text += "help: if the code is safe, add the invariants that this case needs to `#[uses]`, or prove one step of \
                  the argument as a `#[lemma]`\n";
@@ -80,9 +80,9 @@ impl Critic for Explainer<'_> {
 impl Explainer<'_> {
     fn history(&self, notation: &Notation, world: &Value) -> Outcome<String> {
         let mut facts = String::new();
-        for function in self.program.statements.iter().filter(|statement| statement.role == Role::History) {
+        for function in self.program.statements.iter().filter(|statement| statement.kind == StatementKind::History) {
             let Value::Table(_, table) = world.field("history")?.field(&function.name)? else { continue };
-            let variables = Value::tuple(self.program.variables(&function.code)?).leaves()?;
+            let variables = Value::tuple(self.program.parameter_variables(&function.code)?).leaves()?;
             for row in notation.rows(&table)? {
                 let names = variables.iter().filter_map(notation::name_of);
                 let values: Vec<_> = names.zip(row.key.leaves()?).collect();
@@ -105,15 +105,16 @@ impl Explainer<'_> {
 
     fn story(&self, notation: &Notation, case: &Case) -> Outcome<String> {
         let me = notation.term(&Term::symbol("me.id", Sort::Node, &[]));
-        let story = &case.story;
-        let mut text = match (case.before.as_ref().and_then(|it| it.during.as_ref()), &story.event, story.action) {
+        let story = &case.trace;
+        let mut text = match (case.before.as_ref().and_then(|it| it.loop_function.as_ref()), &story.event, story.action)
+        {
             (Some(function), ..) => format!("Then {me} continues from the loop in `{function}`:\n"),
             (None, Some(record), Action::Replay) => format!("Then {me} replays {}:\n", notation.value(record)?),
             (None, Some(event), _) => format!("Then {me} {}:\n", self.step(notation, story, event)?),
             (None, None, Action::Call(_)) => format!("Then {me} runs these lines:\n"),
             (None, None, Action::Restart | Action::Forget) => format!("Then {me} crashes and restarts.\n"),
             (None, None, Action::Checkpoint) => format!("Then {me} replaces its records with a checkpoint:\n"),
-            (None, None, Action::Begin | Action::Step | Action::Replay) => {
+            (None, None, Action::Init | Action::Step | Action::Replay) => {
                 "In the initial state, all nodes are new:\n".into()
             }
         };
@@ -128,9 +129,9 @@ impl Explainer<'_> {
             };
             _ = writeln!(text, "{me} {verb} {}.", notation.value(&effect.value)?);
         }
-        if let Aim::Invariants(after) = &case.aim
+        if let Obligation::Invariants(after) = &case.obligation
             && story.effects.iter().any(|effect| effect.kind == EffectKind::Persist)
-            && notation.holds(&after.world.field("me")?.field("lost")?.term(Sort::Bool)?)
+            && notation.holds(&after.world.field("me")?.field("lost")?.to_term(Sort::Bool)?)
         {
             _ = writeln!(text, "{me} will crash before all of these records are durable.");
         }
@@ -138,8 +139,8 @@ impl Explainer<'_> {
     }
 
     /// What the node does in a step. The nodes of `claims/` use `Start` for everything that they do without an event.
-    fn step(&self, notation: &Notation, story: &Story, event: &Value) -> Outcome<String> {
-        let is_any_node = self.program.protocol.node().is_some_and(is_of_proof);
+    fn step(&self, notation: &Notation, story: &Trace, event: &Value) -> Outcome<String> {
+        let is_any_node = self.program.protocol.node_file().is_some_and(is_proof_file);
         if !is_any_node || &*notation.variant(event)?.name != "Start" {
             return notation.event(event);
         }
@@ -156,7 +157,7 @@ impl Explainer<'_> {
         let is_rule = |line: &&Line| !["step", "receive", "check_invariants"].contains(&&*line.function);
         let mut shown: Vec<(&Line, &str)> = lines
             .iter()
-            .filter(|line| !is_of_proof(line.file))
+            .filter(|line| !is_proof_file(line.file))
             .filter(is_rule)
             .map(|line| (line, self.source(line)))
             .collect();
@@ -184,7 +185,7 @@ impl Explainer<'_> {
     }
 
     fn conclusion(&self, notation: &Notation, goal: &Goal<'_>) -> String {
-        match (goal.statement, goal.case.map(|case| &case.aim)) {
+        match (goal.statement, goal.case.map(|case| &case.obligation)) {
             (Some(statement), _) if statement.sentence.is_some() => {
                 format!("{}\n", notation.sentence(statement, &goal.witnesses))
             }
@@ -195,7 +196,7 @@ impl Explainer<'_> {
                 let file = statement.code.body.line.file;
                 format!("{} is now false{values}. It is defined in {file}.\n", statement.name)
             }
-            (None, Some(Aim::Condition { line, .. })) => {
+            (None, Some(Obligation::Condition { line, .. })) => {
                 format!(
                     "The node now panics or violates a collection's precondition at {line}: {}\n",
                     self.source(line)
@@ -207,25 +208,25 @@ impl Explainer<'_> {
 }
 
 fn name(goal: &Goal<'_>) -> String {
-    name_of(goal.statement).to_owned()
+    statement_name(goal.statement).to_owned()
 }
 
 /// The fields of a node. Of its roles, only those are shown that act in the case.
 fn state(notation: &Notation, node: &Value, case: &Case) -> Outcome<String> {
     let id = notation.value(&node.field("id")?)?;
     let Value::Struct(_, fields) = node.field("memory")? else { return Ok(String::new()) };
-    let is_lost = notation.holds(&node.field("lost")?.term(Sort::Bool)?);
+    let is_lost = notation.holds(&node.field("lost")?.to_term(Sort::Bool)?);
     let warning = if is_lost { ", and its next crash will lose some of its records" } else { "" };
     let mut text = format!("{id} is in this state{warning}:\n");
     for (name, value) in fields.iter().filter(|(name, _)| !notation::HIDDEN.contains(&&**name)) {
-        let acts = case.story.lines.is_empty() || case.story.lines.iter().any(|line| line.file.contains(&**name));
+        let acts = case.trace.lines.is_empty() || case.trace.lines.iter().any(|line| line.file.contains(&**name));
         if matches!(value, Value::Struct(..)) && !acts {
             continue;
         }
         let in_memory = notation.value(value)?;
-        let on_disk = notation.value(&node.field("disk")?.part(&Step::Field(name.clone()))?)?;
+        let on_disk = notation.value(&node.field("disk")?.project(&Projection::Field(name.clone()))?)?;
         _ = writeln!(text, "    {name}: {in_memory}");
-        if (is_lost || matches!(case.story.action, Action::Restart | Action::Checkpoint)) && in_memory != on_disk {
+        if (is_lost || matches!(case.trace.action, Action::Restart | Action::Checkpoint)) && in_memory != on_disk {
             _ = writeln!(text, "    {name} after a restart: {on_disk}");
         }
     }

@@ -51,17 +51,17 @@ impl Finite {
 
     /// Writes out the quantifiers, and puts in the atoms that `known` has. If it has all, the result is a literal.
     pub(crate) fn expand(&self, term: &Term, known: &dyn Fn(&Atom, Sort) -> Option<u64>) -> Term {
-        let expanded = term.parts().iter().map(|part| self.expand(part, known));
+        let expanded = term.operands().iter().map(|part| self.expand(part, known));
         match term.operator() {
             Operator::ForAll(binders) => {
                 let tuples = self.tuples(binders.iter().map(|(_, sort)| *sort));
-                Term::all(tuples.iter().map(|values| self.expand(&term.instance(values), known)))
+                Term::all(tuples.iter().map(|values| self.expand(&term.instantiate(values), known)))
             }
             // These two stop at the first part that decides them.
             Operator::And => Term::all(expanded),
             Operator::Or => Term::any(expanded),
             _ => {
-                let term = term.with_parts(expanded.collect());
+                let term = term.with_operands(expanded.collect());
                 let value = atom(&term).and_then(|atom| self.fixed(&atom).or_else(|| known(&atom, term.sort())));
                 value.map_or(term.clone(), |number| Term::literal(term.sort(), number))
             }
@@ -83,5 +83,5 @@ impl Finite {
 
 pub(crate) fn atom(term: &Term) -> Option<Atom> {
     let Operator::Symbol(name) = term.operator() else { return None };
-    Some((name.clone(), term.parts().iter().map(Term::as_literal).collect::<Option<_>>()?))
+    Some((name.clone(), term.operands().iter().map(Term::as_literal).collect::<Option<_>>()?))
 }

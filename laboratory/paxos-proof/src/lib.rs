@@ -40,7 +40,7 @@ use std::fs;
 
 use self::counterexample::{Explainer, Failure};
 use self::trusted::induction::{self, Verdict};
-use self::trusted::program::{Program, Role, Statement, Texts};
+use self::trusted::program::{Program, Sources, Statement, StatementKind};
 use self::trusted::protocol::{BALLOTS, BASIC, LEARNER, Protocol, ROLES, SMALL};
 use self::trusted::solver::{Solver, Z3, axioms};
 use self::trusted::stop::Stop;
@@ -145,17 +145,17 @@ fn limits(program: &Program) -> String {
     for function in program.protocol.may_panic {
         _ = writeln!(text, "    whether the assertion in {function} holds");
     }
-    let never_called = program.never_called();
+    let never_called = program.uncalled_entry_points();
     if !never_called.is_empty() {
         _ = writeln!(text, "    calls to {}", never_called.join(", "));
     }
     text
 }
 
-fn read(protocol: &Protocol, edits: &[Edit]) -> Result<Texts, String> {
+fn read(protocol: &Protocol, edits: &[Edit]) -> Result<Sources, String> {
     let root = workspace::root()
         .ok_or("cannot find the workspace\nhelp: run `cargo xtask prove` in a clone of the repository")?;
-    let mut texts = Texts::new();
+    let mut texts = Sources::new();
     for file in protocol.files.iter().chain(BALLOTS.files) {
         let text =
             fs::read_to_string(root.join(file.path)).map_err(|error| format!("cannot read {}: {error}", file.path))?;
@@ -175,8 +175,10 @@ fn read(protocol: &Protocol, edits: &[Edit]) -> Result<Texts, String> {
 
 /// The statements without the removed invariants.
 fn select<'a>(program: &'a Program, task: &Task) -> Result<Vec<&'a Statement>, String> {
-    let invariants =
-        program.statements.iter().filter(|it| !it.is_claim && matches!(it.role, Role::OfMessages | Role::OfNode));
+    let invariants = program
+        .statements
+        .iter()
+        .filter(|it| !it.is_claim && matches!(it.kind, StatementKind::MessageInvariant | StatementKind::NodeInvariant));
     let names: Vec<&str> = invariants.map(|statement| &*statement.name).collect();
     if let Some(name) = task.without.iter().find(|name| !names.contains(&name.as_str())) {
         return Err(format!(
@@ -191,13 +193,13 @@ fn select<'a>(program: &'a Program, task: &Task) -> Result<Vec<&'a Statement>, S
 /// The error, and what to do about it.
 fn advice(stop: Stop) -> String {
     match stop {
-        Stop::Unknown { what, line } => format!(
+        Stop::Unsupported { description: what, line } => format!(
             "{}the prover does not support {what}\n{INCONCLUSIVE}\n\
              help: rewrite the code using only constructs that the proved files already use, or add a rule to \
              laboratory/paxos-proof/src/trusted",
             line.map(|line| format!("{line}: ")).unwrap_or_default()
         ),
-        Stop::Missing { what, line } => format!(
+        Stop::Missing { description: what, line } => format!(
             "{}the proof refers to {what}, which does not exist\n{INCONCLUSIVE}\n\
              help: if you have renamed it, rename it in laboratory/paxos-proof too\n\
              help: if you have moved a loop to another function, put that function's name in the attribute of the \

@@ -1,7 +1,7 @@
-//! The trusted part: a mistake in these files, or in `claims/`, could make an unsafe protocol "proved".
+//! The trusted part of the prover. A bug in these files, or in `claims/`, could let an unsafe protocol pass the proof.
 //!
-//! They follow one rule. The model may allow more than the real code does, but never less. Where they cannot be sure of
-//! this, they refuse the source. The modules stand in the order in which to read them.
+//! All of this code follows one rule: the model may allow more behaviours than the real code has, but never fewer.
+//! Wherever it can't be sure of that, it rejects the source. The modules are listed in reading order.
 
 pub(crate) mod protocol;
 

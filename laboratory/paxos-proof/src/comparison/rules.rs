@@ -12,7 +12,9 @@ use super::runs::{Method, Random, Sample};
 use super::{allowing_path, read};
 use crate::trusted::machine::Machine;
 use crate::trusted::machine::library::{Call, Library, Rule, library};
-use crate::trusted::protocol::{BALLOT, MESSAGES, PHASE, PROPOSALS, Protocol, REFUSAL, ROLES, SNAPSHOTS, code};
+use crate::trusted::protocol::{
+    BALLOT_FILE, MESSAGES_FILE, PHASE_FILE, PROPOSALS_FILE, Protocol, REFUSAL_FILE, ROLES, SNAPSHOTS_FILE, code,
+};
 use crate::trusted::stop::Outcome;
 use crate::trusted::term::{Sort, Term};
 use crate::trusted::value::{Collection, Row, Table, Value, map_fields};
@@ -86,12 +88,12 @@ const OF_CLAIMS: &str = "all exists implies ever note Quorum1.contains Quorum2.c
 const PROBES: Protocol = Protocol {
     files: &[
         code("laboratory/paxos-proof/src/comparison/probes.rs", &["Probe"]),
-        BALLOT,
-        PHASE,
-        MESSAGES,
-        REFUSAL,
-        PROPOSALS,
-        SNAPSHOTS,
+        BALLOT_FILE,
+        PHASE_FILE,
+        MESSAGES_FILE,
+        REFUSAL_FILE,
+        PROPOSALS_FILE,
+        SNAPSHOTS_FILE,
     ],
     ..ROLES
 };
@@ -132,9 +134,12 @@ fn other(value: &Value) -> Outcome<Value> {
         Value::Enum(name, _) if &**name == "Option" => Value::none(),
         Value::Table(kind, table) if *table == Table::EMPTY => {
             let key = Term::variable("key", if *kind == Collection::Set { Sort::Node } else { Sort::Slot });
-            Value::Table(*kind, Table::of(Row { key: key.into(), has: Term::truth(true), item: Value::unit() }))
+            Value::Table(
+                *kind,
+                Table::from_row(Row { key: key.into(), is_present: Term::boolean(true), item: Value::unit() }),
+            )
         }
-        Value::Table(kind, table) => Value::Table(*kind, table.filter(|_| Ok(Term::truth(false)))?),
+        Value::Table(kind, table) => Value::Table(*kind, table.filter(|_| Ok(Term::boolean(false)))?),
         Value::List(_) => Value::List([].into()),
         Value::Handle(name, parts) => Value::Handle(name, parts.iter().map(other).collect::<Outcome<_>>()?),
         same => same.clone(),

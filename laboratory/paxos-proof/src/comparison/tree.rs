@@ -5,7 +5,7 @@ use std::vec::IntoIter;
 
 use crate::finite::{Model, atom};
 use crate::trusted::term::{Operator, Sort, Term};
-use crate::trusted::value::{Collection, Fields, Table, Value, find};
+use crate::trusted::value::{Collection, Fields, Table, Value, find_variant};
 
 /// `name`, `name(parts)`, `name { parts }`, `[parts]` or `{parts}`.
 #[derive(Clone, Default)]
@@ -111,25 +111,24 @@ pub(super) fn describes(value: &Value, tree: &Tree) -> Term {
     match value {
         Value::Term(term) => term.equals(&Term::literal(term.sort(), tree.number())),
         Value::Struct(_, parts) => fields(parts),
-        Value::Enum(_, variants) => {
-            find(variants, &tree.name).map_or_else(|| Term::truth(false), |it| it.when.and(&fields(&it.fields)))
-        }
+        Value::Enum(_, variants) => find_variant(variants, &tree.name)
+            .map_or_else(|| Term::boolean(false), |it| it.condition.and(&fields(&it.fields))),
         Value::Table(kind, table) => describes_table(*kind, table, tree),
-        Value::List(items) if items.len() != tree.parts.len() => Term::truth(false),
+        Value::List(items) if items.len() != tree.parts.len() => Term::boolean(false),
         Value::List(items) => Term::all(items.iter().zip(&tree.parts).map(|(item, part)| describes(item, part))),
         other => panic!("{} is not a data type", other.type_name()),
     }
 }
 
 fn describes_table(kind: Collection, table: &Table, tree: &Tree) -> Term {
-    let Some(any) = table.any_row().unwrap() else { return Term::truth(tree.parts.is_empty()) };
+    let Some(any) = table.generic_row().unwrap() else { return Term::boolean(tree.parts.is_empty()) };
     let mut conditions = Vec::new();
-    let mut is_other = any.has.clone();
+    let mut is_other = any.is_present.clone();
     for part in &tree.parts {
         let mut numbers = part.key.as_deref().unwrap_or(part).leaves().into_iter();
         let key = any.key.map_terms(&mut |leaf| Term::literal(leaf.sort(), numbers.next().unwrap())).unwrap();
-        let row = table.at(&key).unwrap().unwrap();
-        conditions.push(row.has);
+        let row = table.row_at(&key).unwrap().unwrap();
+        conditions.push(row.is_present);
         conditions.extend((kind != Collection::Set).then(|| describes(&row.item, part)));
         is_other = is_other.and(&any.key.equals(&key).unwrap().not());
     }
@@ -138,7 +137,7 @@ fn describes_table(kind: Collection, table: &Table, tree: &Tree) -> Term {
 
 /// Gives the atoms of a description the values that make it true. All other keys are missing by default.
 pub(super) fn fill(model: &mut Model, description: &Term, truth: bool) {
-    match (description.operator(), description.parts()) {
+    match (description.operator(), description.operands()) {
         (Operator::And, parts) => parts.iter().for_each(|part| fill(model, part, truth)),
         (Operator::Not, [inner]) => fill(model, inner, !truth),
         (Operator::Equal, [symbol, number]) => _ = model.insert(atom(symbol).unwrap(), number.as_literal().unwrap()),

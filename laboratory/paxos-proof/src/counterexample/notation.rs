@@ -5,9 +5,9 @@ use std::rc::Rc;
 
 use crate::finite::{Finite, Model};
 use crate::trusted::machine::RoleCall;
-use crate::trusted::machine::library::is_in;
+use crate::trusted::machine::library::is_in_quorum;
 use crate::trusted::program::Statement;
-use crate::trusted::stop::{Outcome, unknown};
+use crate::trusted::stop::{Outcome, unsupported};
 use crate::trusted::term::{Operator, Sort, Term};
 use crate::trusted::value::{Collection, Fields, Row, Table, Value, Variant};
 
@@ -34,7 +34,7 @@ impl Notation {
             Sort::Slot => format!("s{number}"),
             Sort::Value => ["no-op", "a", "b"].get(number as usize).copied().unwrap_or("c").into(),
             Sort::Quorum1 | Sort::Quorum2 => {
-                let is_member = |node: &u64| self.holds(&is_in(&Term::literal(Sort::Node, *node), term));
+                let is_member = |node: &u64| self.holds(&is_in_quorum(&Term::literal(Sort::Node, *node), term));
                 let nodes: Vec<String> = (1..=3).filter(is_member).map(|node| format!("n{node}")).collect();
                 format!("{{{}}}", nodes.join(","))
             }
@@ -49,7 +49,7 @@ impl Notation {
 
     /// The text in `#[shown]`, with these values for its names.
     pub(super) fn sentence(&self, statement: &Statement, values: &[(Rc<str>, Term)]) -> String {
-        let slot = ("SLOT".into(), Term::the_slot());
+        let slot = ("SLOT".into(), Term::arbitrary_slot());
         let plain = || values.iter().fold(statement.name.to_string(), |text, (name, _)| format!("{text} {{{name}}}"));
         let text = statement.sentence.clone().unwrap_or_else(plain);
         values.iter().chain([&slot]).fold(text, |text, (name, it)| text.replace(&format!("{{{name}}}"), &self.term(it)))
@@ -107,12 +107,12 @@ impl Notation {
 
     /// The rows that the table has.
     pub(super) fn rows(&self, table: &Table) -> Outcome<Vec<Row>> {
-        let Some(any) = table.any_row()? else { return Ok(Vec::new()) };
+        let Some(any) = table.generic_row()? else { return Ok(Vec::new()) };
         let variables = any.key.leaves()?;
         let mut rows = Vec::new();
         for values in self.finite.tuples(variables.iter().map(Term::sort)) {
             let key = any.key.map_terms(&mut |leaf| leaf.substitute(&variables, &values))?;
-            rows.extend(table.at(&key)?.filter(|row| self.holds(&row.has)));
+            rows.extend(table.row_at(&key)?.filter(|row| self.holds(&row.is_present)));
         }
         Ok(rows)
     }
@@ -125,10 +125,10 @@ impl Notation {
 
     pub(super) fn variant<'a>(&self, value: &'a Value) -> Outcome<&'a Variant> {
         match value {
-            Value::Enum(_, variants) if let Some(variant) = variants.iter().find(|it| self.holds(&it.when)) => {
+            Value::Enum(_, variants) if let Some(variant) = variants.iter().find(|it| self.holds(&it.condition)) => {
                 Ok(variant)
             }
-            _ => unknown(format!("displaying this variant of `{}`", value.type_name())),
+            _ => unsupported(format!("displaying this variant of `{}`", value.type_name())),
         }
     }
 

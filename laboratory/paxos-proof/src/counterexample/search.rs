@@ -9,7 +9,7 @@ use super::notation::Notation;
 use crate::finite::{Finite, atom};
 use crate::trusted::induction::Goal;
 use crate::trusted::program::Program;
-use crate::trusted::solver::{Z3, axioms, script, symbols};
+use crate::trusted::solver::{Z3, axioms, smt_script, symbols};
 use crate::trusted::stop::{Outcome, Stop};
 use crate::trusted::term::{Operator, Sort, Term};
 
@@ -19,23 +19,23 @@ pub(super) fn smallest(
     goal: &Goal<'_>,
     has_majorities: bool,
 ) -> Outcome<Option<Notation>> {
-    let has_no_op = program.protocol.sort("Entry").is_some();
+    let has_no_op = program.protocol.sort_of("Entry").is_some();
     let values = if has_no_op { vec![1, 2, 0] } else { vec![1, 2] };
     let finite = Finite { ballots: vec![1, 2, 3, 4], slots: vec![0, 1, 2], values, has_majorities };
     let expand = |term: &Term| finite.expand(term, &|_, _| None);
-    let mut formulas: Vec<Term> = axioms().iter().chain(&goal.question(false)).map(expand).collect();
+    let mut formulas: Vec<Term> = axioms().iter().chain(&goal.query(false)).map(expand).collect();
 
     // The quantifiers say nothing about the slot after the last one.
-    let is_next = |term: &&Term| *term.operator() == Operator::Plus && term.parts()[1].as_literal() == Some(1);
-    let next_slots = formulas.iter().flat_map(Term::all_parts).filter(is_next).filter(|term| term.sort() == Sort::Slot);
+    let is_next = |term: &&Term| *term.operator() == Operator::Plus && term.operands()[1].as_literal() == Some(1);
+    let next_slots = formulas.iter().flat_map(Term::subterms).filter(is_next).filter(|term| term.sort() == Sort::Slot);
     let limits: BTreeMap<String, Term> =
-        next_slots.map(|slot| (slot.to_string(), slot.less(&Term::literal(Sort::Slot, 3)))).collect();
+        next_slots.map(|slot| (slot.to_string(), slot.less_than(&Term::literal(Sort::Slot, 3)))).collect();
     formulas.extend(limits.into_values());
 
     let mut atoms = Vec::new();
     for symbol in symbols(&formulas).values() {
-        for arguments in finite.tuples(symbol.parts().iter().map(Term::sort)) {
-            let term = symbol.with_parts(arguments);
+        for arguments in finite.tuples(symbol.operands().iter().map(Term::sort)) {
+            let term = symbol.with_operands(arguments);
             match atom(&term).and_then(|atom| finite.fixed(&atom)) {
                 Some(number) => formulas.push(is(&term, number)),
                 None => atoms.push(term),
@@ -52,13 +52,13 @@ pub(super) fn smallest(
     let mut atoms: Vec<Term> = history.into_iter().rev().chain(rest).collect();
     atoms.sort_by_key(rank);
 
-    z3.ask(&format!("(reset)(set-option :rlimit 0){SORTS}{}", script(&formulas)))?;
-    let Some(mut values) = solve(z3, &Term::truth(true), &atoms)? else { return Ok(None) };
+    z3.execute(&format!("(reset)(set-option :rlimit 0){SORTS}{}", smt_script(&formulas)))?;
+    let Some(mut values) = solve(z3, &Term::boolean(true), &atoms)? else { return Ok(None) };
     let mut decided = Vec::new();
     for (index, term) in atoms.iter().enumerate() {
         let present = values[index];
         for wish in finite.domain(term.sort()).iter().take_while(|wish| **wish != present) {
-            z3.ask(&decided.drain(..).map(|it| format!("(assert {it})")).collect::<String>())?;
+            z3.execute(&decided.drain(..).map(|it| format!("(assert {it})")).collect::<String>())?;
             if let Some(better) = solve(z3, &is(term, *wish), &atoms)? {
                 values = better;
                 break;
@@ -85,9 +85,9 @@ fn is(term: &Term, number: u64) -> Term {
 /// The values of the atoms in some counterexample in which the wish holds.
 fn solve(z3: &mut Z3, wish: &Term, atoms: &[Term]) -> Outcome<Option<Vec<u64>>> {
     let answer =
-        z3.ask(&format!("(push)(assert {wish})(set-option :rlimit {STEPS})(check-sat)(set-option :rlimit 0)"))?;
+        z3.execute(&format!("(push)(assert {wish})(set-option :rlimit {STEPS})(check-sat)(set-option :rlimit 0)"))?;
     let questions = atoms.iter().filter(|_| answer == "sat").map(|term| format!("(eval {term} :completion true)"));
-    let values = z3.ask(&format!("{}(pop)", questions.collect::<String>()))?;
+    let values = z3.execute(&format!("{}(pop)", questions.collect::<String>()))?;
     let number = |word: &str| match word {
         "false" => Ok(0),
         "true" => Ok(1),

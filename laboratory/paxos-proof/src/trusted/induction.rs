@@ -1,125 +1,145 @@
-//! The proof: the invariants hold at the beginning, each case keeps them, and the claims follow from them.
+//! The inductive proof: the invariants hold initially, every case preserves them, and they imply the claims.
 //!
-//! Each part of an invariant in each case is a [`Goal`]. z3 must show that its denial contradicts the assumptions.
-//! Leaving out an assumption can only make this harder, so the hints in `#[uses]` need no trust.
+//! Each conjunct of an invariant in each case becomes a [`Goal`], and z3 must show that the goal's negation contradicts
+//! the assumptions. Leaving out an assumption can only make that harder, so the hints in `#[uses]` don't have to be
+//! trusted.
 
 use std::rc::Rc;
 
-use super::cluster::{Aim, Case, Cluster, Moment};
+use super::cluster::{Case, Cluster, CutPoint, Obligation};
 use super::machine::library::library;
-use super::program::{Program, Role, Statement};
+use super::program::{Program, Statement, StatementKind};
 use super::solver::{Attempt, Solver};
-use super::stop::{Outcome, unknown};
+use super::stop::{Outcome, unsupported};
 use super::term::{Operator, Term};
 use super::value::Value;
 
-/// How a proof has ended.
+/// The result of a proof.
 pub(crate) enum Verdict<T> {
-    /// The name of each statement, with the number of its goals.
+    /// Contains the name of each statement and the number of goals proved for it.
     Proved(Vec<(String, usize)>),
     NotProved(T),
 }
 
-/// Describes a goal that z3 has not proved. It cannot make a goal count as proved.
-pub(crate) trait Critic {
+/// Explains a goal that z3 failed to prove. An implementation has no way to make a goal count as proved.
+pub(crate) trait FailureReporter {
     type Report;
 
-    /// A report ends the proof, so that no long attempt is wasted on a false goal.
+    /// Searches for a counterexample. Finding one ends the proof, so that no long attempts are wasted on a false goal.
     fn counterexample(&mut self, goal: &Goal<'_>) -> Outcome<Option<Self::Report>>;
 
+    /// Reports a goal that has neither a proof nor a counterexample.
     fn give_up(&mut self, goal: &Goal<'_>) -> Self::Report;
 }
 
+/// A single formula for z3 to prove.
 pub(crate) struct Goal<'a> {
-    /// `None` for an assertion of the source.
+    /// The statement that the goal belongs to, or `None` for an assertion in the source.
     pub(crate) statement: Option<&'a Statement>,
-    pub(crate) is_of_other: bool,
-    /// `None` for a claim.
+    /// Whether the goal is about the node `other` instead of `me`.
+    pub(crate) is_about_other: bool,
+    /// The case that the goal belongs to, or `None` for a claim that follows from the invariants.
     pub(crate) case: Option<&'a Case>,
     /// The world in which the assumptions hold.
     pub(crate) world: Option<Value>,
-    assumed: Rc<[Formula<'a>]>,
-    /// The facts of the case, and that the goal is false.
-    denial: Vec<Term>,
-    /// The variables of a "for all", each with a symbol for a value at which it is false.
+    assumptions: Rc<[Formula<'a>]>,
+    /// The facts of the case and the negation of the goal.
+    negation: Vec<Term>,
+    /// For a universally quantified goal, each variable's name and a symbol for the value at which the goal is false.
     pub(crate) witnesses: Vec<(Rc<str>, Term)>,
 }
 
-/// What a statement says about one world.
+/// A statement, evaluated in one world.
 #[derive(Clone)]
 struct Formula<'a> {
     statement: &'a Statement,
-    is_of_other: bool,
+    is_about_other: bool,
     term: Term,
 }
 
-/// Proves the claims with these invariants. `first` only decides which failure is found first.
-pub(crate) fn prove<C: Critic>(
+/// Proves the claims in `statements`, using the invariants in the same list. The statement named by `try_first` is
+/// tried first, which only affects which failure is reported.
+pub(crate) fn prove<R: FailureReporter>(
     program: &Program,
     statements: &[&Statement],
-    first: Option<&str>,
+    try_first: Option<&str>,
     solver: &mut Solver,
-    critic: &mut C,
-) -> Outcome<Verdict<C::Report>> {
-    let claims = |list: &mut dyn Iterator<Item = &Statement>| list.filter(|it| it.is_claim).count();
-    if claims(&mut statements.iter().copied()) != claims(&mut program.statements.iter()).max(1) {
-        return unknown("a proof that has no claims or leaves one out");
+    reporter: &mut R,
+) -> Outcome<Verdict<R::Report>> {
+    let count_claims =
+        |candidates: &mut dyn Iterator<Item = &Statement>| candidates.filter(|statement| statement.is_claim).count();
+    if count_claims(&mut statements.iter().copied()) != count_claims(&mut program.statements.iter()).max(1) {
+        return unsupported("a proof that has no claims or leaves one out");
     }
+
     let library = library();
     let cluster = Cluster::new(program, &library);
     let cases = cluster.cases()?;
-    let mut induction = Induction { cluster: &cluster, statements, known: Vec::new() };
-    let mut possible = Vec::new();
+    let mut induction = Induction { cluster: &cluster, statements, formula_cache: Vec::new() };
+
+    // Skip the cases whose facts are contradictory, since no run can reach them.
+    let mut feasible_cases = Vec::new();
     for case in &cases {
         if !solver.refutes(&case.facts, Attempt::Quick)? {
-            possible.push(case);
+            feasible_cases.push(case);
         }
     }
-    let mut counts = Vec::new();
-    let mut to_prove: Vec<_> = statements.iter().filter(|it| it.role != Role::History).copied().map(Some).collect();
+
+    let mut goal_counts = Vec::new();
+    let mut to_prove: Vec<_> =
+        statements.iter().filter(|statement| statement.kind != StatementKind::History).copied().map(Some).collect();
     to_prove.push(None);
-    to_prove.sort_by_key(|statement| Some(name_of(*statement)) != first);
+    to_prove.sort_by_key(|statement| Some(statement_name(*statement)) != try_first);
+
     for statement in to_prove {
-        let goals = induction.goals(statement, &possible)?;
-        if let Some(report) = failure(&goals, solver, critic)? {
+        let goals = induction.goals(statement, &feasible_cases)?;
+        if let Some(report) = find_failure(&goals, solver, reporter)? {
             return Ok(Verdict::NotProved(report));
         }
-        counts.push((name_of(statement).to_owned(), goals.len()));
+        goal_counts.push((statement_name(statement).to_owned(), goals.len()));
     }
-    Ok(Verdict::Proved(counts))
+    Ok(Verdict::Proved(goal_counts))
 }
 
-/// Without a statement, a goal belongs to an assertion of the source or to a precondition of the library.
-pub(crate) fn name_of(statement: Option<&Statement>) -> &str {
+/// Returns the statement's name. Assertions in the source and library preconditions have no statement, and are reported
+/// as `NoPanic`.
+pub(crate) fn statement_name(statement: Option<&Statement>) -> &str {
     statement.map_or("NoPanic", |statement| &statement.name)
 }
 
-/// `None` only if z3 has proved each goal. The long attempts come last, because a later goal may have a counterexample.
-fn failure<C: Critic>(goals: &[Goal<'_>], solver: &mut Solver, critic: &mut C) -> Outcome<Option<C::Report>> {
-    let mut hard = Vec::new();
+/// Tries to prove every goal, and returns `None` only if z3 proves them all. The long attempts come last, because a
+/// later goal may have a counterexample.
+fn find_failure<R: FailureReporter>(
+    goals: &[Goal<'_>],
+    solver: &mut Solver,
+    reporter: &mut R,
+) -> Outcome<Option<R::Report>> {
+    let mut hard_goals = Vec::new();
     for goal in goals {
-        let hinted = goal.question(true);
-        // An assertion has no hints, and often needs no invariant.
-        if goal.statement.is_none() && solver.refutes(&goal.denial, Attempt::Quick)?
-            || solver.refutes(&hinted, Attempt::Quick)?
-            || solver.refutes(&hinted, Attempt::Fresh { steps: 500_000, seed: 0 })?
-            || solver.refutes(&goal.question(false), Attempt::Fresh { steps: 1_000_000, seed: 1 })?
+        let hinted_query = goal.query(true);
+        // An assertion has no hints and often needs no invariants, so try it without any first.
+        if goal.statement.is_none() && solver.refutes(&goal.negation, Attempt::Quick)?
+            || solver.refutes(&hinted_query, Attempt::Quick)?
+            || solver.refutes(&hinted_query, Attempt::Fresh { max_steps: 500_000, seed: 0 })?
+            || solver.refutes(&goal.query(false), Attempt::Fresh { max_steps: 1_000_000, seed: 1 })?
         {
             continue;
         }
-        match critic.counterexample(goal)? {
+
+        match reporter.counterexample(goal)? {
             Some(report) => return Ok(Some(report)),
-            None => hard.push(goal),
+            None => hard_goals.push(goal),
         }
     }
-    for goal in hard {
+
+    for goal in hard_goals {
         let mut is_proved = false;
         for seed in 1..=4 {
             is_proved = is_proved
-                || solver.refutes(&goal.question(seed % 2 == 0), Attempt::Fresh { steps: 3_000_000, seed })?;
+                || solver.refutes(&goal.query(seed % 2 == 0), Attempt::Fresh { max_steps: 3_000_000, seed })?;
         }
         if !is_proved {
-            return Ok(Some(critic.give_up(goal)));
+            return Ok(Some(reporter.give_up(goal)));
         }
     }
     Ok(None)
@@ -128,126 +148,163 @@ fn failure<C: Critic>(goals: &[Goal<'_>], solver: &mut Solver, critic: &mut C) -
 struct Induction<'a> {
     cluster: &'a Cluster<'a>,
     statements: &'a [&'a Statement],
-    /// Many cases share a moment, so its formulas are kept.
-    known: Vec<(Moment, Rc<[Formula<'a>]>)>,
+    /// Caches the formulas for each cut point, since many cases share one.
+    formula_cache: Vec<(CutPoint, Rc<[Formula<'a>]>)>,
 }
 
 impl<'a> Induction<'a> {
-    /// The goals of a statement, or with `None` those of the assertions.
+    /// Returns the goals for a statement, or for the assertions if `statement` is `None`.
     fn goals(&mut self, statement: Option<&'a Statement>, cases: &[&'a Case]) -> Outcome<Vec<Goal<'a>>> {
-        if let Some(claim) = statement.filter(|statement| statement.role == Role::Consequence) {
-            return self.goals_of_claim(claim);
+        if let Some(claim) = statement.filter(|statement| statement.kind == StatementKind::Consequence) {
+            return self.claim_goals(claim);
         }
+
         let mut goals = Vec::new();
         for &case in cases {
-            let world = case.before.as_ref().map(|moment| moment.world.clone());
-            let assumed = case.before.as_ref().map_or_else(|| Ok([].into()), |moment| self.formulas(moment))?;
-            let denial = case.facts.clone();
-            let base =
-                Goal { statement, is_of_other: false, case: Some(case), world, assumed, denial, witnesses: Vec::new() };
-            match (&case.aim, statement) {
-                (Aim::Condition { statement: name, condition, .. }, _) => {
+            let world = case.before.as_ref().map(|point| point.world.clone());
+            let assumptions = case.before.as_ref().map_or_else(|| Ok([].into()), |point| self.formulas_at(point))?;
+            let negation = case.facts.clone();
+            let template = Goal {
+                statement,
+                is_about_other: false,
+                case: Some(case),
+                world,
+                assumptions,
+                negation,
+                witnesses: Vec::new(),
+            };
+
+            match (&case.obligation, statement) {
+                (Obligation::Condition { statement: name, condition, .. }, _) => {
                     if name.as_ref() == statement.map(|statement| &statement.name) {
-                        goals.extend(base.split(condition, false));
+                        goals.extend(template.split(condition, false));
                     }
                 }
-                (Aim::Invariants(after), Some(statement)) => {
-                    for formula in self.formulas(after)?.iter().filter(|it| it.statement.name == statement.name) {
-                        goals.extend(base.split(&formula.term, formula.is_of_other));
+                (Obligation::Invariants(after), Some(statement)) => {
+                    for formula in
+                        self.formulas_at(after)?.iter().filter(|formula| formula.statement.name == statement.name)
+                    {
+                        goals.extend(template.split(&formula.term, formula.is_about_other));
                     }
                 }
-                (Aim::Invariants(_), None) => {}
+                (Obligation::Invariants(_), None) => {}
             }
         }
         Ok(goals)
     }
 
-    /// A claim follows from the invariants of the messages alone. These hold at each moment, so the cases may assume
-    /// it.
-    fn goals_of_claim(&mut self, claim: &'a Statement) -> Outcome<Vec<Goal<'a>>> {
-        let world = self.cluster.any_world("")?;
-        let formulas = self.formulas(&Moment { world: world.clone(), during: None })?;
-        let assumed = formulas.iter().filter(|formula| formula.statement.role == Role::OfMessages).cloned().collect();
-        let term = self.cluster.formula(claim, &world, "me")?;
+    /// Returns the goals for a claim or lemma, which must follow from the message invariants alone. Those invariants
+    /// hold at every cut point, so the cases may assume the claim too.
+    fn claim_goals(&mut self, claim: &'a Statement) -> Outcome<Vec<Goal<'a>>> {
+        let world = self.cluster.symbolic_world("")?;
+        let formulas = self.formulas_at(&CutPoint { world: world.clone(), loop_function: None })?;
+        let assumptions = formulas
+            .iter()
+            .filter(|formula| formula.statement.kind == StatementKind::MessageInvariant)
+            .cloned()
+            .collect();
+        let term = self.cluster.statement_formula(claim, &world, "me")?;
+
         let world = Some(world);
-        let base = Goal {
+        let template = Goal {
             statement: Some(claim),
-            is_of_other: false,
+            is_about_other: false,
             case: None,
             world,
-            assumed,
-            denial: Vec::new(),
+            assumptions,
+            negation: Vec::new(),
             witnesses: Vec::new(),
         };
-        Ok(base.split(&term, false))
+        Ok(template.split(&term, false))
     }
 
-    /// The claims and invariants that hold at a moment.
-    fn formulas(&mut self, moment: &Moment) -> Outcome<Rc<[Formula<'a>]>> {
-        if let Some((_, formulas)) = self.known.iter().find(|(known, _)| known == moment) {
+    /// Returns the claims and invariants that hold at a cut point.
+    fn formulas_at(&mut self, point: &CutPoint) -> Outcome<Rc<[Formula<'a>]>> {
+        if let Some((_, formulas)) = self.formula_cache.iter().find(|(cached_point, _)| cached_point == point) {
             return Ok(formulas.clone());
         }
+
         let mut formulas = Vec::new();
         for &statement in self.statements {
-            let nodes: &[&str] = match statement.role {
-                Role::History | Role::OfLoop | Role::OfQuietLoop | Role::Contract => &[],
-                Role::Consequence | Role::OfMessages => &["me"],
-                Role::OfNode if moment.during.is_some() && moment.during == statement.function => &["other"],
-                Role::OfNode => &["me", "other"],
+            let nodes: &[&str] = match statement.kind {
+                StatementKind::History
+                | StatementKind::LoopInvariant
+                | StatementKind::QuietLoopInvariant
+                | StatementKind::Contract => &[],
+                StatementKind::Consequence | StatementKind::MessageInvariant => &["me"],
+                StatementKind::NodeInvariant
+                    if point.loop_function.is_some() && point.loop_function == statement.function =>
+                {
+                    &["other"]
+                }
+                StatementKind::NodeInvariant => &["me", "other"],
             };
             for node in nodes {
-                let term = self.cluster.formula(statement, &moment.world, node)?;
-                formulas.push(Formula { statement, is_of_other: *node == "other", term });
+                let term = self.cluster.statement_formula(statement, &point.world, node)?;
+                formulas.push(Formula { statement, is_about_other: *node == "other", term });
             }
         }
+
         let formulas: Rc<[Formula<'a>]> = formulas.into();
-        self.known.push((moment.clone(), formulas.clone()));
+        self.formula_cache.push((point.clone(), formulas.clone()));
         Ok(formulas)
     }
 }
 
 impl Goal<'_> {
-    /// The formulas that must contradict each other: the denial, with all assumptions or with those that `#[uses]`
-    /// names.
-    pub(crate) fn question(&self, follows_hints: bool) -> Vec<Term> {
+    /// Returns the formulas that z3 must find contradictory: the goal's negation and the assumptions. With `use_hints`,
+    /// only the goal's own statement and those listed in its `#[uses]` are assumed.
+    pub(crate) fn query(&self, use_hints: bool) -> Vec<Term> {
         let is_hinted = |formula: &Formula<'_>| {
             let name = &formula.statement.name;
-            let is_used = self.statement.is_none_or(|it| it.name == *name || it.uses.contains(name));
-            is_used && (self.is_of_other || !formula.is_of_other)
+            let is_used =
+                self.statement.is_none_or(|statement| statement.name == *name || statement.uses.contains(name));
+            is_used && (self.is_about_other || !formula.is_about_other)
         };
-        let assumed = self.assumed.iter().filter(|formula| !follows_hints || is_hinted(formula));
-        assumed.map(|formula| formula.term.clone()).chain(self.denial.iter().cloned()).collect()
+
+        let assumptions = self.assumptions.iter().filter(|formula| !use_hints || is_hinted(formula));
+        assumptions.map(|formula| formula.term.clone()).chain(self.negation.iter().cloned()).collect()
     }
 
-    /// One goal for each part of the formula that is not literally among the assumptions.
-    fn split(&self, formula: &Term, is_of_other: bool) -> Vec<Self> {
-        let is_same = |old: &&Formula<'_>| {
-            old.is_of_other == is_of_other && self.statement.is_some_and(|it| it.name == old.statement.name)
+    /// Returns one goal for each conjunct of the formula that isn't literally among the assumptions.
+    fn split(&self, formula: &Term, is_about_other: bool) -> Vec<Self> {
+        let is_same_statement = |assumption: &&Formula<'_>| {
+            assumption.is_about_other == is_about_other
+                && self.statement.is_some_and(|statement| statement.name == assumption.statement.name)
         };
-        let old: Vec<&Term> = self.assumed.iter().filter(is_same).flat_map(|old| old.term.conjuncts()).collect();
+        let assumed_conjuncts: Vec<&Term> = self
+            .assumptions
+            .iter()
+            .filter(is_same_statement)
+            .flat_map(|assumption| assumption.term.conjuncts())
+            .collect();
+
         let mut goals = Vec::new();
-        for part in formula.conjuncts().iter().filter(|part| !part.is(true) && !old.contains(part)) {
-            let mut denial = self.denial.clone();
+        for conjunct in
+            formula.conjuncts().iter().filter(|conjunct| !conjunct.is(true) && !assumed_conjuncts.contains(conjunct))
+        {
+            let mut negation = self.negation.clone();
             let mut witnesses = Vec::new();
-            if let Operator::ForAll(binders) = part.operator() {
+            if let Operator::ForAll(binders) = conjunct.operator() {
                 for (index, (name, sort)) in binders.iter().enumerate() {
                     witnesses.push((name.clone(), Term::symbol(&format!("witness!{index}"), *sort, &[])));
                 }
                 let values: Vec<Term> = witnesses.iter().map(|(_, value)| value.clone()).collect();
-                denial.push(part.instance(&values).not());
-                // The old invariant holds for these values too. z3 often needs this instance, and finds it slowly.
-                denial.extend(
-                    old.iter().filter(|old| old.operator() == part.operator()).map(|old| old.instance(&values)),
-                );
+                negation.push(conjunct.instantiate(&values).not());
+
+                // The assumed invariant holds for these values too. z3 often needs this instance but finds it slowly.
+                let same_binders = assumed_conjuncts.iter().filter(|term| term.operator() == conjunct.operator());
+                negation.extend(same_binders.map(|term| term.instantiate(&values)));
             } else {
-                denial.push(part.not());
+                negation.push(conjunct.not());
             }
+
             goals.push(Self {
-                is_of_other,
-                denial,
+                is_about_other,
+                negation,
                 witnesses,
                 world: self.world.clone(),
-                assumed: self.assumed.clone(),
+                assumptions: self.assumptions.clone(),
                 ..*self
             });
         }

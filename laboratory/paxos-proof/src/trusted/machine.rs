@@ -1,8 +1,8 @@
-//! Runs Rust on symbolic values, along one path. This file has the branches and the calls.
+//! The interpreter, which executes Rust on symbolic values along one path. This file handles branches and calls.
 //!
-//! An expression runs in one of two ways. Usually, each `match` takes one arm, and other paths take the other arms. But
-//! a *pure* expression, such as an invariant or the closure of an iterator, becomes one formula for all arms. It must
-//! have no effect, and otherwise stops with [`Stop::Impure`].
+//! An expression is evaluated in one of two modes. Normally, a `match` takes a single arm, and other paths take the
+//! other arms. A *pure* expression, such as an invariant or an iterator's closure, instead becomes one formula that
+//! covers all arms. If a pure expression has a side effect, its evaluation stops with [`Stop::Impure`].
 
 mod expressions;
 pub(crate) mod library;
@@ -16,55 +16,56 @@ use std::mem;
 use self::library::{Call, Library};
 use self::variables::Cell;
 use super::path::Path;
-use super::program::{Form, Function, Program, Statement};
-use super::stop::{Line, Outcome, Stop, missing, unknown};
+use super::program::{Function, FunctionKind, Program, Statement};
+use super::stop::{Line, Outcome, Stop, missing, unsupported};
 use super::syntax::{Code, Item, Type};
 use super::term::{Sort, Term};
-use super::value::{Fields, Place, Scope, Value, numbered};
+use super::value::{Fields, Place, Scope, Value, positional_fields};
 
+/// The state of the interpreter on one path.
 pub(crate) struct Machine<'a> {
     pub(crate) program: &'a Program,
     library: &'a Library,
-    driver: &'a dyn Driver,
+    environment: &'a dyn Environment,
     pub(crate) path: &'a mut Path,
-    /// All variables. The first one is the [`WORLD`].
+    /// The storage for all variables. The first cell holds the [`WORLD`].
     pub(crate) cells: Vec<Cell>,
-    /// The cells that a closure mentions, if the function or closure that runs has made it.
-    captured: BTreeSet<usize>,
-    /// The cells to which the code has made a mutable reference.
-    lent: BTreeSet<usize>,
-    /// The places that were changed.
+    /// The cells that may be captured by a closure that the current function or closure has created.
+    captured_cells: BTreeSet<usize>,
+    /// The cells that the code has borrowed mutably.
+    borrowed_cells: BTreeSet<usize>,
+    /// The places that have been written, in order.
     writes: Vec<Place>,
     pub(crate) effects: Vec<Effect>,
-    /// The statements and arms that have run, for a counterexample.
+    /// The lines of the statements and match arms that have run, for use in a counterexample.
     pub(crate) lines: Vec<Line>,
-    /// The method of a role that a node of `claims/` has called, for a counterexample.
+    /// The role method that a node in `claims/` has called, for use in a counterexample.
     pub(crate) role_call: Option<RoleCall>,
-    /// The rules of the library that have run, for the comparison with compiled code.
-    pub(crate) rules: BTreeSet<&'static str>,
-    returned: Value,
+    /// The library rules that have run, for the comparison with the compiled code.
+    pub(crate) used_rules: BTreeSet<&'static str>,
+    return_value: Value,
     is_pure: bool,
-    /// Whether the real node does not wait for the code that runs. A loop without an end would then hide what the node
-    /// does next.
-    pub(crate) must_return: bool,
-    depth: usize,
+    /// Set while running code that the real node doesn't wait for. An infinite loop in such code would hide what the
+    /// node does next.
+    pub(crate) must_terminate: bool,
+    call_depth: usize,
 }
 
-/// The state of the cluster.
-pub(crate) const WORLD: Place = Place { cell: 0, steps: Vec::new() };
+/// The place that holds the state of the cluster.
+pub(crate) const WORLD: Place = Place { cell: 0, projections: Vec::new() };
 
 #[derive(Clone)]
 pub(crate) struct RoleCall {
-    /// In the form `Owner::method`.
+    /// The method's name, in the form `Owner::method`.
     pub(crate) method: String,
-    /// Only the arguments that are data, so no closure and no `Effects`.
+    /// The arguments that are plain data, which excludes closures and the `Effects`.
     pub(crate) arguments: Vec<Value>,
 }
 
 #[derive(Clone)]
 pub(crate) struct Effect {
     pub(crate) kind: EffectKind,
-    /// One message, record or output, or an iterator of them.
+    /// A single message, record or output, or an iterator over them.
     pub(crate) value: Value,
     pub(crate) line: Line,
 }
@@ -75,13 +76,15 @@ pub(crate) enum EffectKind {
     Persist,
     SendAfterSync,
     Emit,
-    /// A node of `claims/` adds a fact to the history.
+    /// A fact that a node in `claims/` adds directly to the history.
     Note,
 }
 
-/// What the interpreter leaves to its user: the proof, or the comparison with compiled code.
-pub(crate) trait Driver {
-    /// The condition must hold here. Without a statement, it is an assertion or a precondition of the library.
+/// The operations that the interpreter delegates to its user, which is either the proof or the comparison with the
+/// compiled code.
+pub(crate) trait Environment {
+    /// Requires the condition to hold at this point. If there is no statement, the condition is an assertion or a
+    /// library precondition.
     fn require(
         &self,
         machine: &Machine<'_>,
@@ -90,153 +93,166 @@ pub(crate) trait Driver {
         condition: Term,
     ) -> Outcome<()>;
 
-    /// Runs a loop. `round` runs its test and its body once, and returns false if the loop has ended instead.
-    fn repeat(&self, machine: &mut Machine<'_>, line: &Line, round: Round<'_>) -> Outcome<()>;
+    /// Runs a loop, given a function that runs one iteration.
+    fn run_loop(&self, machine: &mut Machine<'_>, line: &Line, iteration: Iteration<'_>) -> Outcome<()>;
 
-    /// Carries out the effects so far, so that the history has them.
-    fn carry_out(&self, _machine: &mut Machine<'_>) -> Outcome<()> {
+    /// Applies the pending effects, so that they appear in the history.
+    fn apply_effects(&self, _machine: &mut Machine<'_>) -> Outcome<()> {
         Ok(())
     }
 
-    /// Stands for a call of a method that is proved on its own, for all arguments that the contract allows.
-    fn skip(&self, _machine: &mut Machine<'_>, _contract: &Statement, _arguments: &[Value]) -> Outcome<()> {
-        unknown("a contract")
+    /// Stands in for a call to a method that is proved separately, for all arguments that its contract allows.
+    fn call_by_contract(&self, _machine: &mut Machine<'_>, _contract: &Statement, _arguments: &[Value]) -> Outcome<()> {
+        unsupported("a contract")
     }
 
-    /// Whether the code may collect its effects in a list of its own, and drop them.
+    /// Returns whether the code may collect effects in an `Effects` of its own and then discard them.
     fn allows_new_effects(&self) -> bool {
         false
     }
 
-    /// Whether a path with this fact is of interest. In a proof, each one is.
-    fn follows(&self, _fact: &Term) -> bool {
+    /// Returns whether to explore a path on which this fact holds. A proof explores every path.
+    fn should_explore(&self, _fact: &Term) -> bool {
         true
     }
 }
 
-pub(crate) type Round<'a> = &'a dyn Fn(&mut Machine<'_>) -> Outcome<bool>;
+/// Runs a loop's condition and body once. Returns false if the loop has exited.
+pub(crate) type Iteration<'a> = &'a dyn Fn(&mut Machine<'_>) -> Outcome<bool>;
 
 impl<'a> Machine<'a> {
     pub(crate) fn new(
         program: &'a Program,
         library: &'a Library,
-        driver: &'a dyn Driver,
+        environment: &'a dyn Environment,
         path: &'a mut Path,
         world: Value,
     ) -> Self {
         Self {
             program,
             library,
-            driver,
+            environment,
             path,
             cells: vec![Cell::world(world)],
-            captured: BTreeSet::new(),
-            lent: BTreeSet::new(),
+            captured_cells: BTreeSet::new(),
+            borrowed_cells: BTreeSet::new(),
             writes: Vec::new(),
             effects: Vec::new(),
             lines: Vec::new(),
             role_call: None,
-            rules: BTreeSet::new(),
-            returned: Value::unit(),
+            used_rules: BTreeSet::new(),
+            return_value: Value::unit(),
             is_pure: false,
-            must_return: false,
-            depth: 0,
+            must_terminate: false,
+            call_depth: 0,
         }
     }
 
-    /// The formula that `compute` gives in this world. It knows nothing of this machine's variables and path.
-    pub(crate) fn formula(
+    /// Evaluates `compute` to a formula in the given world. It runs in a new machine, without access to this one's
+    /// variables or path.
+    pub(crate) fn build_formula(
         &self,
         world: Value,
         compute: impl FnOnce(&mut Machine<'_>) -> Outcome<Value>,
     ) -> Outcome<Term> {
         let mut path = Path::default();
-        let mut machine = Machine::new(self.program, self.library, self.driver, &mut path, world);
-        let formula = machine.pure(|machine| compute(machine))?.term(Sort::Bool)?;
-        // Such a symbol would have another meaning on the path of a case.
-        if path.is_blank() {
+        let mut machine = Machine::new(self.program, self.library, self.environment, &mut path, world);
+        let formula = machine.run_pure(|machine| compute(machine))?.to_term(Sort::Bool)?;
+
+        // A fresh symbol from this temporary path would mean something else on the path of a case.
+        if path.has_no_fresh_names() {
             Ok(formula)
         } else {
-            unknown("taking the first or last item of a collection in an invariant")
+            unsupported("taking the first or last item of a collection in an invariant")
         }
     }
 
     // ---- Branches ----
 
-    pub(crate) fn either(&mut self) -> Outcome<bool> {
-        self.check_impure()?;
-        Ok(self.path.either())
+    pub(crate) fn fork(&mut self) -> Outcome<bool> {
+        self.reject_if_pure()?;
+        Ok(self.path.fork())
     }
 
+    /// Adds a fact to the path, or ends the path if the fact is known to be false.
     pub(crate) fn assume(&mut self, fact: &Term) -> Outcome<()> {
-        self.check_impure()?;
-        if self.path.truth(fact) == Some(false) || !self.driver.follows(fact) {
+        self.reject_if_pure()?;
+        if self.path.known_truth(fact) == Some(false) || !self.environment.should_explore(fact) {
             return Err(Stop::End);
         }
         self.path.assume(fact);
         Ok(())
     }
 
-    /// Whether the condition holds on this path. If both answers are possible, another path gets the other one.
+    /// Returns whether the condition holds on this path. If it could go either way, another path explores the other
+    /// outcome.
     fn branch(&mut self, condition: &Term) -> Outcome<bool> {
-        if let Some(truth) = self.path.truth(condition) {
+        if let Some(truth) = self.path.known_truth(condition) {
             return Ok(truth);
         }
-        let holds = self.either()?;
+
+        let holds = self.fork()?;
         self.assume(&if holds { condition.clone() } else { condition.not() })?;
         Ok(holds)
     }
 
-    /// Runs code that must have no effect, and must need no branch.
-    pub(crate) fn pure<T>(&mut self, compute: impl FnOnce(&mut Self) -> Outcome<T>) -> Outcome<T> {
-        let what = "side effects or control flow in an expression that must be pure, such as an assertion, an \
-                    invariant or an iterator's closure";
-        self.try_pure(compute)?.map_or_else(|| unknown(what), Ok)
+    /// Runs code that must not have side effects or fork the path.
+    pub(crate) fn run_pure<T>(&mut self, compute: impl FnOnce(&mut Self) -> Outcome<T>) -> Outcome<T> {
+        let description = "side effects or control flow in an expression that must be pure, such as an assertion, an \
+                           invariant or an iterator's closure";
+        self.try_run_pure(compute)?.map_or_else(|| unsupported(description), Ok)
     }
 
-    fn try_pure<T>(&mut self, compute: impl FnOnce(&mut Self) -> Outcome<T>) -> Outcome<Option<T>> {
+    /// Like [`Self::run_pure`], but returns `None` if the code turns out to be impure.
+    fn try_run_pure<T>(&mut self, compute: impl FnOnce(&mut Self) -> Outcome<T>) -> Outcome<Option<T>> {
         let was_pure = mem::replace(&mut self.is_pure, true);
-        let facts = self.path.facts().len();
+        let fact_count = self.path.facts().len();
         let result = compute(self);
         self.is_pure = was_pure;
+
         match result {
             Err(Stop::Impure) => {
-                self.path.keep_facts(facts);
+                self.path.truncate_facts(fact_count);
                 Ok(None)
             }
             other => other.map(Some),
         }
     }
 
-    /// Runs code that the source runs only under a condition. The result has a meaning only where the condition holds,
-    /// and is `None` if it does not hold on this path. Code without effects needs no branch.
-    fn under(&mut self, condition: &Term, compute: &dyn Fn(&mut Self) -> Outcome<Value>) -> Outcome<Option<Value>> {
-        if self.path.truth(condition).is_none()
-            && let Some(value) = self.try_pure(compute)?
+    /// Runs code that the source executes only if `condition` holds. The result is meaningful only under that
+    /// condition, and is `None` if the condition is false on this path. Pure code is evaluated without forking.
+    fn run_conditionally(
+        &mut self,
+        condition: &Term,
+        compute: &dyn Fn(&mut Self) -> Outcome<Value>,
+    ) -> Outcome<Option<Value>> {
+        if self.path.known_truth(condition).is_none()
+            && let Some(value) = self.try_run_pure(compute)?
         {
             return Ok(Some(value));
         }
         if self.branch(condition)? { compute(self).map(Some) } else { Ok(None) }
     }
 
-    fn check_impure(&self) -> Outcome<()> {
+    fn reject_if_pure(&self) -> Outcome<()> {
         if self.is_pure { Err(Stop::Impure) } else { Ok(()) }
     }
 
-    /// Any value. It is impure, because a closure of an iterator would need another one for each item.
-    fn new_symbol(&mut self, sort: Sort) -> Outcome<Term> {
-        self.check_impure()?;
-        Ok(self.path.new_symbol(sort))
+    /// Returns a symbol for an arbitrary value. This counts as impure, because an iterator's closure would need a
+    /// different symbol for each item.
+    fn fresh_symbol(&mut self, sort: Sort) -> Outcome<Term> {
+        self.reject_if_pure()?;
+        Ok(self.path.fresh_symbol(sort))
     }
 
-    /// Any value of a type.
-    pub(crate) fn new_value(&mut self, declared: &Type) -> Outcome<Value> {
-        self.check_impure()?;
-        let value = self.program.any_value(declared, &self.path.new_name(), &[])?;
+    /// Returns an arbitrary value of the given type.
+    pub(crate) fn fresh_value(&mut self, ty: &Type) -> Outcome<Value> {
+        self.reject_if_pure()?;
+        let value = self.program.symbolic_value(ty, &self.path.fresh_name(), &[])?;
         if let Value::Term(number) = &value
             && number.sort() == Sort::Slot
         {
-            self.assume(&number.less(&Term::literal(Sort::Slot, 0)).not())?;
+            self.assume(&number.less_than(&Term::literal(Sort::Slot, 0)).not())?;
         }
         Ok(value)
     }
@@ -245,97 +261,107 @@ impl<'a> Machine<'a> {
         if condition.is(true) {
             return Ok(());
         }
-        self.check_impure()?;
-        self.driver.require(self, line, None, condition)
+        self.reject_if_pure()?;
+        self.environment.require(self, line, None, condition)
     }
 
-    /// The code cannot continue here. z3 must show that no run takes this path.
+    /// Ends the path at a panic. z3 must show that no run takes this path.
     fn panic<T>(&mut self, line: &Line) -> Outcome<T> {
-        self.require(line, Term::truth(false))?;
+        self.require(line, Term::boolean(false))?;
         Err(Stop::End)
     }
 
     // ---- Calls ----
 
-    /// Calls a method of the source.
+    /// Calls a method that is defined in the source.
     pub(crate) fn call_method(&mut self, receiver: &Place, name: &str, mut arguments: Vec<Value>) -> Outcome<Value> {
         let value = self.get(receiver)?;
         let name = format!("{}::{name}", value.type_name());
-        let Some(function) = self.program.function(&name) else { return unknown(format!("`{name}`")) };
-        match function.form {
-            Form::Changing => arguments.insert(0, self.lend(receiver.clone())?),
-            Form::Reading => arguments.insert(0, value),
-            Form::Constant | Form::Plain | Form::History => return unknown(format!("`{name}` as a method")),
+        let Some(function) = self.program.function(&name) else { return unsupported(format!("`{name}`")) };
+
+        match function.kind {
+            FunctionKind::MutatingMethod => arguments.insert(0, self.mutable_reference(receiver.clone())?),
+            FunctionKind::Method => arguments.insert(0, value),
+            FunctionKind::Constant | FunctionKind::Plain | FunctionKind::History => {
+                return unsupported(format!("`{name}` as a method"));
+            }
         }
+
         if let Some(contract) = self.program.contract(&name) {
-            self.check_impure()?;
-            return self.driver.skip(self, contract, &arguments).map(|()| Value::unit());
+            self.reject_if_pure()?;
+            return self.environment.call_by_contract(self, contract, &arguments).map(|()| Value::unit());
         }
         self.call_function(function, arguments)
     }
 
-    /// One formula for all arms of a function without effects saves paths.
+    /// Calls a function that is defined in the source. If the function doesn't take `&mut self`, it is evaluated to a
+    /// single formula where possible, which reduces the number of paths.
     pub(crate) fn call_function(&mut self, function: &Function, arguments: Vec<Value>) -> Outcome<Value> {
         let code = function.code.clone()?;
         if !self.is_pure
-            && function.form != Form::Changing
-            && let Some(value) = self.try_pure(|machine| machine.call_code(&code, Scope::new(), arguments.clone()))?
+            && function.kind != FunctionKind::MutatingMethod
+            && let Some(value) =
+                self.try_run_pure(|machine| machine.call_code(&code, Scope::new(), arguments.clone()))?
         {
             return Ok(value);
         }
         self.call_code(&code, Scope::new(), arguments)
     }
 
-    /// What a function of `invariants/` says about these values.
-    pub(crate) fn holds(&mut self, statement: &Statement, arguments: &[Value]) -> Outcome<Term> {
-        let arguments = arguments.iter().map(|argument| self.copy(argument)).collect::<Outcome<_>>()?;
-        self.pure(|machine| machine.call_code(&statement.code, Scope::new(), arguments))?.term(Sort::Bool)
+    /// Returns the formula for a statement from `invariants/`, applied to these arguments.
+    pub(crate) fn evaluate_statement(&mut self, statement: &Statement, arguments: &[Value]) -> Outcome<Term> {
+        let arguments = arguments.iter().map(|argument| self.copy_data(argument)).collect::<Outcome<_>>()?;
+        self.run_pure(|machine| machine.call_code(&statement.code, Scope::new(), arguments))?.to_term(Sort::Bool)
     }
 
     pub(crate) fn call_code(&mut self, code: &Code, mut scope: Scope, arguments: Vec<Value>) -> Outcome<Value> {
         if code.parameters.len() != arguments.len() {
-            return unknown("a call with this number of arguments");
+            return unsupported("a call with this number of arguments");
         }
-        if MAX_DEPTH <= self.depth {
-            return unknown("recursion");
+        if self.call_depth >= MAX_CALL_DEPTH {
+            return unsupported("recursion");
         }
+
         for (parameter, argument) in code.parameters.iter().zip(arguments) {
-            self.bind_always(&parameter.pattern, argument, &mut scope)?;
+            self.bind_irrefutable(&parameter.pattern, argument, &mut scope)?;
         }
-        let outer = mem::take(&mut self.captured);
-        self.depth += 1;
+
+        let caller_captures = mem::take(&mut self.captured_cells);
+        self.call_depth += 1;
         let result = self.run(&code.body, &scope);
-        self.depth -= 1;
-        self.captured = outer;
+        self.call_depth -= 1;
+        self.captured_cells = caller_captures;
+
         match result {
-            Err(Stop::Return) => Ok(mem::replace(&mut self.returned, Value::unit())),
+            Err(Stop::Return) => Ok(mem::replace(&mut self.return_value, Value::unit())),
             other => other,
         }
     }
 
-    /// Calls a closure, or a function that was passed by its name.
-    pub(crate) fn apply(&mut self, function: &Value, arguments: Vec<Value>, line: &Line) -> Outcome<Value> {
+    /// Calls a closure, or a function that was passed by name.
+    pub(crate) fn call_value(&mut self, function: &Value, arguments: Vec<Value>, line: &Line) -> Outcome<Value> {
         match function {
             Value::Function(item) => self.call_item(item, arguments, line),
             Value::Closure(closure) => self.call_code(&closure.code, closure.scope.clone(), arguments),
-            _ => unknown(format!("calling a value of type `{}`", function.type_name())),
+            _ => unsupported(format!("calling a value of type `{}`", function.type_name())),
         }
     }
 
     fn call_item(&mut self, item: &Item, arguments: Vec<Value>, line: &Line) -> Outcome<Value> {
-        if self.program.fields(item).is_some() {
-            return self.construct(item, &numbered(arguments));
+        if self.program.field_types(item).is_some() {
+            return self.construct(item, &positional_fields(arguments));
         }
-        let name = item.text();
+
+        let name = item.full_name();
         match self.program.function(&name) {
-            Some(function) if function.form == Form::History => {
-                let Value::Table(_, happened) = self.get(&WORLD)?.field("history")?.field(&name)? else {
-                    return unknown(format!("the history `{name}`"));
+            Some(function) if function.kind == FunctionKind::History => {
+                let Value::Table(_, table) = self.get(&WORLD)?.field("history")?.field(&name)? else {
+                    return unsupported(format!("the history `{name}`"));
                 };
-                Ok(happened.has(&self.copy(&Value::tuple(arguments))?)?.into())
+                Ok(table.contains_key(&self.copy_data(&Value::tuple(arguments))?)?.into())
             }
             Some(function) => {
-                self.program.note_call(function, line);
+                self.program.record_call(function, line);
                 self.call_function(function, arguments)
             }
             None => {
@@ -347,27 +373,31 @@ impl<'a> Machine<'a> {
 
     fn call_library(&mut self, signature: &str, call: &Call<'_>) -> Outcome<Value> {
         let Some((name, rule)) = self.library.get_key_value(signature) else {
-            return unknown(format!("`{signature}`"));
+            return unsupported(format!("`{signature}`"));
         };
-        self.rules.insert(name);
+        self.used_rules.insert(name);
         rule(self, call)
     }
 
-    /// A struct or a variant. Its fields get the order of the declaration, on which `<` depends.
-    fn construct(&self, item: &Item, given: &Fields) -> Outcome<Value> {
-        let Some(declared) = self.program.fields(item) else { return missing(format!("`{}`", item.text())) };
+    /// Builds a struct or variant. Its fields are put in declaration order, because `<` depends on that order.
+    fn construct(&self, item: &Item, given_fields: &Fields) -> Outcome<Value> {
+        let Some(field_types) = self.program.field_types(item) else {
+            return missing(format!("`{}`", item.full_name()));
+        };
+
         let mut fields = Vec::new();
-        for (name, declared) in &declared {
-            match given.iter().find(|(it, _)| it == name) {
-                // The value could be the result of `collect`, which would then have this type.
-                Some(_) if *declared == Type::Unknown => return unknown(format!("the type of `{name}`")),
+        for (name, ty) in &field_types {
+            match given_fields.iter().find(|(field_name, _)| field_name == name) {
+                // The value could come from `collect`, whose result would then have this unsupported type.
+                Some(_) if *ty == Type::Unknown => return unsupported(format!("the type of `{name}`")),
                 Some(field) => fields.push(field.clone()),
                 None => break,
             }
         }
-        if fields.len() != declared.len() || fields.len() != given.len() {
-            return missing(format!("`{}` with these fields", item.text()));
+        if fields.len() != field_types.len() || fields.len() != given_fields.len() {
+            return missing(format!("`{}` with these fields", item.full_name()));
         }
+
         let fields: Fields = fields.into();
         Ok(match &item.owner {
             Some(owner) => Value::variant(owner, &item.name, fields),
@@ -376,4 +406,4 @@ impl<'a> Machine<'a> {
     }
 }
 
-const MAX_DEPTH: usize = 24;
+const MAX_CALL_DEPTH: usize = 24;

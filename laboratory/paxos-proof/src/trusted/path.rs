@@ -1,105 +1,123 @@
-//! One path through the code: which way it takes at each branch, and what is true on it.
+//! A single execution path through the interpreted code, with its branch choices and the facts that they imply.
 //!
-//! [`explore`] runs the code once for each path. A run repeats the choices of an earlier run up to some branch, and
-//! there takes the other way.
+//! [`explore`] runs the code from the start once for each path. Each run replays an earlier run's choices up to some
+//! branch, and then takes the other side of that branch.
 
-use super::stop::{Outcome, Stop, unknown};
+use super::stop::{Outcome, Stop, unsupported};
 use super::term::{Operator, Sort, Term};
 
 #[derive(Default)]
 pub(crate) struct Path {
-    /// The choices with which this path begins.
-    script: Vec<bool>,
-    taken: Vec<bool>,
-    /// The scripts of the paths that leave this one.
-    others: Vec<Vec<bool>>,
+    /// The choices that this path must start with.
+    prefix: Vec<bool>,
+    choices: Vec<bool>,
+    /// The prefixes of the paths that branch off from this one.
+    alternatives: Vec<Vec<bool>>,
+    /// The path condition: the formulas that are assumed to hold on this path.
     facts: Vec<Term>,
-    names: usize,
+    name_count: usize,
 }
 
-/// Calls `run` for each path, and returns their number.
+/// Calls `run` once for each path, and returns the number of paths.
 pub(crate) fn explore(mut run: impl FnMut(&mut Path) -> Outcome<()>) -> Outcome<usize> {
-    let mut scripts = vec![Vec::new()];
-    for count in 0..MAX_PATHS {
-        let Some(script) = scripts.pop() else { return Ok(count) };
-        let mut path = Path { script, ..Path::default() };
+    let mut pending_prefixes = vec![Vec::new()];
+    for path_count in 0..MAX_PATHS {
+        let Some(prefix) = pending_prefixes.pop() else { return Ok(path_count) };
+        let mut path = Path { prefix, ..Path::default() };
         match run(&mut path) {
-            Ok(()) | Err(Stop::End) => scripts.append(&mut path.others),
+            Ok(()) | Err(Stop::End) => pending_prefixes.append(&mut path.alternatives),
             Err(stop) => return Err(stop),
         }
     }
-    unknown(format!("code with {MAX_PATHS} paths or more"))
+
+    unsupported(format!("code with {MAX_PATHS} paths or more"))
 }
 
 impl Path {
-    /// Returns true on this path, and false on another one.
-    pub(crate) fn either(&mut self) -> bool {
-        let scripted = self.script.get(self.taken.len()).copied();
-        if scripted.is_none() {
-            self.others.push([self.taken.as_slice(), &[false]].concat());
+    /// Forks the path. Returns true on one path and false on the other.
+    pub(crate) fn fork(&mut self) -> bool {
+        let replayed_choice = self.prefix.get(self.choices.len()).copied();
+        if replayed_choice.is_none() {
+            self.alternatives.push([self.choices.as_slice(), &[false]].concat());
         }
-        let choice = scripted.unwrap_or(true);
-        self.taken.push(choice);
+
+        let choice = replayed_choice.unwrap_or(true);
+        self.choices.push(choice);
         choice
     }
 
-    /// False while this path only repeats the beginning of an earlier one.
-    pub(crate) fn is_new(&self) -> bool {
-        self.script.len() <= self.taken.len()
+    /// Returns false while this path is still replaying the start of an earlier one.
+    pub(crate) fn has_diverged(&self) -> bool {
+        self.choices.len() >= self.prefix.len()
     }
 
     pub(crate) fn facts(&self) -> &[Term] {
         &self.facts
     }
 
-    /// Keeps only the first facts. With fewer facts, a proof can only become harder.
-    pub(crate) fn keep_facts(&mut self, count: usize) {
+    /// Keeps only the first `count` facts. This is sound, because having fewer facts can only make a proof harder.
+    pub(crate) fn truncate_facts(&mut self, count: usize) {
         self.facts.truncate(count);
     }
 
-    /// Whether this path has made no symbol.
-    pub(crate) fn is_blank(&self) -> bool {
-        self.names == 0
+    pub(crate) fn has_no_fresh_names(&self) -> bool {
+        self.name_count == 0
     }
 
+    /// Adds a fact to the path condition, split into its conjuncts.
     pub(crate) fn assume(&mut self, fact: &Term) {
-        match (fact.operator(), fact.parts()) {
-            (Operator::And, parts) => parts.iter().for_each(|part| self.assume(part)),
-            (Operator::Not, [inner]) if *inner.operator() == Operator::Or => {
-                inner.parts().iter().for_each(|part| self.assume(&part.not()));
+        match (fact.operator(), fact.operands()) {
+            (Operator::And, conjuncts) => {
+                for conjunct in conjuncts {
+                    self.assume(conjunct);
+                }
             }
-            _ if self.truth(fact) == Some(true) => {}
+            (Operator::Not, [inner]) if *inner.operator() == Operator::Or => {
+                for disjunct in inner.operands() {
+                    self.assume(&disjunct.not());
+                }
+            }
+            _ if self.known_truth(fact) == Some(true) => {}
             _ => self.facts.push(fact.clone()),
         }
     }
 
-    /// Whether the condition holds on this path. `None` if this is not obvious without z3.
-    pub(crate) fn truth(&self, condition: &Term) -> Option<bool> {
+    /// Returns whether the condition holds on this path, or `None` if it would take z3 to decide.
+    pub(crate) fn known_truth(&self, condition: &Term) -> Option<bool> {
         if self.facts.contains(condition) {
             return Some(true);
         }
         if self.facts.contains(&condition.not()) {
             return Some(false);
         }
-        let decisive = match condition.operator() {
+
+        // A single false operand decides a conjunction, and a single true operand decides a disjunction.
+        let deciding_value = match condition.operator() {
             Operator::Literal(_) => return Some(condition.is(true)),
-            Operator::Not => return self.truth(&condition.parts()[0]).map(|truth| !truth),
+            Operator::Not => return self.known_truth(&condition.operands()[0]).map(|truth| !truth),
             Operator::And => false,
             Operator::Or => true,
             _ => return None,
         };
-        let parts: Vec<_> = condition.parts().iter().map(|part| self.truth(part)).collect();
-        if parts.contains(&Some(decisive)) { Some(decisive) } else { (!parts.contains(&None)).then_some(!decisive) }
+        let truths: Vec<_> = condition.operands().iter().map(|operand| self.known_truth(operand)).collect();
+        if truths.contains(&Some(deciding_value)) {
+            Some(deciding_value)
+        } else if truths.contains(&None) {
+            None
+        } else {
+            Some(!deciding_value)
+        }
     }
 
-    /// A name that this path has not used. No name from the source contains a `!`.
-    pub(crate) fn new_name(&mut self) -> String {
-        self.names += 1;
-        format!("new!{}", self.names)
+    /// Returns a name that this path hasn't used yet. It can't clash with a name from the source, which never contains
+    /// `!`.
+    pub(crate) fn fresh_name(&mut self) -> String {
+        self.name_count += 1;
+        format!("new!{}", self.name_count)
     }
 
-    pub(crate) fn new_symbol(&mut self, sort: Sort) -> Term {
-        Term::symbol(&self.new_name(), sort, &[])
+    pub(crate) fn fresh_symbol(&mut self, sort: Sort) -> Term {
+        Term::symbol(&self.fresh_name(), sort, &[])
     }
 }
 

@@ -1,8 +1,9 @@
-//! The types and functions of the files of a protocol.
+//! The program to be proved: the types, functions, claims and invariants in a protocol's files. It also creates
+//! symbolic values of those types.
 
-mod guards;
 mod items;
 mod names;
+mod restrictions;
 mod statements;
 
 use std::cell::Cell;
@@ -10,111 +11,118 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use super::protocol::Protocol;
-use super::stop::{Line, Outcome, unknown};
+use super::stop::{Line, Outcome, unsupported};
 use super::syntax::{Code, Item, Name, Pattern, Type};
 use super::term::{Sort, Term};
 use super::value::{Collection, Fields, Row, Table, Value, Variant};
 
-/// The text of each file, by its path.
-pub(crate) type Texts = BTreeMap<&'static str, String>;
+/// The source text of each file, keyed by its path.
+pub(crate) type Sources = BTreeMap<&'static str, String>;
 
 pub(crate) struct Program {
     pub(crate) protocol: &'static Protocol,
-    types: BTreeMap<Name, Definition>,
-    /// The types for which `==` is not the derived one.
-    without_equality: BTreeSet<Name>,
-    /// By `Owner::name`, by `path/of/module::name`, or in `claims/` and `invariants/` by their names alone.
+    types: BTreeMap<Name, TypeDefinition>,
+    /// The types whose `==` isn't known to be the derived one.
+    types_without_derived_eq: BTreeSet<Name>,
+    /// The functions and constants, keyed by `Owner::name` or `path/of/module::name`. The functions that state claims
+    /// and invariants are keyed by their bare names.
     functions: BTreeMap<String, Function>,
-    /// For `path/of/module::name`, the module of this proof from which the name is imported.
+    /// Maps `path/of/module::name` to the module of this proof from which that name is imported.
     imports: BTreeMap<String, String>,
-    /// A hint from `invariants/` that changes only how formulas are written.
-    pub(crate) names_large_terms: bool,
-    /// In the order of their files.
+    /// Whether to abbreviate large terms with fresh symbols. This hint from `invariants/` only changes how formulas are
+    /// written.
+    pub(crate) abbreviates_large_terms: bool,
+    /// The claims, invariants, contracts and history functions, in source order.
     pub(crate) statements: Vec<Statement>,
 }
 
 pub(crate) struct Function {
-    pub(crate) form: Form,
-    /// Unknown Rust is an error only when the function is called.
+    pub(crate) kind: FunctionKind,
+    /// The function's code. Unsupported Rust is reported as an error only when the function is called.
     pub(crate) code: Outcome<Rc<Code>>,
-    /// Whether an importer can call it, and so make or change a state, or cause effects.
-    pub(crate) is_entrance: bool,
-    /// Whether the node has called it. A call by a role does not count, because the role may have checked the
-    /// arguments.
+    /// Whether a user of the crate can call this function to create or modify a role, or to cause effects.
+    pub(crate) is_entry_point: bool,
+    /// Whether the node has called this function. Calls from within a role don't count, because the role may have
+    /// checked the arguments first.
     is_called: Cell<bool>,
-    /// All names in its source.
-    words: Vec<String>,
+    /// All the identifiers, keywords and punctuation marks in the function's source.
+    tokens: Vec<String>,
 }
 
 impl Function {
-    const fn new(form: Form, code: Outcome<Rc<Code>>) -> Self {
-        Self { form, code, is_entrance: false, is_called: Cell::new(false), words: Vec::new() }
+    const fn new(kind: FunctionKind, code: Outcome<Rc<Code>>) -> Self {
+        Self { kind, code, is_entry_point: false, is_called: Cell::new(false), tokens: Vec::new() }
     }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Form {
+pub(crate) enum FunctionKind {
     Constant,
+    /// A function without a receiver.
     Plain,
-    /// With `self` or `&self`.
-    Reading,
-    /// With `&mut self`.
-    Changing,
-    /// A call asks the history. The code only says which facts count.
+    /// A method that takes `self` or `&self`.
+    Method,
+    /// A method that takes `&mut self`.
+    MutatingMethod,
+    /// A `#[history]` function. A call looks up its arguments in the history, and the code only selects the facts that
+    /// count.
     History,
 }
 
-/// A function of `claims/` or `invariants/` with an attribute.
+/// A function in `claims/` or `invariants/` whose attribute marks it as a claim, lemma, invariant, contract or history
+/// function.
 pub(crate) struct Statement {
     pub(crate) name: Name,
-    pub(crate) role: Role,
+    pub(crate) kind: StatementKind,
     pub(crate) code: Rc<Code>,
-    /// The text for a counterexample.
+    /// The text from `#[shown]`, which describes the statement in a counterexample.
     pub(crate) sentence: Option<String>,
-    /// The other statements that z3 gets in its first attempts.
+    /// The other statements that z3 may assume in its first attempts, from `#[uses]`.
     pub(crate) uses: Vec<Name>,
-    /// The function of a loop or of a contract. An invariant of a node need not hold during the loop of this function.
+    /// The function that a loop invariant or contract applies to. For a node invariant, this is the function from
+    /// `#[not_during]`, in whose loop the invariant need not hold.
     pub(crate) function: Option<Name>,
-    /// Whether no proof may leave it out.
+    /// Whether this is a claim, which no proof may leave out.
     pub(crate) is_claim: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Role {
-    /// Whether something has ever happened.
+pub(crate) enum StatementKind {
+    /// A function that says whether something has ever happened.
     History,
-    /// A formula that must follow from the invariants of the messages.
+    /// A claim or lemma that must follow from the message invariants.
     Consequence,
-    OfMessages,
-    OfNode,
-    OfLoop,
-    OfQuietLoop,
-    /// What the arguments of a method must satisfy.
+    MessageInvariant,
+    NodeInvariant,
+    LoopInvariant,
+    QuietLoopInvariant,
+    /// A precondition that a method's arguments must satisfy.
     Contract,
 }
 
-enum Definition {
-    Struct(Declared),
-    Enum(Vec<(Name, Declared)>),
+enum TypeDefinition {
+    Struct(FieldTypes),
+    Enum(Vec<(Name, FieldTypes)>),
     Alias(Type),
 }
 
-/// The fields of a struct or a variant.
-pub(crate) type Declared = Vec<(Name, Type)>;
+/// The names and types of the fields of a struct or variant.
+pub(crate) type FieldTypes = Vec<(Name, Type)>;
 
 impl Program {
-    pub(crate) fn read(protocol: &'static Protocol, texts: &Texts) -> Outcome<Self> {
+    pub(crate) fn read(protocol: &'static Protocol, sources: &Sources) -> Outcome<Self> {
         let mut program = Self {
             protocol,
             types: BTreeMap::new(),
-            without_equality: BTreeSet::new(),
+            types_without_derived_eq: BTreeSet::new(),
             functions: BTreeMap::new(),
             imports: BTreeMap::new(),
-            names_large_terms: false,
+            abbreviates_large_terms: false,
             statements: Vec::new(),
         };
+
         for file in protocol.files {
-            program.add_file(file, &texts[file.path])?;
+            program.add_file(file, &sources[file.path])?;
         }
         program.check_statements()?;
         Ok(program)
@@ -125,160 +133,197 @@ impl Program {
     }
 
     pub(crate) fn contract(&self, method: &str) -> Option<&Statement> {
-        self.statements.iter().find(|it| it.role == Role::Contract && it.function.as_deref() == Some(method))
+        self.statements.iter().find(|statement| {
+            statement.kind == StatementKind::Contract && statement.function.as_deref() == Some(method)
+        })
     }
 
-    pub(crate) fn note_call(&self, function: &Function, line: &Line) {
-        if Some(line.file) == self.protocol.node() {
+    pub(crate) fn record_call(&self, function: &Function, line: &Line) {
+        if Some(line.file) == self.protocol.node_file() {
             function.is_called.set(true);
         }
     }
 
-    /// The public functions that make or change something, but that the node has not called on any path so far.
-    pub(crate) fn never_called(&self) -> Vec<&str> {
-        let unused = self.functions.iter().filter(|(_, function)| function.is_entrance && !function.is_called.get());
-        unused.map(|(name, _)| name.as_str()).collect()
+    /// Returns the entry points that the node hasn't called on any path so far.
+    pub(crate) fn uncalled_entry_points(&self) -> Vec<&str> {
+        let uncalled =
+            self.functions.iter().filter(|(_, function)| function.is_entry_point && !function.is_called.get());
+        uncalled.map(|(name, _)| name.as_str()).collect()
     }
 
-    /// The fields, if the item is a struct or a variant.
-    pub(crate) fn fields(&self, item: &Item) -> Option<Declared> {
-        let named = |names: &[&str]| Some(names.iter().map(|name| ((*name).into(), Type::named("V"))).collect());
+    /// Returns the item's fields if it is a struct or variant.
+    pub(crate) fn field_types(&self, item: &Item) -> Option<FieldTypes> {
+        let placeholder_fields =
+            |names: &[&str]| Some(names.iter().map(|name| ((*name).into(), Type::named("V"))).collect());
         match (item.owner.as_deref(), &*item.name) {
-            (Some("Option"), "Some") => named(&["0"]),
-            (Some("Option"), "None") => named(&[]),
-            (None, "Range") => named(&["start", "end"]),
-            (None, "Node") => named(&["id", "memory", "disk", "lost", "has_delivered", "is_in_order"]),
+            (Some("Option"), "Some") => placeholder_fields(&["0"]),
+            (Some("Option"), "None") => placeholder_fields(&[]),
+            (None, "Range") => placeholder_fields(&["start", "end"]),
+            (None, "Node") => placeholder_fields(&["id", "memory", "disk", "lost", "has_delivered", "is_in_order"]),
             (owner, name) => match (owner, self.types.get(owner.unwrap_or(name))?) {
-                (None, Definition::Struct(fields)) => Some(fields.clone()),
-                (Some(_), Definition::Enum(variants)) => Some(variants.iter().find(|(it, _)| &**it == name)?.1.clone()),
+                (None, TypeDefinition::Struct(fields)) => Some(fields.clone()),
+                (Some(_), TypeDefinition::Enum(variants)) => {
+                    Some(variants.iter().find(|(variant, _)| &**variant == name)?.1.clone())
+                }
                 _ => None,
             },
         }
     }
 
-    /// The interpreter compares values in the way of `derive(PartialEq)`.
+    /// Rejects a value that contains a type without a derived `PartialEq`, because that is the only `==` that the
+    /// interpreter models.
     pub(crate) fn check_equality(&self, value: &Value) -> Outcome<()> {
-        let check_all = |fields: &Fields| fields.iter().try_for_each(|(_, field)| self.check_equality(field));
+        let check_fields = |fields: &Fields| fields.iter().try_for_each(|(_, field)| self.check_equality(field));
         match value {
-            Value::Struct(name, _) | Value::Enum(name, _) if self.without_equality.contains(name) => {
-                unknown(format!("comparing values of type `{name}` without `derive(PartialEq)`"))
+            Value::Struct(name, _) | Value::Enum(name, _) if self.types_without_derived_eq.contains(name) => {
+                unsupported(format!("comparing values of type `{name}` without `derive(PartialEq)`"))
             }
-            Value::Struct(_, fields) => check_all(fields),
-            Value::Enum(_, variants) => variants.iter().try_for_each(|variant| check_all(&variant.fields)),
-            Value::Table(_, table) => table.any_row()?.map_or(Ok(()), |row| self.check_equality(&row.item)),
+            Value::Struct(_, fields) => check_fields(fields),
+            Value::Enum(_, variants) => variants.iter().try_for_each(|variant| check_fields(&variant.fields)),
+            Value::Table(_, table) => table.generic_row()?.map_or(Ok(()), |row| self.check_equality(&row.item)),
             _ => Ok(()),
         }
     }
 
-    /// New variables for the parameters of a quantifier or of a history.
-    pub(crate) fn variables(&self, code: &Code) -> Outcome<Vec<Value>> {
+    /// Creates fresh variables for the parameters of a quantifier or history function.
+    pub(crate) fn parameter_variables(&self, code: &Code) -> Outcome<Vec<Value>> {
         let mut variables = Vec::new();
         for parameter in &code.parameters {
-            let (Pattern::Variable { name, .. }, Some(declared)) = (&parameter.pattern, &parameter.declared) else {
-                return unknown("a parameter that lacks a simple name or a type annotation");
+            let (Pattern::Variable { name, .. }, Some(ty)) = (&parameter.pattern, &parameter.ty) else {
+                return unsupported("a parameter that lacks a simple name or a type annotation");
             };
-            variables.push(self.any_value(declared, name, &[])?.variables_like(name)?);
+            variables.push(self.symbolic_value(ty, name, &[])?.with_fresh_variables(name)?);
         }
         Ok(variables)
     }
 
-    /// Any value of a type. The names of its symbols begin with `name`.
-    pub(crate) fn any(&self, type_name: &str, name: &str) -> Outcome<Value> {
-        self.any_value(&Type::named(type_name), name, &[])
+    /// Like [`Self::symbolic_value`], but takes the name of the type.
+    pub(crate) fn symbolic_value_of(&self, type_name: &str, name: &str) -> Outcome<Value> {
+        self.symbolic_value(&Type::named(type_name), name, &[])
     }
 
-    /// Inside maps, each leaf is a function of their `keys`.
-    pub(crate) fn any_value(&self, declared: &Type, name: &str, keys: &[Term]) -> Outcome<Value> {
-        let (type_name, arguments) = match declared {
+    /// Returns a value that stands for any value of the type. The names of its symbols start with `name`. Inside a map,
+    /// each leaf is a function of `keys`, the keys of all enclosing maps.
+    pub(crate) fn symbolic_value(&self, ty: &Type, name: &str, keys: &[Term]) -> Outcome<Value> {
+        let (type_name, arguments) = match ty {
             Type::Named(type_name, arguments) => (type_name, arguments.as_slice()),
-            Type::Tuple(parts) => {
-                let parts: Declared =
-                    parts.iter().enumerate().map(|(at, it)| (at.to_string().into(), it.clone())).collect();
-                return Ok(Value::Struct("".into(), self.any_fields(&parts, name, keys)?));
+            Type::Tuple(elements) => {
+                let fields: FieldTypes = elements
+                    .iter()
+                    .enumerate()
+                    .map(|(index, element)| (index.to_string().into(), element.clone()))
+                    .collect();
+                return Ok(Value::Struct("".into(), self.symbolic_fields(&fields, name, keys)?));
             }
             Type::Unknown => return Ok(Term::symbol(name, Sort::Other, keys).into()),
-            Type::Shared(_) | Type::Mutable(_) | Type::Impl => {
-                return unknown(format!("a reference or an `impl` type in `{name}`"));
+            Type::SharedRef(_) | Type::MutableRef(_) | Type::Impl => {
+                return unsupported(format!("a reference or an `impl` type in `{name}`"));
             }
         };
+
         match (&**type_name, arguments) {
             ("Option", [content]) => {
                 let is_some = Term::symbol(&format!("{name}?Some"), Sort::Bool, keys);
-                return Ok(Value::some_if(is_some, self.any_value(content, &format!("{name}.Some"), keys)?));
+                return Ok(Value::some_if(is_some, self.symbolic_value(content, &format!("{name}.Some"), keys)?));
             }
             ("Range", [bound]) => {
-                let any = |field| self.any_value(bound, &format!("{name}.{field}"), keys);
-                return Ok(Value::range(any("start")?, any("end")?));
+                let endpoint = |field| self.symbolic_value(bound, &format!("{name}.{field}"), keys);
+                return Ok(Value::range(endpoint("start")?, endpoint("end")?));
             }
             ("NodeSet", []) => {
-                return self.any_table(Collection::Set, &Type::named("NodeId"), &Type::Tuple(Vec::new()), name, keys);
+                return self.symbolic_table(
+                    Collection::Set,
+                    &Type::named("NodeId"),
+                    &Type::Tuple(Vec::new()),
+                    name,
+                    keys,
+                );
             }
-            ("Slots", [item]) => return self.any_table(Collection::Slots, &Type::named("Slot"), item, name, keys),
+            ("Slots", [item]) => return self.symbolic_table(Collection::Slots, &Type::named("Slot"), item, name, keys),
             ("SharedSlots", [item]) => {
-                return self.any_table(Collection::SharedSlots, &Type::named("Slot"), item, name, keys);
+                return self.symbolic_table(Collection::SharedSlots, &Type::named("Slot"), item, name, keys);
             }
-            ("BTreeMap", [key, item]) => return self.any_table(Collection::Map, key, item, name, keys),
-            // All nodes have the same quorums, and the code cannot make others.
+            ("BTreeMap", [key, item]) => return self.symbolic_table(Collection::Map, key, item, name, keys),
+            // All nodes share the same quorums, and the code can't create different ones.
             ("Quorums", []) => return Ok(Value::with_fields("Quorums", Vec::new())),
-            ("M", []) => return self.any_value(&Type::named("Message"), name, keys),
-            ("T", []) => return self.any_value(&Type::named("Timer"), name, keys),
-            ("Q", []) => return self.any_value(&Type::named("Request"), name, keys),
+            // These are the type parameters of `Event`.
+            ("M", []) => return self.symbolic_value(&Type::named("Message"), name, keys),
+            ("T", []) => return self.symbolic_value(&Type::named("Timer"), name, keys),
+            ("Q", []) => return self.symbolic_value(&Type::named("Request"), name, keys),
             _ => {}
         }
-        // The fields speak of `V`, so each argument must be a value too.
-        let is_empty = matches!(self.types.get(type_name), Some(Definition::Struct(fields)) if fields.is_empty());
-        if !is_empty && !arguments.iter().all(|it| self.is_value(it)) {
-            return unknown(format!("these type arguments for `{type_name}`"));
+
+        // The field types are written in terms of `V`, so every type argument must have the sort `Value` too.
+        let has_no_fields =
+            matches!(self.types.get(type_name), Some(TypeDefinition::Struct(fields)) if fields.is_empty());
+        if !has_no_fields && !arguments.iter().all(|argument| self.has_value_sort(argument)) {
+            return unsupported(format!("these type arguments for `{type_name}`"));
         }
-        if let Some(sort) = self.protocol.sort(type_name) {
+        if let Some(sort) = self.protocol.sort_of(type_name) {
             return Ok(Term::symbol(name, sort, keys).into());
         }
+
         match self.types.get(type_name) {
-            Some(Definition::Alias(meaning)) => self.any_value(meaning, name, keys),
-            Some(Definition::Struct(fields)) => {
-                Ok(Value::Struct(type_name.clone(), self.any_fields(fields, name, keys)?))
+            Some(TypeDefinition::Alias(target)) => self.symbolic_value(target, name, keys),
+            Some(TypeDefinition::Struct(fields)) => {
+                Ok(Value::Struct(type_name.clone(), self.symbolic_fields(fields, name, keys)?))
             }
-            Some(Definition::Enum(variants)) => {
-                Ok(Value::Enum(type_name.clone(), self.any_variant(variants, name, keys)?))
+            Some(TypeDefinition::Enum(variants)) => {
+                Ok(Value::Enum(type_name.clone(), self.symbolic_variants(variants, name, keys)?))
             }
-            None => unknown(format!("the type `{type_name}` of `{name}`")),
+            None => unsupported(format!("the type `{type_name}` of `{name}`")),
         }
     }
 
-    fn is_value(&self, declared: &Type) -> bool {
-        matches!(declared, Type::Named(name, arguments)
-            if self.protocol.sort(name) == Some(Sort::Value) && arguments.iter().all(|it| self.is_value(it)))
+    fn has_value_sort(&self, ty: &Type) -> bool {
+        let Type::Named(name, arguments) = ty else { return false };
+        self.protocol.sort_of(name) == Some(Sort::Value)
+            && arguments.iter().all(|argument| self.has_value_sort(argument))
     }
 
-    fn any_fields(&self, fields: &Declared, name: &str, keys: &[Term]) -> Outcome<Fields> {
-        let field = |(field, declared): &(Name, Type)| {
-            Ok((field.clone(), self.any_value(declared, &format!("{name}.{field}"), keys)?))
+    fn symbolic_fields(&self, fields: &FieldTypes, name: &str, keys: &[Term]) -> Outcome<Fields> {
+        let symbolic_field = |(field, ty): &(Name, Type)| {
+            Ok((field.clone(), self.symbolic_value(ty, &format!("{name}.{field}"), keys)?))
         };
-        fields.iter().map(field).collect()
+        fields.iter().map(symbolic_field).collect()
     }
 
-    /// The last variant whose flag is true applies, and the first one if no flag is true.
-    fn any_variant(&self, declared: &[(Name, Declared)], name: &str, keys: &[Term]) -> Outcome<Rc<[Variant]>> {
+    /// Returns the variants of a symbolic enum, using one boolean flag for each variant but the first. The enum has the
+    /// last variant whose flag is true, or the first variant if no flag is true.
+    fn symbolic_variants(
+        &self,
+        definitions: &[(Name, FieldTypes)],
+        name: &str,
+        keys: &[Term],
+    ) -> Outcome<Rc<[Variant]>> {
         let mut variants = Vec::new();
-        let mut is_no_later = Term::truth(true);
-        for (index, (variant, fields)) in declared.iter().enumerate().rev() {
+        let mut no_later_flag_is_set = Term::boolean(true);
+        for (index, (variant, fields)) in definitions.iter().enumerate().rev() {
             let flag = if index == 0 {
-                Term::truth(true)
+                Term::boolean(true)
             } else {
                 Term::symbol(&format!("{name}?{variant}"), Sort::Bool, keys)
             };
-            let fields = self.any_fields(fields, &format!("{name}.{variant}"), keys)?;
-            variants.insert(0, Variant { name: variant.clone(), when: is_no_later.and(&flag), fields });
-            is_no_later = is_no_later.and(&flag.not());
+            let fields = self.symbolic_fields(fields, &format!("{name}.{variant}"), keys)?;
+            variants.insert(0, Variant { name: variant.clone(), condition: no_later_flag_is_set.and(&flag), fields });
+            no_later_flag_is_set = no_later_flag_is_set.and(&flag.not());
         }
+
         Ok(variants.into())
     }
 
-    fn any_table(&self, kind: Collection, key: &Type, item: &Type, name: &str, outer: &[Term]) -> Outcome<Value> {
-        let key = self.any_value(key, name, &[])?.variables_like("key")?;
-        let keys = [outer, &key.leaves()?].concat();
-        let has = Term::symbol(&format!("{name}?has"), Sort::Bool, &keys);
-        let item = self.any_value(item, &format!("{name}[]"), &keys)?;
-        Ok(Value::Table(kind, Table::of(Row { key, has, item })))
+    fn symbolic_table(
+        &self,
+        kind: Collection,
+        key: &Type,
+        item: &Type,
+        name: &str,
+        outer_keys: &[Term],
+    ) -> Outcome<Value> {
+        let key = self.symbolic_value(key, name, &[])?.with_fresh_variables("key")?;
+        let keys = [outer_keys, &key.leaves()?].concat();
+        let is_present = Term::symbol(&format!("{name}?has"), Sort::Bool, &keys);
+        let item = self.symbolic_value(item, &format!("{name}[]"), &keys)?;
+        Ok(Value::Table(kind, Table::from_row(Row { key, is_present, item })))
     }
 }

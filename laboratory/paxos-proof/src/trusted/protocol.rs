@@ -1,60 +1,67 @@
-//! Which files each proof reads.
+//! The configuration of each proof: which files it reads, how it models their types, and what can happen in the
+//! cluster.
 
 use super::term::Sort;
 
 pub(crate) struct Protocol {
     pub(crate) name: &'static str,
     pub(crate) files: &'static [File],
-    /// The modules from which the code may import. Another module could give a known name another meaning.
-    pub(crate) modules: &'static [&'static str],
-    /// The types whose content the proof does not see. The library describes their functions.
+    /// The modules that the code may import from. Any other module could give a known name a different meaning.
+    pub(crate) importable_modules: &'static [&'static str],
+    /// The types that are modelled as z3 sorts, so the proof can't see inside them. The library describes their
+    /// functions.
     pub(crate) sorts: &'static [(&'static str, Sort)],
     pub(crate) actions: &'static [Action],
-    /// The only messages, records and outputs that the proved files may give, if other roles rely on this.
-    pub(crate) effects: Option<&'static str>,
-    /// The functions whose assertions are not proved. If one fails, the node crashes.
+    /// The only messages, records and outputs that the proved files may produce, separated by whitespace. This is set
+    /// if other roles rely on the restriction.
+    pub(crate) allowed_effects: Option<&'static str>,
+    /// The functions whose assertions aren't proved. If one of these assertions fails, the node crashes.
     pub(crate) may_panic: &'static [&'static str],
-    /// What a reader could take to be proved, although it is not.
+    /// The limitations that the proof prints: things that a reader might wrongly assume are proved.
     pub(crate) not_covered: &'static [&'static str],
 }
 
 pub(crate) struct File {
-    /// From the root of the workspace.
+    /// The path relative to the workspace root.
     pub(crate) path: &'static str,
     pub(crate) content: Content,
     /// The types that the proof takes from this file.
     pub(crate) types: &'static [&'static str],
-    /// Only the signatures of its functions are read. A call gives any result, and can change `self` in any way.
+    /// Whether only the signatures of the file's functions are read. A call may then return any result and modify
+    /// `self` in any way.
     pub(crate) is_opaque: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Content {
-    /// Proved code. The file must contain nothing that the prover does not know.
+    /// Code to prove. The file must not contain anything that the prover doesn't support.
     Code,
-    /// Only the listed types and their functions are read.
+    /// Type definitions. Only the listed types and their functions are read.
     Types,
     /// Claims or invariants. They are written in Rust, but only the prover reads them.
     Statements,
 }
 
-/// What can happen in a cluster.
+/// Something that can happen in a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
-    /// All nodes are new, and nothing was sent.
-    Begin,
+    /// The initial state, in which all nodes are new and nothing has been sent.
+    Init,
+    /// The node handles an event.
     Step,
-    /// The node crashes, and replays the records that have survived.
+    /// The node crashes and replays the records that survived.
     Restart,
+    /// The node replaces its records with a checkpoint.
     Checkpoint,
-    /// The node crashes, and begins with an empty memory.
+    /// The node crashes and restarts with an empty state.
     Forget,
-    /// The node replays any record that was ever written. With `Forget`, this includes each real restart.
+    /// The node replays any record that was ever written. Together with `Forget`, this covers every real restart.
     Replay,
-    /// A method with a contract runs. The number counts these methods.
+    /// A method that has a contract runs. The number is an index into the cluster's list of these methods.
     Call(usize),
 }
 
+/// The proof of Basic Paxos.
 pub(crate) const BASIC: Protocol = Protocol {
     name: "basic",
     files: &[
@@ -64,13 +71,13 @@ pub(crate) const BASIC: Protocol = Protocol {
         code("crates/paxos-learner/src/single.rs", &["Learner"]),
         code("crates/paxos-basic/src/replica.rs", &["Replica"]),
         types("crates/paxos-messages/src/ballot.rs", &["Ballot", "Vote"]),
-        PHASE,
+        PHASE_FILE,
         types("crates/paxos-messages/src/single.rs", &["Message", "Record", "Timer", "Request", "Output"]),
-        EVENT,
+        EVENT_FILE,
         statements("laboratory/paxos-proof/claims/basic.rs", &["Fact"]),
         statements("laboratory/paxos-proof/invariants/basic.rs", &[]),
     ],
-    modules: &[
+    importable_modules: &[
         "alloc::collections",
         "alloc::vec",
         "paxos_acceptor::single",
@@ -89,25 +96,26 @@ pub(crate) const BASIC: Protocol = Protocol {
         ("Quorum1", Sort::Quorum1),
         ("Quorum2", Sort::Quorum2),
     ],
-    actions: &[Action::Begin, Action::Step, Action::Restart, Action::Checkpoint],
-    effects: None,
+    actions: &[Action::Init, Action::Step, Action::Restart, Action::Checkpoint],
+    allowed_effects: None,
     may_panic: &[],
     not_covered: &["liveness, the drivers that perform the I/O, and lost disks"],
 };
 
+/// The proof of `paxos-small`.
 pub(crate) const SMALL: Protocol = Protocol {
     name: "small",
     files: &[
         code("crates/paxos-small/src/replica.rs", &["Replica", "Lead"]),
         types("crates/paxos-small/src/message.rs", &["Message", "Record", "Votes"]),
-        BALLOT,
+        BALLOT_FILE,
         types("crates/paxos-messages/src/multi.rs", &["Entry", "Timer", "Request", "Output"]),
-        REFUSAL,
-        EVENT,
+        REFUSAL_FILE,
+        EVENT_FILE,
         statements("laboratory/paxos-proof/claims/small.rs", &["Fact"]),
         statements("laboratory/paxos-proof/invariants/small.rs", &[]),
     ],
-    modules: &[
+    importable_modules: &[
         "alloc::collections",
         "alloc::vec",
         "crate::message",
@@ -118,7 +126,7 @@ pub(crate) const SMALL: Protocol = Protocol {
     ],
     sorts: &[
         ("bool", Sort::Bool),
-        // The code never looks into an entry. So commands and entries can share a sort.
+        // The code never inspects an entry, so commands and entries can share a sort.
         ("V", Sort::Value),
         ("Entry", Sort::Value),
         ("NodeId", Sort::Node),
@@ -129,8 +137,8 @@ pub(crate) const SMALL: Protocol = Protocol {
         ("u64", Sort::Other),
         ("Bytes", Sort::Other),
     ],
-    actions: &[Action::Begin, Action::Step, Action::Restart],
-    effects: None,
+    actions: &[Action::Init, Action::Step, Action::Restart],
+    allowed_effects: None,
     may_panic: &[],
     not_covered: &[
         "checkpoints, reads and the layers on top of the log (Once, Reads and Changing)",
@@ -138,7 +146,7 @@ pub(crate) const SMALL: Protocol = Protocol {
     ],
 };
 
-/// The acceptor and the proposer of a log.
+/// The proof of the Multi-Paxos acceptor and proposer.
 pub(crate) const ROLES: Protocol = Protocol {
     name: "roles",
     files: &[
@@ -152,31 +160,36 @@ pub(crate) const ROLES: Protocol = Protocol {
         code("crates/paxos-proposer/src/multi/lead.rs", &["Lead", "Terms", "Repeat"]),
         code("crates/paxos-proposer/src/multi/voters.rs", &["Voters"]),
         types("crates/paxos-quorums/src/joint.rs", &["Joint"]),
-        BALLOT,
-        PHASE,
-        MESSAGES,
-        REFUSAL,
-        PATIENCE,
-        OUTSTANDING,
-        EVENT,
-        PROPOSALS,
+        BALLOT_FILE,
+        PHASE_FILE,
+        MESSAGES_FILE,
+        REFUSAL_FILE,
+        PATIENCE_FILE,
+        OUTSTANDING_FILE,
+        EVENT_FILE,
+        PROPOSALS_FILE,
         code("laboratory/paxos-proof/claims/roles_node.rs", &["Replica"]),
-        HISTORY,
+        HISTORY_FILE,
         statements("laboratory/paxos-proof/claims/roles.rs", &[]),
         statements("laboratory/paxos-proof/invariants/roles.rs", &[]),
     ],
-    modules: LOG_MODULES,
-    sorts: LOG_SORTS,
-    actions: &[Action::Begin, Action::Step, Action::Restart],
-    effects: Some(
+    importable_modules: MULTI_PAXOS_MODULES,
+    sorts: MULTI_PAXOS_SORTS,
+    actions: &[Action::Init, Action::Step, Action::Restart],
+    allowed_effects: Some(
         "Message::Prepare Message::Promise Message::Accept Message::AcceptAll Message::Accepted Message::AcceptedAll
         Message::Refused Record::Round Record::Promised Record::Accepted Record::AcceptedAll Output::Refused",
     ),
     may_panic: &[],
-    not_covered: &[NOT_THE_STORE, NOT_SNAPSHOTS, NOT_PROGRESS, "the return values of Acceptor::accept and accept_all"],
+    not_covered: &[
+        STORE_CAVEAT,
+        SNAPSHOTS_CAVEAT,
+        LIVENESS_CAVEAT,
+        "the return values of Acceptor::accept and accept_all",
+    ],
 };
 
-/// The learner of a log.
+/// The proof of the Multi-Paxos learner.
 pub(crate) const LEARNER: Protocol = Protocol {
     name: "learner",
     files: &[
@@ -193,41 +206,42 @@ pub(crate) const LEARNER: Protocol = Protocol {
         opaque(types("crates/paxos-learner/src/multi/requests.rs", &["Requests"])),
         opaque(code("crates/paxos-learner/src/multi/transfers.rs", &["Transfers"])),
         opaque(types("crates/paxos-messages/src/multi/incoming.rs", &["Incoming"])),
-        BALLOT,
-        PHASE,
-        MESSAGES,
-        REFUSAL,
-        PATIENCE,
-        EVENT,
-        PROPOSALS,
-        SNAPSHOTS,
+        BALLOT_FILE,
+        PHASE_FILE,
+        MESSAGES_FILE,
+        REFUSAL_FILE,
+        PATIENCE_FILE,
+        EVENT_FILE,
+        PROPOSALS_FILE,
+        SNAPSHOTS_FILE,
         code("laboratory/paxos-proof/claims/learner_node.rs", &["Replica"]),
-        HISTORY,
+        HISTORY_FILE,
         statements("laboratory/paxos-proof/claims/learner.rs", &[]),
         statements("laboratory/paxos-proof/invariants/learner.rs", &[]),
     ],
-    modules: LOG_MODULES,
-    sorts: LOG_SORTS,
-    actions: &[Action::Begin, Action::Step, Action::Forget, Action::Replay],
-    effects: Some("Message::Fetch Message::Learn Record::Chosen Record::Learned Output::Chosen"),
-    // It asserts Agreement, which a learner cannot know alone.
+    importable_modules: MULTI_PAXOS_MODULES,
+    sorts: MULTI_PAXOS_SORTS,
+    actions: &[Action::Init, Action::Step, Action::Forget, Action::Replay],
+    allowed_effects: Some("Message::Fetch Message::Learn Record::Chosen Record::Learned Output::Chosen"),
+    // This function asserts agreement, which a learner can't guarantee on its own.
     may_panic: &["learn_chosen"],
-    not_covered: &[NOT_THE_STORE, NOT_SNAPSHOTS, NOT_PROGRESS, "the deprecated methods in renamed.rs"],
+    not_covered: &[STORE_CAVEAT, SNAPSHOTS_CAVEAT, LIVENESS_CAVEAT, "the deprecated methods in renamed.rs"],
 };
 
-pub(crate) const BALLOT: File = types("crates/paxos-messages/src/ballot.rs", &["Ballot", "Vote", "Slot"]);
-pub(crate) const PHASE: File = types("crates/paxos-messages/src/phase.rs", &["Phase"]);
-pub(crate) const MESSAGES: File =
+pub(crate) const BALLOT_FILE: File = types("crates/paxos-messages/src/ballot.rs", &["Ballot", "Vote", "Slot"]);
+pub(crate) const PHASE_FILE: File = types("crates/paxos-messages/src/phase.rs", &["Phase"]);
+pub(crate) const MESSAGES_FILE: File =
     types("crates/paxos-messages/src/multi.rs", &["Entry", "Message", "Until", "Record", "Timer", "Request", "Output"]);
-pub(crate) const REFUSAL: File = types("crates/paxos-messages/src/multi/refusal.rs", &["Refusal"]);
-pub(crate) const PATIENCE: File = opaque(types("crates/paxos-messages/src/multi/patience.rs", &["Patience"]));
-pub(crate) const OUTSTANDING: File = opaque(types("crates/paxos-messages/src/multi/outstanding.rs", &["Outstanding"]));
-pub(crate) const PROPOSALS: File = code("laboratory/paxos-proof/claims/proposals.rs", &["Proposals"]);
-pub(crate) const SNAPSHOTS: File = code("laboratory/paxos-proof/claims/snapshots.rs", &["Snapshots"]);
-const EVENT: File = types("crates/paxos-process/src/lib.rs", &["Event"]);
-const HISTORY: File = statements("laboratory/paxos-proof/claims/log.rs", &["Fact"]);
+pub(crate) const REFUSAL_FILE: File = types("crates/paxos-messages/src/multi/refusal.rs", &["Refusal"]);
+pub(crate) const PATIENCE_FILE: File = opaque(types("crates/paxos-messages/src/multi/patience.rs", &["Patience"]));
+pub(crate) const OUTSTANDING_FILE: File =
+    opaque(types("crates/paxos-messages/src/multi/outstanding.rs", &["Outstanding"]));
+pub(crate) const PROPOSALS_FILE: File = code("laboratory/paxos-proof/claims/proposals.rs", &["Proposals"]);
+pub(crate) const SNAPSHOTS_FILE: File = code("laboratory/paxos-proof/claims/snapshots.rs", &["Snapshots"]);
+const EVENT_FILE: File = types("crates/paxos-process/src/lib.rs", &["Event"]);
+const HISTORY_FILE: File = statements("laboratory/paxos-proof/claims/log.rs", &["Fact"]);
 
-const LOG_MODULES: &[&str] = &[
+const MULTI_PAXOS_MODULES: &[&str] = &[
     "alloc::collections",
     "alloc::vec",
     "core::hash",
@@ -238,7 +252,7 @@ const LOG_MODULES: &[&str] = &[
     "paxos_quorums",
 ];
 
-const LOG_SORTS: &[(&str, Sort)] = &[
+const MULTI_PAXOS_SORTS: &[(&str, Sort)] = &[
     ("bool", Sort::Bool),
     ("V", Sort::Value),
     ("Entry", Sort::Value),
@@ -253,43 +267,43 @@ const LOG_SORTS: &[(&str, Sort)] = &[
     ("SnapshotPart", Sort::Other),
 ];
 
-const NOT_THE_STORE: &str =
-    "paxos-multi, which the store runs, and whether any other node follows the roles' contracts";
-const NOT_SNAPSHOTS: &str = "checkpoints, snapshots, membership changes and recovery from a lost disk";
-const NOT_PROGRESS: &str = "reads, leases and liveness";
+const STORE_CAVEAT: &str = "paxos-multi, which the store runs, and whether any other node follows the roles' contracts";
+const SNAPSHOTS_CAVEAT: &str = "checkpoints, snapshots, membership changes and recovery from a lost disk";
+const LIVENESS_CAVEAT: &str = "reads, leases and liveness";
 
-/// Each proposer relies on `Ballot::above`. This proof looks into a ballot, and needs no cluster.
+/// The proof of `Ballot::above`, which every proposer relies on. Unlike the other proofs, it looks inside a ballot and
+/// needs no cluster.
 pub(crate) const BALLOTS: Protocol = Protocol {
     name: "ballots",
     files: &[
         types("crates/paxos-messages/src/ballot.rs", &["Ballot"]),
         statements("laboratory/paxos-proof/claims/ballots.rs", &[]),
     ],
-    modules: &[],
+    importable_modules: &[],
     sorts: &[("bool", Sort::Bool), ("u64", Sort::Number), ("NodeId", Sort::Number)],
     actions: &[],
-    effects: None,
+    allowed_effects: None,
     may_panic: &[],
     not_covered: &[],
 };
 
 impl Protocol {
-    pub(crate) fn sort(&self, name: &str) -> Option<Sort> {
-        self.sorts.iter().find(|(known, _)| *known == name).map(|(_, sort)| *sort)
+    pub(crate) fn sort_of(&self, name: &str) -> Option<Sort> {
+        self.sorts.iter().find(|(type_name, _)| *type_name == name).map(|(_, sort)| *sort)
     }
 
-    /// The sort of a literal.
-    pub(crate) fn numbers(&self) -> Sort {
-        if self.sort("u64") == Some(Sort::Slot) { Sort::Slot } else { Sort::Number }
+    /// Returns the sort of an integer literal.
+    pub(crate) fn number_sort(&self) -> Sort {
+        if self.sort_of("u64") == Some(Sort::Slot) { Sort::Slot } else { Sort::Number }
     }
 
-    /// The file of the node, which calls the roles.
-    pub(crate) fn node(&self) -> Option<&'static str> {
+    /// Returns the path of the file that defines `Replica`, the node that calls the roles.
+    pub(crate) fn node_file(&self) -> Option<&'static str> {
         self.files.iter().find(|file| file.types.contains(&"Replica")).map(|file| file.path)
     }
 
     pub(crate) fn has_type(&self, name: &str) -> bool {
-        self.sort(name).is_some() || self.files.iter().any(|file| file.types.contains(&name))
+        self.sort_of(name).is_some() || self.files.iter().any(|file| file.types.contains(&name))
     }
 }
 
@@ -309,9 +323,9 @@ const fn opaque(file: File) -> File {
     File { is_opaque: true, ..file }
 }
 
-/// Whether the file is a part of the proof, and no source that rustc compiles.
-pub(crate) fn is_of_proof(path: &str) -> bool {
+/// Returns whether the file belongs to the proof itself, as opposed to the source code that rustc compiles.
+pub(crate) fn is_proof_file(path: &str) -> bool {
     ["laboratory/paxos-proof/claims/", "laboratory/paxos-proof/invariants/"]
         .iter()
-        .any(|folder| path.starts_with(folder))
+        .any(|directory| path.starts_with(directory))
 }

@@ -1,32 +1,33 @@
-//! The part of Rust that the prover knows. [`Reader`] makes it from the tree of `syn`, and refuses everything else.
+//! The syntax tree for the subset of Rust that the prover supports. [`Reader`] builds it from the `syn` tree and
+//! rejects everything else.
 
+mod checks;
 mod macros;
 mod patterns;
 mod reader;
-mod spelling;
 mod types;
 
 use std::rc::Rc;
 
+pub(crate) use self::checks::{check_syntax, compact_text, flatten_tokens};
 pub(crate) use self::reader::Reader;
-pub(crate) use self::spelling::{check_spelling, text_of, words_of};
 use super::stop::Line;
 
 pub(crate) type Name = Rc<str>;
 
-/// A function or a closure.
+/// The parameters and body of a function or closure.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Code {
     pub(crate) parameters: Vec<Parameter>,
     pub(crate) body: Expr,
-    /// For a closure: all names in its body that could be variables.
-    pub(crate) mentions: Vec<Name>,
+    /// For a closure, all the names in its body that could refer to variables.
+    pub(crate) mentioned_names: Vec<Name>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Parameter {
     pub(crate) pattern: Pattern,
-    pub(crate) declared: Option<Type>,
+    pub(crate) ty: Option<Type>,
 }
 
 impl Parameter {
@@ -39,11 +40,11 @@ impl Parameter {
 pub(crate) enum Type {
     Named(Name, Vec<Self>),
     Tuple(Vec<Self>),
-    Shared(Box<Self>),
-    Mutable(Box<Self>),
+    SharedRef(Box<Self>),
+    MutableRef(Box<Self>),
     /// `impl Fn` or `impl Iterator`.
     Impl,
-    /// The type of a field that the prover does not know. The code can only pass its value on.
+    /// A field type that the prover doesn't support. The code can only pass such a value along.
     Unknown,
 }
 
@@ -53,7 +54,7 @@ impl Type {
     }
 }
 
-/// `name` or `Owner::name`. `Self` is already replaced, and `Some` is `Option::Some`.
+/// A path of the form `name` or `Owner::name`. `Self` has already been resolved, and `Some` has become `Option::Some`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Item {
     pub(crate) owner: Option<Name>,
@@ -61,7 +62,7 @@ pub(crate) struct Item {
 }
 
 impl Item {
-    pub(crate) fn text(&self) -> String {
+    pub(crate) fn full_name(&self) -> String {
         self.owner.as_ref().map_or_else(|| self.name.to_string(), |owner| format!("{owner}::{}", self.name))
     }
 }
@@ -69,16 +70,17 @@ impl Item {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Expr {
     pub(crate) line: Line,
-    pub(crate) kind: Box<Kind>,
+    pub(crate) kind: Box<ExprKind>,
 }
 
-/// `if`, `?` and `matches!` become a `Match`, and `while` becomes a `Loop` around one.
+/// The kinds of expression. `if`, `?` and `matches!` are desugared to a `Match`, and `while` to a `Loop` around a
+/// `Match`.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum ExprKind {
     Bool(bool),
     Number(u64),
-    /// A string. It can only be the message of `expect`.
-    Text,
+    /// A string literal, which can only be used as the message for `expect`.
+    Str,
     Item(Item),
     Field(Expr, Name),
     Deref(Expr),
@@ -86,25 +88,25 @@ pub(crate) enum Kind {
     BorrowMut(Expr),
     Tuple(Vec<Expr>),
     Array(Vec<Expr>),
-    /// With its fields, and the value after `..`.
+    /// A struct literal, with its fields and the base expression after `..`.
     Struct(Item, Vec<(Name, Expr)>, Option<Expr>),
-    /// A rule of the library that Rust does not write as a call, such as `_-_`.
+    /// A call to a library rule that isn't written as a function call in Rust, such as `_-_`.
     Operator(&'static str, Vec<Expr>),
-    /// Any value of this type.
+    /// An arbitrary value of this type.
     Any(Type),
     Not(Expr),
     And(Expr, Expr),
     Or(Expr, Expr),
     Compare(Expr, Comparison, Expr),
     Call(Item, Vec<Expr>),
-    Method(Expr, Name, Vec<Expr>),
+    MethodCall(Expr, Name, Vec<Expr>),
     Closure(Rc<Code>),
     Assign(Expr, Expr),
-    /// `|=` and the like, with the operator before the `=`.
-    Update(Expr, &'static str, Expr),
-    /// `_` on the left of an assignment.
-    Nowhere,
-    Block(Vec<Statement>),
+    /// An assignment such as `|=`, with the name of the operator's library rule.
+    CompoundAssign(Expr, &'static str, Expr),
+    /// `_` on the left-hand side of an assignment.
+    Underscore,
+    Block(Vec<Stmt>),
     Match(Expr, Vec<Arm>),
     Loop(Expr),
     For {
@@ -115,7 +117,7 @@ pub(crate) enum Kind {
     Return(Expr),
     Break,
     Continue,
-    /// `assert!`, `debug_assert_eq!` and the like.
+    /// An assertion such as `assert!` or `debug_assert_eq!`.
     Assert(Expr),
     Panic,
 }
@@ -123,15 +125,15 @@ pub(crate) enum Kind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Comparison {
     Equal,
-    Unequal,
+    NotEqual,
     Less,
-    AtMost,
+    LessOrEqual,
     Greater,
-    AtLeast,
+    GreaterOrEqual,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Statement {
+pub(crate) enum Stmt {
     Let { pattern: Pattern, value: Expr, otherwise: Option<Expr> },
     Expr { value: Expr, has_semicolon: bool },
 }
@@ -139,30 +141,30 @@ pub(crate) enum Statement {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Arm {
     pub(crate) pattern: Pattern,
-    /// The tests of a guard or of a let chain. Each sees the variables of the earlier ones.
-    pub(crate) guard: Vec<Test>,
+    /// The conditions of a match guard or let chain. Each one can use the variables that the earlier ones bind.
+    pub(crate) guard: Vec<LetCondition>,
     pub(crate) body: Expr,
 }
 
-/// `let pattern = value`. A condition has the pattern `true`.
+/// `let pattern = value` in a guard. A plain boolean condition has the pattern `true`.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Test {
+pub(crate) struct LetCondition {
     pub(crate) pattern: Pattern,
     pub(crate) value: Expr,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Pattern {
-    Anything,
+    Wildcard,
     Bool(bool),
     Number(u64),
     Variable {
         name: Name,
         is_mutable: bool,
     },
-    /// `&pattern` or `ref name`. Neither can change what it matches.
-    Shared(Box<Self>),
-    /// A variant or a struct, or without an item a tuple. Fields without a name have their number.
+    /// `&pattern` or `ref name`. Neither gives mutable access to the matched value.
+    SharedRef(Box<Self>),
+    /// A variant or struct pattern, or a tuple pattern if there is no item. Positional fields are named by their index.
     Fields(Option<Item>, Vec<(Name, Self)>),
     Or(Vec<Self>),
 }
@@ -170,25 +172,25 @@ pub(crate) enum Pattern {
 impl Pattern {
     pub(crate) fn has_variables(&self) -> bool {
         match self {
-            Self::Anything | Self::Bool(_) | Self::Number(_) => false,
+            Self::Wildcard | Self::Bool(_) | Self::Number(_) => false,
             Self::Variable { .. } => true,
-            Self::Shared(inner) => inner.has_variables(),
+            Self::SharedRef(inner) => inner.has_variables(),
             Self::Fields(_, fields) => fields.iter().any(|(_, field)| field.has_variables()),
-            Self::Or(cases) => cases.iter().any(Self::has_variables),
+            Self::Or(alternatives) => alternatives.iter().any(Self::has_variables),
         }
     }
 
-    /// Whether a value can match in two ways. Then Rust tries the guard once for each of them.
+    /// Returns whether a value might match in more than one way. Rust would then try the guard once for each way.
     pub(crate) fn is_ambiguous(&self) -> bool {
         match self {
-            Self::Anything | Self::Bool(_) | Self::Number(_) | Self::Variable { .. } => false,
-            Self::Shared(inner) => inner.is_ambiguous(),
+            Self::Wildcard | Self::Bool(_) | Self::Number(_) | Self::Variable { .. } => false,
+            Self::SharedRef(inner) => inner.is_ambiguous(),
             Self::Fields(_, fields) => fields.iter().any(|(_, field)| field.is_ambiguous()),
-            Self::Or(cases) => {
+            Self::Or(alternatives) => {
                 let mut variants = Vec::new();
-                for case in cases {
-                    match case {
-                        Self::Fields(Some(item), _) if !variants.contains(&item) && !case.is_ambiguous() => {
+                for alternative in alternatives {
+                    match alternative {
+                        Self::Fields(Some(item), _) if !variants.contains(&item) && !alternative.is_ambiguous() => {
                             variants.push(item);
                         }
                         _ => return true,

@@ -1,53 +1,55 @@
-//! The formulas that z3 gets, and their text in the language SMT-LIB.
+//! The terms and formulas that the prover sends to z3, and their text in the SMT-LIB language.
 //!
-//! A quantifier refers to its variables by position. So a substitution cannot capture a variable, and the same formula
-//! always has the same text.
+//! Bound variables are identified by position (de Bruijn indices). As a result, a substitution can't capture a
+//! variable, and the same formula always has the same text.
 
 use std::fmt;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The type of a term. z3 knows nothing about the size of `Node`, `Value` and the quorums.
+/// The type of a term. z3 knows nothing about how many nodes, values or quorums there are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Sort {
     Bool,
     Node,
-    /// The roles only compare ballots, so integers in the same order stand for them.
+    /// A ballot. The roles only compare ballots, so integers in the same order can represent them.
     Ballot,
-    /// A slot. In the roles of a log, also each `u64` and `usize`.
+    /// A slot number. In the Multi-Paxos roles, every `u64` and `usize` has this sort too.
     Slot,
     Value,
-    /// The sets for which `Quorums::is_phase1` is true.
+    /// A set of nodes for which `Quorums::is_phase1` is true.
     Quorum1,
+    /// A set of nodes for which `Quorums::is_phase2` is true.
     Quorum2,
     Number,
-    /// Data that the proved code only passes on.
+    /// Opaque data that the proved code only passes along.
     Other,
 }
 
+/// An immutable expression tree. A term of sort `Bool` is a formula.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Term(Rc<Node>);
+pub(crate) struct Term(Rc<TermNode>);
 
 #[derive(Debug, PartialEq, Eq)]
-struct Node {
+struct TermNode {
     operator: Operator,
     sort: Sort,
-    parts: Vec<Term>,
+    operands: Vec<Term>,
     has_variables: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Operator {
-    /// For `Bool`, 0 is false and 1 is true.
+    /// A constant. For `Bool`, 0 is false and 1 is true.
     Literal(u64),
-    /// An unknown constant, or an unknown function of the parts.
+    /// An uninterpreted constant, or an uninterpreted function of the operands.
     Symbol(Rc<str>),
-    /// A variable that no quantifier has bound yet.
+    /// A free variable, which no quantifier has bound yet.
     Variable {
         id: u64,
         name: Rc<str>,
     },
-    /// The variable `index` of the quantifier that is `depth` quantifiers further out.
+    /// Variable number `index` of an enclosing quantifier. `depth` is 0 for the innermost quantifier.
     Bound {
         depth: usize,
         index: usize,
@@ -68,23 +70,24 @@ impl Term {
         Self::new(Operator::Literal(number), sort, Vec::new())
     }
 
-    pub(crate) fn truth(is_true: bool) -> Self {
-        Self::literal(Sort::Bool, is_true.into())
+    pub(crate) fn boolean(value: bool) -> Self {
+        Self::literal(Sort::Bool, value.into())
     }
 
     pub(crate) fn symbol(name: &str, sort: Sort, arguments: &[Self]) -> Self {
         Self::new(Operator::Symbol(name.into()), sort, arguments.to_vec())
     }
 
-    /// One slot about which nothing is known. What is proved for this slot holds for each one before `Slot::END`.
-    pub(crate) fn the_slot() -> Self {
+    /// The arbitrary slot that the claims call `SLOT`. Whatever is proved for it holds for every slot below
+    /// `Slot::END`.
+    pub(crate) fn arbitrary_slot() -> Self {
         Self::symbol("the slot", Sort::Slot, &[])
     }
 
-    /// A variable that differs from all others. Its name only serves messages.
+    /// Creates a variable that is distinct from all others. Its name is only used in messages.
     pub(crate) fn variable(name: &str, sort: Sort) -> Self {
-        static COUNT: AtomicU64 = AtomicU64::new(0);
-        let id = COUNT.fetch_add(1, Ordering::Relaxed);
+        static NEXT_ID: AtomicU64 = AtomicU64::new(0);
+        let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
         Self::new(Operator::Variable { id, name: name.into() }, sort, Vec::new())
     }
 
@@ -96,31 +99,30 @@ impl Term {
         self.0.sort
     }
 
-    pub(crate) fn parts(&self) -> &[Self] {
-        &self.0.parts
+    pub(crate) fn operands(&self) -> &[Self] {
+        &self.0.operands
     }
 
     pub(crate) fn has_variables(&self) -> bool {
         self.0.has_variables
     }
 
-    /// This term, and all terms in it.
-    pub(crate) fn all_parts(&self) -> Vec<&Self> {
-        let mut all = vec![self];
+    /// Returns this term and all the terms inside it, in breadth-first order.
+    pub(crate) fn subterms(&self) -> Vec<&Self> {
+        let mut subterms = vec![self];
         let mut next = 0;
-        while let Some(term) = all.get(next).copied() {
-            all.extend(term.parts());
+        while let Some(term) = subterms.get(next).copied() {
+            subterms.extend(term.operands());
             next += 1;
         }
-        all
+        subterms
     }
 
-    /// The variables that no quantifier in this term binds.
     pub(crate) fn free_variables(&self) -> Vec<Self> {
         let mut variables = Vec::new();
-        for part in self.all_parts() {
-            if matches!(part.operator(), Operator::Variable { .. }) && !variables.contains(part) {
-                variables.push(part.clone());
+        for subterm in self.subterms() {
+            if matches!(subterm.operator(), Operator::Variable { .. }) && !variables.contains(subterm) {
+                variables.push(subterm.clone());
             }
         }
         variables
@@ -130,14 +132,15 @@ impl Term {
         if let Operator::Literal(number) = self.operator() { Some(*number) } else { None }
     }
 
-    pub(crate) fn is(&self, truth: bool) -> bool {
-        self.sort() == Sort::Bool && self.as_literal() == Some(truth.into())
+    /// Returns whether this term is literally the given boolean.
+    pub(crate) fn is(&self, value: bool) -> bool {
+        self.sort() == Sort::Bool && self.as_literal() == Some(value.into())
     }
 
     pub(crate) fn not(&self) -> Self {
         match self.operator() {
-            Operator::Literal(number) => Self::truth(*number == 0),
-            Operator::Not => self.parts()[0].clone(),
+            Operator::Literal(number) => Self::boolean(*number == 0),
+            Operator::Not => self.operands()[0].clone(),
             _ => Self::new(Operator::Not, Sort::Bool, vec![self.clone()]),
         }
     }
@@ -164,20 +167,20 @@ impl Term {
 
     pub(crate) fn equals(&self, other: &Self) -> Self {
         match (self.as_literal(), other.as_literal()) {
-            (Some(left), Some(right)) => Self::truth(left == right),
-            _ if self == other => Self::truth(true),
+            (Some(left), Some(right)) => Self::boolean(left == right),
+            _ if self == other => Self::boolean(true),
             _ => Self::new(Operator::Equal, Sort::Bool, vec![self.clone(), other.clone()]),
         }
     }
 
-    pub(crate) fn less(&self, other: &Self) -> Self {
+    pub(crate) fn less_than(&self, other: &Self) -> Self {
         match (self.as_literal(), other.as_literal()) {
-            (Some(left), Some(right)) => Self::truth(left < right),
+            (Some(left), Some(right)) => Self::boolean(left < right),
             _ => Self::new(Operator::Less, Sort::Bool, vec![self.clone(), other.clone()]),
         }
     }
 
-    /// The sum of two integers, which never overflows.
+    /// Adds two mathematical integers, so the sum never overflows.
     pub(crate) fn plus(&self, other: &Self) -> Self {
         match self.as_literal().zip(other.as_literal()).and_then(|(left, right)| left.checked_add(right)) {
             Some(sum) => Self::literal(self.sort(), sum),
@@ -185,10 +188,10 @@ impl Term {
         }
     }
 
-    /// The difference of two integers, which can be negative.
+    /// Subtracts two mathematical integers, so the difference can be negative.
     pub(crate) fn minus(&self, other: &Self) -> Self {
         match self.as_literal().zip(other.as_literal()).and_then(|(left, right)| left.checked_sub(right)) {
-            Some(rest) => Self::literal(self.sort(), rest),
+            Some(difference) => Self::literal(self.sort(), difference),
             None => Self::new(Operator::Minus, self.sort(), vec![self.clone(), other.clone()]),
         }
     }
@@ -205,7 +208,7 @@ impl Term {
         }
     }
 
-    /// This formula holds for all values of the variables.
+    /// Returns the formula that says that this one holds for all values of `variables`.
     pub(crate) fn for_all(&self, variables: &[Self]) -> Self {
         let binder = |variable: &Self| match variable.operator() {
             Operator::Variable { name, .. } => (name.clone(), variable.sort()),
@@ -215,6 +218,7 @@ impl Term {
             let index = variables.iter().position(|variable| variable == term)?;
             Some(Self::new(Operator::Bound { depth, index }, term.sort(), Vec::new()))
         });
+
         Self::quantified(variables.iter().map(binder).collect(), body)
     }
 
@@ -222,48 +226,48 @@ impl Term {
         self.not().for_all(variables).not()
     }
 
-    /// What this "for all" says about the given values.
-    pub(crate) fn instance(&self, values: &[Self]) -> Self {
-        self.parts()[0].rewrite(0, &|term, here| match term.operator() {
-            Operator::Bound { depth, index } if *depth == here => Some(values[*index].clone()),
+    /// Returns the body of this `ForAll` formula, with `values` in place of its bound variables.
+    pub(crate) fn instantiate(&self, values: &[Self]) -> Self {
+        self.operands()[0].rewrite(0, &|term, current_depth| match term.operator() {
+            Operator::Bound { depth, index } if *depth == current_depth => Some(values[*index].clone()),
             _ => None,
         })
     }
 
-    /// Replaces each of the variables by the value at the same position.
+    /// Replaces each of the `variables` with the element of `values` at the same position.
     pub(crate) fn substitute(&self, variables: &[Self], values: &[Self]) -> Self {
         self.rewrite(0, &|term, _| Some(values[variables.iter().position(|variable| variable == term)?].clone()))
     }
 
-    /// The formulas that this one joins with "and".
+    /// Returns the operands of a conjunction, or just this formula if it isn't one.
     pub(crate) fn conjuncts(&self) -> &[Self] {
-        if *self.operator() == Operator::And { self.parts() } else { std::slice::from_ref(self) }
+        if *self.operator() == Operator::And { self.operands() } else { std::slice::from_ref(self) }
     }
 
-    /// The same operator with other parts.
-    pub(crate) fn with_parts(&self, parts: Vec<Self>) -> Self {
+    /// Applies this term's operator to new operands, and simplifies the result.
+    pub(crate) fn with_operands(&self, operands: Vec<Self>) -> Self {
         match self.operator() {
             Operator::Literal(_) | Operator::Variable { .. } | Operator::Bound { .. } => self.clone(),
-            Operator::Symbol(_) => Self::new(self.operator().clone(), self.sort(), parts),
-            Operator::Not => parts[0].not(),
-            Operator::And => Self::all(parts),
-            Operator::Or => Self::any(parts),
-            Operator::Equal => parts[0].equals(&parts[1]),
-            Operator::Less => parts[0].less(&parts[1]),
-            Operator::Plus => parts[0].plus(&parts[1]),
-            Operator::Minus => parts[0].minus(&parts[1]),
-            Operator::IfElse => parts[0].if_else(&parts[1], &parts[2]),
-            Operator::ForAll(binders) => Self::quantified(binders.clone(), parts[0].clone()),
+            Operator::Symbol(_) => Self::new(self.operator().clone(), self.sort(), operands),
+            Operator::Not => operands[0].not(),
+            Operator::And => Self::all(operands),
+            Operator::Or => Self::any(operands),
+            Operator::Equal => operands[0].equals(&operands[1]),
+            Operator::Less => operands[0].less_than(&operands[1]),
+            Operator::Plus => operands[0].plus(&operands[1]),
+            Operator::Minus => operands[0].minus(&operands[1]),
+            Operator::IfElse => operands[0].if_else(&operands[1], &operands[2]),
+            Operator::ForAll(binders) => Self::quantified(binders.clone(), operands[0].clone()),
         }
     }
 
-    fn new(operator: Operator, sort: Sort, parts: Vec<Self>) -> Self {
+    fn new(operator: Operator, sort: Sort, operands: Vec<Self>) -> Self {
         let is_variable = matches!(operator, Operator::Variable { .. } | Operator::Bound { .. });
-        let has_variables = is_variable || parts.iter().any(|part| part.0.has_variables);
-        Self(Rc::new(Node { operator, sort, parts, has_variables }))
+        let has_variables = is_variable || operands.iter().any(|operand| operand.0.has_variables);
+        Self(Rc::new(TermNode { operator, sort, operands, has_variables }))
     }
 
-    /// No sort is empty, so a quantifier does not change `true` or `false`.
+    /// Builds a `ForAll` formula. No sort is empty, so quantifying `true` or `false` leaves it unchanged.
     fn quantified(binders: Rc<[(Rc<str>, Sort)]>, body: Self) -> Self {
         if binders.is_empty() || body.as_literal().is_some() {
             return body;
@@ -271,46 +275,49 @@ impl Term {
         Self::new(Operator::ForAll(binders), Sort::Bool, vec![body])
     }
 
-    fn join(operator: Operator, neutral: bool, terms: &mut dyn Iterator<Item = Self>) -> Self {
-        let mut parts = Vec::new();
+    /// Builds a flattened conjunction or disjunction. `identity` is the literal that doesn't affect the result.
+    fn join(operator: Operator, identity: bool, terms: &mut dyn Iterator<Item = Self>) -> Self {
+        let mut operands = Vec::new();
         for term in terms {
-            if term.is(!neutral) {
+            if term.is(!identity) {
                 return term;
             } else if *term.operator() == operator {
-                parts.extend_from_slice(term.parts());
-            } else if !term.is(neutral) {
-                parts.push(term);
+                operands.extend_from_slice(term.operands());
+            } else if !term.is(identity) {
+                operands.push(term);
             }
         }
-        match parts.len() {
-            0 => Self::truth(neutral),
-            1 => parts.remove(0),
-            _ => Self::new(operator, Sort::Bool, parts),
+
+        match operands.len() {
+            0 => Self::boolean(identity),
+            1 => operands.remove(0),
+            _ => Self::new(operator, Sort::Bool, operands),
         }
     }
 
-    /// Replaces variables. `depth` counts the quantifiers that were entered.
+    /// Replaces every variable for which `replace` returns a term. `depth` counts the quantifiers entered so far.
     fn rewrite(&self, depth: usize, replace: &dyn Fn(&Self, usize) -> Option<Self>) -> Self {
         if !self.0.has_variables {
             return self.clone();
         }
-        if self.parts().is_empty() {
+        if self.operands().is_empty() {
             return replace(self, depth).unwrap_or_else(|| self.clone());
         }
+
         let depth = depth + usize::from(matches!(self.operator(), Operator::ForAll(_)));
-        self.with_parts(self.parts().iter().map(|part| part.rewrite(depth, replace)).collect())
+        self.with_operands(self.operands().iter().map(|operand| operand.rewrite(depth, replace)).collect())
     }
 
-    /// `level` counts the quantifiers around this term.
+    /// Writes the term in SMT-LIB syntax. `level` is the number of enclosing quantifiers.
     fn write(&self, f: &mut fmt::Formatter<'_>, level: usize) -> fmt::Result {
-        let mut inner = level;
+        let mut operand_level = level;
         match self.operator() {
             Operator::Literal(number) if self.sort() == Sort::Bool => return write!(f, "{}", *number == 1),
             Operator::Literal(number) => return write!(f, "{number}"),
-            // Nothing declares this name, so z3 reports an error.
+            // This name is never declared, so z3 reports an error.
             Operator::Variable { id, .. } => return write!(f, "unbound{id}"),
             Operator::Bound { depth, index } => return write!(f, "?{}.{index}", level - depth - 1),
-            Operator::Symbol(name) if self.parts().is_empty() => return write!(f, "|{name}|"),
+            Operator::Symbol(name) if self.operands().is_empty() => return write!(f, "|{name}|"),
             Operator::Symbol(name) => write!(f, "(|{name}|")?,
             Operator::Not => f.write_str("(not")?,
             Operator::And => f.write_str("(and")?,
@@ -326,12 +333,13 @@ impl Term {
                     write!(f, "(?{level}.{index} {sort:?})")?;
                 }
                 f.write_str(")")?;
-                inner += 1;
+                operand_level += 1;
             }
         }
-        for part in self.parts() {
+
+        for operand in self.operands() {
             f.write_str(" ")?;
-            part.write(f, inner)?;
+            operand.write(f, operand_level)?;
         }
         f.write_str(")")
     }

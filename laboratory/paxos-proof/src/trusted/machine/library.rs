@@ -1,6 +1,7 @@
-//! What the functions outside the proved files do. A test compares this table with the compiled code.
+//! The library: a table of rules that model the functions defined outside the proved files. A test compares these rules
+//! with the compiled code.
 //!
-//! Each rule has the signature of its function as its key: `Type.method(_)`, `Type::function(_)`, `Type.field` or
+//! Each rule is keyed by its function's signature, such as `Type.method(_)`, `Type::function(_)`, `Type.field` or
 //! `Type::CONSTANT`, with one `_` for each argument.
 
 mod collections;
@@ -14,10 +15,10 @@ mod slots;
 
 use std::collections::BTreeMap;
 
-pub(super) use self::iterators::{loop_items, pick};
-pub(crate) use self::paxos::{is_in, quorums};
+pub(super) use self::iterators::{loop_items, pick_row};
+pub(crate) use self::paxos::{is_in_quorum, quorums};
 use super::Machine;
-use crate::trusted::stop::{Line, Outcome, unknown};
+use crate::trusted::stop::{Line, Outcome, unsupported};
 use crate::trusted::term::{Sort, Term};
 use crate::trusted::value::{Collection, Place, Table, Value};
 
@@ -26,84 +27,89 @@ pub(crate) type Library = BTreeMap<&'static str, Rule>;
 pub(crate) type Rule = fn(&mut Machine<'_>, &Call<'_>) -> Outcome<Value>;
 
 pub(crate) fn library() -> Library {
-    let of_rust = [options::RULES, numbers::RULES, collections::RULES, iterators::RULES];
-    let of_workspace = [paxos::RULES, slots::RULES, effects::RULES, logic::RULES];
-    [of_rust.concat(), of_workspace.concat()].concat().into_iter().collect()
+    let std_rules = [options::RULES, numbers::RULES, collections::RULES, iterators::RULES];
+    let workspace_rules = [paxos::RULES, slots::RULES, effects::RULES, logic::RULES];
+    [std_rules.concat(), workspace_rules.concat()].concat().into_iter().collect()
 }
 
-pub(super) fn signature(name: &str, arguments: usize) -> String {
-    format!("{name}({})", vec!["_"; arguments].join(", "))
+pub(super) fn signature(name: &str, arity: usize) -> String {
+    format!("{name}({})", vec!["_"; arity].join(", "))
 }
 
+/// A call to a library rule.
 pub(crate) struct Call<'a> {
     pub(super) receiver: Option<Place>,
-    /// For a method or a field, the first one is the value of the receiver.
+    /// The arguments. For a method or field, the first one is the receiver's value.
     pub(crate) arguments: Vec<Value>,
     pub(super) line: &'a Line,
 }
 
 impl Call<'_> {
-    fn data(&self, machine: &Machine<'_>, index: usize) -> Outcome<Value> {
-        machine.copy(&self.arguments[index])
+    fn data_arg(&self, machine: &Machine<'_>, index: usize) -> Outcome<Value> {
+        machine.copy_data(&self.arguments[index])
     }
 
-    fn term(&self, machine: &Machine<'_>, index: usize, sort: Sort) -> Outcome<Term> {
-        self.data(machine, index)?.term(sort)
+    fn term_arg(&self, machine: &Machine<'_>, index: usize, sort: Sort) -> Outcome<Term> {
+        self.data_arg(machine, index)?.to_term(sort)
     }
 
-    fn table(&self, index: usize, wanted: Collection) -> Outcome<&Table> {
+    fn table_arg(&self, index: usize, expected_kind: Collection) -> Outcome<&Table> {
         match &self.arguments[index] {
-            Value::Table(kind, table) if *kind == wanted => Ok(table),
-            // `collect` cannot know what an iterator without a row becomes. So this has no methods.
+            Value::Table(kind, table) if *kind == expected_kind => Ok(table),
+            // `collect` returns this handle for an iterator without a generic row, because it can't tell which
+            // collection is wanted. The handle has no methods of its own.
             Value::Handle("EmptyCollection", _) => Ok(&Table::EMPTY),
-            other => unknown(format!("`{}` as this argument", other.type_name())),
+            other => unsupported(format!("`{}` as this argument", other.type_name())),
         }
     }
 
-    /// The content of the receiver, which is one of the maps.
-    fn map(&self) -> Outcome<&Table> {
+    /// Returns the contents of the receiver, which must be one of the map types.
+    fn receiver_map(&self) -> Outcome<&Table> {
         match &self.arguments[0] {
             Value::Table(kind, table) if kind.is_map() => Ok(table),
-            other => unknown(format!("`{}` as a map", other.type_name())),
+            other => unsupported(format!("`{}` as a map", other.type_name())),
         }
     }
 
-    /// Gives the receiver this content.
+    /// Replaces the contents of the receiver with `table`.
     fn store(&self, machine: &mut Machine<'_>, table: Table) -> Outcome<Value> {
-        machine.check_impure()?;
-        let Value::Table(kind, _) = self.arguments[0] else { return unknown("this map") };
+        machine.reject_if_pure()?;
+        let Value::Table(kind, _) = self.arguments[0] else { return unsupported("this map") };
         let mut value = Value::Table(kind, table);
-        // A table that is built from an earlier one repeats it several times. A name for each large term ends this
-        // growth.
-        if machine.program.names_large_terms {
+
+        // A table that is built from an earlier one contains several copies of its terms. Abbreviating each large term
+        // with a symbol stops the formulas from growing in this way.
+        if machine.program.abbreviates_large_terms {
             value = value.map_terms(&mut |term| {
-                if term.all_parts().len() < LARGE {
+                if term.subterms().len() < LARGE_TERM_THRESHOLD {
                     return term.clone();
                 }
+
                 let variables = term.free_variables();
-                let name = Term::symbol(&machine.path.new_name(), term.sort(), &variables);
-                machine.path.assume(&name.equals(term).for_all(&variables));
-                name
+                let abbreviation = Term::symbol(&machine.path.fresh_name(), term.sort(), &variables);
+                machine.path.assume(&abbreviation.equals(term).for_all(&variables));
+                abbreviation
             })?;
         }
-        machine.set(self.place()?, value).map(|()| Value::unit())
+
+        machine.set(self.receiver_place()?, value).map(|()| Value::unit())
     }
 
-    fn place(&self) -> Outcome<&Place> {
-        self.receiver.as_ref().map_or_else(|| unknown("a method without a receiver"), Ok)
+    fn receiver_place(&self) -> Outcome<&Place> {
+        self.receiver.as_ref().map_or_else(|| unsupported("a method without a receiver"), Ok)
     }
 
-    /// Calls the last argument.
-    fn apply(&self, machine: &mut Machine<'_>, argument: &Value) -> Outcome<Value> {
-        machine.apply(&self.arguments[self.arguments.len() - 1], vec![argument.clone()], self.line)
+    /// Calls the closure that was passed as the last argument.
+    fn call_closure(&self, machine: &mut Machine<'_>, argument: &Value) -> Outcome<Value> {
+        machine.call_value(&self.arguments[self.arguments.len() - 1], vec![argument.clone()], self.line)
     }
 }
 
-/// The parts of a handle.
-fn parts<'a>(value: &'a Value, wanted: &str) -> Outcome<&'a [Value]> {
+/// Returns the values inside a handle, which must have the expected name.
+fn handle_contents<'a>(value: &'a Value, expected_name: &str) -> Outcome<&'a [Value]> {
     match value {
-        Value::Handle(name, parts) if *name == wanted => Ok(parts),
-        other => unknown(format!("`{}` where `{wanted}` is expected", other.type_name())),
+        Value::Handle(name, contents) if *name == expected_name => Ok(contents),
+        other => unsupported(format!("`{}` where `{expected_name}` is expected", other.type_name())),
     }
 }
 
@@ -111,4 +117,5 @@ const fn iterator(items: Table) -> Value {
     Value::Table(Collection::Iterator, items)
 }
 
-const LARGE: usize = 12;
+/// The number of subterms at which a term is large enough to abbreviate.
+const LARGE_TERM_THRESHOLD: usize = 12;

@@ -1,39 +1,41 @@
-//! Loops. The driver knows the invariants of the cluster, which hold before each round. A function with `#[in_loop(f)]`
-//! adds an invariant about the variables of `f`, and its parameters name them:
+//! Executes loops by induction over their iterations.
 //!
-//! - `x__y` is `x.y`, and `old__x` is `x` before the loop. A round may change a local variable only if its parameter
-//!   has `mut`.
-//! - `done` has the keys of the items that the loop has finished. With slots as keys, the loop takes them in their
-//!   order.
+//! The environment knows the cluster's invariants, which must hold before each iteration. A function marked
+//! `#[in_loop(f)]` adds an invariant about the variables of `f`. Its parameter names say which variables it refers to:
 //!
-//! With `#[in_quiet_loop(f)]`, a round must have no effect, and change only what has `mut`. Then the driver need not
-//! see the loop.
+//! - `x__y` means `x.y`, and `old__x` is the value that `x` had before the loop. An iteration may modify a local
+//!   variable only if the corresponding parameter is `mut`.
+//! - `done` contains the keys of the items that the loop has already processed. If the keys are slots, the loop visits
+//!   them in order.
+//!
+//! A loop whose invariant is marked `#[in_quiet_loop(f)]` must have no effects, and may modify only the `mut`
+//! parameters. The environment doesn't need to see such a loop.
 
-use super::library::{self, pick};
-use super::variables::variable;
-use super::{Machine, Round, WORLD};
-use crate::trusted::program::{Role, Statement};
-use crate::trusted::stop::{Line, Outcome, Stop, missing, unknown};
+use super::library::{self, pick_row};
+use super::variables::find_variable;
+use super::{Iteration, Machine, WORLD};
+use crate::trusted::program::{Statement, StatementKind};
+use crate::trusted::stop::{Line, Outcome, Stop, missing, unsupported};
 use crate::trusted::syntax::{Expr, Item, Parameter, Pattern};
 use crate::trusted::term::{Sort, Term};
-use crate::trusted::value::{Collection, Place, Row, Scope, Step, Table, Value};
+use crate::trusted::value::{Collection, Place, Projection, Row, Scope, Table, Value};
 
-/// The body of a loop, for one item.
-type Body<'a, T> = &'a dyn Fn(&mut Machine<'_>, T) -> Outcome<Value>;
+/// Runs the body of a loop for one item.
+type LoopBody<'a, T> = &'a dyn Fn(&mut Machine<'_>, T) -> Outcome<Value>;
 
-/// A place that a round can change, and a value that stands for all that it can have.
-struct Change {
+/// A place that an iteration can modify, and a symbolic value that stands for anything that it might hold.
+struct LoopVariable {
     place: Place,
-    any: Value,
+    symbolic: Value,
 }
 
 impl<'a> Machine<'a> {
     pub(super) fn run_loop(&mut self, body: &Expr, scope: &Scope, line: &Line) -> Outcome<Value> {
-        if self.must_return {
-            return unknown("`loop` or `while` in the `replay` of a record");
+        if self.must_terminate {
+            return unsupported("`loop` or `while` in the `replay` of a record");
         }
-        let invariant = self.invariant(scope, line)?;
-        self.repeat(invariant, Vec::new(), scope, line, &|machine| goes_on(machine.run(body, scope)))
+        let invariant = self.find_invariant(scope, line)?;
+        self.run_by_induction(invariant, Vec::new(), scope, line, &|machine| loop_continues(machine.run(body, scope)))
     }
 
     pub(super) fn run_for(
@@ -45,203 +47,245 @@ impl<'a> Machine<'a> {
         line: &Line,
     ) -> Outcome<Value> {
         let items = self.run(items, scope)?;
-        self.for_items(&items, scope, line, &|machine, item| {
+        self.run_over_items(&items, scope, line, &|machine, item| {
             let mut scope = scope.clone();
-            machine.bind_always(pattern, item, &mut scope)?;
+            machine.bind_irrefutable(pattern, item, &mut scope)?;
             machine.run(body, &scope)
         })
     }
 
     pub(super) fn run_for_each(&mut self, arguments: &[Value], scope: &Scope, line: &Line) -> Outcome<Value> {
-        let [items, each] = arguments else { return unknown("this `for_each`") };
-        self.for_items(items, scope, line, &|machine, item| machine.apply(each, vec![item], line))
+        let [items, closure] = arguments else { return unsupported("this `for_each`") };
+        self.run_over_items(items, scope, line, &|machine, item| machine.call_value(closure, vec![item], line))
     }
 
-    fn for_items(&mut self, items: &Value, scope: &Scope, line: &Line, body: Body<'_, Value>) -> Outcome<Value> {
-        self.check_impure()?;
+    fn run_over_items(
+        &mut self,
+        items: &Value,
+        scope: &Scope,
+        line: &Line,
+        body: LoopBody<'_, Value>,
+    ) -> Outcome<Value> {
+        self.reject_if_pure()?;
         match items {
             Value::List(items) => {
                 for item in items.iter() {
-                    if !goes_on(body(self, item.clone()))? {
+                    if !loop_continues(body(self, item.clone()))? {
                         break;
                     }
                 }
                 Ok(Value::unit())
             }
-            // Nothing is counted, so each item can have any number.
-            Value::Handle("Enumerate", parts) => self.for_items(&parts[0], scope, line, &|machine, item| {
-                let number = machine.new_symbol(machine.program.protocol.numbers())?;
-                body(machine, Value::tuple(vec![number.into(), item]))
+            // The model doesn't count items, so each one gets an arbitrary index.
+            Value::Handle("Enumerate", contents) => self.run_over_items(&contents[0], scope, line, &|machine, item| {
+                let index = machine.fresh_symbol(machine.program.protocol.number_sort())?;
+                body(machine, Value::tuple(vec![index.into(), item]))
             }),
-            Value::Handle("RangeMut", parts) => self.for_range_mut(&parts[0], &parts[1], scope, line, body),
-            _ => self.for_rows(&library::loop_items(items)?, scope, line, &|machine, row| body(machine, row.item)),
+            Value::Handle("RangeMut", contents) => {
+                self.run_over_range_mut(&contents[0], &contents[1], scope, line, body)
+            }
+            _ => self.run_over_rows(&library::loop_items(items)?, scope, line, &|machine, row| body(machine, row.item)),
         }
     }
 
-    /// The loop has borrowed the map, so its keys stay the same.
-    fn for_range_mut(
+    /// Runs a loop over `range_mut`. The loop borrows the map, so the map's keys can't change.
+    fn run_over_range_mut(
         &mut self,
         map: &Value,
         range: &Value,
         scope: &Scope,
         line: &Line,
-        body: Body<'_, Value>,
+        body: LoopBody<'_, Value>,
     ) -> Outcome<Value> {
-        let Value::Reference(place) = map else { return unknown("this range") };
-        let table = |machine: &Machine<'_>| match machine.get(place)? {
+        let Value::Reference(place) = map else { return unsupported("this range") };
+        let current_table = |machine: &Machine<'_>| match machine.get(place)? {
             Value::Table(_, table) => Ok(table),
-            _ => unknown("this range"),
+            _ => unsupported("this range"),
         };
-        let change = |machine: &mut Machine<'_>, key: Value| {
-            machine.assume(&table(machine)?.has(&key)?)?;
-            let item = Value::Reference(place.then(Step::Key(key.clone().into())));
+        let visit = |machine: &mut Machine<'_>, key: Value| {
+            machine.assume(&current_table(machine)?.contains_key(&key)?)?;
+            let item = Value::Reference(place.join(Projection::Key(key.clone().into())));
             body(machine, Value::tuple(vec![key, item]))
         };
-        // One slot needs no loop. So the invariants need not hold right after it.
+
+        // A range of one slot doesn't need a loop, so the invariants don't have to hold right after it.
         let start = range.field("start")?;
-        if range.field("end")? == start.term(Sort::Slot)?.plus(&Term::literal(Sort::Slot, 1)).into() {
-            if self.branch(&table(self)?.has(&start)?)? {
-                goes_on(change(self, start))?;
+        if range.field("end")? == start.to_term(Sort::Slot)?.plus(&Term::literal(Sort::Slot, 1)).into() {
+            if self.branch(&current_table(self)?.contains_key(&start)?)? {
+                loop_continues(visit(self, start))?;
             }
             return Ok(Value::unit());
         }
-        self.for_rows(&table(self)?.within(range)?, scope, line, &|machine, row| change(machine, row.key))
+
+        self.run_over_rows(&current_table(self)?.within(range)?, scope, line, &|machine, row| visit(machine, row.key))
     }
 
-    /// Without `done`, each round takes any item, and the loop can end after any round. This includes the real order.
-    fn for_rows(&mut self, items: &Table, scope: &Scope, line: &Line, body: Body<'_, Row>) -> Outcome<Value> {
-        let keys = |is_done: &dyn Fn(&Value) -> Outcome<Term>| {
-            let done = items.filter(|row| is_done(&row.key))?;
-            Ok(Value::Table(Collection::Map, done.map(|_| Ok(Value::unit()))?))
+    /// Runs a loop over a table's rows. Unless the invariant uses `done`, each iteration takes an arbitrary item and
+    /// the loop can exit after any iteration. The real execution is one of these possibilities.
+    fn run_over_rows(&mut self, items: &Table, scope: &Scope, line: &Line, body: LoopBody<'_, Row>) -> Outcome<Value> {
+        let keys_where = |predicate: &dyn Fn(&Value) -> Outcome<Term>| {
+            let rows = items.filter(|row| predicate(&row.key))?;
+            Ok(Value::Table(Collection::Map, rows.map(|_| Ok(Value::unit()))?))
         };
-        let done = self.new_cell(keys(&|_| Ok(Term::truth(false)))?, true);
+        let done = self.new_cell(keys_where(&|_| Ok(Term::boolean(false)))?, true);
         let scope = &[scope.as_slice(), &[("done".into(), done.cell)]].concat();
-        let invariant = self.invariant(scope, line)?;
-        let needs_done = invariant.is_some_and(|it| it.code.parameters.iter().any(|it| it.name() == "done"));
-        let Some(any) = items.any_row()?.filter(|_| needs_done) else {
-            let round = |machine: &mut Machine<'_>| {
-                Ok(machine.either()? && pick(machine, items).and_then(|row| goes_on(body(machine, row)))?)
+
+        let invariant = self.find_invariant(scope, line)?;
+        let needs_done = invariant
+            .is_some_and(|invariant| invariant.code.parameters.iter().any(|parameter| parameter.name() == "done"));
+        let Some(generic_row) = items.generic_row()?.filter(|_| needs_done) else {
+            let iteration = |machine: &mut Machine<'_>| {
+                Ok(machine.fork()? && pick_row(machine, items).and_then(|row| loop_continues(body(machine, row)))?)
             };
-            return self.repeat(invariant, Vec::new(), scope, line, &round);
+            return self.run_by_induction(invariant, Vec::new(), scope, line, &iteration);
         };
-        let is_ordered = any.key.term(Sort::Slot).is_ok();
-        let name = self.path.new_name();
+
+        // For slots, `done` contains the keys below an arbitrary bound. Otherwise, it is an arbitrary set of keys.
+        let is_ordered = generic_row.key.to_term(Sort::Slot).is_ok();
+        let name = self.path.fresh_name();
         let is_done = |key: &Value| {
             if is_ordered {
-                key.less(&Term::symbol(&name, Sort::Slot, &[]).into())
+                key.less_than(&Term::symbol(&name, Sort::Slot, &[]).into())
             } else {
                 Ok(Term::symbol(&name, Sort::Bool, &key.leaves()?))
             }
         };
-        let rest = items.filter(|row| Ok(is_done(&row.key)?.not()))?;
-        let round = |machine: &mut Machine<'_>| {
-            if !machine.either()? {
-                return machine.assume(&rest.has_rows()?.not()).map(|()| false);
+        let remaining = items.filter(|row| Ok(is_done(&row.key)?.not()))?;
+
+        let iteration = |machine: &mut Machine<'_>| {
+            if !machine.fork()? {
+                return machine.assume(&remaining.has_rows()?.not()).map(|()| false);
             }
-            let row = pick(machine, &rest)?;
+            let row = pick_row(machine, &remaining)?;
             if is_ordered {
-                machine.assume(&rest.below(&row.key)?.has_rows()?.not())?;
+                machine.assume(&remaining.below(&row.key)?.has_rows()?.not())?;
             }
-            machine.set(&done, keys(&|key| Ok(is_done(key)?.or(&key.equals(&row.key)?)))?)?;
-            goes_on(body(machine, row))
+            machine.set(&done, keys_where(&|key| Ok(is_done(key)?.or(&key.equals(&row.key)?)))?)?;
+            loop_continues(body(machine, row))
         };
-        self.repeat(invariant, vec![Change { place: done.clone(), any: keys(&is_done)? }], scope, line, &round)
+
+        self.run_by_induction(
+            invariant,
+            vec![LoopVariable { place: done.clone(), symbolic: keys_where(&is_done)? }],
+            scope,
+            line,
+            &iteration,
+        )
     }
 
-    /// The invariant holds before the first round, and one round from any state in which it holds keeps it.
-    fn repeat(
+    /// Runs a loop by induction. The invariant must hold before the first iteration, and an iteration from any state
+    /// that satisfies it must preserve it.
+    fn run_by_induction(
         &mut self,
         invariant: Option<&Statement>,
-        mut changes: Vec<Change>,
+        mut loop_variables: Vec<LoopVariable>,
         scope: &Scope,
         line: &Line,
-        round: Round<'_>,
+        iteration: Iteration<'_>,
     ) -> Outcome<Value> {
-        self.check_impure()?;
-        let Some(invariant) = invariant else { return self.driver.repeat(self, line, round).map(|()| Value::unit()) };
-        let is_quiet = invariant.role == Role::OfQuietLoop;
+        self.reject_if_pure()?;
+        let Some(invariant) = invariant else {
+            return self.environment.run_loop(self, line, iteration).map(|()| Value::unit());
+        };
+
+        let is_quiet = invariant.kind == StatementKind::QuietLoopInvariant;
         let mut arguments = Vec::new();
         for parameter in &invariant.code.parameters {
-            let place = self.named(parameter, scope)?;
-            if let (Pattern::Variable { is_mutable: true, .. }, Some(declared)) =
-                (&parameter.pattern, &parameter.declared)
-            {
+            let place = self.resolve_parameter(parameter, scope)?;
+            if let (Pattern::Variable { is_mutable: true, .. }, Some(ty)) = (&parameter.pattern, &parameter.ty) {
                 if place.cell == WORLD.cell && !is_quiet {
-                    return unknown("a `mut` parameter for part of the node's state in an `#[in_loop]` invariant");
+                    return unsupported("a `mut` parameter for part of the node's state in an `#[in_loop]` invariant");
                 }
-                changes.push(Change { place: place.clone(), any: self.new_value(declared)? });
+                loop_variables.push(LoopVariable { place: place.clone(), symbolic: self.fresh_value(ty)? });
             }
             let is_old = parameter.name().starts_with("old__");
             arguments.push(if is_old { self.get(&place)? } else { Value::Reference(place) });
         }
-        let check_and_forget = |machine: &mut Machine<'_>| {
+
+        // Requires the invariant to hold, and then assigns arbitrary values to the loop's variables.
+        let check_and_havoc = |machine: &mut Machine<'_>| {
             if !is_quiet {
-                machine.driver.carry_out(machine)?;
+                machine.environment.apply_effects(machine)?;
             }
-            let holds = machine.holds(invariant, &arguments)?;
-            machine.driver.require(machine, line, Some(invariant), holds)?;
-            for Change { place, any } in &changes {
-                machine.get(place)?.check_type(any)?;
-                machine.set(place, any.clone())?;
+            let formula = machine.evaluate_statement(invariant, &arguments)?;
+            machine.environment.require(machine, line, Some(invariant), formula)?;
+            for LoopVariable { place, symbolic } in &loop_variables {
+                machine.get(place)?.check_type(symbolic)?;
+                machine.set(place, symbolic.clone())?;
             }
             Ok(())
         };
-        let checked_round = |machine: &mut Machine<'_>| {
-            let holds = machine.holds(invariant, &arguments)?;
-            machine.assume(&holds)?;
-            let goes_on = round(machine)?;
-            if goes_on {
-                check_and_forget(machine)?;
+        let checked_iteration = |machine: &mut Machine<'_>| {
+            let formula = machine.evaluate_statement(invariant, &arguments)?;
+            machine.assume(&formula)?;
+            let continues = iteration(machine)?;
+            if continues {
+                check_and_havoc(machine)?;
             }
-            Ok(goes_on)
+            Ok(continues)
         };
-        check_and_forget(self)?;
+
+        check_and_havoc(self)?;
         if !is_quiet {
-            return self.driver.repeat(self, line, &checked_round).map(|()| Value::unit());
+            return self.environment.run_loop(self, line, &checked_iteration).map(|()| Value::unit());
         }
-        let (cells, writes, effects) = (self.cells.len(), self.writes.len(), self.effects.len());
-        if !checked_round(self)? {
+
+        let cell_count = self.cells.len();
+        let write_count = self.writes.len();
+        let effect_count = self.effects.len();
+        if !checked_iteration(self)? {
             return Ok(Value::unit());
         }
-        let is_allowed = |place: &Place| cells <= place.cell || changes.iter().any(|it| place.is_within(&it.place));
-        if effects != self.effects.len() || !self.writes[writes..].iter().all(is_allowed) {
-            return unknown(
+
+        let is_allowed = |place: &Place| {
+            place.cell >= cell_count || loop_variables.iter().any(|variable| place.is_within(&variable.place))
+        };
+        if self.effects.len() != effect_count || !self.writes[write_count..].iter().all(is_allowed) {
+            return unsupported(
                 "a quiet loop that has an effect or modifies anything but its invariant's `mut` parameters",
             );
         }
         Err(Stop::End)
     }
 
-    /// A function can have several loops. Each gets the last invariant whose variables all exist.
-    fn invariant(&self, scope: &Scope, line: &Line) -> Outcome<Option<&'a Statement>> {
-        let all = self.program.statements.iter().filter(|statement| statement.is_of_loop());
-        let mut found = Ok(None);
-        for statement in all.filter(|statement| statement.function.as_ref() == Some(&line.function)) {
-            match statement.code.parameters.iter().try_for_each(|it| self.named(it, scope).map(|_| ())) {
-                Ok(()) => found = Ok(Some(statement)),
-                Err(stop) if matches!(found, Ok(None)) => found = Err(stop.at(&statement.code.body.line)),
+    /// Finds the invariant for the loop at `line`. A function can have several loops, and each one gets the last
+    /// invariant whose variables are all in scope.
+    fn find_invariant(&self, scope: &Scope, line: &Line) -> Outcome<Option<&'a Statement>> {
+        let loop_invariants = self.program.statements.iter().filter(|statement| statement.is_loop_invariant());
+        let mut result = Ok(None);
+        for statement in loop_invariants.filter(|statement| statement.function.as_ref() == Some(&line.function)) {
+            match statement
+                .code
+                .parameters
+                .iter()
+                .try_for_each(|parameter| self.resolve_parameter(parameter, scope).map(|_| ()))
+            {
+                Ok(()) => result = Ok(Some(statement)),
+                Err(stop) if matches!(result, Ok(None)) => result = Err(stop.at_line(&statement.code.body.line)),
                 Err(_) => {}
             }
         }
-        found
+        result
     }
 
-    fn named(&self, parameter: &Parameter, scope: &Scope) -> Outcome<Place> {
+    /// Returns the place that a loop invariant's parameter refers to.
+    fn resolve_parameter(&self, parameter: &Parameter, scope: &Scope) -> Outcome<Place> {
         let name = parameter.name().trim_start_matches("old__");
-        let mut parts = name.split("__");
-        let first = Item { owner: None, name: parts.next().unwrap_or(name).into() };
-        let place = variable(&first, scope).and_then(|place| {
-            parts.try_fold(self.follow(place).ok()?, |outer, field| {
-                self.follow(outer.then(Step::Field(field.into()))).ok()
+        let mut segments = name.split("__");
+        let root = Item { owner: None, name: segments.next().unwrap_or(name).into() };
+
+        let place = find_variable(&root, scope).and_then(|place| {
+            segments.try_fold(self.follow_references(place).ok()?, |outer, field| {
+                self.follow_references(outer.join(Projection::Field(field.into()))).ok()
             })
         });
         place.map_or_else(|| missing(format!("the variable `{}`", name.replace("__", "."))), Ok)
     }
 }
 
-/// Whether a loop goes on after a round that has ended like this.
-fn goes_on(end: Outcome<Value>) -> Outcome<bool> {
-    match end {
+/// Returns whether a loop continues after an iteration with this outcome.
+fn loop_continues(outcome: Outcome<Value>) -> Outcome<bool> {
+    match outcome {
         Ok(_) | Err(Stop::Continue) => Ok(true),
         Err(Stop::Break) => Ok(false),
         Err(other) => Err(other),

@@ -1,51 +1,52 @@
-//! Patterns, and the choice of an arm.
+//! Matches symbolic values against patterns, and evaluates `match` expressions.
 
 use super::Machine;
-use crate::trusted::stop::{Line, Outcome, Stop, missing, unknown};
-use crate::trusted::syntax::{Arm, Item, Name, Pattern, Test};
+use crate::trusted::stop::{Line, Outcome, Stop, missing, unsupported};
+use crate::trusted::syntax::{Arm, Item, LetCondition, Name, Pattern};
 use crate::trusted::term::{Sort, Term};
-use crate::trusted::value::{Place, Scope, Step, Value, find};
+use crate::trusted::value::{Place, Projection, Scope, Value, find_variant};
 
 impl Machine<'_> {
-    /// The condition under which the value matches. Adds the variables of the pattern, unless it can never match.
+    /// Returns the condition under which the value matches the pattern. Unless it can never match, this also adds the
+    /// pattern's variables to the scope.
     pub(super) fn bind(&mut self, pattern: &Pattern, value: Value, scope: &mut Scope) -> Outcome<Term> {
         match pattern {
-            Pattern::Anything => Ok(Term::truth(true)),
-            Pattern::Bool(truth) => {
-                let term = self.read(value)?.term(Sort::Bool)?;
-                Ok(if *truth { term } else { term.not() })
+            Pattern::Wildcard => Ok(Term::boolean(true)),
+            Pattern::Bool(expected) => {
+                let term = self.dereference(value)?.to_term(Sort::Bool)?;
+                Ok(if *expected { term } else { term.not() })
             }
             Pattern::Number(number) => {
-                self.read(value)?.equals(&Term::literal(self.program.protocol.numbers(), *number).into())
+                self.dereference(value)?.equals(&Term::literal(self.program.protocol.number_sort(), *number).into())
             }
             Pattern::Variable { name, is_mutable } => {
                 scope.push((name.clone(), self.new_cell(value, *is_mutable).cell));
-                Ok(Term::truth(true))
+                Ok(Term::boolean(true))
             }
-            Pattern::Shared(inner) => self.bind(inner, self.read(value)?, scope),
+            Pattern::SharedRef(inner) => self.bind(inner, self.dereference(value)?, scope),
             Pattern::Fields(item, fields) => self.bind_fields(item.as_ref(), fields, value, scope),
-            Pattern::Or(cases) => {
-                let mut bound = Scope::new();
-                let condition = self.bind_cases(cases, &value, &mut bound)?;
-                if !bound.is_empty() && pattern.is_ambiguous() {
-                    return unknown("binding a variable in patterns with `|` that can overlap");
+            Pattern::Or(alternatives) => {
+                let mut bindings = Scope::new();
+                let condition = self.bind_alternatives(alternatives, &value, &mut bindings)?;
+                if !bindings.is_empty() && pattern.is_ambiguous() {
+                    return unsupported("binding a variable in patterns with `|` that can overlap");
                 }
-                scope.extend(bound);
+                scope.extend(bindings);
                 Ok(condition)
             }
         }
     }
 
-    /// Each variable gets its value from the first case that matches.
-    fn bind_cases(&mut self, cases: &[Pattern], value: &Value, scope: &mut Scope) -> Outcome<Term> {
-        let mut condition = Term::truth(false);
-        for case in cases {
-            let mut own = Scope::new();
-            let matches = self.bind(case, value.clone(), &mut own)?;
-            for (name, cell) in own {
-                let mut merged = self.get(&Place { cell, steps: Vec::new() })?;
+    /// Matches an or-pattern. Each variable gets its value from the first alternative that matches.
+    fn bind_alternatives(&mut self, alternatives: &[Pattern], value: &Value, scope: &mut Scope) -> Outcome<Term> {
+        let mut condition = Term::boolean(false);
+        for alternative in alternatives {
+            let mut bindings = Scope::new();
+            let matches = self.bind(alternative, value.clone(), &mut bindings)?;
+            for (name, cell) in bindings {
+                let mut merged = self.get(&Place { cell, projections: Vec::new() })?;
                 if let Some(&(_, cell)) = scope.iter().rfind(|(earlier, _)| *earlier == name) {
-                    merged = Value::if_else(&condition, &self.get(&Place { cell, steps: Vec::new() })?, &merged)?;
+                    merged = Value::if_else(&condition, &self.get(&Place { cell, projections: Vec::new() })?, &merged)?;
                 }
                 scope.push((name, self.new_cell(merged, false).cell));
             }
@@ -54,11 +55,12 @@ impl Machine<'_> {
         Ok(condition)
     }
 
-    pub(super) fn bind_always(&mut self, pattern: &Pattern, value: Value, scope: &mut Scope) -> Outcome<()> {
-        if self.bind(pattern, value, scope)?.is(true) { Ok(()) } else { unknown("a pattern that can fail here") }
+    pub(super) fn bind_irrefutable(&mut self, pattern: &Pattern, value: Value, scope: &mut Scope) -> Outcome<()> {
+        if self.bind(pattern, value, scope)?.is(true) { Ok(()) } else { unsupported("a pattern that can fail here") }
     }
 
-    /// Through a mutable reference, a pattern binds mutable references to the fields.
+    /// Matches a struct, tuple or variant pattern. If the value is a mutable reference, the pattern binds mutable
+    /// references to its fields.
     fn bind_fields(
         &mut self,
         item: Option<&Item>,
@@ -66,65 +68,77 @@ impl Machine<'_> {
         value: Value,
         scope: &mut Scope,
     ) -> Outcome<Term> {
-        let place = if let Value::Reference(place) = &value { Some(self.follow(place.clone())?) } else { None };
-        let value = self.read(value)?;
+        let place =
+            if let Value::Reference(place) = &value { Some(self.follow_references(place.clone())?) } else { None };
+        let value = self.dereference(value)?;
+
         if let Some(item) = item {
-            let Some(declared) = self.program.fields(item) else { return missing(format!("`{}`", item.text())) };
-            if let Some((name, _)) = fields.iter().find(|(name, _)| declared.iter().all(|(field, _)| field != name)) {
-                return missing(format!("the field `{name}` of `{}`", item.text()));
+            let Some(field_types) = self.program.field_types(item) else {
+                return missing(format!("`{}`", item.full_name()));
+            };
+            if let Some((name, _)) = fields.iter().find(|(name, _)| field_types.iter().all(|(field, _)| field != name))
+            {
+                return missing(format!("the field `{name}` of `{}`", item.full_name()));
             }
         }
+
         let (mut condition, variant) = match (&value, item) {
-            (Value::Struct(name, _), None) if name.is_empty() => (Term::truth(true), None),
-            (Value::Struct(name, _), Some(Item { owner: None, name: wanted })) if name == wanted => {
-                (Term::truth(true), None)
+            (Value::Struct(name, _), None) if name.is_empty() => (Term::boolean(true), None),
+            (Value::Struct(name, _), Some(Item { owner: None, name: expected })) if name == expected => {
+                (Term::boolean(true), None)
             }
             (Value::Enum(name, variants), Some(item)) if item.owner.as_ref() == Some(name) => {
-                let Some(variant) = find(variants, &item.name) else { return Ok(Term::truth(false)) };
-                (variant.when.clone(), Some(&item.name))
+                let Some(variant) = find_variant(variants, &item.name) else { return Ok(Term::boolean(false)) };
+                (variant.condition.clone(), Some(&item.name))
             }
-            _ => return unknown(format!("this pattern for `{}`", value.type_name())),
+            _ => return unsupported(format!("this pattern for `{}`", value.type_name())),
         };
+
         for (field, pattern) in fields {
-            let step = match variant {
-                Some(variant) => Step::Payload { variant: variant.clone(), field: field.clone() },
-                None => Step::Field(field.clone()),
+            let projection = match variant {
+                Some(variant) => Projection::VariantField { variant: variant.clone(), field: field.clone() },
+                None => Projection::Field(field.clone()),
             };
             let part = match &place {
-                Some(place) => Value::Reference(place.then(step)),
-                None => value.part(&step)?,
+                Some(place) => Value::Reference(place.join(projection)),
+                None => value.project(&projection)?,
             };
             condition = condition.and(&self.bind(pattern, part, scope)?);
         }
         Ok(condition)
     }
 
-    /// Each test runs only if the condition and the earlier tests hold. Returns whether all hold.
-    fn run_guard(&mut self, mut condition: Term, guard: &[Test], scope: &mut Scope) -> Outcome<Term> {
-        for test in guard {
-            let Some(value) = self.under(&condition, &|machine| machine.run(&test.value, scope))? else {
-                return Ok(Term::truth(false));
+    /// Returns the formula that says that `condition` and the whole guard hold. Each part of the guard runs only if
+    /// `condition` and the earlier parts hold.
+    fn run_guard(&mut self, mut condition: Term, guard: &[LetCondition], scope: &mut Scope) -> Outcome<Term> {
+        for part in guard {
+            let Some(value) = self.run_conditionally(&condition, &|machine| machine.run(&part.value, scope))? else {
+                return Ok(Term::boolean(false));
             };
-            condition = condition.and(&self.bind(&test.pattern, value, scope)?);
+            condition = condition.and(&self.bind(&part.pattern, value, scope)?);
         }
         Ok(condition)
     }
 
+    /// Evaluates a `match`. In pure code, the results of all possible arms are merged. Otherwise, this path takes one
+    /// arm.
     pub(super) fn run_match(&mut self, value: &Value, arms: &[Arm], scope: &Scope, line: &Line) -> Outcome<Value> {
-        let mut possible = Vec::new();
-        let writes = self.writes.len();
+        let mut possible_arms = Vec::new();
+        let write_count = self.writes.len();
         for arm in arms {
-            // rustc lets a guard change those parts of the value that no pattern tests.
-            if writes != self.writes.len() && arm.pattern.has_variables() {
-                return unknown("binding a variable in a match arm after a guard that changes something");
+            // rustc lets a guard modify the parts of the value that no pattern inspects.
+            if self.writes.len() != write_count && arm.pattern.has_variables() {
+                return unsupported("binding a variable in a match arm after a guard that changes something");
             }
+
             let mut scope = scope.clone();
             let mut condition = self.bind(&arm.pattern, value.clone(), &mut scope)?;
-            if arm.pattern.is_ambiguous() || arm.guard.iter().any(|test| test.pattern.is_ambiguous()) {
-                condition = self.pure(|machine| machine.run_guard(condition, &arm.guard, &mut scope))?;
+            if arm.pattern.is_ambiguous() || arm.guard.iter().any(|part| part.pattern.is_ambiguous()) {
+                condition = self.run_pure(|machine| machine.run_guard(condition, &arm.guard, &mut scope))?;
             } else {
                 condition = self.run_guard(condition, &arm.guard, &mut scope)?;
             }
+
             if !self.is_pure {
                 if self.branch(&condition)? {
                     self.lines.push(arm.body.line.clone());
@@ -132,18 +146,20 @@ impl Machine<'_> {
                 }
                 continue;
             }
-            let truth = self.path.truth(&condition);
+
+            let truth = self.path.known_truth(&condition);
             if truth != Some(false) {
-                possible.push((condition, self.run(&arm.body, &scope)?));
+                possible_arms.push((condition, self.run(&arm.body, &scope)?));
             }
             if truth == Some(true) {
                 break;
             }
         }
-        // rustc has checked that some arm matches. So the last possible one needs no condition.
-        let Some((_, mut result)) = possible.pop() else { return self.panic(line) };
-        for (condition, value) in possible.iter().rev() {
-            // Only data can be merged. Anything else needs a branch.
+
+        // rustc has checked that the match is exhaustive, so the last possible arm needs no condition.
+        let Some((_, mut result)) = possible_arms.pop() else { return self.panic(line) };
+        for (condition, value) in possible_arms.iter().rev() {
+            // Only plain data can be merged. Anything else requires forking the path.
             result = Value::if_else(condition, value, &result).map_err(|_| Stop::Impure)?;
         }
         Ok(result)

@@ -1,22 +1,24 @@
-//! Variables, and references to them.
+//! Reads, writes and borrows the interpreted code's variables.
 //!
-//! A local variable may change, except in two cases in which only its type would tell what happens:
+//! The code may modify a local variable, except in two cases where the result depends on the variable's type, which the
+//! interpreter doesn't know:
 //!
-//! - A closure can have moved the variable. If its owner then assigns to it, there are two variables with one name. The
-//!   owner can be another closure.
-//! - The variable can hold a shared reference. rustc silently replaces `&mut variable` by this reference where it
-//!   expects one. Then a later change of the variable does not show through the new reference.
+//! - A closure may have moved the variable. If the function or closure that declared the variable then assigns to it,
+//!   there are two variables with the same name.
+//! - The variable may hold a shared reference. Where rustc expects such a reference, it implicitly replaces
+//!   `&mut variable` with it. A later assignment to the variable is then invisible through the new reference.
 
 use super::{Machine, WORLD};
-use crate::trusted::stop::{Outcome, unknown};
+use crate::trusted::stop::{Outcome, unsupported};
 use crate::trusted::syntax::{Code, Item};
 use crate::trusted::value::{Collection, Place, Scope, Value, Variant, map_fields};
 
+/// The storage for one variable or temporary value.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Cell {
     value: Value,
-    /// rustc lets the code change only a variable with `mut`. So a change of another cell would show that the
-    /// interpreter has made a copy where the code has a reference.
+    /// Whether the variable is declared `mut`. rustc allows no other variable to be modified, so a write to an
+    /// immutable cell means that the interpreter has made a copy where the code has a reference.
     is_mutable: bool,
 }
 
@@ -28,38 +30,40 @@ impl Cell {
 
 impl Machine<'_> {
     pub(crate) fn get(&self, place: &Place) -> Outcome<Value> {
-        self.cells[place.cell].value.at(&place.steps)
+        self.cells[place.cell].value.project_all(&place.projections)
     }
 
-    /// A local variable can only get data. So no reference and no closure outlives the round of a loop that has made
-    /// it.
+    /// Stores a value. Only plain data can be stored in a local variable, so no reference or closure outlives the loop
+    /// iteration that created it.
     pub(crate) fn set(&mut self, place: &Place, value: Value) -> Outcome<()> {
-        self.check_impure()?;
-        self.change(place, if place.cell == WORLD.cell { value } else { value.owned()? })
+        self.reject_if_pure()?;
+        self.write(place, if place.cell == WORLD.cell { value } else { value.to_owned_data()? })
     }
 
-    /// Runs `=`.
-    pub(super) fn overwrite(&mut self, place: &Place, value: Value) -> Outcome<()> {
+    /// Executes an `=` assignment.
+    pub(super) fn assign_to_place(&mut self, place: &Place, value: Value) -> Outcome<()> {
         self.set(place, value)?;
-        if self.captured.contains(&place.cell) {
-            return unknown("modifying a local variable that a closure captures");
+        if self.captured_cells.contains(&place.cell) {
+            return unsupported("modifying a local variable that a closure captures");
         }
         Ok(())
     }
 
-    /// Like `set`, but also for a `Vec` that grows, and for an iterator that is used up.
-    pub(super) fn change(&mut self, place: &Place, value: Value) -> Outcome<()> {
-        self.check_impure()?;
-        if self.lent.contains(&place.cell) {
-            return unknown("modifying a local variable after it has been borrowed with `&mut`");
+    /// Like [`Self::set`], but accepts any value. This is needed to extend a `Vec` and to mark an iterator as consumed.
+    pub(super) fn write(&mut self, place: &Place, value: Value) -> Outcome<()> {
+        self.reject_if_pure()?;
+        if self.borrowed_cells.contains(&place.cell) {
+            return unsupported("modifying a local variable after it has been borrowed with `&mut`");
         }
-        // A reference keeps its target. So references cannot form a circle.
+
+        // A reference can't be redirected to another target, so references can't form a cycle.
         let is_reference = matches!(self.get(place)?, Value::Reference(_));
         let cell = &mut self.cells[place.cell];
         if is_reference || !cell.is_mutable {
-            return unknown("modifying a value through this expression");
+            return unsupported("modifying a value through this expression");
         }
-        cell.value = cell.value.replaced(&place.steps, value)?;
+
+        cell.value = cell.value.with_replaced(&place.projections, value)?;
         self.writes.push(place.clone());
         Ok(())
     }
@@ -68,62 +72,70 @@ impl Machine<'_> {
         self.cells[place.cell].is_mutable
     }
 
-    /// A new mutable reference. Through one to an iterator, the code could take items without the interpreter's notice.
-    pub(super) fn lend(&mut self, place: Place) -> Outcome<Value> {
+    /// Creates a mutable reference. A reference to an iterator is rejected, because the code could use it to take items
+    /// without the interpreter noticing.
+    pub(super) fn mutable_reference(&mut self, place: Place) -> Outcome<Value> {
         if place.cell != WORLD.cell {
-            let value = self.read(self.get(&place)?)?;
-            if !matches!(value, Value::Handle("Effects", _)) && self.copy(&value).is_err() {
-                return unknown(format!("a mutable reference to `{}`", value.type_name()));
+            let value = self.dereference(self.get(&place)?)?;
+            if !matches!(value, Value::Handle("Effects", _)) && self.copy_data(&value).is_err() {
+                return unsupported(format!("a mutable reference to `{}`", value.type_name()));
             }
-            self.lent.insert(place.cell);
+            self.borrowed_cells.insert(place.cell);
         }
         Ok(Value::Reference(place))
     }
 
     pub(super) fn capture(&mut self, closure: &Code, scope: &Scope) {
-        self.captured.extend(scope.iter().filter(|(name, _)| closure.mentions.contains(name)).map(|(_, cell)| *cell));
+        self.captured_cells
+            .extend(scope.iter().filter(|(name, _)| closure.mentioned_names.contains(name)).map(|(_, cell)| *cell));
     }
 
     pub(super) fn new_cell(&mut self, value: Value, is_mutable: bool) -> Place {
         self.cells.push(Cell { value, is_mutable });
-        Place { cell: self.cells.len() - 1, steps: Vec::new() }
+        Place { cell: self.cells.len() - 1, projections: Vec::new() }
     }
 
-    /// The place behind all references.
-    pub(super) fn follow(&self, place: Place) -> Outcome<Place> {
+    /// Follows any references, and returns the place that they lead to.
+    pub(super) fn follow_references(&self, place: Place) -> Outcome<Place> {
         match self.get(&place)? {
-            Value::Reference(target) => self.follow(target),
+            Value::Reference(target) => self.follow_references(target),
             _ => Ok(place),
         }
     }
 
-    /// The value behind all references.
-    pub(crate) fn read(&self, value: Value) -> Outcome<Value> {
+    /// Follows any references, and returns the value that they lead to.
+    pub(crate) fn dereference(&self, value: Value) -> Outcome<Value> {
         match value {
-            Value::Reference(target) => self.read(self.get(&target)?),
+            Value::Reference(target) => self.dereference(self.get(&target)?),
             _ => Ok(value),
         }
     }
 
-    /// A copy without references at any depth. Only data can be copied.
-    pub(crate) fn copy(&self, value: &Value) -> Outcome<Value> {
+    /// Returns a deep copy in which every reference is replaced with its target. Only plain data can be copied.
+    pub(crate) fn copy_data(&self, value: &Value) -> Outcome<Value> {
         match value {
             Value::Term(_) => Ok(value.clone()),
             Value::Table(kind, _) if *kind != Collection::Iterator => Ok(value.clone()),
-            Value::Reference(target) => self.copy(&self.get(target)?),
-            Value::Struct(name, fields) => Ok(Value::Struct(name.clone(), map_fields(fields, |it| self.copy(it))?)),
-            Value::Enum(name, variants) => {
-                let copy =
-                    |old: &Variant| Ok(Variant { fields: map_fields(&old.fields, |it| self.copy(it))?, ..old.clone() });
-                Ok(Value::Enum(name.clone(), variants.iter().map(copy).collect::<Outcome<_>>()?))
+            Value::Reference(target) => self.copy_data(&self.get(target)?),
+            Value::Struct(name, fields) => {
+                Ok(Value::Struct(name.clone(), map_fields(fields, |field| self.copy_data(field))?))
             }
-            _ => unknown(format!("treating `{}` as data that can be copied", value.type_name())),
+            Value::Enum(name, variants) => {
+                let copy_variant = |variant: &Variant| {
+                    Ok(Variant {
+                        fields: map_fields(&variant.fields, |field| self.copy_data(field))?,
+                        ..variant.clone()
+                    })
+                };
+                Ok(Value::Enum(name.clone(), variants.iter().map(copy_variant).collect::<Outcome<_>>()?))
+            }
+            _ => unsupported(format!("treating `{}` as data that can be copied", value.type_name())),
         }
     }
 }
 
-/// The place of the variable with this name.
-pub(super) fn variable(item: &Item, scope: &Scope) -> Option<Place> {
+/// Returns the place of the innermost variable with this name, if one is in scope.
+pub(super) fn find_variable(item: &Item, scope: &Scope) -> Option<Place> {
     let (_, cell) = scope.iter().rev().find(|(name, _)| item.owner.is_none() && *name == item.name)?;
-    Some(Place { cell: *cell, steps: Vec::new() })
+    Some(Place { cell: *cell, projections: Vec::new() })
 }

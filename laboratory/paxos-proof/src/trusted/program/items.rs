@@ -1,120 +1,142 @@
-//! Reads the items of a file. It refuses each item with which a name or an operator could mean something else to rustc.
+//! Adds a file's types, functions and constants to the program. It rejects any item that could make a name or operator
+//! mean something different to rustc.
 
 use std::rc::Rc;
 
 use quote::ToTokens as _;
 use syn::visit::Visit as _;
 
-use super::guards::{check_derives, check_name, is_name_of_constant};
 use super::names::module_of;
-use super::{Declared, Definition, Form, Function, Program};
-use crate::trusted::protocol::{Content, File, Protocol, is_of_proof};
-use crate::trusted::stop::{Line, Outcome, Stop, missing, unknown};
-use crate::trusted::syntax::{Code, Item, Kind, Reader, Statement, Type, check_spelling, text_of, words_of};
+use super::restrictions::{check_derives, check_function_name, is_valid_constant_name};
+use super::{FieldTypes, Function, FunctionKind, Program, TypeDefinition};
+use crate::trusted::protocol::{Content, File, Protocol, is_proof_file};
+use crate::trusted::stop::{Line, Outcome, Stop, missing, unsupported};
+use crate::trusted::syntax::{Code, ExprKind, Item, Reader, Stmt, Type, check_syntax, compact_text, flatten_tokens};
 
 impl Program {
     pub(super) fn add_file(&mut self, file: &File, text: &str) -> Outcome<()> {
         let reader = Reader { protocol: self.protocol, file: file.path, owner: None, function: "".into() };
-        let line = |number| Line { file: file.path, number, function: "".into() };
-        let parsed = syn::parse_file(text).map_err(|error| Stop::Unknown {
-            what: format!("this syntax ({error})"),
-            line: Some(line(error.span().start().line)),
+        let line_at = |number| Line { file: file.path, number, function: "".into() };
+        let parsed = syn::parse_file(text).map_err(|error| Stop::Unsupported {
+            description: format!("this syntax ({error})"),
+            line: Some(line_at(error.span().start().line)),
         })?;
+
         if file.content == Content::Code {
-            check_spelling(file.path, |check| parsed.attrs.iter().for_each(|it| check.visit_attribute(it)))?;
+            check_syntax(file.path, |checker| {
+                for attribute in &parsed.attrs {
+                    checker.visit_attribute(attribute);
+                }
+            })?;
         }
         if file.content == Content::Statements {
-            self.names_large_terms |= parsed.attrs.iter().any(|it| it.path().is_ident("name_large_terms"));
+            self.abbreviates_large_terms |=
+                parsed.attrs.iter().any(|attribute| attribute.path().is_ident("name_large_terms"));
         }
-        let mut defined = Vec::new();
-        for item in parsed.items.iter().filter(|item| is_read(file, item)) {
-            self.add_item(file, &reader, item).map_err(|stop| stop.at(&reader.line(item)))?;
-            defined.extend(defined_type(item));
+
+        let mut defined_types = Vec::new();
+        for item in parsed.items.iter().filter(|item| should_read(file, item)) {
+            self.add_item(file, &reader, item).map_err(|stop| stop.at_line(&reader.line(item)))?;
+            defined_types.extend(defined_type(item));
         }
-        match file.types.iter().find(|name| defined.iter().filter(|it| it == name).count() != 1) {
-            Some(name) => missing(format!("a unique type `{name}` in this file")).map_err(|it| it.at(&line(1))),
+
+        match file.types.iter().find(|name| defined_types.iter().filter(|defined| defined == name).count() != 1) {
+            Some(name) => {
+                missing(format!("a unique type `{name}` in this file")).map_err(|stop| stop.at_line(&line_at(1)))
+            }
             None => Ok(()),
         }
     }
 
     fn add_item(&mut self, file: &File, reader: &Reader, item: &syn::Item) -> Outcome<()> {
         if file.content != Content::Statements {
-            check_spelling(file.path, |check| check.visit_item(item))?;
+            check_syntax(file.path, |checker| checker.visit_item(item))?;
         }
+
         match item {
             syn::Item::Use(import) if import.leading_colon.is_none() => self.add_import(reader, &import.tree, &[]),
             syn::Item::Mod(module) if module.content.is_none() => {
-                let is_read = self.own_module(file.path, &["self".into(), module.ident.to_string()]).is_some();
-                if is_read { Ok(()) } else { reader.refuse(item) }
+                let is_part_of_proof =
+                    self.resolve_module(file.path, &["self".into(), module.ident.to_string()]).is_some();
+                if is_part_of_proof { Ok(()) } else { reader.reject(item) }
             }
             syn::Item::Fn(function) if file.content == Content::Statements => self.add_statement(reader, function),
             syn::Item::Fn(function) => {
-                check_name(&function.sig.ident, false)?;
+                check_function_name(&function.sig.ident, false)?;
                 self.add_function(file, reader, &function.sig, &function.block, false)
             }
             syn::Item::Const(constant)
-                if file.content == Content::Code && is_name_of_constant(&text_of(&constant.ident)) =>
+                if file.content == Content::Code && is_valid_constant_name(&compact_text(&constant.ident)) =>
             {
                 self.add_constant(file, reader, &constant.ident, &constant.ty, &constant.expr)
             }
             syn::Item::Impl(block) if file.content != Content::Statements => self.add_methods(file, reader, block),
             _ => match defined_type(item) {
                 Some(name) if file.types.contains(&name.as_str()) => self.add_type(file, reader, &name, item),
-                _ => reader.refuse(item),
+                _ => reader.reject(item),
             },
         }
     }
 
     fn add_type(&mut self, file: &File, reader: &Reader, name: &str, item: &syn::Item) -> Outcome<()> {
-        let fields = |fields: &syn::Fields| -> Outcome<Declared> {
-            let mut declared = Declared::new();
+        let read_fields = |fields: &syn::Fields| -> Outcome<FieldTypes> {
+            let mut field_types = FieldTypes::new();
             for (name, field) in fields.members().zip(fields) {
-                // No other module can see a private field.
+                // No other module can access a private field.
                 if file.is_opaque && matches!(field.vis, syn::Visibility::Inherited) {
                     continue;
                 }
-                let known = if file.is_opaque { data_type(reader, &field.ty) } else { reader.declared(&field.ty) };
-                // Other protocols can add variants to a shared enum, with any types. A client could also send other
-                // quorums.
-                let is_shared = file.content == Content::Types && matches!(item, syn::Item::Enum(_));
-                let has_quorums = ["Quorums", "Joint", "Snapshots"].iter().any(|it| text_of(&field.ty).contains(it));
-                let known = if is_shared && (has_quorums || known.is_err()) { Type::Unknown } else { known? };
-                declared.push((text_of(&name).into(), known));
+
+                let parsed_type =
+                    if file.is_opaque { read_data_type(reader, &field.ty) } else { reader.read_type(&field.ty) };
+                // Other protocols can add variants with any field types to a shared enum, and a client could send
+                // different quorums. Such fields are treated as opaque data.
+                let is_shared_enum = file.content == Content::Types && matches!(item, syn::Item::Enum(_));
+                let has_quorums = ["Quorums", "Joint", "Snapshots"]
+                    .iter()
+                    .any(|type_name| compact_text(&field.ty).contains(type_name));
+                let ty =
+                    if is_shared_enum && (has_quorums || parsed_type.is_err()) { Type::Unknown } else { parsed_type? };
+                field_types.push((compact_text(&name).into(), ty));
             }
-            Ok(declared)
+            Ok(field_types)
         };
+
         let (attributes, generics) = match item {
             syn::Item::Struct(item) => (Some(&item.attrs), &item.generics),
             syn::Item::Enum(item) => (Some(&item.attrs), &item.generics),
             syn::Item::Type(item) => (None, &item.generics),
-            _ => return reader.refuse(item),
+            _ => return reader.reject(item),
         };
         if let Some(attributes) = attributes
             && (!check_derives(name, attributes)? || file.is_opaque)
         {
-            self.without_equality.insert(name.into());
+            self.types_without_derived_eq.insert(name.into());
         }
         if name != "Event" {
-            reader.generics(generics)?;
+            reader.check_generics(generics)?;
         }
+
         let definition = match item {
-            _ if self.protocol.sort(name).is_some() && self.without_equality.contains(name) => {
-                return unknown(format!("`{name}` without `derive(PartialEq)`"));
+            _ if self.protocol.sort_of(name).is_some() && self.types_without_derived_eq.contains(name) => {
+                return unsupported(format!("`{name}` without `derive(PartialEq)`"));
             }
-            _ if self.protocol.sort(name).is_some() => return Ok(()),
-            syn::Item::Struct(item) => Definition::Struct(fields(&item.fields)?),
+            _ if self.protocol.sort_of(name).is_some() => return Ok(()),
+            syn::Item::Struct(item) => TypeDefinition::Struct(read_fields(&item.fields)?),
             syn::Item::Enum(item) if !file.is_opaque => {
-                let variant = |it: &syn::Variant| Ok((it.ident.to_string().into(), fields(&it.fields)?));
-                Definition::Enum(item.variants.iter().map(variant).collect::<Outcome<_>>()?)
+                let read_variant =
+                    |variant: &syn::Variant| Ok((variant.ident.to_string().into(), read_fields(&variant.fields)?));
+                TypeDefinition::Enum(item.variants.iter().map(read_variant).collect::<Outcome<_>>()?)
             }
-            syn::Item::Type(item) => Definition::Alias(reader.declared(&item.ty)?),
-            _ => return reader.refuse(item),
+            syn::Item::Type(item) => TypeDefinition::Alias(reader.read_type(&item.ty)?),
+            _ => return reader.reject(item),
         };
         self.types.insert(name.into(), definition);
+
         if file.is_opaque {
-            let body = reader.located(Kind::Any(Type::named(name)), item);
-            let code = Code { parameters: Vec::new(), body, mentions: Vec::new() };
-            self.define(format!("{name}::default"), Function::new(Form::Plain, Ok(Rc::new(code))))?;
+            let body = reader.expr_at(ExprKind::Any(Type::named(name)), item);
+            let code = Code { parameters: Vec::new(), body, mentioned_names: Vec::new() };
+            self.define(format!("{name}::default"), Function::new(FunctionKind::Plain, Ok(Rc::new(code))))?;
         }
         Ok(())
     }
@@ -123,35 +145,44 @@ impl Program {
         let is_known = |owner: &String| {
             if file.is_opaque { file.types.contains(&owner.as_str()) } else { self.protocol.has_type(owner) }
         };
-        let Some(owner) = owner_of(block).filter(is_known) else { return reader.refuse(block) };
-        let is_process = match block.trait_.as_ref().map(|(_, name, _)| text_of(name)).as_deref() {
+        let Some(owner) = owner_of(block).filter(is_known) else { return reader.reject(block) };
+
+        let is_process = match block.trait_.as_ref().map(|(_, name, _)| compact_text(name)).as_deref() {
             None => false,
             Some("Process") => true,
             Some("Default") if file.content == Content::Code && !file.is_opaque => false,
-            // No operator and no known function calls these.
+            // No operator or supported function calls these traits' methods.
             Some("Default" | "fmt::Display" | "FromStr" | "Hash") => return Ok(()),
-            Some(name) => return unknown(format!("`impl {name}`")),
+            Some(name) => return unsupported(format!("`impl {name}`")),
         };
-        for item in block.items.iter().filter(|_| !is_process) {
-            if let syn::ImplItem::Fn(function) = item {
-                let name = &function.sig.ident;
-                // Each `Process` must define `checkpoint`, and then a second function of this name is refused.
-                let may_be_process = file.content == Content::Code && name != "checkpoint";
-                check_name(name, may_be_process).map_err(|stop| stop.at(&reader.line(name)))?;
+
+        if !is_process {
+            for item in &block.items {
+                if let syn::ImplItem::Fn(function) = item {
+                    let name = &function.sig.ident;
+                    // Every `Process` must define `checkpoint`, so another function of that name is rejected as a
+                    // duplicate.
+                    let owner_may_be_process = file.content == Content::Code && name != "checkpoint";
+                    check_function_name(name, owner_may_be_process).map_err(|stop| stop.at_line(&reader.line(name)))?;
+                }
             }
         }
-        if self.protocol.sort(&owner).is_some() {
+
+        if self.protocol.sort_of(&owner).is_some() {
             return Ok(());
         }
-        reader.generics(&block.generics)?;
+
+        reader.check_generics(&block.generics)?;
         let reader = Reader { owner: Some(owner.as_str().into()), ..reader.clone() };
         for item in &block.items {
             match item {
                 syn::ImplItem::Fn(function) => {
                     let name = &function.sig.ident;
-                    // Another method of `Process`, such as `step_all`, would let a driver run code that is not proved.
-                    if is_process && !["step", "replay", "checkpoint", "past", "past_in"].iter().any(|it| name == it) {
-                        return reader.refuse(item);
+                    // Overriding any other `Process` method, such as `step_all`, would let a driver run unproved code.
+                    if is_process
+                        && !["step", "replay", "checkpoint", "past", "past_in"].iter().any(|allowed| name == allowed)
+                    {
+                        return reader.reject(item);
                     }
                     let is_public = block.trait_.is_some() || matches!(function.vis, syn::Visibility::Public(_));
                     self.add_function(file, &reader, &function.sig, &function.block, is_public)?;
@@ -159,8 +190,9 @@ impl Program {
                 syn::ImplItem::Const(constant) => {
                     self.add_constant(file, &reader, &constant.ident, &constant.ty, &constant.expr)?;
                 }
-                syn::ImplItem::Type(alias) if text_of(&alias.ty).trim_end_matches("<V>") == text_of(&alias.ident) => {}
-                _ => return reader.refuse(item),
+                syn::ImplItem::Type(alias)
+                    if compact_text(&alias.ty).trim_end_matches("<V>") == compact_text(&alias.ident) => {}
+                _ => return reader.reject(item),
             }
         }
         Ok(())
@@ -175,97 +207,114 @@ impl Program {
         is_public: bool,
     ) -> Outcome<()> {
         let reader = Reader { function: signature.ident.to_string().into(), ..reader.clone() };
-        let form = match signature.receiver() {
-            Some(receiver) if receiver.reference.is_some() && receiver.mutability.is_some() => Form::Changing,
-            Some(_) => Form::Reading,
-            None => Form::Plain,
+        let kind = match signature.receiver() {
+            Some(receiver) if receiver.reference.is_some() && receiver.mutability.is_some() => {
+                FunctionKind::MutatingMethod
+            }
+            Some(_) => FunctionKind::Method,
+            None => FunctionKind::Plain,
         };
         let code =
-            if file.is_opaque { opaque_code(&reader, signature, form) } else { reader.function(signature, block) };
-        let mut function = Function::new(form, code.map(Rc::new));
-        function.words = [words_of(signature.to_token_stream()), words_of(block.to_token_stream())].concat();
-        let is_role = file.content == Content::Code && !is_of_proof(file.path);
-        let is_driven = reader.owner.as_deref() == Some("Replica") && ["step", "replay"].contains(&&*reader.function);
-        // Only a node of `claims/` stands for other nodes, which can make their roles in another way.
-        let is_maker = self.protocol.node().is_some_and(is_of_proof)
-            && words_of(signature.output.to_token_stream()).iter().any(|it| ROLES.contains(&it.as_str()));
-        let is_changing = text_of(&signature.inputs).contains("mut");
-        function.is_entrance = is_role && is_public && !is_driven && (is_changing || is_maker);
-        self.define(full_name(&reader, &signature.ident), function)
+            if file.is_opaque { opaque_code(&reader, signature, kind) } else { reader.read_function(signature, block) };
+        let mut function = Function::new(kind, code.map(Rc::new));
+        function.tokens =
+            [flatten_tokens(signature.to_token_stream()), flatten_tokens(block.to_token_stream())].concat();
+
+        let is_role = file.content == Content::Code && !is_proof_file(file.path);
+        let is_called_by_driver =
+            reader.owner.as_deref() == Some("Replica") && ["step", "replay"].contains(&&*reader.function);
+        // Constructors count only if the node is in `claims/`. Such a node stands for any node, and other nodes might
+        // construct their roles differently.
+        let is_constructor = self.protocol.node_file().is_some_and(is_proof_file)
+            && flatten_tokens(signature.output.to_token_stream())
+                .iter()
+                .any(|token| ROLE_TYPES.contains(&token.as_str()));
+        let is_mutating = compact_text(&signature.inputs).contains("mut");
+        function.is_entry_point = is_role && is_public && !is_called_by_driver && (is_mutating || is_constructor);
+
+        self.define(qualified_name(&reader, &signature.ident), function)
     }
 
-    /// If the prover cannot compute a constant, it can be any value of its type.
+    /// Adds a constant. If the prover can't evaluate it, it is modelled as an arbitrary value of its type.
     fn add_constant(
         &mut self,
         file: &File,
         reader: &Reader,
         name: &syn::Ident,
-        declared: &syn::Type,
+        ty: &syn::Type,
         value: &syn::Expr,
     ) -> Outcome<()> {
-        let body = match reader.declared(declared).and_then(|_| reader.expr(value)) {
+        let body = match reader.read_type(ty).and_then(|_| reader.read_expr(value)) {
             Ok(body) if !file.is_opaque => Ok(body),
-            _ => data_type(reader, declared).map(|declared| reader.located(Kind::Any(declared), value)),
+            _ => read_data_type(reader, ty).map(|ty| reader.expr_at(ExprKind::Any(ty), value)),
         };
-        let code = body.map(|body| Rc::new(Code { parameters: Vec::new(), body, mentions: Vec::new() }));
-        self.define(full_name(reader, name), Function::new(Form::Constant, code))
+        let code = body.map(|body| Rc::new(Code { parameters: Vec::new(), body, mentioned_names: Vec::new() }));
+        self.define(qualified_name(reader, name), Function::new(FunctionKind::Constant, code))
     }
 
     pub(super) fn define(&mut self, name: String, function: Function) -> Outcome<()> {
         match self.functions.insert(name.clone(), function) {
-            Some(_) => unknown(format!("a second function named `{name}`")),
+            Some(_) => unsupported(format!("a second function named `{name}`")),
             None => Ok(()),
         }
     }
 }
 
-fn full_name(reader: &Reader, name: &syn::Ident) -> String {
+fn qualified_name(reader: &Reader, name: &syn::Ident) -> String {
     format!("{}::{name}", reader.owner.as_deref().unwrap_or_else(|| module_of(reader.file)))
 }
 
-/// rustc guarantees that such a function changes nothing but `self`, because no argument lets it. Its result is any
-/// value.
-fn opaque_code(reader: &Reader, signature: &syn::Signature, form: Form) -> Outcome<Code> {
-    let parameters = reader.parameters(signature)?;
-    if !parameters.iter().filter_map(|parameter| parameter.declared.as_ref()).all(|it| is_data(reader.protocol, it)) {
-        return reader.refuse(signature);
+/// Builds the code for an opaque function, which sets a mutable `self` to an arbitrary value and returns an arbitrary
+/// result. rustc guarantees that the real function modifies nothing else, because no other argument is mutable.
+fn opaque_code(reader: &Reader, signature: &syn::Signature, function_kind: FunctionKind) -> Outcome<Code> {
+    let parameters = reader.read_parameters(signature)?;
+    if !parameters.iter().filter_map(|parameter| parameter.ty.as_ref()).all(|ty| is_plain_data(reader.protocol, ty)) {
+        return reader.reject(signature);
     }
-    let at = |kind| reader.located(kind, signature);
+
+    let expr = |kind| reader.expr_at(kind, signature);
     let mut statements = Vec::new();
-    if let (Form::Changing, Some(owner)) = (form, &reader.owner) {
-        let receiver = at(Kind::Deref(at(Kind::Item(Item { owner: None, name: "self".into() }))));
-        let value = at(Kind::Assign(receiver, at(Kind::Any(Type::named(owner)))));
-        statements.push(Statement::Expr { value, has_semicolon: true });
+    if let (FunctionKind::MutatingMethod, Some(owner)) = (function_kind, &reader.owner) {
+        let receiver = expr(ExprKind::Deref(expr(ExprKind::Item(Item { owner: None, name: "self".into() }))));
+        let value = expr(ExprKind::Assign(receiver, expr(ExprKind::Any(Type::named(owner)))));
+        statements.push(Stmt::Expr { value, has_semicolon: true });
     }
-    if let syn::ReturnType::Type(_, result) = &signature.output {
-        statements.push(Statement::Expr { value: at(Kind::Any(data_type(reader, result)?)), has_semicolon: false });
+    if let syn::ReturnType::Type(_, return_type) = &signature.output {
+        statements.push(Stmt::Expr {
+            value: expr(ExprKind::Any(read_data_type(reader, return_type)?)),
+            has_semicolon: false,
+        });
     }
-    Ok(Code { parameters, body: at(Kind::Block(statements)), mentions: Vec::new() })
+
+    Ok(Code { parameters, body: expr(ExprKind::Block(statements)), mentioned_names: Vec::new() })
 }
 
-/// Whether any value of the model can stand for each real one. `Quorums` and the stand-ins describe only some real
-/// values.
-fn is_data(protocol: &Protocol, declared: &Type) -> bool {
-    let are_data = |parts: &[Type]| parts.iter().all(|part| is_data(protocol, part));
-    match declared {
-        Type::Named(name, parts) => {
+/// Returns whether a symbolic value of this type can stand for every real value. `Quorums` and the stand-ins describe
+/// only some of the real values.
+fn is_plain_data(protocol: &Protocol, ty: &Type) -> bool {
+    let all_plain_data = |types: &[Type]| types.iter().all(|ty| is_plain_data(protocol, ty));
+    match ty {
+        Type::Named(name, arguments) => {
             let is_opaque = protocol.files.iter().any(|file| file.is_opaque && file.types.contains(&&**name));
-            (is_opaque || protocol.sort(name).is_some() || ["Option", "NodeSet"].contains(&&**name)) && are_data(parts)
+            (is_opaque || protocol.sort_of(name).is_some() || ["Option", "NodeSet"].contains(&&**name))
+                && all_plain_data(arguments)
         }
-        Type::Tuple(parts) => are_data(parts),
-        Type::Shared(target) => is_data(protocol, target),
-        Type::Mutable(_) | Type::Impl | Type::Unknown => false,
+        Type::Tuple(elements) => all_plain_data(elements),
+        Type::SharedRef(target) => is_plain_data(protocol, target),
+        Type::MutableRef(_) | Type::Impl | Type::Unknown => false,
     }
 }
 
-fn data_type(reader: &Reader, declared: &syn::Type) -> Outcome<Type> {
-    let known = reader.declared(declared)?;
-    if is_data(reader.protocol, &known) { Ok(known) } else { reader.refuse(declared) }
+fn read_data_type(reader: &Reader, ty: &syn::Type) -> Outcome<Type> {
+    let parsed_type = reader.read_type(ty)?;
+    if is_plain_data(reader.protocol, &parsed_type) { Ok(parsed_type) } else { reader.reject(ty) }
 }
 
-fn is_read(file: &File, item: &syn::Item) -> bool {
+fn should_read(file: &File, item: &syn::Item) -> bool {
     match item {
-        syn::Item::Mod(module) if module.attrs.iter().any(|it| text_of(it) == "#[cfg(test)]") => false,
+        syn::Item::Mod(module) if module.attrs.iter().any(|attribute| compact_text(attribute) == "#[cfg(test)]") => {
+            false
+        }
         _ if file.content != Content::Types => true,
         syn::Item::Impl(block) => owner_of(block).is_some_and(|name| file.types.contains(&name.as_str())),
         _ => defined_type(item).is_some_and(|name| file.types.contains(&name.as_str())),
@@ -290,5 +339,5 @@ fn owner_of(block: &syn::ItemImpl) -> Option<String> {
     }
 }
 
-/// The names with which the result of a function can be a role.
-const ROLES: &[&str] = &["Self", "Acceptor", "Proposer", "Learner"];
+/// The type names that show that a function returns a role.
+const ROLE_TYPES: &[&str] = &["Self", "Acceptor", "Proposer", "Learner"];

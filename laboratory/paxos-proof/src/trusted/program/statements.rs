@@ -1,78 +1,95 @@
-//! Reads the functions of `claims/` and `invariants/`. Their attributes say what each one is.
+//! Reads the functions in `claims/` and `invariants/`, whose attributes say which kind of statement each one is.
 
 use std::rc::Rc;
 
-use super::guards::{is_taken, names_in};
-use super::{Form, Function, Program, Role, Statement};
-use crate::trusted::stop::{Outcome, missing, unknown};
-use crate::trusted::syntax::{Name, Reader, text_of};
+use super::restrictions::{attribute_arguments, is_reserved};
+use super::{Function, FunctionKind, Program, Statement, StatementKind};
+use crate::trusted::stop::{Outcome, missing, unsupported};
+use crate::trusted::syntax::{Name, Reader, compact_text};
 
 impl Program {
     pub(super) fn add_statement(&mut self, reader: &Reader, function: &syn::ItemFn) -> Outcome<()> {
         let name: Name = function.sig.ident.to_string().into();
-        // The invariants are not trusted, so they must not replace a function of the library.
-        if is_taken(&name) || self.protocol.has_type(&name) {
-            return unknown(format!("a function with the name `{name}`, which could be confused with another item"));
+        // The invariants aren't trusted, so they must not be able to replace a library function.
+        if is_reserved(&name) || self.protocol.has_type(&name) {
+            return unsupported(format!(
+                "a function with the name `{name}`, which could be confused with another item"
+            ));
         }
-        let code = Rc::new(reader.function(&function.sig, &function.block)?);
-        let mut role = None;
+        let code = Rc::new(reader.read_function(&function.sig, &function.block)?);
+
+        let mut kind = None;
         let mut sentence = None;
         let mut uses = Vec::new();
-        let mut of_function = None;
+        let mut target_function = None;
         let mut is_claim = false;
         for attribute in &function.attrs {
-            let word = text_of(attribute.path());
-            is_claim |= word == "claim";
-            if ["not_during", "in_loop", "in_quiet_loop", "before"].contains(&word.as_str()) {
-                of_function = names_in(attribute)?.pop();
+            let attribute_name = compact_text(attribute.path());
+            is_claim |= attribute_name == "claim";
+            if ["not_during", "in_loop", "in_quiet_loop", "before"].contains(&attribute_name.as_str()) {
+                target_function = attribute_arguments(attribute)?.pop();
             }
-            match (word.as_str(), code.parameters.len()) {
+            match (attribute_name.as_str(), code.parameters.len()) {
                 ("doc", _) | ("not_during", 1) => {}
-                ("history", _) => role = Some(Role::History),
-                ("claim" | "lemma", 0) => role = Some(Role::Consequence),
-                ("invariant", 0) => role = Some(Role::OfMessages),
-                ("claim" | "invariant", 1) => role = Some(Role::OfNode),
-                ("in_loop", _) => role = Some(Role::OfLoop),
-                ("in_quiet_loop", _) => role = Some(Role::OfQuietLoop),
-                ("before", _) => role = Some(Role::Contract),
+                ("history", _) => kind = Some(StatementKind::History),
+                ("claim" | "lemma", 0) => kind = Some(StatementKind::Consequence),
+                ("invariant", 0) => kind = Some(StatementKind::MessageInvariant),
+                ("claim" | "invariant", 1) => kind = Some(StatementKind::NodeInvariant),
+                ("in_loop", _) => kind = Some(StatementKind::LoopInvariant),
+                ("in_quiet_loop", _) => kind = Some(StatementKind::QuietLoopInvariant),
+                ("before", _) => kind = Some(StatementKind::Contract),
                 ("shown", _) => {
-                    let text = attribute.parse_args::<syn::LitStr>().or_else(|_| reader.refuse(attribute))?;
+                    let text = attribute.parse_args::<syn::LitStr>().or_else(|_| reader.reject(attribute))?;
                     sentence = Some(text.value());
                 }
-                ("uses", _) => uses.extend(names_in(attribute)?),
-                _ => return reader.refuse(attribute),
+                ("uses", _) => uses.extend(attribute_arguments(attribute)?),
+                _ => return reader.reject(attribute),
             }
         }
-        let form = if role == Some(Role::History) { Form::History } else { Form::Plain };
-        self.define(name.to_string(), Function::new(form, Ok(code.clone())))?;
-        if let Some(role) = role {
-            self.statements.push(Statement { name, role, code, sentence, uses, function: of_function, is_claim });
+
+        let function_kind =
+            if kind == Some(StatementKind::History) { FunctionKind::History } else { FunctionKind::Plain };
+        self.define(name.to_string(), Function::new(function_kind, Ok(code.clone())))?;
+        if let Some(kind) = kind {
+            self.statements.push(Statement { name, kind, code, sentence, uses, function: target_function, is_claim });
         }
         Ok(())
     }
 
-    /// After a rename, an attribute would silently have no effect, and the proof would fail as if the code were unsafe.
+    /// Checks that everything that the statements refer to exists. Otherwise, a rename in the source would silently
+    /// disable an attribute, and the proof would fail as if the code were unsafe.
     pub(super) fn check_statements(&self) -> Outcome<()> {
-        self.statements.iter().try_for_each(|it| self.check_names(it).map_err(|stop| stop.at(&it.code.body.line)))
+        for statement in &self.statements {
+            self.check_references(statement).map_err(|stop| stop.at_line(&statement.code.body.line))?;
+        }
+        Ok(())
     }
 
-    fn check_names(&self, statement: &Statement) -> Outcome<()> {
-        if let Some(name) = statement.uses.iter().find(|name| self.statements.iter().all(|it| it.name != **name)) {
+    fn check_references(&self, statement: &Statement) -> Outcome<()> {
+        if let Some(name) = statement.uses.iter().find(|name| self.statements.iter().all(|other| other.name != **name))
+        {
             return missing(format!("the invariant `{name}`"));
         }
+
         let Some(name) = &statement.function else { return Ok(()) };
-        let is_named = |full: &str| full == &**name || full.ends_with(&format!("::{name}"));
-        let functions: Vec<_> = self.functions.iter().filter(|(full, _)| is_named(full)).collect();
+        let matches_name = |full_name: &str| full_name == &**name || full_name.ends_with(&format!("::{name}"));
+        let functions: Vec<_> = self.functions.iter().filter(|(full_name, _)| matches_name(full_name)).collect();
         if functions.is_empty() {
             return missing(format!("the function `{name}`"));
         }
-        let is_loop = |word: &String| ["for", "for_each", "loop", "while"].contains(&word.as_str());
-        if statement.role != Role::Contract && !functions.iter().any(|(_, it)| it.words.iter().any(is_loop)) {
+
+        let starts_loop = |token: &String| ["for", "for_each", "loop", "while"].contains(&token.as_str());
+        if statement.kind != StatementKind::Contract
+            && !functions.iter().any(|(_, function)| function.tokens.iter().any(starts_loop))
+        {
             return missing(format!("a loop in `{name}`"));
         }
-        for parameter in statement.code.parameters.iter().filter(|_| statement.is_of_loop()) {
+
+        for parameter in statement.code.parameters.iter().filter(|_| statement.is_loop_invariant()) {
             let variable = parameter.name().trim_start_matches("old__").split("__").next().unwrap_or_default();
-            if variable != "done" && !functions.iter().any(|(_, it)| it.words.iter().any(|word| word == variable)) {
+            if variable != "done"
+                && !functions.iter().any(|(_, function)| function.tokens.iter().any(|token| token == variable))
+            {
                 return missing(format!("the variable `{variable}`"));
             }
         }
@@ -81,7 +98,7 @@ impl Program {
 }
 
 impl Statement {
-    pub(crate) const fn is_of_loop(&self) -> bool {
-        matches!(self.role, Role::OfLoop | Role::OfQuietLoop)
+    pub(crate) const fn is_loop_invariant(&self) -> bool {
+        matches!(self.kind, StatementKind::LoopInvariant | StatementKind::QuietLoopInvariant)
     }
 }

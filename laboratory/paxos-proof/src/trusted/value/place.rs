@@ -1,113 +1,127 @@
-//! The parts of a value: how to name, read and replace one.
+//! Places, which identify a part of a variable, and the functions that read and replace a part of a value.
 
 use std::rc::Rc;
 
-use super::{Fields, Value, Variant, find};
-use crate::trusted::stop::{Outcome, unknown};
+use super::{Fields, Value, Variant, find_variant};
+use crate::trusted::stop::{Outcome, unsupported};
 use crate::trusted::syntax::Name;
 
-/// A variable, and the steps to a part of it.
+/// A variable's cell, and the projections that lead from the variable to one of its parts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
     pub(crate) cell: usize,
-    pub(crate) steps: Vec<Step>,
+    pub(crate) projections: Vec<Projection>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum Projection {
     Field(Name),
-    Payload {
+    VariantField {
         variant: Name,
         field: Name,
     },
-    /// The item of a key that the map has.
+    /// The item stored under a key that the map contains.
     Key(Rc<Value>),
 }
 
 impl Place {
-    pub(crate) fn then(&self, step: Step) -> Self {
-        Self { cell: self.cell, steps: self.steps.iter().cloned().chain([step]).collect() }
+    pub(crate) fn join(&self, projection: Projection) -> Self {
+        Self { cell: self.cell, projections: self.projections.iter().cloned().chain([projection]).collect() }
     }
 
     pub(crate) fn is_within(&self, outer: &Self) -> bool {
-        self.cell == outer.cell && self.steps.starts_with(&outer.steps)
+        self.cell == outer.cell && self.projections.starts_with(&outer.projections)
     }
 }
 
 impl Value {
-    pub(crate) fn part(&self, step: &Step) -> Outcome<Self> {
-        let named = |fields: &Fields, name: &Name| fields.iter().find(|(it, _)| it == name).map(|(_, it)| it.clone());
-        let part = match (self, step) {
-            (Self::Struct(_, fields), Step::Field(name)) => named(fields, name),
-            (Self::Enum(_, variants), Step::Payload { variant, field }) => {
-                find(variants, variant).and_then(|variant| named(&variant.fields, field))
+    pub(crate) fn project(&self, projection: &Projection) -> Outcome<Self> {
+        let find_field = |fields: &Fields, name: &Name| {
+            fields.iter().find(|(field, _)| field == name).map(|(_, value)| value.clone())
+        };
+        let part = match (self, projection) {
+            (Self::Struct(_, fields), Projection::Field(name)) => find_field(fields, name),
+            (Self::Enum(_, variants), Projection::VariantField { variant, field }) => {
+                find_variant(variants, variant).and_then(|variant| find_field(&variant.fields, field))
             }
-            (Self::Table(kind, table), Step::Key(key)) if kind.is_map() => table.at(key)?.map(|row| row.item),
+            (Self::Table(kind, table), Projection::Key(key)) if kind.is_map() => table.row_at(key)?.map(|row| row.item),
             _ => None,
         };
-        part.map_or_else(|| unknown(format!("accessing {} of `{}`", describe(step), self.type_name())), Ok)
+
+        part.map_or_else(|| unsupported(format!("accessing {} of `{}`", describe(projection), self.type_name())), Ok)
     }
 
-    pub(crate) fn at(&self, steps: &[Step]) -> Outcome<Self> {
-        steps.iter().try_fold(self.clone(), |value, step| value.part(step))
+    pub(crate) fn project_all(&self, projections: &[Projection]) -> Outcome<Self> {
+        projections.iter().try_fold(self.clone(), |value, projection| value.project(projection))
     }
 
-    pub(crate) fn replaced(&self, steps: &[Step], new: Self) -> Outcome<Self> {
-        let Some((step, rest)) = steps.split_first() else { return Ok(new) };
-        let part = self.part(step)?.replaced(rest, new)?;
-        let with_part = |fields: &Fields, name: &Name| -> Fields {
-            fields.iter().map(|(it, old)| (it.clone(), if it == name { &part } else { old }.clone())).collect()
+    /// Returns a copy of this value in which the part at `projections` is replaced with `new_value`.
+    pub(crate) fn with_replaced(&self, projections: &[Projection], new_value: Self) -> Outcome<Self> {
+        let Some((projection, rest)) = projections.split_first() else { return Ok(new_value) };
+        let part = self.project(projection)?.with_replaced(rest, new_value)?;
+        let replace_field = |fields: &Fields, name: &Name| -> Fields {
+            let updated =
+                |(field, old): &(Name, Self)| (field.clone(), if field == name { &part } else { old }.clone());
+            fields.iter().map(updated).collect()
         };
-        match (self, step) {
-            (Self::Struct(name, fields), Step::Field(field)) => {
-                Ok(Self::Struct(name.clone(), with_part(fields, field)))
+
+        match (self, projection) {
+            (Self::Struct(name, fields), Projection::Field(field)) => {
+                Ok(Self::Struct(name.clone(), replace_field(fields, field)))
             }
-            (Self::Enum(name, variants), Step::Payload { variant, field }) => {
-                let change = |old: &Variant| {
-                    let fields = if old.name == *variant { with_part(&old.fields, field) } else { old.fields.clone() };
+            (Self::Enum(name, variants), Projection::VariantField { variant, field }) => {
+                let update_variant = |old: &Variant| {
+                    let fields =
+                        if old.name == *variant { replace_field(&old.fields, field) } else { old.fields.clone() };
                     Variant { fields, ..old.clone() }
                 };
-                Ok(Self::Enum(name.clone(), variants.iter().map(change).collect()))
+                Ok(Self::Enum(name.clone(), variants.iter().map(update_variant).collect()))
             }
-            (Self::Table(kind, table), Step::Key(key)) => Ok(Self::Table(*kind, table.insert(key, &part)?)),
-            _ => unknown(format!("modifying a value of type `{}`", self.type_name())),
+            (Self::Table(kind, table), Projection::Key(key)) => Ok(Self::Table(*kind, table.insert(key, &part)?)),
+            _ => unsupported(format!("modifying a value of type `{}`", self.type_name())),
         }
     }
 
-    /// The steps to each smallest part that is written differently in `other`.
-    pub(crate) fn differences(&self, other: &Self) -> Outcome<Vec<Vec<Step>>> {
-        let has_same_cases = |left: &[Variant], right: &[Variant]| {
-            left.iter().map(|it| (&it.name, &it.when)).eq(right.iter().map(|it| (&it.name, &it.when)))
+    /// Returns the projections that lead to each of the smallest parts that differ syntactically in `other`.
+    pub(crate) fn differences(&self, other: &Self) -> Outcome<Vec<Vec<Projection>>> {
+        let have_same_variants = |left: &[Variant], right: &[Variant]| {
+            left.iter()
+                .map(|variant| (&variant.name, &variant.condition))
+                .eq(right.iter().map(|variant| (&variant.name, &variant.condition)))
         };
-        let mut steps = Vec::new();
+
+        let mut projections = Vec::new();
         match (self, other) {
             _ if self == other => {}
-            (Self::Struct(name, fields), Self::Struct(second, _)) if name == second => {
-                steps.extend(fields.iter().map(|(name, _)| Step::Field(name.clone())));
+            (Self::Struct(name, fields), Self::Struct(other_name, _)) if name == other_name => {
+                projections.extend(fields.iter().map(|(name, _)| Projection::Field(name.clone())));
             }
-            (Self::Enum(_, left), Self::Enum(_, right)) if has_same_cases(left, right) => {
+            (Self::Enum(_, left), Self::Enum(_, right)) if have_same_variants(left, right) => {
                 for Variant { name, fields, .. } in left.iter() {
-                    steps.extend(
-                        fields.iter().map(|(it, _)| Step::Payload { variant: name.clone(), field: it.clone() }),
+                    projections.extend(
+                        fields
+                            .iter()
+                            .map(|(field, _)| Projection::VariantField { variant: name.clone(), field: field.clone() }),
                     );
                 }
             }
             _ => return Ok(vec![Vec::new()]),
         }
-        let mut found = Vec::new();
-        for step in steps {
-            let inner = self.part(&step)?.differences(&other.part(&step)?)?;
-            found.extend(inner.into_iter().map(|rest| [vec![step.clone()], rest].concat()));
+
+        let mut differences = Vec::new();
+        for projection in projections {
+            let inner = self.project(&projection)?.differences(&other.project(&projection)?)?;
+            differences.extend(inner.into_iter().map(|rest| [vec![projection.clone()], rest].concat()));
         }
-        Ok(found)
+        Ok(differences)
     }
 }
 
-/// Names a step in an error message.
-fn describe(step: &Step) -> String {
-    match step {
-        Step::Field(name) => format!("the field `{name}`"),
-        Step::Payload { variant, field } => format!("the field `{field}` in the variant `{variant}`"),
-        Step::Key(_) => "an entry".to_owned(),
+/// Describes a projection for an error message.
+fn describe(projection: &Projection) -> String {
+    match projection {
+        Projection::Field(name) => format!("the field `{name}`"),
+        Projection::VariantField { variant, field } => format!("the field `{field}` in the variant `{variant}`"),
+        Projection::Key(_) => "an entry".to_owned(),
     }
 }

@@ -1,10 +1,10 @@
-//! The functions that only `claims/` and `invariants/` have.
+//! Library rules for the built-in functions that exist only in `claims/` and `invariants/`, such as the quantifiers.
 
-use super::effects::add_last;
-use super::paxos::is_in;
+use super::effects::add_last_argument;
+use super::paxos::is_in_quorum;
 use super::{Call, Machine, Rule};
 use crate::trusted::machine::EffectKind;
-use crate::trusted::stop::{Outcome, unknown};
+use crate::trusted::stop::{Outcome, unsupported};
 use crate::trusted::term::{Sort, Term};
 use crate::trusted::value::Value;
 
@@ -12,42 +12,43 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("all(_)", |machine, call| quantify(machine, call, Term::for_all)),
     ("exists(_)", |machine, call| quantify(machine, call, Term::exists)),
     ("implies(_, _)", implies),
-    // This is the body of a history. The cluster calls the closure with each new fact.
+    // `ever` forms the body of a history function. It returns its closure, which the cluster calls with each new fact.
     ("ever(_)", |_, call| Ok(call.arguments[0].clone())),
-    ("Quorum1.contains(_)", |machine, call| contains(machine, call, Sort::Quorum1)),
-    ("Quorum2.contains(_)", |machine, call| contains(machine, call, Sort::Quorum2)),
-    ("SLOT", |_, _| Ok(Term::the_slot().into())),
+    ("Quorum1.contains(_)", |machine, call| quorum_contains(machine, call, Sort::Quorum1)),
+    ("Quorum2.contains(_)", |machine, call| quorum_contains(machine, call, Sort::Quorum2)),
+    ("SLOT", |_, _| Ok(Term::arbitrary_slot().into())),
     ("any(_)", any),
-    ("note(_)", |machine, call| add_last(machine, call, EffectKind::Note)),
-    // These two serve the stand-in for `Proposals`: a list of votes with its first slot, and a value in each slot.
+    ("note(_)", |machine, call| add_last_argument(machine, call, EffectKind::Note)),
+    // The stand-in for `Proposals` uses these two rules. They provide a list of votes that knows its first slot, and a
+    // value for every slot.
     ("votes_from(_, _)", |_, call| Ok(Value::Handle("Votes", call.arguments.clone().into()))),
     ("value_in(_, _)", |machine, call| {
-        call.map()?
-            .at(&call.data(machine, 1)?)?
-            .map_or_else(|| unknown("`value_in` on a newly created map"), |row| Ok(row.item))
+        call.receiver_map()?
+            .row_at(&call.data_arg(machine, 1)?)?
+            .map_or_else(|| unsupported("`value_in` on a newly created map"), |row| Ok(row.item))
     }),
 ];
 
-fn quantify(machine: &mut Machine<'_>, call: &Call<'_>, bind: fn(&Term, &[Term]) -> Term) -> Outcome<Value> {
-    let Value::Closure(closure) = &call.arguments[0] else { return unknown("a quantifier without a closure") };
-    let variables = machine.program.variables(&closure.code)?;
+fn quantify(machine: &mut Machine<'_>, call: &Call<'_>, quantifier: fn(&Term, &[Term]) -> Term) -> Outcome<Value> {
+    let Value::Closure(closure) = &call.arguments[0] else { return unsupported("a quantifier without a closure") };
+    let variables = machine.program.parameter_variables(&closure.code)?;
     let leaves = Value::tuple(variables.clone()).leaves()?;
-    let body = machine.pure(|machine| machine.apply(&call.arguments[0], variables, call.line))?;
-    Ok(bind(&body.term(Sort::Bool)?, &leaves).into())
+    let body = machine.run_pure(|machine| machine.call_value(&call.arguments[0], variables, call.line))?;
+    Ok(quantifier(&body.to_term(Sort::Bool)?, &leaves).into())
 }
 
-/// Calls the closure with any values of the types of its parameters.
+/// Calls the closure with arbitrary values of its parameters' types.
 fn any(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let Value::Closure(closure) = &call.arguments[0] else { return unknown("`any` without a closure") };
-    let types = closure.code.parameters.iter().filter_map(|parameter| parameter.declared.as_ref());
-    let values = types.map(|declared| machine.new_value(declared)).collect::<Outcome<_>>()?;
-    machine.apply(&call.arguments[0], values, call.line)
+    let Value::Closure(closure) = &call.arguments[0] else { return unsupported("`any` without a closure") };
+    let types = closure.code.parameters.iter().filter_map(|parameter| parameter.ty.as_ref());
+    let values = types.map(|ty| machine.fresh_value(ty)).collect::<Outcome<_>>()?;
+    machine.call_value(&call.arguments[0], values, call.line)
 }
 
 fn implies(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    Ok(call.term(machine, 0, Sort::Bool)?.implies(&call.term(machine, 1, Sort::Bool)?).into())
+    Ok(call.term_arg(machine, 0, Sort::Bool)?.implies(&call.term_arg(machine, 1, Sort::Bool)?).into())
 }
 
-fn contains(machine: &mut Machine<'_>, call: &Call<'_>, sort: Sort) -> Outcome<Value> {
-    Ok(is_in(&call.term(machine, 1, Sort::Node)?, &call.term(machine, 0, sort)?).into())
+fn quorum_contains(machine: &mut Machine<'_>, call: &Call<'_>, sort: Sort) -> Outcome<Value> {
+    Ok(is_in_quorum(&call.term_arg(machine, 1, Sort::Node)?, &call.term_arg(machine, 0, sort)?).into())
 }

@@ -1,79 +1,83 @@
-//! `bool`, numbers and `Slot`. A slot and its number are the same integer.
+//! Library rules for `bool`, numbers and `Slot`. A slot and its number are modelled as the same integer.
 //!
-//! The interpreter knows no type of a number. It is `u64` or `usize`, or the code has made it from literals alone.
+//! The interpreter doesn't know a number's type, only that it is a `u64` or `usize`, or is computed from literals
+//! alone.
 
-use super::{Call, Machine, Rule, parts};
-use crate::trusted::stop::{Outcome, unknown};
+use super::{Call, Machine, Rule, handle_contents};
+use crate::trusted::stop::{Outcome, unsupported};
 use crate::trusted::term::{Operator, Sort, Term};
 use crate::trusted::value::Value;
 
 pub(super) const RULES: &[(&str, Rule)] = &[
-    ("_&=_", |_, call| of_two(call, Sort::Bool, Term::and)),
-    ("_|=_", |_, call| of_two(call, Sort::Bool, Term::or)),
-    ("Slot(_)", slot),
+    ("_&=_", |_, call| binary(call, Sort::Bool, Term::and)),
+    ("_|=_", |_, call| binary(call, Sort::Bool, Term::or)),
+    ("Slot(_)", new_slot),
     ("Slot.0", |_, call| Ok(call.arguments[0].clone())),
-    ("Slot::END", |_, _| Ok(highest().into())),
-    ("u64::MAX", |_, _| Ok(highest().into())),
-    // After the last `u64`, the real node panics. That is a crash, which the proof allows at any time.
-    ("Slot.next()", |_, call| Ok(call.arguments[0].term(Sort::Slot)?.plus(&Term::literal(Sort::Slot, 1)).into())),
-    ("Slot.max(_)", |_, call| of_two(call, Sort::Slot, |left, right| left.less(right).if_else(right, left))),
-    ("Slot.min(_)", |_, call| of_two(call, Sort::Slot, lower)),
-    ("Slot.saturating_add(_)", |_, call| of_two(call, Sort::Slot, saturating_add)),
-    ("Slot.saturating_sub(_)", |_, call| of_two(call, Sort::Slot, |left, right| left.minus(&lower(left, right)))),
+    ("Slot::END", |_, _| Ok(end_slot().into())),
+    ("u64::MAX", |_, _| Ok(end_slot().into())),
+    // If the slot number overflows, the real node panics. That is a crash, which the proof allows at any time.
+    ("Slot.next()", |_, call| Ok(call.arguments[0].to_term(Sort::Slot)?.plus(&Term::literal(Sort::Slot, 1)).into())),
+    ("Slot.max(_)", |_, call| binary(call, Sort::Slot, |left, right| left.less_than(right).if_else(right, left))),
+    ("Slot.min(_)", |_, call| binary(call, Sort::Slot, min)),
+    ("Slot.saturating_add(_)", |_, call| binary(call, Sort::Slot, saturating_add)),
+    ("Slot.saturating_sub(_)", |_, call| binary(call, Sort::Slot, |left, right| left.minus(&min(left, right)))),
     ("_-_", subtract),
-    // No proof depends on these results, so they can be any number.
-    ("_+=_", |machine, call| of_two(call, Sort::Slot, Term::plus).and_then(|_| any_number(machine))),
-    ("_/_", |machine, call| of_two(call, Sort::Slot, Term::plus).and_then(|_| any_number(machine))),
-    ("usize::MAX", |machine, _| any_number(machine)),
-    ("usize::try_from(_)", |machine, _| Ok(Value::Handle("Converted", [any_number(machine)?].into()))),
-    ("Converted.unwrap_or(_)", |_, call| Ok(parts(&call.arguments[0], "Converted")?[0].clone())),
-    // This serves the proof of `Ballot::above`.
+    // No proof depends on these results, so they are arbitrary numbers.
+    ("_+=_", |machine, call| binary(call, Sort::Slot, Term::plus).and_then(|_| fresh_number(machine))),
+    ("_/_", |machine, call| binary(call, Sort::Slot, Term::plus).and_then(|_| fresh_number(machine))),
+    ("usize::MAX", |machine, _| fresh_number(machine)),
+    ("usize::try_from(_)", |machine, _| Ok(Value::Handle("Converted", [fresh_number(machine)?].into()))),
+    ("Converted.unwrap_or(_)", |_, call| Ok(handle_contents(&call.arguments[0], "Converted")?[0].clone())),
+    // This rule is only used in the proof of `Ballot::above`.
     ("Number.checked_add(_)", checked_add),
 ];
 
-pub(super) fn highest() -> Term {
+pub(super) fn end_slot() -> Term {
     Term::literal(Sort::Slot, u64::MAX)
 }
 
-fn lower(left: &Term, right: &Term) -> Term {
-    left.less(right).if_else(left, right)
+fn min(left: &Term, right: &Term) -> Term {
+    left.less_than(right).if_else(left, right)
 }
 
 fn saturating_add(left: &Term, right: &Term) -> Term {
-    left.plus(&lower(right, &highest().minus(left)))
+    left.plus(&min(right, &end_slot().minus(left)))
 }
 
-/// A mutable reference is refused, because `max` would return it and not a copy.
-fn of_two(call: &Call<'_>, sort: Sort, result: fn(&Term, &Term) -> Term) -> Outcome<Value> {
-    Ok(result(&call.arguments[0].term(sort)?, &call.arguments[1].term(sort)?).into())
+/// Applies a binary operation to the call's arguments. A mutable reference is rejected, because `max` would return the
+/// reference itself instead of a copy.
+fn binary(call: &Call<'_>, sort: Sort, operation: fn(&Term, &Term) -> Term) -> Outcome<Value> {
+    Ok(operation(&call.arguments[0].to_term(sort)?, &call.arguments[1].to_term(sort)?).into())
 }
 
-fn any_number(machine: &mut Machine<'_>) -> Outcome<Value> {
-    machine.new_symbol(Sort::Slot).map(Value::Term)
+fn fresh_number(machine: &mut Machine<'_>) -> Outcome<Value> {
+    machine.fresh_symbol(Sort::Slot).map(Value::Term)
 }
 
-/// Below 0, a debug build panics, but a release build goes on.
+/// Models subtraction and requires that it doesn't underflow. A debug build would panic on underflow, but a release
+/// build would continue.
 fn subtract(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let is_negative = of_two(call, Sort::Slot, Term::less)?.term(Sort::Bool)?;
+    let is_negative = binary(call, Sort::Slot, Term::less_than)?.to_term(Sort::Bool)?;
     machine.require(call.line, is_negative.not())?;
-    of_two(call, Sort::Slot, Term::minus)
+    binary(call, Sort::Slot, Term::minus)
 }
 
-fn slot(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    match call.data(machine, 0)? {
+fn new_slot(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+    match call.data_arg(machine, 0)? {
         Value::Term(term) if let Some(number) = term.as_literal() => Ok(Term::literal(Sort::Slot, number).into()),
-        other => Ok(other.term(Sort::Slot)?.into()),
+        other => Ok(other.to_term(Sort::Slot)?.into()),
     }
 }
 
-/// The receiver must be the round of a ballot. Any other number could have another type than `u64`.
+/// Models `checked_add` on a ballot's round. Any other number is rejected, because its type might not be `u64`.
 fn checked_add(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let number = call.term(machine, 0, Sort::Number)?;
+    let number = call.term_arg(machine, 0, Sort::Number)?;
     if !matches!(number.operator(), Operator::Variable { .. })
-        || machine.program.protocol.sort("u64") != Some(Sort::Number)
+        || machine.program.protocol.sort_of("u64") != Some(Sort::Number)
     {
-        return unknown("`checked_add` on anything but the round in `Ballot::above`");
+        return unsupported("`checked_add` on anything but the round in `Ballot::above`");
     }
-    let sum = number.plus(&call.term(machine, 1, Sort::Number)?);
-    Ok(Value::some_if(Term::literal(Sort::Number, u64::MAX).less(&sum).not(), sum.into()))
+
+    let sum = number.plus(&call.term_arg(machine, 1, Sort::Number)?);
+    Ok(Value::some_if(Term::literal(Sort::Number, u64::MAX).less_than(&sum).not(), sum.into()))
 }

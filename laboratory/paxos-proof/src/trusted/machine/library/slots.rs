@@ -1,14 +1,14 @@
-//! `Slots` and `SharedSlots`: sorted maps from slots to values. z3 must prove what their documentation asks of the
-//! caller.
+//! Library rules for `Slots` and `SharedSlots`, which are sorted maps from slots to values. z3 must prove that callers
+//! meet the preconditions in their documentation.
 
 use super::collections::{get, insert, iter};
-use super::iterators::{first, last, loop_items, mapped};
-use super::numbers::highest;
-use super::{Call, Machine, Rule, iterator, parts};
-use crate::trusted::stop::{Outcome, unknown};
+use super::iterators::{first, last, loop_items, map_items};
+use super::numbers::end_slot;
+use super::{Call, Machine, Rule, handle_contents, iterator};
+use crate::trusted::stop::{Outcome, unsupported};
 use crate::trusted::term::{Sort, Term};
 use crate::trusted::value::Collection::{SharedSlots, Slots};
-use crate::trusted::value::{Step, Table, Value};
+use crate::trusted::value::{Projection, Table, Value};
 
 pub(super) const RULES: &[(&str, Rule)] = &[
     ("Slots::new()", |_, _| Ok(Value::Table(Slots, Table::EMPTY))),
@@ -18,10 +18,10 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("Slots.iter()", iter),
     ("Slots.into_iter()", iter),
     ("Slots.from(_)", from),
-    ("Slots.first()", |machine, call| first(machine, &call.map()?.pairs()?)),
-    ("Slots.last()", |machine, call| last(machine, &call.map()?.pairs()?)),
-    ("Slots.first_mut()", |machine, call| lent(machine, call, first, call.map()?)),
-    ("Slots.last_mut()", |machine, call| lent(machine, call, last, call.map()?)),
+    ("Slots.first()", |machine, call| first(machine, &call.receiver_map()?.entries()?)),
+    ("Slots.last()", |machine, call| last(machine, &call.receiver_map()?.entries()?)),
+    ("Slots.first_mut()", |machine, call| select_mut(machine, call, first, call.receiver_map()?)),
+    ("Slots.last_mut()", |machine, call| select_mut(machine, call, last, call.receiver_map()?)),
     ("Slots.at_or_before(_)", at_or_before),
     ("Slots.at_or_before_mut(_)", at_or_before_mut),
     ("Slots.range_mut(_)", range_mut),
@@ -34,134 +34,153 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("SharedSlots.insert_part(_, _, _)", |machine, call| insert_list(machine, call, Some(&call.arguments[1]))),
     ("SharedSlots.iter()", iter),
     ("SharedSlots.from(_)", from),
-    ("SharedSlots.first()", |machine, call| first(machine, &call.map()?.keys()?)),
+    ("SharedSlots.first()", |machine, call| first(machine, &call.receiver_map()?.keys()?)),
     ("SharedSlots.end()", end),
     ("SharedSlots.forget(_)", forget),
     ("SharedSlots.forget_below(_)", forget_below),
     ("SharedSlots.move_below(_, _, _)", move_below),
-    // The closure of `move_below` gets these. It can only pair the values with their slots, and map them.
-    ("List.iter()", |_, call| Ok(Value::Handle("ItemsOfList", parts(&call.arguments[0], "List")?.into()))),
-    ("ItemsOfList.map(_)", |machine, call| Ok(items_of_list(mapped(machine, call, &items(&call.arguments[0])?)?))),
+    // These rules are for the arguments of the `move_below` closure, which can only zip the values with their slots and
+    // map them.
+    ("List.iter()", |_, call| Ok(Value::Handle("ItemsOfList", handle_contents(&call.arguments[0], "List")?.into()))),
+    ("ItemsOfList.map(_)", |machine, call| {
+        Ok(wrap_items(map_items(machine, call, &unwrap_items(&call.arguments[0])?)?))
+    }),
     ("FirstOfList.and_later()", |_, _| Ok(Value::Handle("SlotsOfList", [].into()))),
-    ("SlotsOfList.zip(_)", |_, call| Ok(items_of_list(items(&call.arguments[1])?.pairs()?))),
+    ("SlotsOfList.zip(_)", |_, call| Ok(wrap_items(unwrap_items(&call.arguments[1])?.entries()?))),
 ];
 
 fn from(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    Ok(iterator(call.map()?.starting_at(&call.data(machine, 1)?)?.pairs()?))
+    Ok(iterator(call.receiver_map()?.starting_at(&call.data_arg(machine, 1)?)?.entries()?))
 }
 
 fn push(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let has_later = call.map()?.starting_at(&call.data(machine, 1)?)?.has_rows()?;
-    machine.require(call.line, has_later.not())?;
+    let has_later_slot = call.receiver_map()?.starting_at(&call.data_arg(machine, 1)?)?.has_rows()?;
+    machine.require(call.line, has_later_slot.not())?;
     insert(machine, call)
 }
 
-/// The slot that `select` finds in `part`, and a reference to its value.
-fn lent(
+/// Returns the slot that `select` picks from `candidates`, along with a mutable reference to its value.
+fn select_mut(
     machine: &mut Machine<'_>,
     call: &Call<'_>,
     select: fn(&mut Machine<'_>, &Table) -> Outcome<Value>,
-    part: &Table,
+    candidates: &Table,
 ) -> Outcome<Value> {
-    let Some((is_some, slot)) = select(machine, &part.keys()?)?.content()? else { return Ok(Value::none()) };
-    let value = machine.lend(call.place()?.then(Step::Key(slot.clone().into())))?;
+    let Some((is_some, slot)) = select(machine, &candidates.keys()?)?.option_content()? else {
+        return Ok(Value::none());
+    };
+    let value = machine.mutable_reference(call.receiver_place()?.join(Projection::Key(slot.clone().into())))?;
     Ok(Value::some_if(is_some, Value::tuple(vec![slot, value])))
 }
 
 fn at_or_before(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let slot = call.data(machine, 1)?;
-    last(machine, &call.map()?.filter(|row| Ok(slot.less(&row.key)?.not()))?.pairs()?)
+    let slot = call.data_arg(machine, 1)?;
+    last(machine, &call.receiver_map()?.filter(|row| Ok(slot.less_than(&row.key)?.not()))?.entries()?)
 }
 
 fn at_or_before_mut(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let slot = call.data(machine, 1)?;
-    lent(machine, call, last, &call.map()?.filter(|row| Ok(slot.less(&row.key)?.not()))?)
+    let slot = call.data_arg(machine, 1)?;
+    select_mut(machine, call, last, &call.receiver_map()?.filter(|row| Ok(slot.less_than(&row.key)?.not()))?)
 }
 
-/// Only a loop can use the result.
+/// Returns a handle that only a loop can use.
 fn range_mut(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    Ok(Value::Handle("RangeMut", [machine.lend(call.place()?.clone())?, call.data(machine, 1)?].into()))
+    Ok(Value::Handle(
+        "RangeMut",
+        [machine.mutable_reference(call.receiver_place()?.clone())?, call.data_arg(machine, 1)?].into(),
+    ))
 }
 
 fn pop_first(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let first = first(machine, &call.map()?.pairs()?)?;
-    if let Some((_, pair)) = first.content()? {
-        call.store(machine, call.map()?.remove(&pair.field("0")?)?)?;
+    let first = first(machine, &call.receiver_map()?.entries()?)?;
+    if let Some((_, pair)) = first.option_content()? {
+        call.store(machine, call.receiver_map()?.remove(&pair.field("0")?)?)?;
     }
     Ok(first)
 }
 
 fn forget_below(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let rest = call.map()?.starting_at(&call.data(machine, 1)?)?;
+    let rest = call.receiver_map()?.starting_at(&call.data_arg(machine, 1)?)?;
     call.store(machine, rest)
 }
 
 fn forget(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let range = call.data(machine, 1)?;
-    let is_outside = |slot: &Value| Ok(slot.less(&range.field("start")?)?.or(&slot.less(&range.field("end")?)?.not()));
-    call.store(machine, call.map()?.filter(|row| is_outside(&row.key))?)
+    let range = call.data_arg(machine, 1)?;
+    let is_outside =
+        |slot: &Value| Ok(slot.less_than(&range.field("start")?)?.or(&slot.less_than(&range.field("end")?)?.not()));
+    call.store(machine, call.receiver_map()?.filter(|row| is_outside(&row.key))?)
 }
 
-/// `iter` and `end` would not show a value in `Slot::END`.
+/// Models `SharedSlots::insert`. The slot must not be `Slot::END`, because `iter` and `end` would miss a value there.
 fn insert_shared(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let is_end = call.term(machine, 1, Sort::Slot)?.equals(&highest());
+    let is_end = call.term_arg(machine, 1, Sort::Slot)?.equals(&end_slot());
     machine.require(call.line, is_end.not())?;
     insert(machine, call)
 }
 
 fn end(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     let zero = Term::literal(Sort::Slot, 0);
-    let Some((is_some, slot)) = last(machine, &call.map()?.keys()?)?.content()? else { return Ok(zero.into()) };
-    Ok(is_some.if_else(&slot.term(Sort::Slot)?.plus(&Term::literal(Sort::Slot, 1)), &zero).into())
+    let Some((is_some, slot)) = last(machine, &call.receiver_map()?.keys()?)?.option_content()? else {
+        return Ok(zero.into());
+    };
+    Ok(is_some.if_else(&slot.to_term(Sort::Slot)?.plus(&Term::literal(Sort::Slot, 1)), &zero).into())
 }
 
-/// The list is the result of `Proposals::votes`. It knows its slots, so the code must put it there.
-fn insert_list(machine: &mut Machine<'_>, call: &Call<'_>, part: Option<&Value>) -> Outcome<Value> {
-    let [.., first, list] = call.arguments.as_slice() else { return unknown("this list of votes") };
-    let [own_first, votes] = parts(list, "Votes")? else { return unknown("this list of votes") };
-    machine.require(call.line, first.equals(own_first)?)?;
+/// Inserts a list of votes, or only those in `range`. The list comes from `Proposals::votes` and knows its slots, so
+/// the code must insert it at those slots.
+fn insert_list(machine: &mut Machine<'_>, call: &Call<'_>, range: Option<&Value>) -> Outcome<Value> {
+    let [.., first, list] = call.arguments.as_slice() else { return unsupported("this list of votes") };
+    let [list_first, votes] = handle_contents(list, "Votes")? else { return unsupported("this list of votes") };
+    machine.require(call.line, first.equals(list_first)?)?;
+
     let mut votes = loop_items(votes)?;
-    if let Some(range) = part {
+    if let Some(range) = range {
         votes = votes.within(range)?;
     }
-    call.store(machine, votes.over(call.map()?)?)
+    call.store(machine, votes.overlay(call.receiver_map()?)?)
 }
 
-/// The real function calls its closure once for each list of neighbouring slots. One call can stand for all of
-/// them if it changes nothing, and if each of its effects belongs to one value.
+/// Models `SharedSlots::move_below`, which really calls its closure once for each list of consecutive slots. A single
+/// call can stand for all of them, provided that it modifies nothing and each of its effects belongs to one value.
 fn move_below(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let end = call.data(machine, 1)?;
-    let moved = call.map()?.below(&end)?;
-    let Value::Reference(target) = &call.arguments[2] else { return unknown("this destination for `move_below`") };
-    let target = machine.follow(target.clone())?;
-    let Value::Table(SharedSlots, old) = machine.get(&target)? else {
-        return unknown("this destination for `move_below`");
+    let end = call.data_arg(machine, 1)?;
+    let moved = call.receiver_map()?.below(&end)?;
+    let Value::Reference(target) = &call.arguments[2] else { return unsupported("this destination for `move_below`") };
+    let target = machine.follow_references(target.clone())?;
+    let Value::Table(SharedSlots, target_table) = machine.get(&target)? else {
+        return unsupported("this destination for `move_below`");
     };
-    let too_early = moved.filter(|row| old.starting_at(&row.key)?.has_rows())?;
-    machine.require(call.line, too_early.has_rows()?.not())?;
 
-    let (writes, effects) = (machine.writes.len(), machine.effects.len());
-    let list = vec![Value::Handle("FirstOfList", [].into()), Value::Handle("List", [iterator(moved.clone())].into())];
+    // All of the target's slots must be lower than the moved ones.
+    let out_of_order = moved.filter(|row| target_table.starting_at(&row.key)?.has_rows())?;
+    machine.require(call.line, out_of_order.has_rows()?.not())?;
+
+    let write_count = machine.writes.len();
+    let effect_count = machine.effects.len();
+    let arguments =
+        vec![Value::Handle("FirstOfList", [].into()), Value::Handle("List", [iterator(moved.clone())].into())];
     if machine.branch(&moved.has_rows()?)? {
-        machine.apply(&call.arguments[3], list, call.line)?;
+        machine.call_value(&call.arguments[3], arguments, call.line)?;
     }
-    if writes != machine.writes.len() {
-        return unknown("modifying state in the closure passed to `move_below`");
+    if machine.writes.len() != write_count {
+        return unsupported("modifying state in the closure passed to `move_below`");
     }
-    for index in effects..machine.effects.len() {
-        let Ok(values) = items(&machine.effects[index].value) else {
-            return unknown("this effect in the closure passed to `move_below`");
+
+    for index in effect_count..machine.effects.len() {
+        let Ok(values) = unwrap_items(&machine.effects[index].value) else {
+            return unsupported("this effect in the closure passed to `move_below`");
         };
-        machine.effects[index].value = iterator(values.map(|row| machine.copy(&row.item))?);
+        machine.effects[index].value = iterator(values.map(|row| machine.copy_data(&row.item))?);
     }
-    machine.set(&target, Value::Table(SharedSlots, moved.over(&old)?))?;
-    call.store(machine, call.map()?.starting_at(&end)?)
+
+    machine.set(&target, Value::Table(SharedSlots, moved.overlay(&target_table)?))?;
+    call.store(machine, call.receiver_map()?.starting_at(&end)?)
 }
 
-fn items_of_list(items: Table) -> Value {
+fn wrap_items(items: Table) -> Value {
     Value::Handle("ItemsOfList", [iterator(items)].into())
 }
 
-fn items(handle: &Value) -> Outcome<Table> {
-    loop_items(&parts(handle, "ItemsOfList")?[0])
+fn unwrap_items(handle: &Value) -> Outcome<Table> {
+    loop_items(&handle_contents(handle, "ItemsOfList")?[0])
 }
