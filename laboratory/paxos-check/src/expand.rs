@@ -1,11 +1,12 @@
-//! Expands many states in parallel. The result does not depend on the number of threads.
+//! Expands states in parallel, with a result that doesn't depend on the number of threads. To *expand* a state is to
+//! try its choices and collect the states that they lead to.
 //!
-//! The states of one depth are expanded in batches. Each thread takes the next free part of a batch. Threads read the
-//! set of the states that were known before the batch, and do not change it.
+//! The states at one depth are expanded in batches. Each thread repeatedly takes the next unclaimed chunk of the batch.
+//! The threads only read the set of states that were known before the batch, and never modify it.
 //!
-//! Then one thread sorts the results by the states from which they were found, and adds the new states to the set. So
-//! each state has the same number and the same first path as in a search with one thread. This work limits how much
-//! faster the search gets with more threads. In a profile of a search with one thread, it took 4 % of the time.
+//! A single thread then sorts the results by parent state and adds the new states to the set. As a result, each state
+//! has the same number and the same first path as in a single-threaded search. This sequential work limits the speedup
+//! from adding threads. In a profile of a single-threaded search, it took 4% of the time.
 
 use std::{
     ops::Range,
@@ -21,142 +22,164 @@ use paxos_sim::{Bounds, ChoiceOf, Invariant, World};
 
 use crate::{
     Checkable, Limits,
-    asleep::{Asleep, Stop},
-    seen::Seen,
+    fingerprint_set::FingerprintSet,
+    sleep_sets::{PathEntry, SleepStatus},
     steps::Steps,
     walk::Walker,
 };
 
-/// A state that was not known before its batch.
-pub(crate) struct Found {
+/// A state that wasn't known when its batch started.
+pub(crate) struct NewState {
     pub(crate) fingerprint: u64,
     pub(crate) parent: usize,
-    pub(crate) nth: u16,
-    /// The first invariant that fails in this state.
+    /// The index of the choice that leads from `parent` to this state.
+    pub(crate) choice_index: u16,
+    /// The first invariant that this state violates, if any.
     pub(crate) violated: Option<Invariant>,
 }
 
-/// The result for a part of a batch.
+/// The result of expanding a range of consecutive states.
 #[derive(Default)]
-pub(crate) struct Part {
-    pub(crate) worlds: Vec<Found>,
-    /// The number of choices that were tried.
-    pub(crate) tried: usize,
+pub(crate) struct Expansion {
+    pub(crate) new_states: Vec<NewState>,
+    pub(crate) choices_tried: usize,
 }
 
-/// One walker for each thread.
-pub(crate) struct Team<'a, P: Checkable> {
+/// Expands batches of states, using one [`Walker`] per thread.
+pub(crate) struct Expander<'a, P: Checkable> {
     walkers: Vec<Walker<'a, P>>,
     bounds: &'a Bounds<P::Request>,
     limits: &'a Limits,
 }
 
-impl<'a, P: Checkable> Team<'a, P> {
+impl<'a, P: Checkable> Expander<'a, P> {
     pub(crate) fn new(initial: &World<P>, bounds: &'a Bounds<P::Request>, limits: &'a Limits) -> Self {
         let walkers = (0..limits.threads.get()).map(|_| Walker::new(initial, bounds)).collect();
         Self { walkers, bounds, limits }
     }
 
-    /// Expands the states of a batch, each reached by `depth` choices.
-    pub(crate) fn expand(&mut self, batch: Range<usize>, depth: usize, seen: &Seen, steps: &Steps) -> Vec<Part> {
-        let (bounds, Limits { invariants, stop, .. }) = (self.bounds, self.limits);
+    /// Expands the states in `batch`, which are all `depth` choices away from the initial state.
+    pub(crate) fn expand(
+        &mut self,
+        batch: Range<usize>,
+        depth: usize,
+        known_states: &FingerprintSet,
+        steps: &Steps,
+    ) -> Vec<Expansion> {
+        let bounds = self.bounds;
+        let Limits { invariants, stop, .. } = self.limits;
         let workers = self.walkers.iter_mut().map(|walker| -> Worker<'_> {
-            Box::new(move |state, part| {
-                let stop = walker.go_to(state, depth, steps).expect("the search has reached this state");
-                part.look(state, stop, bounds, invariants, seen);
+            Box::new(move |state, expansion| {
+                let entry = walker.go_to(state, depth, steps).expect("the search has reached this state");
+                expansion.expand_state(state, entry, bounds, invariants, known_states);
             })
         });
-        in_parallel(batch, workers.collect(), stop)
+
+        expand_in_parallel(batch, workers.collect(), stop)
     }
 
-    /// Expands the first state of a batch again. Returns whether it leads to the same new states as in `recalled`, the
-    /// result that the file contains for this batch.
-    pub(crate) fn finds_again(
+    /// Expands `first_state`, the first state of a batch, and returns whether it leads to the same new states as in
+    /// `saved`, the result that the state file holds for this batch.
+    pub(crate) fn matches_saved_batch(
         &mut self,
-        recalled: &Part,
-        first: usize,
+        saved: &Expansion,
+        first_state: usize,
         depth: usize,
-        seen: &Seen,
+        known_states: &FingerprintSet,
         steps: &Steps,
     ) -> bool {
-        let Some(stop) = self.walkers[0].go_to(first, depth, steps) else { return false };
-        let mut part = Part::default();
-        part.look(first, stop, self.bounds, &self.limits.invariants, seen);
-        let known = |place: usize| part.worlds[..place].iter().map(|found| found.fingerprint);
-        let again =
-            part.worlds.iter().enumerate().filter(|(place, found)| known(*place).all(|it| it != found.fingerprint));
-        let recalled = recalled.worlds.iter().take_while(|found| found.parent == first);
-        again.map(|(_, found)| (found.fingerprint, found.nth)).eq(recalled.map(|found| (found.fingerprint, found.nth)))
+        let Some(entry) = self.walkers[0].go_to(first_state, depth, steps) else { return false };
+        let mut expansion = Expansion::default();
+        expansion.expand_state(first_state, entry, self.bounds, &self.limits.invariants, known_states);
+
+        // Several choices can lead to the same state, but the file lists only the first of them.
+        let children = &expansion.new_states;
+        let is_duplicate =
+            |index: usize| children[..index].iter().any(|earlier| earlier.fingerprint == children[index].fingerprint);
+        let distinct_children = (0..children.len()).filter(|index| !is_duplicate(*index)).map(|index| &children[index]);
+
+        let saved_children = saved.new_states.iter().take_while(|child| child.parent == first_state);
+        let key = |child: &NewState| (child.fingerprint, child.choice_index);
+        distinct_children.map(key).eq(saved_children.map(key))
     }
 
-    /// The `depth` choices that first led to `state`.
-    pub(crate) fn way_to(&mut self, state: usize, depth: usize, steps: &Steps) -> Vec<ChoiceOf<P>> {
-        self.walkers[0].way_to(state, depth, steps)
+    /// Returns the `depth` choices that first led to `state`.
+    pub(crate) fn path_to(&mut self, state: usize, depth: usize, steps: &Steps) -> Vec<ChoiceOf<P>> {
+        self.walkers[0].path_to(state, depth, steps)
     }
 }
 
-/// Expands a state, and adds the results to a part. It hides the protocol, so that the code for threads is compiled
-/// once.
-type Worker<'a> = Box<dyn FnMut(usize, &mut Part) + Send + 'a>;
+/// Expands one state and adds the results to an [`Expansion`]. The closure hides the protocol's type, so that the
+/// threading code is compiled only once.
+type Worker<'a> = Box<dyn FnMut(usize, &mut Expansion) + Send + 'a>;
 
-fn in_parallel(batch: Range<usize>, mut workers: Vec<Worker<'_>>, stop: &AtomicBool) -> Vec<Part> {
-    let (next, parts) = (AtomicUsize::new(batch.start), Mutex::new(Vec::new()));
-    let look = |worker: &mut Worker<'_>| {
+/// Divides `batch` among the `workers`, each on its own thread, and returns the chunks' results in order.
+fn expand_in_parallel(batch: Range<usize>, mut workers: Vec<Worker<'_>>, stop: &AtomicBool) -> Vec<Expansion> {
+    let next_chunk_start = AtomicUsize::new(batch.start);
+    let results = Mutex::new(Vec::new());
+    let run_worker = |worker: &mut Worker<'_>| {
         loop {
-            let first = next.fetch_add(PART, Ordering::Relaxed);
-            if batch.end <= first || stop.load(Ordering::Relaxed) {
+            let start = next_chunk_start.fetch_add(STATES_PER_CHUNK, Ordering::Relaxed);
+            if start >= batch.end || stop.load(Ordering::Relaxed) {
                 return;
             }
-            let mut part = Part::default();
-            (first..batch.end.min(first + PART)).for_each(|state| worker(state, &mut part));
-            parts.lock().expect("the lock is never poisoned").push((first, part));
+
+            let mut expansion = Expansion::default();
+            for state in start..batch.end.min(start + STATES_PER_CHUNK) {
+                worker(state, &mut expansion);
+            }
+            results.lock().expect("the lock is never poisoned").push((start, expansion));
         }
     };
-    workers.truncate(batch.len().div_ceil(PART));
-    let (mine, others) = workers.split_first_mut().expect("there is at least one thread");
+
+    workers.truncate(batch.len().div_ceil(STATES_PER_CHUNK));
+    let (local_worker, other_workers) = workers.split_first_mut().expect("there is at least one thread");
     thread::scope(|scope| {
-        let others: Vec<_> = others.iter_mut().map(|worker| scope.spawn(|| look(worker))).collect();
-        look(mine);
-        for other in others {
-            // If an assertion in a role fails, the caller of the search must get the panic.
-            other.join().unwrap_or_else(|said| resume_unwind(said));
+        let handles: Vec<_> = other_workers.iter_mut().map(|worker| scope.spawn(|| run_worker(worker))).collect();
+        run_worker(local_worker);
+        for handle in handles {
+            // If an assertion in a role fails, the panic must reach the caller of the search.
+            handle.join().unwrap_or_else(|payload| resume_unwind(payload));
         }
     });
-    let mut parts = parts.into_inner().expect("the lock is never poisoned");
-    parts.sort_by_key(|(first, _)| *first);
-    parts.into_iter().map(|(_, part)| part).collect()
+
+    let mut results = results.into_inner().expect("the lock is never poisoned");
+    results.sort_by_key(|(start, _)| *start);
+    results.into_iter().map(|(_, expansion)| expansion).collect()
 }
 
-impl Part {
-    /// Tries all choices of a state that do not sleep.
-    fn look<P: Checkable>(
+impl Expansion {
+    /// Tries every choice in `entry` that isn't asleep, and collects the resulting states that aren't known yet.
+    fn expand_state<P: Checkable>(
         &mut self,
         parent: usize,
-        stop: &Stop<P>,
+        entry: &PathEntry<P>,
         bounds: &Bounds<P::Request>,
         invariants: &[Invariant],
-        seen: &Seen,
+        known_states: &FingerprintSet,
     ) {
-        let mut world = stop.world.clone();
-        for (nth, (choice, asleep)) in stop.choices.iter().zip(&stop.asleep).enumerate() {
-            if *asleep == Asleep::Yes {
+        let mut world = entry.world.clone();
+        for (choice_index, (choice, status)) in entry.choices.iter().zip(&entry.sleep_statuses).enumerate() {
+            if *status == SleepStatus::Asleep {
                 continue;
             }
-            world.clone_from(&stop.world);
+
+            world.clone_from(&entry.world);
             world.apply_within(bounds, choice, &mut ());
-            if *asleep == Asleep::IfNothingIsWritten && !world.is_unsynced() {
+            if *status == SleepStatus::AsleepUnlessItWrites && !world.is_unsynced() {
                 continue;
             }
-            self.tried += 1;
+
+            self.choices_tried += 1;
             let fingerprint = world.fingerprint();
-            if !seen.contains(fingerprint) {
-                let nth = u16::try_from(nth).expect("a world has fewer than 65,536 choices");
+            if !known_states.contains(fingerprint) {
+                let choice_index = u16::try_from(choice_index).expect("a world has fewer than 65,536 choices");
                 let violated = world.newly_violated(invariants);
-                self.worlds.push(Found { fingerprint, parent, nth, violated });
+                self.new_states.push(NewState { fingerprint, parent, choice_index, violated });
             }
         }
     }
 }
 
 /// The number of states that a thread takes at a time.
-const PART: usize = 128;
+const STATES_PER_CHUNK: usize = 128;

@@ -14,12 +14,12 @@
 //!
 //! # Limiting time and memory
 //!
-//! - **Order of choices** (`asleep.rs`). If two choices lead to the same state in either order, the search tries only
-//!   one of the orders. This skips about half of the choices and still finds the same states.
-//! - **Memory** (`seen.rs`, `steps.rs`, `walk.rs`). Each state takes 16 to 19 bytes, which hold its 64-bit fingerprint
-//!   and the step that led to it. To continue from a state, the search recomputes it by replaying the steps. If two
-//!   states have the same fingerprint, the search misses one of them. With *n* states, the probability of such a
-//!   collision is at most n²/2⁶⁵.
+//! - **Order of choices** (`sleep_sets.rs`). If two choices lead to the same state in either order, the search tries
+//!   only one of the orders. This skips about half of the choices and still finds the same states.
+//! - **Memory** (`fingerprint_set.rs`, `steps.rs`, `walk.rs`). Each state takes 16 to 19 bytes, which hold its 64-bit
+//!   fingerprint and the step that led to it. To continue from a state, the search recomputes it by replaying the
+//!   steps. If two states have the same fingerprint, the search misses one of them. With *n* states, the probability of
+//!   such a collision is at most n²/2⁶⁵.
 //! - **Threads** (`expand.rs`). The number of threads doesn't affect the result. On two cores, two threads are 1.7
 //!   times as fast as one.
 //! - **Resuming a search** (`state_file.rs`). The known states can be saved to a file, so that an interrupted search
@@ -50,10 +50,10 @@
 
 mod search;
 
-mod asleep;
 mod expand;
+mod fingerprint_set;
 mod report;
-mod seen;
+mod sleep_sets;
 mod state_file;
 mod steps;
 mod walk;

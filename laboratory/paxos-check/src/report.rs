@@ -1,4 +1,4 @@
-//! The limits, the progress and the result of a search.
+//! The types that describe a search's limits, progress and result.
 
 use std::{
     fs,
@@ -10,7 +10,7 @@ use std::{
 
 use paxos_sim::Invariant;
 
-/// The limits at which a search stops without a result, and the invariants that it checks.
+/// The invariants that a search checks, and the limits at which it gives up without a conclusive result.
 #[derive(Clone, Debug)]
 pub struct Limits {
     /// The invariants, in the order in which they are checked.
@@ -21,15 +21,14 @@ pub struct Limits {
     pub bytes: usize,
     /// The maximum number of choices in a run.
     pub depth: usize,
-    /// The maximum number of threads. The result does not depend on it.
+    /// The maximum number of threads. It doesn't affect the result.
     pub threads: NonZero<usize>,
-    /// If another thread sets this to true, the search stops soon.
+    /// A flag that another thread can set to stop the search early.
     pub stop: Arc<AtomicBool>,
 }
 
 impl Default for Limits {
-    /// All invariants, 100 million states, 8 GiB, and runs of any length. There are as many threads as the machine has
-    /// cores.
+    /// Checks all invariants, with limits of 100 million states and 8 GiB, no limit on depth, and one thread per core.
     fn default() -> Self {
         let invariants = Invariant::ALL.to_vec();
         let threads = thread::available_parallelism().unwrap_or(NonZero::<usize>::MIN);
@@ -42,51 +41,51 @@ impl Default for Limits {
 pub enum Verdict<C> {
     /// The invariants hold in every run within the bounds.
     Holds,
-    /// An invariant fails after this run. The search has found no shorter run in which an invariant fails. If any
-    /// choice of this run is left out, the invariant no longer fails.
+    /// A counterexample: an invariant is violated at the end of this run. The search found no shorter run that violates
+    /// an invariant, and removing any one choice from this run makes the violation disappear.
     Violated {
-        /// The first invariant that fails.
+        /// The first invariant that is violated.
         invariant: Invariant,
-        /// The choices that lead from the initial world to the failure.
+        /// The choices that lead from the initial world to the violation.
         path: Vec<C>,
     },
-    /// The search reached a limit or was stopped before it had tried all runs. No invariant has failed so far, but one
-    /// can fail in the remaining states.
+    /// The search reached a limit or was stopped before it had explored every run. It found no violation, but there may
+    /// be one in the unexplored states.
     NotExhaustive,
 }
 
 /// The progress of a search.
 #[derive(Clone, Copy, Debug)]
 pub struct Progress {
-    /// Distinct states found.
+    /// The number of distinct states found.
     pub states: usize,
-    /// Choices that were tried. Each led to a new state or to a known one.
+    /// The number of choices tried, whether they led to a new state or a known one.
     pub choices: usize,
-    /// The number of choices in the runs that the search tries now.
+    /// The length, in choices, of the runs currently being explored.
     pub depth: usize,
-    /// States that were found, but whose choices were not tried yet.
+    /// The number of states that have been found but whose choices haven't been tried yet.
     pub frontier: usize,
-    /// The memory for the known states, as estimated by the search. The current states of the threads and the results
-    /// of one batch take a few MiB more.
+    /// The search's estimate of the memory used by the known states. The threads' working states and the results of the
+    /// current batch take a few MiB more.
     pub bytes: usize,
-    /// The resident memory of the whole process, as reported by the operating system. Only Linux reports it.
+    /// The resident memory of the whole process in bytes, as reported by the operating system. Available only on Linux.
     pub resident: Option<usize>,
-    /// The time since the start. If the search continues from a file, this includes the time of the earlier searches,
-    /// but not the time to read the file.
+    /// The time since the search started. For a search that was resumed from a file, this includes the time spent
+    /// before it was interrupted, but not the time taken to read the file.
     pub elapsed: Duration,
-    /// The length of the state file in bytes, if there is one.
+    /// The size of the state file in bytes, if there is one.
     pub file_bytes: Option<u64>,
 }
 
 impl Progress {
-    /// Distinct states found per second.
+    /// Returns the number of distinct states found per second.
     #[must_use]
     pub fn states_per_second(&self) -> f64 {
         self.states as f64 / self.elapsed.as_secs_f64().max(1e-9)
     }
 
-    /// An upper limit for the probability that two different states had the same 64-bit fingerprint: n² / 2⁶⁵. If this
-    /// has happened, the search has treated one of them as already known.
+    /// Returns an upper bound on the probability that two different states had the same 64-bit fingerprint: n² / 2⁶⁵.
+    /// After such a collision, the search wrongly treats one of the states as already known.
     #[must_use]
     pub fn collision_chance(&self) -> f64 {
         (self.states as f64).powi(2) / 2f64.powi(65)
@@ -96,18 +95,18 @@ impl Progress {
 /// The report of a finished search.
 #[derive(Clone, Debug)]
 pub struct Report<C> {
-    /// The result.
+    /// Whether the invariants hold.
     pub verdict: Verdict<C>,
-    /// The progress at the end. If no invariant failed, the search has found all states that can be reached by at most
-    /// `depth` choices. If an invariant failed, `depth` is the number of choices in the run that was found first,
-    /// before unnecessary choices were removed.
+    /// The final statistics. If no invariant was violated, the search has found every state that is reachable in at
+    /// most `depth` choices. Otherwise `depth` is the length of the first counterexample that was found, before its
+    /// unnecessary choices were removed.
     ///
-    /// If the search stopped early, `frontier` can also count states whose choices were already tried.
+    /// If the search stopped early, `frontier` may include states whose choices have already been tried.
     pub progress: Progress,
 }
 
-/// The resident memory of this process, in bytes.
-pub(crate) fn resident() -> Option<usize> {
+/// Returns the resident memory of this process in bytes, or `None` if `/proc` doesn't provide it.
+pub(crate) fn resident_bytes() -> Option<usize> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
     let kibibytes: usize = line.trim().strip_suffix(" kB")?.parse().ok()?;
@@ -118,8 +117,8 @@ pub(crate) fn resident() -> Option<usize> {
 mod tests {
     #[test]
     #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
-    fn used_memory_is_resident() {
-        let used = vec![1u8; 64 << 20];
-        assert!(super::resident() > Some(used.len()));
+    fn resident_memory_includes_a_filled_buffer() {
+        let buffer = vec![1u8; 64 << 20];
+        assert!(super::resident_bytes() > Some(buffer.len()));
     }
 }

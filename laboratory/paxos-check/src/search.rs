@@ -1,4 +1,4 @@
-//! The main loop of the search: batch after batch, the shortest runs first.
+//! The model checker's main loop: a breadth-first search that expands the states at each depth in batches.
 
 use std::{
     io,
@@ -12,72 +12,76 @@ use paxos_sim::{Bounds, ChoiceOf, World, minimise};
 
 use crate::{
     Checkable, Limits, Progress, Report, Verdict,
-    expand::{Found, Part, Team},
-    report::resident,
-    seen::Seen,
+    expand::{Expander, Expansion, NewState},
+    fingerprint_set::FingerprintSet,
+    report::resident_bytes,
     state_file::{self, StateFile},
     steps::Steps,
 };
 
-/// Searches all states that can be reached from `initial` within `bounds`, shortest runs first.
+/// Checks the invariants in every state that is reachable from `initial` within `bounds`, shortest runs first.
 ///
-/// Calls `tell` with the progress after each batch of a few thousand states. The report does not depend on the number
-/// of threads, except for the times and the resident memory in it.
+/// Calls `on_progress` after each batch of a few thousand states. Apart from its elapsed time and resident memory, the
+/// report doesn't depend on the number of threads.
 pub fn check<P: Checkable>(
     initial: &World<P>,
     bounds: &Bounds<P::Request>,
     limits: &Limits,
-    mut tell: impl FnMut(&Progress),
+    mut on_progress: impl FnMut(&Progress),
 ) -> Report<ChoiceOf<P>> {
-    search(initial, bounds, limits, None, &mut tell).expect("only a search with a state file can fail")
+    run_search(initial, bounds, limits, None, &mut on_progress).expect("only a search with a state file can fail")
 }
 
-/// The same as [`check`], but stores the search in the file at `path` while it runs. If the file exists, the search
-/// continues from it. Then the result and the numbers of states and choices are the same as for a search without an
-/// interruption. `limits` may differ from those of the earlier search, except for the invariants.
+/// Like [`check`], but saves the search to the file at `path` as it runs. If the file already exists, the search
+/// resumes from it, and ends with the same result and the same numbers of states and choices as an uninterrupted
+/// search. `limits` may differ from the earlier search's, except for the invariants.
 ///
-/// `model` is a name for the process. It distinguishes searches whose worlds and bounds look the same.
+/// `model` names the process being checked, to tell apart searches whose worlds and bounds look the same.
 ///
 /// # Errors
 ///
-/// If the file cannot be used for this search: another search uses it, it belongs to another search or to other code,
-/// it is damaged, or the operating system reports an error. All complete batches stay in the file.
+/// Fails if the file is in use by another search, was written by a different search or a different version of the code,
+/// or is damaged, or if the operating system reports an error. All complete batches remain in the file.
 pub fn check_with_file<P: Checkable>(
     initial: &World<P>,
     bounds: &Bounds<P::Request>,
     limits: &Limits,
     (path, model): (&Path, &str),
-    mut tell: impl FnMut(&Progress),
+    mut on_progress: impl FnMut(&Progress),
 ) -> io::Result<Report<ChoiceOf<P>>> {
-    let text = state_file::text(model, initial, bounds, &limits.invariants, BATCH);
-    search(initial, bounds, limits, Some(StateFile::open(path, &text)?), &mut tell)
+    let description = state_file::describe_search(model, initial, bounds, &limits.invariants, STATES_PER_BATCH);
+    run_search(initial, bounds, limits, Some(StateFile::open(path, &description)?), &mut on_progress)
 }
 
 #[inline(never)]
-fn search<P: Checkable>(
+fn run_search<P: Checkable>(
     initial: &World<P>,
     bounds: &Bounds<P::Request>,
     limits: &Limits,
     file: Option<StateFile>,
-    tell: &mut dyn FnMut(&Progress),
+    on_progress: &mut dyn FnMut(&Progress),
 ) -> io::Result<Report<ChoiceOf<P>>> {
     let mut search = Search::new(initial, file);
-    let mut team = Team::new(initial, bounds, limits);
-    let (mut depth, mut level) = (0, 0..1);
+    let mut expander = Expander::new(initial, bounds, limits);
+    let mut depth = 0;
+    let mut level = 0..1; // the numbers of the states at `depth`
+
     if let Some(invariant) = initial.violated(&limits.invariants) {
         let verdict = Verdict::Violated { invariant, path: Vec::new() };
         return Ok(Report { verdict, progress: search.progress(0, 0) });
     }
+
     let verdict = 'search: loop {
         for batch in batches(&level) {
-            let (waiting, tried) = (level.end - batch.end, search.choices);
-            for found in search.look(&mut team, batch.clone(), depth)? {
-                search.choices += found.tried;
-                for Found { fingerprint, parent, nth, violated } in found.worlds {
-                    let Some(state) = search.is_new(fingerprint, parent, nth) else { continue };
+            let remaining_in_level = level.end - batch.end;
+            let choices_before = search.choices_tried;
+            for expansion in search.expand_or_load_batch(&mut expander, batch.clone(), depth)? {
+                search.choices_tried += expansion.choices_tried;
+                for NewState { fingerprint, parent, choice_index, violated } in expansion.new_states {
+                    let Some(state) = search.insert_state(fingerprint, parent, choice_index) else { continue };
                     if let Some(invariant) = violated {
                         depth += 1;
-                        let path = team.way_to(state, depth, &search.steps);
+                        let path = expander.path_to(state, depth, &search.steps);
                         let path = minimise(initial, invariant, &path);
                         break 'search Verdict::Violated { invariant, path };
                     }
@@ -86,17 +90,20 @@ fn search<P: Checkable>(
                     }
                 }
             }
+
             // If the search was stopped, this batch may be incomplete.
             let stopped = limits.stop.load(Ordering::Relaxed);
             if !stopped {
-                search.keep(batch.start, search.choices - tried)?;
+                search.save_batch(batch.start, search.choices_tried - choices_before)?;
             }
-            let progress = search.progress(depth + 1, waiting + search.steps.len() - level.end);
-            tell(&progress);
+
+            let progress = search.progress(depth + 1, remaining_in_level + search.steps.len() - level.end);
+            on_progress(&progress);
             if progress.bytes >= limits.bytes || stopped || limits.stop.load(Ordering::Relaxed) {
                 break 'search Verdict::NotExhaustive;
             }
         }
+
         level = level.end..search.steps.len();
         if level.is_empty() {
             break Verdict::Holds;
@@ -106,97 +113,113 @@ fn search<P: Checkable>(
             break Verdict::NotExhaustive;
         }
     };
-    search.file.as_ref().map_or(Ok(()), StateFile::sync)?;
+
+    if let Some(file) = &search.file {
+        file.sync()?;
+    }
     Ok(Report { verdict, progress: search.progress(depth, search.steps.len() - level.start) })
 }
 
-/// The known states. The search does not store the states themselves, only a fingerprint of each state and the step
-/// that first led to it.
+/// The data that a search accumulates. It doesn't store the states themselves, only each state's fingerprint and the
+/// step that first led to it.
 struct Search {
-    seen: Seen,
+    known_states: FingerprintSet,
     steps: Steps,
-    choices: usize,
-    /// `None` if the platform has no clock, such as WebAssembly.
-    start: Option<Instant>,
-    /// The time that earlier searches needed for the batches that were read from the file.
-    earlier: Duration,
-    /// The file in which the search is stored, if there is one.
+    choices_tried: usize,
+    /// `None` on platforms without a clock, such as WebAssembly.
+    started_at: Option<Instant>,
+    /// The time that earlier searches spent on the batches that have been read from the file.
+    earlier_elapsed: Duration,
+    /// The file to which the search is saved, if any.
     file: Option<StateFile>,
 }
 
 impl Search {
     fn new<P: Checkable>(initial: &World<P>, file: Option<StateFile>) -> Self {
-        let mut seen = Seen::new();
-        seen.insert(initial.fingerprint());
-        let (steps, earlier) = (Steps::new(), Duration::ZERO);
-        Self { seen, steps, choices: 0, start: now(), earlier, file }
+        let mut known_states = FingerprintSet::new();
+        known_states.insert(initial.fingerprint());
+        Self {
+            known_states,
+            steps: Steps::new(),
+            choices_tried: 0,
+            started_at: now(),
+            earlier_elapsed: Duration::ZERO,
+            file,
+        }
     }
 
-    /// Expands the states of a batch, each reached by `depth` choices. If the file already contains the result, this
-    /// function reads it from there.
-    fn look<P: Checkable>(
+    /// Expands the states in `batch`, which are all `depth` choices away from the initial state. If the state file
+    /// already contains this batch, its result is loaded from there instead.
+    fn expand_or_load_batch<P: Checkable>(
         &mut self,
-        team: &mut Team<'_, P>,
+        expander: &mut Expander<'_, P>,
         batch: Range<usize>,
         depth: usize,
-    ) -> io::Result<Vec<Part>> {
-        let Some(file) = &mut self.file else { return Ok(team.expand(batch, depth, &self.seen, &self.steps)) };
-        let Some((part, earlier)) = file.recall(&batch)? else {
-            return Ok(team.expand(batch, depth, &self.seen, &self.steps));
+    ) -> io::Result<Vec<Expansion>> {
+        let Some(file) = &mut self.file else {
+            return Ok(expander.expand(batch, depth, &self.known_states, &self.steps));
         };
-        if !team.finds_again(&part, batch.start, depth, &self.seen, &self.steps) {
-            return Err(file.of_other_code(batch.start));
+        let Some((saved, earlier_elapsed)) = file.load_batch(&batch)? else {
+            return Ok(expander.expand(batch, depth, &self.known_states, &self.steps));
+        };
+
+        if !expander.matches_saved_batch(&saved, batch.start, depth, &self.known_states, &self.steps) {
+            return Err(file.code_changed_error(batch.start));
         }
-        (self.earlier, self.start) = (earlier, now());
-        Ok(vec![part])
+        self.earlier_elapsed = earlier_elapsed;
+        self.started_at = now();
+        Ok(vec![saved])
     }
 
-    /// Writes the result of a batch to the file, if there is one. The batch begins with the state `first`. `tried` is
-    /// the number of choices that were tried in its states.
-    fn keep(&mut self, first: usize, tried: usize) -> io::Result<()> {
+    /// Writes a finished batch to the state file, if there is one. `first_state` is the first state that the batch
+    /// expanded.
+    fn save_batch(&mut self, first_state: usize, choices_tried: usize) -> io::Result<()> {
         let elapsed = self.elapsed();
-        self.file.as_mut().map_or(Ok(()), |file| file.keep(first, tried, elapsed))
+        self.file.as_mut().map_or(Ok(()), |file| file.write_batch(first_state, choices_tried, elapsed))
     }
 
-    /// Stores a state if it is new, and returns its number. The `nth` choice of the state `parent` leads to it. Returns
-    /// `None` if the state is already known.
-    fn is_new(&mut self, fingerprint: u64, parent: usize, nth: u16) -> Option<usize> {
-        self.seen.insert(fingerprint).then(|| {
-            self.steps.push(parent, nth);
-            if let Some(file) = &mut self.file {
-                file.note(fingerprint, parent, nth);
-            }
-            self.steps.len() - 1
-        })
+    /// Adds the state that the choice at `choice_index` leads to from `parent`, and returns its number. Returns `None`
+    /// if the state is already known.
+    fn insert_state(&mut self, fingerprint: u64, parent: usize, choice_index: u16) -> Option<usize> {
+        if !self.known_states.insert(fingerprint) {
+            return None;
+        }
+
+        self.steps.push(parent, choice_index);
+        if let Some(file) = &mut self.file {
+            file.push_state(fingerprint, parent, choice_index);
+        }
+        Some(self.steps.len() - 1)
     }
 
     fn progress(&self, depth: usize, frontier: usize) -> Progress {
         Progress {
             states: self.steps.len(),
-            choices: self.choices,
+            choices: self.choices_tried,
             depth,
             frontier,
-            bytes: self.seen.bytes() + self.steps.bytes(),
-            resident: resident(),
+            bytes: self.known_states.bytes() + self.steps.bytes(),
+            resident: resident_bytes(),
             elapsed: self.elapsed(),
             file_bytes: self.file.as_ref().map(StateFile::bytes),
         }
     }
 
     fn elapsed(&self) -> Duration {
-        self.earlier + self.start.map_or(Duration::ZERO, |start| start.elapsed())
+        self.earlier_elapsed + self.started_at.map_or(Duration::ZERO, |start| start.elapsed())
     }
 }
 
+/// Returns the current time, or `None` on WebAssembly, which has no clock.
 fn now() -> Option<Instant> {
     (!cfg!(target_family = "wasm")).then(Instant::now)
 }
 
-/// Splits the states of one depth into batches. After each batch, the search adds the new states to the known ones.
+/// Splits the states at one depth into batches. After each batch, the search adds the new states to the known ones.
 fn batches(level: &Range<usize>) -> impl Iterator<Item = Range<usize>> + use<> {
     let Range { start, end } = *level;
-    (start..end).step_by(BATCH).map(move |first| first..end.min(first + BATCH))
+    (start..end).step_by(STATES_PER_BATCH).map(move |first| first..end.min(first + STATES_PER_BATCH))
 }
 
-/// The number of states in a batch. It is a constant, so that the report does not depend on the number of threads.
-const BATCH: usize = 8_192;
+/// The number of states in a batch. It is fixed so that the report doesn't depend on the number of threads.
+const STATES_PER_BATCH: usize = 8_192;

@@ -1,30 +1,30 @@
-//! The step that first led to each state: the state before it, and the number of the choice. A step takes six bytes.
-//! The steps are enough to create every state again.
+//! Records how the search first reached each state: the parent state, and the index of the choice taken there. Each
+//! step takes six bytes, and the steps are enough to reconstruct every state.
 
-/// The step to every state, in order of discovery.
+/// The step that led to each state, indexed by state number. States are numbered in order of discovery.
 pub(crate) struct Steps {
     parents: Vec<u32>,
-    nths: Vec<u16>,
+    choice_indices: Vec<u16>,
 }
 
 impl Steps {
-    /// Begins with an empty step, because no step leads to the initial state.
+    /// Starts with a placeholder entry for the initial state, which no step leads to.
     pub(crate) fn new() -> Self {
-        Self { parents: vec![0], nths: vec![0] }
+        Self { parents: vec![0], choice_indices: vec![0] }
     }
 
     pub(crate) fn len(&self) -> usize {
         self.parents.len()
     }
 
-    pub(crate) fn push(&mut self, parent: usize, nth: u16) {
+    pub(crate) fn push(&mut self, parent: usize, choice_index: u16) {
         self.parents.push(u32::try_from(parent).expect("a search stores fewer than 2^32 states"));
-        self.nths.push(nth);
+        self.choice_indices.push(choice_index);
     }
 
-    /// The state before `state`, and the number of the choice that led from there to `state`.
-    pub(crate) fn to(&self, state: usize) -> (usize, u16) {
-        (self.parents[state] as usize, self.nths[state])
+    /// Returns the parent of `state`, and the index of the choice that led from there to `state`.
+    pub(crate) fn step_to(&self, state: usize) -> (usize, u16) {
+        (self.parents[state] as usize, self.choice_indices[state])
     }
 
     pub(crate) fn bytes(&self) -> usize {

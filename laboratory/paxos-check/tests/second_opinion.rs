@@ -1,4 +1,4 @@
-//! Stateright and our search find the same number of states in the same worlds.
+//! Cross-checks our model checker against Stateright: both must find the same number of states in the same worlds.
 //!
 //! Run it with `cargo test -p paxos-check --features stateright`.
 
@@ -10,7 +10,7 @@ use paxos_quorums::Quorums;
 use paxos_sim::{Bounds, ChoiceOf, Disk, Invariant, Loopback, Setting, World};
 use stateright::{Checker, Model, Property};
 
-/// A world and its bounds, as a model for Stateright.
+/// Adapts a world and its bounds to Stateright's `Model` trait.
 #[derive(Clone)]
 struct WorldModel(World<Replica<char>>, Bounds<Request<char>>);
 
@@ -39,24 +39,30 @@ impl Model for WorldModel {
     }
 }
 
-/// Two nodes propose a value. Returns the number of states.
-fn agree(nodes: u8, disk: Disk, faults: Bounds<Request<char>>) -> usize {
-    let quorums = Quorums::majority(NodeSet::first(nodes)).expect("some nodes");
+/// Runs both checkers on a cluster in which two nodes each propose a value. Asserts that they agree, and returns the
+/// number of states.
+fn count_states_with_both_checkers(node_count: u8, disk: Disk, fault_bounds: Bounds<Request<char>>) -> usize {
+    let quorums = Quorums::majority(NodeSet::first(node_count)).expect("some nodes");
     let requests = vec![(NodeId(1), Request::Propose('a')), (NodeId(2), Request::Propose('b'))];
-    let bounds = Bounds { requests, may_crash: NodeSet::first(nodes), ..faults };
+    let bounds = Bounds { requests, may_crash: NodeSet::first(node_count), ..fault_bounds };
     let setting = Setting { quorums, disk, loopback: Loopback::AtOnce };
     let world = World::new(setting, |id| Replica::new(id, quorums));
-    let ours = check(&world, &bounds, &Limits::default(), |_| {});
-    assert_eq!(ours.verdict, Verdict::Holds);
-    let theirs = WorldModel(world, bounds).checker().spawn_bfs().join();
-    theirs.assert_properties();
-    assert_eq!(theirs.unique_state_count(), ours.progress.states);
-    ours.progress.states
+
+    let our_report = check(&world, &bounds, &Limits::default(), |_| {});
+    assert_eq!(our_report.verdict, Verdict::Holds);
+
+    let stateright_checker = WorldModel(world, bounds).checker().spawn_bfs().join();
+    stateright_checker.assert_properties();
+    assert_eq!(stateright_checker.unique_state_count(), our_report.progress.states);
+    our_report.progress.states
 }
 
 #[test]
 fn both_checkers_count_the_same_states() {
-    let quiet = Bounds::requests(Vec::new());
-    assert_eq!(agree(3, Disk::AtOnce, quiet.clone()), 69_278);
-    assert!(agree(2, Disk::Manual, Bounds { crashes: 1, duplicates: 1, fires: 1, ..quiet }) > 1_000);
+    let no_faults = Bounds::requests(Vec::new());
+    assert_eq!(count_states_with_both_checkers(3, Disk::AtOnce, no_faults.clone()), 69_278);
+    assert!(
+        count_states_with_both_checkers(2, Disk::Manual, Bounds { crashes: 1, duplicates: 1, fires: 1, ..no_faults })
+            > 1_000
+    );
 }

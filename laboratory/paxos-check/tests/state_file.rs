@@ -1,5 +1,6 @@
-//! A search that was stopped, killed or limited continues from its file, and ends with the same result as a search
-//! without an interruption. A file that does not belong to the search is refused and not changed.
+//! Tests resuming a search from its state file. A search that was stopped, was killed or reached a limit must end with
+//! the same result as an uninterrupted one. A file that doesn't belong to the search must be rejected and left
+//! unchanged.
 
 use std::{
     fs::{self, File},
@@ -16,24 +17,25 @@ use paxos_quorums::Quorums;
 use paxos_sim::{Bounds, ChoiceOf, Disk, Invariant, Loopback, Setting, World};
 use tempfile::TempDir;
 
-type Basic = World<Replica<char>>;
-type Found = Report<ChoiceOf<Replica<char>>>;
+type BasicWorld = World<Replica<char>>;
+type BasicReport = Report<ChoiceOf<Replica<char>>>;
 
-/// Two proposers that receive their own messages at once: 69,278 states, in more than 20 batches.
-fn model() -> (Basic, Bounds<Request<char>>) {
+/// Three nodes, two of which propose. Nodes receive their own messages immediately. This gives 69,278 states in more
+/// than 20 batches.
+fn model() -> (BasicWorld, Bounds<Request<char>>) {
     let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes");
     let setting = Setting { disk: Disk::AtOnce, loopback: Loopback::AtOnce, ..Setting::new(quorums) };
     let requests = vec![(NodeId(1), Request::Propose('a')), (NodeId(2), Request::Propose('b'))];
     (World::new(setting, |id| Replica::new(id, quorums)), Bounds::requests(requests))
 }
 
-/// A resumed search compares this text with the one in its file.
+/// A resumed search compares this text with the one in its file, so rewording it would make saved files unusable.
 #[test]
-fn the_description_of_a_search_keeps_its_wording() {
+fn the_search_description_keeps_its_wording() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let file = directory.path().join("states");
     let invariants = vec![Invariant::Agreement, Invariant::Validity];
-    search(&file, &Limits { depth: 1, invariants, ..Limits::default() }).expect("a new file");
+    search_with_file(&file, &Limits { depth: 1, invariants, ..Limits::default() }).expect("a new file");
 
     let bytes = fs::read(&file).expect("the file");
     let text = String::from_utf8_lossy(&bytes);
@@ -42,153 +44,181 @@ fn the_description_of_a_search_keeps_its_wording() {
     }
 }
 
-/// The path of a new file in its own temporary directory.
-fn new_file() -> (TempDir, PathBuf) {
+/// Returns a new temporary directory and the path for a state file in it.
+fn temp_state_file() -> (TempDir, PathBuf) {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let file = directory.path().join("states");
     (directory, file)
 }
 
-fn search(file: &Path, limits: &Limits) -> io::Result<Found> {
+fn search_with_file(file: &Path, limits: &Limits) -> io::Result<BasicReport> {
     let (world, bounds) = model();
     check_with_file(&world, &bounds, limits, (file, "basic"), |_| {})
 }
 
-/// The parts of a report that do not depend on the machine.
-fn counted(found: &Found) -> (Verdict<ChoiceOf<Replica<char>>>, [usize; 5]) {
-    let Progress { states, choices, depth, frontier, bytes, .. } = found.progress;
-    (found.verdict.clone(), [states, choices, depth, frontier, bytes])
+/// Returns the verdict and the counts of a report, which don't depend on the machine.
+fn summary(report: &BasicReport) -> (Verdict<ChoiceOf<Replica<char>>>, [usize; 5]) {
+    let Progress { states, choices, depth, frontier, bytes, .. } = report.progress;
+    (report.verdict.clone(), [states, choices, depth, frontier, bytes])
 }
 
-fn in_one_go(limits: &Limits) -> Found {
+fn search_without_file(limits: &Limits) -> BasicReport {
     let (world, bounds) = model();
     check(&world, &bounds, limits, |_| {})
 }
 
 #[test]
-fn a_search_continues_after_a_limit_and_ends_with_the_same_result() {
-    let (_directory, file) = new_file();
-    let all = counted(&in_one_go(&Limits::default()));
-    assert_eq!(all.1[0], 69_278);
-    let states = [1, 500, 9_001, 30_000, 69_277].map(|states| Limits { states, ..Limits::default() });
-    // The file then contains more states than these limits allow. The search must ignore them.
-    let depths = [3, 15].map(|depth| Limits { depth, ..Limits::default() });
-    for limits in states.iter().chain(&depths) {
-        let found = search(&file, limits).expect("the search continues");
-        assert_eq!(counted(&found), counted(&in_one_go(limits)), "{limits:?}");
+fn resuming_after_a_limit_gives_the_same_result() {
+    let (_directory, file) = temp_state_file();
+    let expected = summary(&search_without_file(&Limits::default()));
+    assert_eq!(expected.1[0], 69_278);
+
+    let state_limits = [1, 500, 9_001, 30_000, 69_277].map(|states| Limits { states, ..Limits::default() });
+    // By then, the file contains more states than the depth limits allow, and the search must ignore the extra ones.
+    let depth_limits = [3, 15].map(|depth| Limits { depth, ..Limits::default() });
+    for limits in state_limits.iter().chain(&depth_limits) {
+        let report = search_with_file(&file, limits).expect("the search continues");
+        assert_eq!(summary(&report), summary(&search_without_file(limits)), "{limits:?}");
     }
-    assert_eq!(counted(&search(&file, &Limits::default()).expect("the search continues")), all);
+    assert_eq!(summary(&search_with_file(&file, &Limits::default()).expect("the search continues")), expected);
+
     let bytes = fs::read(&file).expect("the file");
-    let again = search(&file, &Limits::default()).expect("a finished search gives its report again");
-    assert_eq!(counted(&again), all);
-    assert_eq!(again.progress.file_bytes, Some(bytes.len() as u64));
+    let rerun = search_with_file(&file, &Limits::default()).expect("a finished search gives its report again");
+    assert_eq!(summary(&rerun), expected);
+    assert_eq!(rerun.progress.file_bytes, Some(bytes.len() as u64));
     assert!((970_000..975_000).contains(&bytes.len()), "14 bytes a state, and a few for each batch: {}", bytes.len());
     assert!(fs::read(&file).expect("the file") == bytes, "a finished search writes nothing");
 }
 
 #[test]
-fn a_stopped_search_loses_nothing() {
-    let (_directory, file) = new_file();
+fn a_stopped_search_keeps_its_progress() {
+    let (_directory, file) = temp_state_file();
     let (world, bounds) = model();
-    // Here, the search is stopped before it begins. The states that it has not expanded must not count as expanded.
+
+    // Stop the search before it starts. States that it hasn't expanded must not be saved as expanded.
     let limits = Limits { stop: Arc::new(true.into()), ..Limits::default() };
-    assert_eq!(search(&file, &limits).expect("a new file").verdict, Verdict::NotExhaustive);
-    let mut least = 0;
-    for batches in [1, 3, 1, 4] {
-        let (limits, mut new) = (Limits::default(), 0);
-        let found = check_with_file(&world, &bounds, &limits, (&file, "basic"), |progress| {
-            new += usize::from(least < progress.states);
-            limits.stop.store(new == batches, Ordering::Relaxed);
+    assert_eq!(search_with_file(&file, &limits).expect("a new file").verdict, Verdict::NotExhaustive);
+
+    // Repeatedly resume the search, and stop it again after a few batches that find new states.
+    let mut previous_states = 0;
+    for batch_limit in [1, 3, 1, 4] {
+        let limits = Limits::default();
+        let mut new_batches = 0;
+        let result = check_with_file(&world, &bounds, &limits, (&file, "basic"), |progress| {
+            new_batches += usize::from(progress.states > previous_states);
+            limits.stop.store(new_batches == batch_limit, Ordering::Relaxed);
         });
-        let found = found.expect("the search continues");
-        assert_eq!(found.verdict, Verdict::NotExhaustive);
-        assert!(least < found.progress.states);
-        least = found.progress.states;
+        let report = result.expect("the search continues");
+        assert_eq!(report.verdict, Verdict::NotExhaustive);
+        assert!(report.progress.states > previous_states);
+        previous_states = report.progress.states;
     }
-    let found = search(&file, &Limits::default()).expect("the search continues");
-    assert_eq!(counted(&found), counted(&in_one_go(&Limits::default())));
+
+    let report = search_with_file(&file, &Limits::default()).expect("the search continues");
+    assert_eq!(summary(&report), summary(&search_without_file(&Limits::default())));
 }
 
 #[test]
-fn the_complete_batches_of_an_incomplete_file_are_used() {
-    let (_directory, file) = new_file();
+fn a_search_resumes_from_a_truncated_file() {
+    let (_directory, file) = temp_state_file();
     let limits = Limits { states: 30_000, ..Limits::default() };
-    let all = counted(&search(&file, &limits).expect("a new file"));
+    let expected = summary(&search_with_file(&file, &limits).expect("a new file"));
     let bytes = fs::read(&file).expect("the file");
-    // The file is empty, or ends in its header or within a batch.
-    for kept in (0..bytes.len()).step_by(90_001).chain([7, 40, bytes.len() - 1, bytes.len() - 20]) {
-        fs::write(&file, &bytes[..kept]).expect("the file");
-        assert_eq!(counted(&search(&file, &limits).expect("the search continues")), all, "of {kept} bytes");
-        assert_eq!(fs::metadata(&file).expect("the file").len(), bytes.len() as u64, "of {kept} bytes");
+
+    // Truncate the file to nothing, inside its header, or inside a batch.
+    for length in (0..bytes.len()).step_by(90_001).chain([7, 40, bytes.len() - 1, bytes.len() - 20]) {
+        fs::write(&file, &bytes[..length]).expect("the file");
+        assert_eq!(
+            summary(&search_with_file(&file, &limits).expect("the search continues")),
+            expected,
+            "of {length} bytes"
+        );
+        assert_eq!(fs::metadata(&file).expect("the file").len(), bytes.len() as u64, "of {length} bytes");
     }
+
     // The last batch has its full length, but its last 50 bytes never reached the disk.
-    let mut last = bytes.clone();
-    last[bytes.len() - 50..].fill(0);
-    fs::write(&file, &last).expect("the file");
-    assert_eq!(counted(&search(&file, &limits).expect("the search continues")), all);
+    let mut torn = bytes.clone();
+    torn[bytes.len() - 50..].fill(0);
+    fs::write(&file, &torn).expect("the file");
+    assert_eq!(summary(&search_with_file(&file, &limits).expect("the search continues")), expected);
 }
 
 #[test]
-fn a_file_of_another_search_is_refused_and_not_changed() {
-    let (_directory, file) = new_file();
-    search(&file, &Limits { states: 40_000, ..Limits::default() }).expect("a new file");
+fn an_unusable_file_is_rejected_and_left_unchanged() {
+    let (_directory, file) = temp_state_file();
+    search_with_file(&file, &Limits { states: 40_000, ..Limits::default() }).expect("a new file");
     let bytes = fs::read(&file).expect("the file");
-    let with = |at: usize, byte: u8| {
-        let mut other = bytes.clone();
-        other[at] ^= byte;
-        other
+
+    // Files that aren't valid state files.
+    let with_flipped_bits = |offset: usize, mask: u8| {
+        let mut corrupted = bytes.clone();
+        corrupted[offset] ^= mask;
+        corrupted
     };
     let length = bytes.len();
     let cases = [
         (b"a letter to a friend, longer than any header".repeat(99), "is not a state file"),
-        (with(8, 3), "uses format version 2"),
-        (with(20, 1), "has a damaged header"),
-        (with(length / 2, 1), "damaged at byte"),
-        (with(length / 3, 128), "damaged at byte"),
+        (with_flipped_bits(8, 3), "uses format version 2"),
+        (with_flipped_bits(20, 1), "has a damaged header"),
+        (with_flipped_bits(length / 2, 1), "damaged at byte"),
+        (with_flipped_bits(length / 3, 128), "damaged at byte"),
     ];
-    cases.iter().for_each(|(bytes, what)| assert_refused(&file, bytes, what, || search(&file, &Limits::default())));
+    for (contents, message) in &cases {
+        assert_rejected(&file, contents, message, || search_with_file(&file, &Limits::default()));
+    }
+
+    // A valid file that belongs to a different search.
     let (world, bounds) = model();
-    let other = |model: &str, bounds: &Bounds<Request<char>>, limits: &Limits, what: &str| {
-        assert_refused(&file, &bytes, what, || check_with_file(&world, bounds, limits, (&file, model), |_| {}));
-    };
-    other("basic M2", &bounds, &Limits::default(), "model basic M2");
-    other("basic", &Bounds { fires: 1, ..bounds.clone() }, &Limits::default(), "fires: 1");
-    let agreement = Limits { invariants: vec![Invariant::Agreement], ..Limits::default() };
-    other("basic", &bounds, &agreement, "invariants Agreement");
-    let open = File::options().read(true).write(true).open(&file).expect("the file");
-    open.lock().expect("no other process has locked it");
-    other("basic", &bounds, &Limits::default(), "in use");
+    let assert_search_rejected =
+        |model: &str, bounds: &Bounds<Request<char>>, limits: &Limits, expected_message: &str| {
+            assert_rejected(&file, &bytes, expected_message, || {
+                check_with_file(&world, bounds, limits, (&file, model), |_| {})
+            });
+        };
+    assert_search_rejected("basic M2", &bounds, &Limits::default(), "model basic M2");
+    assert_search_rejected("basic", &Bounds { fires: 1, ..bounds.clone() }, &Limits::default(), "fires: 1");
+    let agreement_only = Limits { invariants: vec![Invariant::Agreement], ..Limits::default() };
+    assert_search_rejected("basic", &bounds, &agreement_only, "invariants Agreement");
+
+    // The right file, but locked by another search.
+    let locked_file = File::options().read(true).write(true).open(&file).expect("the file");
+    locked_file.lock().expect("no other process has locked it");
+    assert_search_rejected("basic", &bounds, &Limits::default(), "in use");
 }
 
-/// A file that other code has written is refused, although its checksums are correct. To imitate such a file, the test
-/// changes the first new state in it.
+/// A file that a different version of the code wrote is rejected even though its checksums are valid. The test imitates
+/// such a file by changing the first new state in it.
 #[test]
-fn a_file_that_other_code_wrote_is_refused() {
-    let (_directory, file) = new_file();
-    search(&file, &Limits { depth: 3, ..Limits::default() }).expect("a new file");
+fn a_file_written_by_different_code_is_rejected() {
+    let (_directory, file) = temp_state_file();
+    search_with_file(&file, &Limits { depth: 3, ..Limits::default() }).expect("a new file");
     let bytes = fs::read(&file).expect("the file");
-    let text = u32::from_le_bytes(bytes[12..16].try_into().expect("four bytes")) as usize;
-    let batch = 16 + text + 4;
-    let found = u32::from_le_bytes(bytes[batch..batch + 4].try_into().expect("four bytes")) as usize;
-    assert!(found > 1, "the first choice can be the request of either proposer");
-    let states = batch + 32..batch + 32 + found * 14;
-    // Each case changes one byte of the first new state. The first case changes its fingerprint. The other two change
-    // the number of the choice that led to it.
-    for (at, byte) in [(states.start, 1), (states.start + 12, 1), (states.start + 12, 90)] {
-        let mut other = bytes.clone();
-        other[at] ^= byte;
-        let checksum = crc32fast::hash(&other[states.clone()]);
-        other[states.end..states.end + 4].copy_from_slice(&checksum.to_le_bytes());
-        assert_refused(&file, &other, "was written by a different version of the code: state 0", || {
-            search(&file, &Limits::default())
+
+    // Locate the first batch's states, using the layout described in `src/state_file.rs`.
+    let description_len = u32::from_le_bytes(bytes[12..16].try_into().expect("four bytes")) as usize;
+    let batch_start = 16 + description_len + 4;
+    let state_count = u32::from_le_bytes(bytes[batch_start..batch_start + 4].try_into().expect("four bytes")) as usize;
+    assert!(state_count > 1, "the first choice can be the request of either proposer");
+    let state_range = batch_start + 32..batch_start + 32 + state_count * 14;
+
+    // Each case changes one byte of the first new state: first in its fingerprint, then twice in the index of the
+    // choice that led to it.
+    for (offset, mask) in [(state_range.start, 1), (state_range.start + 12, 1), (state_range.start + 12, 90)] {
+        let mut modified = bytes.clone();
+        modified[offset] ^= mask;
+        let checksum = crc32fast::hash(&modified[state_range.clone()]);
+        modified[state_range.end..state_range.end + 4].copy_from_slice(&checksum.to_le_bytes());
+        assert_rejected(&file, &modified, "was written by a different version of the code: state 0", || {
+            search_with_file(&file, &Limits::default())
         });
     }
 }
 
-/// Checks that `search` refuses a file with these bytes, names the file and `what` is wrong, and does not change it.
-fn assert_refused(file: &Path, bytes: &[u8], what: &str, search: impl Fn() -> io::Result<Found>) {
+/// Writes `bytes` to `file` and asserts that `search` rejects it without changing it. The error must contain the file's
+/// path and `expected_message`.
+fn assert_rejected(file: &Path, bytes: &[u8], expected_message: &str, search: impl Fn() -> io::Result<BasicReport>) {
     fs::write(file, bytes).expect("the file");
-    let error = search().expect_err(what).to_string();
-    assert!(error.contains(what) && error.contains(&file.display().to_string()), "{error}");
-    assert!(fs::read(file).expect("the file") == bytes, "{what}");
+    let error = search().expect_err(expected_message).to_string();
+    assert!(error.contains(expected_message) && error.contains(&file.display().to_string()), "{error}");
+    assert!(fs::read(file).expect("the file") == bytes, "{expected_message}");
 }

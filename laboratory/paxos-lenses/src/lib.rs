@@ -64,7 +64,7 @@ mod tests {
         for mutant in Mutant::all() {
             let _ = writeln!(names, "mutant {mutant} {}", mutant.protocol());
         }
-        for mutant in paxos_sweep::Undone::ALL {
+        for mutant in paxos_sweep::SweepMutant::ALL {
             let _ = writeln!(names, "undone {mutant} {}", mutant.protocol());
         }
         paxos_sweep::Feature::ALL.iter().for_each(|feature| _ = writeln!(names, "feature {feature}"));

@@ -20,7 +20,7 @@ use std::{
 };
 
 use paxos_quick::{flags::sweep::Sweep, output::invalid, progress};
-use paxos_sweep::{Combination, Faults, Plan, Wanted};
+use paxos_sweep::{Combination, ExtraOutputs, Faults, Plan};
 
 use self::{
     found::save,
@@ -38,7 +38,7 @@ pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
         spare: flags.spare,
         features: features.transpose().map_err(invalid)?,
         faults: flags.faults.clone().map(|faults| Faults { kinds: faults.0, aims: faults.1 }),
-        failing: flags.failing,
+        max_fault_duration: flags.failing,
         is_traced: flags.trace.is_some(),
     };
     plan.check().map_err(invalid)?;
@@ -48,12 +48,14 @@ pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
     let total = run_all(&plan, (first, end), &files, (flags.jobs, flags.json), &stop)?;
     let seconds = began.elapsed().as_secs_f64();
     let broken = match &total.violation {
-        Some((seed, violation)) => Some(save(flags, &plan.draw(*seed), violation, &stop)?),
+        Some((seed, violation)) => Some(save(flags, &plan.combination_for(*seed), violation, &stop)?),
         None => None,
     };
-    let first_run = plan.draw(flags.seeds.0).run(Wanted { fingerprint: true, ..Wanted::default() });
+    let first_run =
+        plan.combination_for(flags.seeds.0).run(ExtraOutputs { fingerprint: true, ..ExtraOutputs::default() });
     // These seeds draw every size that the flags allow, and they are the same for all parts of a sweep.
-    let sizes = |size: fn(Combination) -> u8| (0..200).map(|seed| size(plan.draw(seed))).collect::<BTreeSet<_>>();
+    let sizes =
+        |size: fn(Combination) -> u8| (0..200).map(|seed| size(plan.combination_for(seed))).collect::<BTreeSet<_>>();
     let (nodes, spare) = (sizes(|run| run.nodes), sizes(|run| run.spare));
     let report = Report {
         protocol: plan.protocol.unwrap_or_else(|| "all".to_owned()),
@@ -108,7 +110,7 @@ pub(crate) fn run_all(
             while added.load(Relaxed).saturating_add(AHEAD) <= seed {
                 thread::sleep(PAUSE);
             }
-            if done.send((seed, SeedResults::of(&plan.draw(seed), files))).is_err() {
+            if done.send((seed, SeedResults::of(&plan.combination_for(seed), files))).is_err() {
                 break; // no more results are needed: a seed has failed, or a file cannot be written
             }
         }

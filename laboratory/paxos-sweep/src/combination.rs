@@ -1,4 +1,4 @@
-//! All that defines one run of a sweep.
+//! The parameters that define one run of a sweep: its service, cluster size, features and faults.
 
 use std::{collections::BTreeMap, fmt, ops::RangeInclusive, time::Duration};
 
@@ -12,52 +12,57 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::Feature;
 
-/// One run: what a seed has drawn, and what the user has fixed. It is shown as
-/// `kv with 3 nodes and 2 spare nodes; features: leases, members; faults: lost, away`.
+/// The parameters of one run, some fixed by the user and the rest picked by the seed. It is displayed as `kv with 3
+/// nodes and 2 spare nodes; features: leases,members; faults: lost,away`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Combination {
-    /// The seed.
+    /// The seed for all the run's random choices.
     pub seed: u64,
-    /// The protocol or service.
+    /// The name of the protocol or service.
     pub protocol: String,
-    /// The name of its mutant.
+    /// The name of the mutant to run in place of the correct code, if any.
     pub mutant: Option<String>,
-    /// The number of first members.
+    /// The number of initial members.
     pub nodes: u8,
-    /// The number of further nodes. It is 0 without [`Feature::Members`].
+    /// The number of spare nodes that can join later. It is 0 without [`Feature::Members`].
     pub spare: u8,
-    /// The features that are on.
+    /// The enabled features.
     pub features: Vec<Feature>,
-    /// The aimed faults, and the random faults that are allowed. The seed selects some of the latter.
+    /// The targeted faults to inject, and the random faults that are allowed. The seed selects a subset of the random
+    /// ones.
     pub faults: Faults,
-    /// How long faults happen, if not as long as the service allows.
-    pub failing: Option<Duration>,
+    /// The maximum duration of the fault phase. `None` leaves it to the service.
+    pub max_fault_duration: Option<Duration>,
 }
 
-/// Kinds of faults. They are shown as on the command line.
+/// The kinds of faults to inject. They are displayed in the syntax of the `--faults` flag.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Faults {
-    /// Those that hit at random.
+    /// The faults that strike at random times.
     pub kinds: Vec<Kind>,
-    /// Those that aim at rare moments.
+    /// The targeted faults, which strike at specific rare moments.
     pub aims: Vec<Aim>,
 }
 
 impl Combination {
-    pub(crate) fn has(&self, feature: Feature) -> bool {
+    pub(crate) fn has_feature(&self, feature: Feature) -> bool {
         self.features.contains(&feature)
     }
 
-    /// The switches of the processes. A mutant of `paxos-mutants` has its own.
+    /// Returns the tuning options for the processes. A mutant from `paxos-mutants` specifies its own.
     pub(crate) fn tuning(&self) -> Tuning {
         let mutant = self.mutant.as_deref().and_then(|name| name.parse::<Mutant>().ok());
-        mutant.map_or(if self.has(Feature::Untuned) { Tuning::NONE } else { Tuning::SHIPPED }, Mutant::tuning)
+        match mutant {
+            Some(mutant) => mutant.tuning(),
+            None if self.has_feature(Feature::Untuned) => Tuning::NONE,
+            None => Tuning::SHIPPED,
+        }
     }
 
-    /// The quorums of the first members.
+    /// Returns the quorums of the initial members.
     pub(crate) fn quorums(&self) -> Quorums {
-        if self.has(Feature::Quorums) {
-            return other_quorums(self.seed, self.nodes);
+        if self.has_feature(Feature::Quorums) {
+            return pick_non_majority_quorums(self.seed, self.nodes);
         }
         let rule = if self.protocol.ends_with("fast") { Rule::Fast } else { Rule::Majority };
         rule.of(NodeSet::first(self.nodes)).expect("a cluster has nodes")
@@ -67,36 +72,39 @@ impl Combination {
 impl fmt::Display for Faults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let aims = self.aims.iter().map(|aim| aim.word().to_owned());
-        f.write_str(&list(self.kinds.iter().map(|kind| kind.word()).chain(aims)))
+        f.write_str(&comma_separated(self.kinds.iter().map(|kind| kind.word()).chain(aims)))
     }
 }
 
-/// Words with commas between them, or `none`.
-pub(crate) fn list(words: impl Iterator<Item = String>) -> String {
+/// Joins `words` with commas, or returns `none` if there aren't any.
+pub(crate) fn comma_separated(words: impl Iterator<Item = String>) -> String {
     words.reduce(|list, word| format!("{list},{word}")).unwrap_or_else(|| "none".to_owned())
 }
 
-/// The first quorums of a run with [`Feature::Quorums`].
-fn other_quorums(seed: u64, nodes: u8) -> Quorums {
-    let rule: Rule =
-        rules(nodes).choose(&mut stream(seed, 3)).expect("there are rules").parse().expect("the rule is valid");
+/// Picks the initial quorums for a run with [`Feature::Quorums`].
+fn pick_non_majority_quorums(seed: u64, nodes: u8) -> Quorums {
+    let rule_text = non_majority_rules(nodes).choose(&mut rng_stream(seed, 3)).expect("there are rules");
+    let rule: Rule = rule_text.parse().expect("the rule is valid");
     rule.of(NodeSet::first(nodes)).expect("the rule fits these nodes")
 }
 
-/// The election timeouts of a run with [`Feature::Uneven`]. Some nodes follow a silent leader for long, and some also
-/// wait for long before they help to elect another one.
-pub(crate) fn uneven_elections(seed: u64, nodes: u8) -> BTreeMap<NodeId, RangeInclusive<Duration>> {
-    let (mut rng, ms) = (stream(seed, 4), Duration::from_millis);
-    let election = |id| match rng.random_range(0..6) {
+/// Picks the election timeouts for a run with [`Feature::Uneven`]. Some nodes keep following a silent leader for a long
+/// time, and some also wait a long time before they help to elect another. Nodes that aren't in the result use the
+/// default.
+pub(crate) fn pick_election_timeouts(seed: u64, nodes: u8) -> BTreeMap<NodeId, RangeInclusive<Duration>> {
+    let mut rng = rng_stream(seed, 4);
+    let ms = Duration::from_millis;
+    let pick_timeout = |id| match rng.random_range(0..6) {
         0 => Some((id, ms(800)..=ms(1_600))),
         1..4 => Some((id, ms(200)..=ms(2_000))),
         _ => None,
     };
-    NodeSet::first(nodes).iter().filter_map(election).collect()
+    NodeSet::first(nodes).iter().filter_map(pick_timeout).collect()
 }
 
-/// Rules that tolerate one failure, because one disk can be lost in each run. For three nodes, only majorities do.
-pub(crate) const fn rules(nodes: u8) -> &'static [&'static str] {
+/// Returns the non-majority quorum rules for a cluster of this size. They all tolerate one failure, because a disk can
+/// be lost in any run. With three nodes, only majorities do that.
+pub(crate) const fn non_majority_rules(nodes: u8) -> &'static [&'static str] {
     match nodes {
         4 => &["flexible 3 2", "flexible 2 3", "grid 2"],
         5 => &["flexible 4 2", "flexible 2 4", "weighted 4 3:2,1,1,1,1"],
@@ -104,8 +112,9 @@ pub(crate) const fn rules(nodes: u8) -> &'static [&'static str] {
     }
 }
 
-/// The simulation and its load use the streams below 16.
-pub(crate) fn stream(seed: u64, part: u64) -> ChaCha8Rng {
+/// Returns an independent stream of random numbers for one `part` of the run with this `seed`. Stream numbers below 16
+/// are reserved for the simulation and its workload.
+pub(crate) fn rng_stream(seed: u64, part: u64) -> ChaCha8Rng {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     rng.set_stream(16 + part);
     rng

@@ -1,31 +1,31 @@
-//! The features that a seed can turn on, and the services that have them.
+//! The optional features that a seed can enable, and the services that support them.
 
 use std::{fmt, str::FromStr};
 
-/// Something that a user can turn on.
+/// An optional feature that a run can enable. Each variant is named after its value for the `--with` flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Feature {
-    /// Leaders have leases.
+    /// Leader leases.
     Leases,
-    /// An operator adds, replaces and removes members, and changes their quorums.
+    /// Membership changes: an operator adds, replaces and removes members, and changes their quorums.
     Members,
-    /// The first quorums are no majorities.
+    /// The cluster starts with quorums other than majorities.
     Quorums,
-    /// A leader asks only as many acceptors as it needs.
+    /// Thrifty leaders, which contact only as many acceptors as they need.
     Thrifty,
-    /// Nodes handle several requests at once, and join their messages.
+    /// Batching: nodes handle several requests in one step and combine the resulting messages.
     Joined,
-    /// Nodes replace their logs by snapshots.
+    /// Nodes compact their logs by taking snapshots.
     Snapshots,
     /// The nodes have different election timeouts.
     Uneven,
-    /// The nodes get a new version of their state machine, one by one.
+    /// A rolling upgrade: the nodes get a new version of their state machine, one at a time.
     Updates,
-    /// The operator starts nodes with wrong options, and with old files of members.
+    /// Operator errors: nodes are started with incorrect options or outdated membership files.
     Slips,
-    /// The operator creates the cluster again, and other clusters at its former addresses.
+    /// The operator recreates the cluster, and starts other clusters at its former addresses.
     Clusters,
-    /// The replicas are as `new` creates them, without the tuning of a real node.
+    /// The replicas run as `new` creates them, without the tuning options that real nodes use.
     Untuned,
     /// Each node encodes its snapshots differently.
     Unlike,
@@ -48,18 +48,19 @@ impl Feature {
         Self::Unlike,
     ];
 
-    /// The name on the command line.
+    /// Returns the feature's name on the command line.
     #[must_use]
-    pub const fn word(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         self.names()[0]
     }
 
-    /// The name for the number of runs with this feature.
+    /// Returns the name of the counter for runs that have this feature.
     #[must_use]
-    pub const fn runs(self) -> &'static str {
+    pub const fn counter_name(self) -> &'static str {
         self.names()[1]
     }
 
+    /// Returns the command-line name and the counter name.
     const fn names(self) -> [&'static str; 2] {
         match self {
             Self::Leases => ["leases", "runs with leases"],
@@ -77,9 +78,9 @@ impl Feature {
         }
     }
 
-    /// The features of a service.
+    /// Returns the features that a protocol or service supports.
     #[must_use]
-    pub fn of(protocol: &str) -> &'static [Self] {
+    pub fn supported_by(protocol: &str) -> &'static [Self] {
         use Feature::{
             Clusters, Joined, Leases, Members, Quorums, Slips, Snapshots, Thrifty, Uneven, Unlike, Untuned, Updates,
         };
@@ -103,7 +104,7 @@ impl Feature {
 
 impl fmt::Display for Feature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.word())
+        f.pad(self.name())
     }
 }
 
@@ -111,11 +112,12 @@ impl FromStr for Feature {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        Self::ALL.into_iter().find(|feature| feature.word() == text).ok_or_else(|| format!("invalid feature {text:?}"))
+        Self::ALL.into_iter().find(|feature| feature.name() == text).ok_or_else(|| format!("invalid feature {text:?}"))
     }
 }
 
-/// The protocols and services, each with its share of the seeds. Those with more features need more seeds.
+/// The protocols and services, each with a weight that determines its share of the seeds. Those with more features need
+/// more seeds.
 pub const SERVICES: [(&str, u32); 16] = [
     ("multi", 5),
     ("raft", 3),

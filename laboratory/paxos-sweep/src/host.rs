@@ -1,4 +1,5 @@
-//! The services `host` and `host-raft`, which `paxos-host-sim` runs.
+//! Connects a sweep to `paxos-host-sim`, which simulates the `host` and `host-raft` services. The *host* is the logic
+//! that nodes, clients and tools run around a protocol.
 
 use std::time::Duration;
 
@@ -11,28 +12,29 @@ use paxos_sim::{
 use rand::RngExt;
 
 use crate::{
-    Combination, Feature, Outcome, Undone, Wanted,
-    combination::stream,
-    simulated::{Simulated, Written},
+    Combination, ExtraOutputs, Feature, Outcome, SweepMutant,
+    combination::rng_stream,
+    simulated::{RunScript, Simulation},
 };
 
-/// Of its [`Conditions`], a run of the host uses only the kinds of faults, and how long they happen.
-pub(crate) struct Host<'a> {
+/// A simulated cluster of complete nodes. From its [`Conditions`], it uses only the kinds of faults and the duration of
+/// the fault phase.
+pub(crate) struct HostSimulation<'a> {
     pub(crate) combination: &'a Combination,
     pub(crate) options: Options,
-    pub(crate) undone: Option<Undone>,
+    pub(crate) mutant: Option<SweepMutant>,
 }
 
-impl Simulated for Host<'_> {
-    fn swarm(&self, seed: u64) -> Conditions {
-        let mut rng = stream(seed, 9);
-        let lasting = [3_000, 8_000, 20_000, 20_000][rng.random_range(0..4)] * MILLISECOND;
-        let strikes = FAULTS.into_iter().filter(|_| rng.random_bool(0.7)).map(|kind| (kind, lasting)).collect();
-        Conditions { strikes, lasting, ..Conditions::default() }
+impl Simulation for HostSimulation<'_> {
+    fn pick_conditions(&self, seed: u64) -> Conditions {
+        let mut rng = rng_stream(seed, 9);
+        let fault_duration = [3_000, 8_000, 20_000, 20_000][rng.random_range(0..4)] * NANOS_PER_MILLISECOND;
+        let strikes = FAULTS.into_iter().filter(|_| rng.random_bool(0.7)).map(|kind| (kind, fault_duration)).collect();
+        Conditions { strikes, lasting: fault_duration, ..Conditions::default() }
     }
 
-    fn run(&self, conditions: Conditions, seed: u64, _: Wanted) -> Outcome {
-        let Self { combination, options, undone } = *self;
+    fn run(&self, conditions: Conditions, seed: u64, _: ExtraOutputs) -> Outcome {
+        let Self { combination, options, mutant } = *self;
         let run = simulate(Setup {
             seed,
             protocol: if combination.protocol == "host" { Protocol::Multi } else { Protocol::Raft },
@@ -42,18 +44,22 @@ impl Simulated for Host<'_> {
             faults: conditions.faults(),
             has_old_copies: combination.faults.aims.contains(&Aim::OldCopy),
             has_slow_disks: combination.faults.aims.contains(&Aim::PowerCut),
-            has_slips: combination.has(Feature::Slips),
-            has_other_clusters: combination.has(Feature::Clusters),
+            has_slips: combination.has_feature(Feature::Slips),
+            has_other_clusters: combination.has_feature(Feature::Clusters),
             failing: Duration::from_nanos(conditions.lasting),
-            mutant: undone.map(|undone| match undone {
-                Undone::X4 => Mutant::OneMeasurement,
-                Undone::X5 => Mutant::KeptSession,
-                Undone::X6 => Mutant::TrustingTool,
-                _ => panic!("{undone} is not a mutant of the host"),
+            mutant: mutant.map(|mutant| match mutant {
+                SweepMutant::X4 => Mutant::OneMeasurement,
+                SweepMutant::X5 => Mutant::KeptSession,
+                SweepMutant::X6 => Mutant::TrustingTool,
+                _ => panic!("{mutant} is not a mutant of the host"),
             }),
         });
+
         let mut counts = Counts::new();
         counts.choices = run.turns;
+        let step_bytes = run.steps.iter().flat_map(|step| step.bytes());
+        let fingerprint = step_bytes.fold(run.turns, |hash, byte| hash.wrapping_mul(31) ^ u64::from(byte));
+
         Outcome {
             violation: run.violation,
             counts,
@@ -61,53 +67,53 @@ impl Simulated for Host<'_> {
             milliseconds: run.time.as_millis() as u64,
             calls: Vec::new(),
             trace: Vec::new(),
-            fingerprint: run
-                .steps
-                .iter()
-                .flat_map(|step| step.bytes())
-                .fold(run.turns, |sum, byte| sum.wrapping_mul(31) ^ u64::from(byte)),
+            fingerprint,
             steps: run.steps,
         }
     }
 
     fn shrink(
         &self,
-        mut least: Conditions,
+        mut smallest: Conditions,
         seed: u64,
         violation: &Violation,
-        go_on: &mut dyn FnMut() -> bool,
+        should_continue: &mut dyn FnMut() -> bool,
     ) -> Conditions {
-        let mut fails = |conditions: &Conditions| {
-            go_on()
+        let mut still_fails = |conditions: &Conditions| {
+            should_continue()
                 && self
-                    .run(conditions.clone(), seed, Wanted::default())
+                    .run(conditions.clone(), seed, ExtraOutputs::default())
                     .violation
-                    .is_some_and(|it| it.is_like(violation))
+                    .is_some_and(|found| found.is_like(violation))
         };
-        // Each turn removes something, so the loop ends.
-        while let Some(smaller) = smaller(&least).into_iter().find(&mut fails) {
-            least = smaller;
+
+        // Each iteration removes something, so the loop terminates.
+        while let Some(candidate) = smaller_conditions(&smallest).into_iter().find(&mut still_fails) {
+            smallest = candidate;
         }
-        least
+        smallest
     }
 
-    fn script(&self, _: Conditions, _: u64, _: Header, _: Option<&mut dyn FnMut(usize) -> bool>) -> Option<Written> {
+    fn script(&self, _: Conditions, _: u64, _: Header, _: Option<&mut dyn FnMut(usize) -> bool>) -> Option<RunScript> {
         None
     }
 }
 
-/// The conditions with a shorter time of faults, or with one kind less.
-fn smaller(whole: &Conditions) -> Vec<Conditions> {
-    let times = [1, 4, 6, 7].map(|eighths| whole.lasting / MILLISECOND * eighths / 8 * MILLISECOND);
-    let shorter =
-        times.into_iter().filter(|lasting| 0 < *lasting).map(|lasting| Conditions { lasting, ..whole.clone() });
-    let fewer = (0..whole.strikes.len()).map(|kind| {
-        let mut fewer = whole.clone();
-        fewer.strikes.remove(kind);
-        fewer
+/// Returns the variations of `conditions` that have a shorter fault phase or one fewer kind of fault.
+fn smaller_conditions(conditions: &Conditions) -> Vec<Conditions> {
+    let durations =
+        [1, 4, 6, 7].map(|eighths| conditions.lasting / NANOS_PER_MILLISECOND * eighths / 8 * NANOS_PER_MILLISECOND);
+    let with_shorter_phase = durations
+        .into_iter()
+        .filter(|lasting| *lasting > 0)
+        .map(|lasting| Conditions { lasting, ..conditions.clone() });
+    let with_fewer_faults = (0..conditions.strikes.len()).map(|index| {
+        let mut candidate = conditions.clone();
+        candidate.strikes.remove(index);
+        candidate
     });
-    shorter.chain(fewer).collect()
+    with_shorter_phase.chain(with_fewer_faults).collect()
 }
 
-/// Conditions count in nanoseconds.
-const MILLISECOND: u64 = 1_000_000;
+/// [`Conditions`] measures time in nanoseconds.
+const NANOS_PER_MILLISECOND: u64 = 1_000_000;

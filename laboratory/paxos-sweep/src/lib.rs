@@ -6,10 +6,10 @@
 //! every run. Each seed picks the rest, producing a [`Combination`].
 //!
 //! ```
-//! use paxos_sweep::{Plan, Wanted};
+//! use paxos_sweep::{ExtraOutputs, Plan};
 //!
-//! let combination = Plan { protocol: Some("raft".to_owned()), ..Plan::default() }.draw(7);
-//! assert_eq!(combination.run(Wanted::default()).violation, None, "{combination}");
+//! let combination = Plan { protocol: Some("raft".to_owned()), ..Plan::default() }.combination_for(7);
+//! assert_eq!(combination.run(ExtraOutputs::default()).violation, None, "{combination}");
 //! ```
 //!
 //! Read the files in this order:
@@ -17,25 +17,25 @@
 //! - `feature.rs` lists the features and the services that support them.
 //! - `combination.rs` defines one run, `plan.rs` generates it from a seed, and `run.rs` executes it.
 //! - `systems.rs` creates the run's simulated cluster, and `simulated.rs` hides that cluster's concrete type. `host.rs`
-//!   provides another such cluster.
-//! - `smaller.rs` shrinks a failing run.
-//! - `undone.rs` defines nine mutants (deliberate bugs), which the tests use to show that a sweep finds bugs of this
+//!   provides another such cluster, and `custom_machine.rs` provides the nodes for the `own` service.
+//! - `shrink.rs` shrinks a failing run.
+//! - `mutants.rs` defines nine mutants (deliberate bugs), which the tests use to show that a sweep finds bugs of this
 //!   kind.
 
 mod combination;
+mod custom_machine;
 mod feature;
 mod host;
-mod own;
+mod mutants;
 mod plan;
 mod run;
+mod shrink;
 mod simulated;
-mod smaller;
 mod systems;
-mod undone;
 
 pub use combination::{Combination, Faults};
 pub use feature::{Feature, SERVICES};
+pub use mutants::SweepMutant;
 pub use paxos_host_sim::BEYOND_A_LIMIT;
 pub use plan::Plan;
-pub use simulated::{OPERATIONS, Outcome, UNDECIDED, Wanted};
-pub use undone::Undone;
+pub use simulated::{ExtraOutputs, OPERATION_COUNTERS, Outcome, UNDECIDED_COUNTER};

@@ -1,4 +1,4 @@
-//! What all runs of a sweep have in common, and how a seed draws the rest.
+//! The settings that all runs of a sweep share, and how each seed picks the rest.
 
 use std::time::Duration;
 
@@ -9,65 +9,75 @@ use paxos_sim::timed::{Aim, Kind};
 use rand::{RngExt, seq::IndexedRandom};
 
 use crate::{
-    Combination, Faults, Feature, SERVICES, Undone,
-    combination::{rules, stream},
+    Combination, Faults, Feature, SERVICES, SweepMutant,
+    combination::{non_majority_rules, rng_stream},
 };
 
-/// What the user has fixed. Each seed draws all that is `None`.
+/// The settings that the user has fixed for a sweep. Each seed picks its own value for every setting that is `None`.
 #[derive(Clone, Debug, Default)]
 pub struct Plan {
-    /// One of [`SERVICES`], or the name of a store in scripts.
+    /// One of the [`SERVICES`], or the name that scripts use for a store.
     pub protocol: Option<String>,
-    /// The name of an [`Undone`] repair, or of a mutant of `paxos-mutants`. The latter is written for one small
-    /// cluster, so it runs without features. It has aimed faults only if it has the tuning of a real node.
+    /// The name of a [`SweepMutant`] or of a mutant from `paxos-mutants`. The latter are written for one small cluster,
+    /// so they run with no features other than snapshots. They get targeted faults only if they use a real node's
+    /// tuning.
     pub mutant: Option<String>,
-    /// The number of first members.
+    /// The number of initial members.
     pub nodes: Option<u8>,
-    /// The number of further nodes. More than 0 means [`Feature::Members`].
+    /// The number of spare nodes. Any number above 0 implies [`Feature::Members`].
     pub spare: Option<u8>,
-    /// Exactly these features, as far as the service has them. The cluster then has as few nodes as they allow.
+    /// The exact features to enable, as far as the service supports them. The cluster then has the fewest nodes that
+    /// these features allow.
     pub features: Option<Vec<Feature>>,
-    /// The faults that a seed may draw.
+    /// The faults that a seed may pick from.
     pub faults: Option<Faults>,
-    /// How long faults happen at most.
-    pub failing: Option<Duration>,
-    /// Whether the runs are written as one trace, which has one set of voters with majorities, and one step for each
-    /// event.
+    /// The maximum duration of the fault phase.
+    pub max_fault_duration: Option<Duration>,
+    /// Whether all runs are written to a single trace. A trace requires a fixed set of voters with majority quorums,
+    /// and one step per event.
     pub is_traced: bool,
 }
 
 impl Plan {
-    /// Checks that the runs can have the features that the user has named.
+    /// Checks that the requested features and faults are compatible with the rest of the plan.
     ///
     /// # Errors
     ///
-    /// If they cannot. The error is for the user.
+    /// Returns a message for the user if they aren't.
     pub fn check(&self) -> Result<(), String> {
-        if let Some(aim) = self.faults.iter().flat_map(|faults| &faults.aims).find(|aim| !self.may_aim(**aim)) {
+        if let Some(aim) = self.faults.iter().flat_map(|faults| &faults.aims).find(|aim| !self.allows_aim(**aim)) {
             return Err(format!("cannot use --faults {}: this mutant doesn't support that fault", aim.word()));
         }
-        if self.protocol.as_deref() == Some("small") && self.faults.iter().any(|it| it.aims.contains(&Aim::OldCopy)) {
+
+        if self.protocol.as_deref() == Some("small")
+            && self.faults.iter().any(|faults| faults.aims.contains(&Aim::OldCopy))
+        {
             return Err("cannot use --faults old-copy: paxos-small can't detect an outdated copy of a disk".to_owned());
         }
-        if let Some(Faults { kinds, aims }) =
-            self.faults.as_ref().filter(|_| self.protocol.as_deref().is_some_and(is_host))
+
+        if self.protocol.as_deref().is_some_and(is_host)
+            && let Some(Faults { kinds, aims }) = &self.faults
             && (kinds.iter().any(|kind| !FAULTS.contains(kind)) || aims.iter().any(|aim| !HOST_AIMS.contains(aim)))
         {
-            let possible = Faults { kinds: FAULTS.into(), aims: HOST_AIMS.into() };
+            let supported = Faults { kinds: FAULTS.into(), aims: HOST_AIMS.into() };
             return Err(format!(
-                "cannot use these --faults with the host simulation\nnote: it supports only {possible}"
+                "cannot use these --faults with the host simulation\nnote: it supports only {supported}"
             ));
         }
-        if self.protocol.is_none() && !SERVICES.iter().any(|(name, _)| self.may_draw(name)) {
+
+        if self.protocol.is_none() && !SERVICES.iter().any(|(name, _)| self.is_eligible_service(name)) {
             return Err("no protocol or service supports all the features in --with\n\
                         help: specify a --protocol to see which feature it lacks"
                 .to_owned());
         }
+
         for feature in self.features.iter().flatten() {
             let problem = match (feature, self.protocol.as_deref(), self.nodes) {
-                (Feature::Members, ..) if self.spare.is_some_and(|spare| 0 < spare) => continue,
-                _ if self.is_plain() && *feature != Feature::Snapshots => "this mutant doesn't support that feature",
-                (_, Some(protocol), _) if !Feature::of(protocol).contains(feature) => {
+                (Feature::Members, ..) if self.spare.is_some_and(|spare| spare > 0) => continue,
+                _ if self.has_protocol_mutant() && *feature != Feature::Snapshots => {
+                    "this mutant doesn't support that feature"
+                }
+                (_, Some(protocol), _) if !Feature::supported_by(protocol).contains(feature) => {
                     "this protocol doesn't support that feature"
                 }
                 (Feature::Members | Feature::Quorums | Feature::Joined, ..) if self.is_traced => {
@@ -77,10 +87,12 @@ impl Plan {
                     "membership changes require spare nodes, but --spare is 0"
                 }
                 (Feature::Members, _, Some(..3)) => "it requires at least 3 nodes, because a node may lose its disk",
-                (Feature::Quorums, ..) if self.has(Feature::Members) == Some(true) => {
+                (Feature::Quorums, ..) if self.feature_override(Feature::Members) == Some(true) => {
                     "runs with membership changes always start with majority quorums"
                 }
-                (Feature::Quorums, _, Some(nodes)) if rules(nodes).is_empty() => "it requires 4 or 5 nodes",
+                (Feature::Quorums, _, Some(nodes)) if non_majority_rules(nodes).is_empty() => {
+                    "it requires 4 or 5 nodes"
+                }
                 _ => continue,
             };
             return Err(format!("cannot use --with {feature}: {problem}"));
@@ -88,86 +100,101 @@ impl Plan {
         Ok(())
     }
 
-    /// The combination of `seed`. Each part has its own random numbers. So fixing one part does not change the others,
-    /// and the [flags](Combination::flags) of a combination lead to the same run.
+    /// Picks the combination for `seed`. Each part of it uses its own stream of random numbers, so fixing one part
+    /// doesn't change the others, and a combination's [flags](Combination::flags) reproduce the same run.
     #[must_use]
-    pub fn draw(&self, seed: u64) -> Combination {
+    pub fn combination_for(&self, seed: u64) -> Combination {
         let protocol = self.protocol.clone().unwrap_or_else(|| {
-            let possible = SERVICES.iter().filter(|(name, _)| self.may_draw(name)).collect::<Vec<_>>();
-            possible
-                .choose_weighted(&mut stream(seed, 0), |(_, share)| *share)
-                .expect("`check` has found a service")
-                .0
-                .to_owned()
+            let candidates = SERVICES.iter().filter(|(name, _)| self.is_eligible_service(name)).collect::<Vec<_>>();
+            let service = candidates.choose_weighted(&mut rng_stream(seed, 0), |(_, weight)| *weight);
+            service.expect("`check` has found a service").0.to_owned()
         });
-        let mut rng = stream(seed, 1);
-        let focus = FOCUS.choose(&mut rng).copied().flatten().filter(|aim| self.may_aim(*aim) && !is_host(&protocol));
-        // Only a few services have these. With random numbers of their own, they do not affect the runs of the others.
-        let drawn = Feature::ALL.map(|feature| match feature {
-            Feature::Updates => stream(seed, 6).random_bool(0.7),
-            Feature::Slips => stream(seed, 7).random_bool(0.8),
-            Feature::Clusters => stream(seed, 8).random_bool(0.6),
-            Feature::Untuned => stream(seed, 11).random_bool(0.2),
-            Feature::Unlike => stream(seed, 12).random_bool(0.3),
+
+        // Make the random choices first, whether or not the plan overrides them.
+        let mut rng = rng_stream(seed, 1);
+        let focus = FOCUS_CHOICES
+            .choose(&mut rng)
+            .copied()
+            .flatten()
+            .filter(|aim| self.allows_aim(*aim) && !is_host(&protocol));
+        // The features that only a few services support use their own streams, so that they don't affect the other
+        // services' runs.
+        let is_picked = Feature::ALL.map(|feature| match feature {
+            Feature::Updates => rng_stream(seed, 6).random_bool(0.7),
+            Feature::Slips => rng_stream(seed, 7).random_bool(0.8),
+            Feature::Clusters => rng_stream(seed, 8).random_bool(0.6),
+            Feature::Untuned => rng_stream(seed, 11).random_bool(0.2),
+            Feature::Unlike => rng_stream(seed, 12).random_bool(0.3),
             Feature::Members if is_host(&protocol) => rng.random_bool(0.75),
-            _ => rng.random_bool(share(feature, focus)),
+            _ => rng.random_bool(feature_probability(feature, focus)),
         });
-        let (size, spare) = ([3, 3, 4, 5, 5][rng.random_range(0..5)], rng.random_range(2..=3));
-        let is_free = self.features.is_none() && !self.is_plain() && !self.is_traced;
-        let mut features: Vec<_> = Feature::of(&protocol).to_vec();
-        features.retain(|feature| self.has(*feature).unwrap_or(drawn[*feature as usize]));
+        let random_nodes = [3, 3, 4, 5, 5][rng.random_range(0..5)];
+        let random_spare = rng.random_range(2..=3);
+
+        let mut features: Vec<_> = Feature::supported_by(&protocol).to_vec();
+        features.retain(|feature| self.feature_override(*feature).unwrap_or(is_picked[*feature as usize]));
         if features.contains(&Feature::Members) {
             features.retain(|feature| *feature != Feature::Quorums);
         }
-        let spare = if features.contains(&Feature::Members) { self.spare.unwrap_or(spare) } else { 0 };
-        let least = if features.contains(&Feature::Quorums) { 4 } else { 3 };
-        let nodes = self.nodes.unwrap_or(if is_free && spare == 0 { size.max(least) } else { least });
-        features.retain(|feature| *feature != Feature::Quorums || !rules(nodes).is_empty());
-        let (mutant, mut faults, failing) = (self.mutant.clone(), self.draw_faults(seed, focus), self.failing);
+
+        let spare = if features.contains(&Feature::Members) { self.spare.unwrap_or(random_spare) } else { 0 };
+        let min_nodes = if features.contains(&Feature::Quorums) { 4 } else { 3 };
+        let can_vary_size = self.features.is_none() && !self.has_protocol_mutant() && !self.is_traced && spare == 0;
+        let nodes = self.nodes.unwrap_or(if can_vary_size { random_nodes.max(min_nodes) } else { min_nodes });
+        features.retain(|feature| *feature != Feature::Quorums || !non_majority_rules(nodes).is_empty());
+
+        let mutant = self.mutant.clone();
+        let mut faults = self.pick_faults(seed, focus);
+        let max_fault_duration = self.max_fault_duration;
         faults.aims.retain(|aim| (protocol.as_str(), *aim) != ("small", Aim::OldCopy));
         if is_host(&protocol) {
             faults.kinds.retain(|kind| FAULTS.contains(kind));
             faults.aims.retain(|aim| HOST_AIMS.contains(aim));
         }
-        Combination { seed, protocol, mutant, nodes, spare, features, faults, failing }
+
+        Combination { seed, protocol, mutant, nodes, spare, features, faults, max_fault_duration }
     }
 
-    /// The aimed faults, and the random faults among which [`Conditions::swarm`](paxos_sim::timed::Conditions::swarm)
-    /// selects.
-    fn draw_faults(&self, seed: u64, focus: Option<Aim>) -> Faults {
-        let mut rng = stream(seed, 2);
+    /// Picks the targeted faults, and the kinds of random faults from which
+    /// [`Conditions::swarm`](paxos_sim::timed::Conditions::swarm) later selects.
+    fn pick_faults(&self, seed: u64, focus: Option<Aim>) -> Faults {
+        let mut rng = rng_stream(seed, 2);
         let mut aims = Aim::ALL.to_vec();
         aims.retain(|aim| {
-            rng.random_bool(if focus.is_some() { 0.1 } else { 0.3 }) && self.may_aim(*aim) || focus == Some(*aim)
+            rng.random_bool(if focus.is_some() { 0.1 } else { 0.3 }) && self.allows_aim(*aim) || focus == Some(*aim)
         });
+
         if let Some(allowed) = &self.faults {
             aims.retain(|aim| allowed.aims.contains(aim));
             return Faults { kinds: allowed.kinds.clone(), aims };
         }
-        let share = if focus.is_some() { 0.1 } else { 1.0 };
-        Faults { kinds: Kind::FAULTS.into_iter().filter(|_| rng.random_bool(share)).collect(), aims }
+        let probability = if focus.is_some() { 0.1 } else { 1.0 };
+        Faults { kinds: Kind::FAULTS.into_iter().filter(|_| rng.random_bool(probability)).collect(), aims }
     }
 
-    /// Whether all runs have this feature, or none. `None` if the seed decides.
-    fn has(&self, feature: Feature) -> Option<bool> {
+    /// Returns whether the plan forces `feature` on or off in all runs, or `None` if the seed decides.
+    fn feature_override(&self, feature: Feature) -> Option<bool> {
         match (feature, self.spare, &self.features) {
-            (Feature::Members, Some(spare), _) => Some(0 < spare),
+            (Feature::Members, Some(spare), _) => Some(spare > 0),
             (.., Some(features)) => Some(features.contains(&feature)),
-            _ if self.is_plain() => Some(feature == Feature::Snapshots),
+            _ if self.has_protocol_mutant() => Some(feature == Feature::Snapshots),
             (Feature::Members | Feature::Quorums | Feature::Joined, ..) if self.is_traced => Some(false),
             (Feature::Members, ..) if self.nodes.is_some_and(|nodes| nodes < 3) => Some(false),
             _ => None,
         }
     }
 
-    /// Whether a service has all features that the user has asked for.
-    fn may_draw(&self, protocol: &str) -> bool {
-        Feature::ALL.iter().all(|feature| self.has(*feature) != Some(true) || Feature::of(protocol).contains(feature))
+    /// Whether `protocol` supports every feature that the plan requires.
+    fn is_eligible_service(&self, protocol: &str) -> bool {
+        Feature::ALL.iter().all(|feature| {
+            self.feature_override(*feature) != Some(true) || Feature::supported_by(protocol).contains(feature)
+        })
     }
 
-    /// The wrapper of a mutant does not report the past of its replica, so it cannot notice an old copy. With stalls of
-    /// the disks, X2 would lengthen all timers, which is another mistake.
-    fn may_aim(&self, aim: Aim) -> bool {
+    /// Whether the plan's mutant, if any, can run with this targeted fault. A mutant's wrapper doesn't report its
+    /// replica's past, so it can't detect an old copy of a disk. With disk stalls, X2 would lengthen all timers, which
+    /// is a different bug.
+    fn allows_aim(&self, aim: Aim) -> bool {
         if self.mutant.as_deref() == Some("X2") {
             return aim != Aim::DiskStall;
         }
@@ -175,8 +202,9 @@ impl Plan {
         mutant.is_none_or(|mutant| mutant.tuning() != Tuning::NONE && aim != Aim::OldCopy)
     }
 
-    fn is_plain(&self) -> bool {
-        self.mutant.as_deref().is_some_and(|name| name.parse::<Undone>().is_err())
+    /// Whether the plan runs a mutant from `paxos-mutants`, as opposed to the correct code or a [`SweepMutant`].
+    fn has_protocol_mutant(&self) -> bool {
+        self.mutant.as_deref().is_some_and(|name| name.parse::<SweepMutant>().is_err())
     }
 }
 
@@ -184,9 +212,9 @@ fn is_host(protocol: &str) -> bool {
     protocol.starts_with("host")
 }
 
-/// The probability that a seed with this focus draws `feature`. An aimed fault is wasted without the features whose
-/// moments it aims at.
-const fn share(feature: Feature, focus: Option<Aim>) -> f64 {
+/// Returns the probability that a seed with this `focus` enables `feature`. A targeted fault is wasted unless the
+/// features that it targets are enabled.
+const fn feature_probability(feature: Feature, focus: Option<Aim>) -> f64 {
     match (feature, focus) {
         (Feature::Snapshots, _)
         | (Feature::Leases, Some(Aim::Away | Aim::Stall))
@@ -197,9 +225,9 @@ const fn share(feature: Feature, focus: Option<Aim>) -> f64 {
     }
 }
 
-/// The aimed fault on which a seed concentrates. These need a cluster that works until their moment, so such a seed has
-/// only a few other faults.
-const FOCUS: [Option<Aim>; 7] =
+/// The targeted faults that a seed can focus on, where `None` means no focus. These faults need the cluster to keep
+/// working until they strike, so a focused seed has only a few other faults.
+const FOCUS_CHOICES: [Option<Aim>; 7] =
     [None, None, None, Some(Aim::Away), Some(Aim::Stall), Some(Aim::HeldAnswers), Some(Aim::DiskStall)];
-/// The aimed faults of the host.
+/// The targeted faults that the host simulation supports.
 const HOST_AIMS: [Aim; 2] = [Aim::OldCopy, Aim::PowerCut];

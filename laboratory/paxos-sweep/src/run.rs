@@ -1,11 +1,12 @@
-//! Runs a combination, and describes it.
+//! Executes the run that a [`Combination`] defines, and describes it as text or as command-line flags.
 
 use std::fmt;
 
 use paxos_sim::timed::Conditions;
 
 use crate::{
-    Combination, Faults, Feature, Outcome, Wanted, combination::list, simulated::Simulated, systems::with_system,
+    Combination, ExtraOutputs, Faults, Feature, Outcome, combination::comma_separated, simulated::Simulation,
+    systems::with_system,
 };
 
 impl Combination {
@@ -13,41 +14,52 @@ impl Combination {
     ///
     /// # Panics
     ///
-    /// If there is no such protocol or mutant.
+    /// Panics if the protocol or mutant doesn't exist.
     #[must_use]
-    pub fn run(&self, wanted: Wanted) -> Outcome {
-        let mut outcome = with_system(self, |system| system.run(self.conditions(system), self.seed, wanted));
-        outcome.tally.extend(Feature::of(&self.protocol).iter().map(|it| (it.runs(), self.has(*it).into())));
+    pub fn run(&self, extra_outputs: ExtraOutputs) -> Outcome {
+        let mut outcome = with_system(self, |system| system.run(self.conditions(system), self.seed, extra_outputs));
+        outcome.tally.extend(
+            Feature::supported_by(&self.protocol)
+                .iter()
+                .map(|feature| (feature.counter_name(), self.has_feature(*feature).into())),
+        );
         outcome
     }
 
-    /// The flags with which `paxos sweep` repeats this run.
+    /// Returns the flags that make `paxos sweep` reproduce this run.
     #[must_use]
     pub fn flags(&self) -> String {
-        let Self { seed, protocol, mutant, nodes, spare, features, failing, .. } = self;
+        let Self { seed, protocol, mutant, nodes, spare, features, .. } = self;
         let mut flags = format!("--protocol {protocol} --seeds {seed}..{} --nodes {nodes}", seed + 1);
-        flags.extend((0 < *spare).then(|| format!(" --spare {spare}")));
+        flags.extend((*spare > 0).then(|| format!(" --spare {spare}")));
         flags.extend(mutant.iter().map(|mutant| format!(" --mutant {mutant}")));
-        flags += &format!(" --with {} --faults {}", list(features.iter().map(Feature::to_string)), self.selected());
-        flags.extend(failing.map(|failing| format!(" --failing {}ms", failing.as_millis())));
+        flags += &format!(
+            " --with {} --faults {}",
+            comma_separated(features.iter().map(Feature::to_string)),
+            self.selected_faults()
+        );
+        flags.extend(self.max_fault_duration.map(|duration| format!(" --failing {}ms", duration.as_millis())));
         flags
     }
 
-    /// The faults that the seed has selected.
-    pub(crate) fn selected(&self) -> Faults {
+    /// Returns the faults that the seed actually selects from the allowed ones.
+    pub(crate) fn selected_faults(&self) -> Faults {
         Faults { kinds: with_system(self, |system| self.conditions(system).faults()), aims: self.faults.aims.clone() }
     }
 
-    pub(crate) fn conditions(&self, system: &dyn Simulated) -> Conditions {
-        let mut conditions = system.swarm(self.seed);
+    /// Picks the run's delays and random faults, within the limits that this combination sets.
+    pub(crate) fn conditions(&self, system: &dyn Simulation) -> Conditions {
+        let mut conditions = system.pick_conditions(self.seed);
         conditions.only(&self.faults.kinds);
-        if let Some(failing) = self.failing {
-            conditions.lasting = conditions.lasting.min(u64::try_from(failing.as_nanos()).unwrap_or(u64::MAX));
+        if let Some(limit) = self.max_fault_duration {
+            conditions.lasting = conditions.lasting.min(u64::try_from(limit.as_nanos()).unwrap_or(u64::MAX));
         }
-        // Leases need clocks that differ by less than a quarter. And a real node never sees a deadline late: it can
-        // only be late to look at its clock, which is a pause.
-        if self.has(Feature::Leases) {
-            (conditions.drift, conditions.timers_late) = (conditions.drift.div_ceil(2), 0);
+
+        // Leases require clock rates that differ by less than a quarter. Timers don't fire late either, because a real
+        // node never overlooks a deadline. It can only be late in reading its clock, which is simulated as a pause.
+        if self.has_feature(Feature::Leases) {
+            conditions.drift = conditions.drift.div_ceil(2);
+            conditions.timers_late = 0;
         }
         conditions
     }
@@ -57,12 +69,17 @@ impl fmt::Display for Combination {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let noun = |count: u8| if count == 1 { "node" } else { "nodes" };
         write!(f, "{} with {} {}", self.protocol, self.nodes, noun(self.nodes))?;
-        if 0 < self.spare {
+        if self.spare > 0 {
             write!(f, " and {} spare {}", self.spare, noun(self.spare))?;
         }
-        if self.has(Feature::Quorums) {
+        if self.has_feature(Feature::Quorums) {
             write!(f, " and `{}` quorums", self.quorums().rule())?;
         }
-        write!(f, "; features: {}; faults: {}", list(self.features.iter().map(Feature::to_string)), self.selected())
+        write!(
+            f,
+            "; features: {}; faults: {}",
+            comma_separated(self.features.iter().map(Feature::to_string)),
+            self.selected_faults()
+        )
     }
 }

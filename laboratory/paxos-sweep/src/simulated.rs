@@ -1,7 +1,7 @@
-//! A simulated cluster of any type, and the results of its runs.
+//! A common interface to the simulated clusters of all services, and the results of their runs.
 //!
-//! Each service has its own types of processes and clients. [`Simulated`] hides them, so that one sweep can run all
-//! services, and so that the code around it is compiled only once.
+//! Each service has its own process and client types. [`Simulation`] hides them, so that one sweep can run every
+//! service and the code around it is compiled only once.
 
 use paxos_judge::Call;
 use paxos_models::simulated::{
@@ -13,115 +13,125 @@ use paxos_sim::{
     write_steps,
 };
 
-/// The results of a run that take time, and are only made on request.
+/// Selects the results of a run that are expensive to compute, and are therefore produced only on request.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Wanted {
-    /// The client history.
+pub struct ExtraOutputs {
+    /// Whether to return the client history.
     pub calls: bool,
-    /// The trace, with this number for the run.
+    /// If set, the run is traced and has this number in the trace.
     pub trace: Option<u64>,
-    /// The fingerprint.
+    /// Whether to compute the run's fingerprint.
     pub fingerprint: bool,
 }
 
 /// The results of a run.
 #[derive(Clone, Debug)]
 pub struct Outcome {
-    /// The problem, if there was one.
+    /// The failure that the run found, if any.
     pub violation: Option<Violation>,
-    /// The faults and the events of the nodes.
+    /// The numbers of faults and of events at the nodes.
     pub counts: Counts,
-    /// The number of other events by their names, such as those that clients have seen.
+    /// Named counters for other events, such as those that the clients observed.
     pub tally: Vec<(&'static str, u64)>,
-    /// The virtual time of the run.
+    /// The simulated duration of the run.
     pub milliseconds: u64,
-    /// The client history.
+    /// The client history, if requested.
     pub calls: Vec<Call>,
-    /// The trace of the nodes, in its file format.
+    /// The contents of the trace file, if requested.
     pub trace: Vec<u8>,
-    /// A number that is the same for the same choices.
+    /// A hash that is the same for any two runs that make the same choices.
     pub fingerprint: u64,
-    /// The steps of the operator, in a run of the host.
+    /// The steps that the operator took. Only the host simulation fills this in.
     pub steps: Vec<String>,
 }
 
-/// The name for the number of histories that were too hard to check.
+/// The name of the counter for histories that were too hard to check.
 ///
 /// Don't reword it: `paxos merge` looks up this key in the files that `paxos sweep --out` has saved.
-pub const UNDECIDED: &str = "histories too hard to judge";
+pub const UNDECIDED_COUNTER: &str = "histories too hard to judge";
 
-/// The names for the counts of the clients of a store.
-pub const OPERATIONS: [&str; 7] = [
+/// The names of the counters that a store's clients report.
+pub const OPERATION_COUNTERS: [&str; 7] = [
     "operations answered",
     "operations refused",
     "operations of unknown outcome",
     "operations asked again",
     "commands twice in the log",
     "sessions expired",
-    UNDECIDED,
+    UNDECIDED_COUNTER,
 ];
 
-/// A run as a script.
-pub(crate) struct Written {
+/// A run that has been written out as a script.
+pub(crate) struct RunScript {
     pub(crate) text: String,
-    /// The number of its faults, and of all its steps.
+    /// The number of faults and the total number of steps. Scripts are compared in that order.
     pub(crate) size: (usize, usize),
-    /// Whether no step can be left out. `None` if this was not tried.
-    pub(crate) is_least: Option<bool>,
+    /// Whether every step is necessary, or `None` if the script wasn't minimised.
+    pub(crate) is_minimal: Option<bool>,
 }
 
-/// A cluster that can be simulated.
-pub(crate) trait Simulated {
-    /// The random faults and the delays of a seed.
-    fn swarm(&self, seed: u64) -> Conditions;
+/// A simulated cluster whose process and client types are hidden.
+pub(crate) trait Simulation {
+    /// Picks the random faults and delays for `seed`.
+    fn pick_conditions(&self, seed: u64) -> Conditions;
 
-    fn run(&self, conditions: Conditions, seed: u64, wanted: Wanted) -> Outcome;
+    /// Simulates one run under `conditions`.
+    fn run(&self, conditions: Conditions, seed: u64, extra_outputs: ExtraOutputs) -> Outcome;
 
-    /// See [`shrink`].
+    /// Simplifies `conditions` for as long as the run still fails in the same way. See [`shrink`].
     fn shrink(
         &self,
         conditions: Conditions,
         seed: u64,
         violation: &Violation,
-        go_on: &mut dyn FnMut() -> bool,
+        should_continue: &mut dyn FnMut() -> bool,
     ) -> Conditions;
 
-    /// The run as a script, if a script can express its requests. If an invariant is violated and there is `go_on`, the
-    /// script has only the steps that this needs. `go_on` gets the number of remaining steps, and can stop the search.
+    /// Writes a failing run as a script. Returns `None` if the run doesn't fail or a script can't express its requests.
+    ///
+    /// If the run violates an invariant and `should_continue` is given, the script is reduced to the steps that the
+    /// violation needs. `should_continue` receives the number of remaining steps, and returns false to stop shrinking.
     fn script(
         &self,
         conditions: Conditions,
         seed: u64,
         header: Header,
-        go_on: Option<&mut dyn FnMut(usize) -> bool>,
-    ) -> Option<Written>;
+        should_continue: Option<&mut dyn FnMut(usize) -> bool>,
+    ) -> Option<RunScript>;
 }
 
-/// A cluster. `SCRIPTS` is whether a script can express its requests.
-pub(crate) struct Erased<S, const SCRIPTS: bool>(S);
+/// Adapts a typed [`System`] to [`Simulation`]. `IS_SCRIPTABLE` says whether a script can express its requests.
+pub(crate) struct SystemAdapter<S, const IS_SCRIPTABLE: bool>(S);
 
-pub(crate) const fn scripted<S>(system: S) -> Erased<S, true> {
-    Erased(system)
+pub(crate) const fn scriptable<S>(system: S) -> SystemAdapter<S, true> {
+    SystemAdapter(system)
 }
 
-pub(crate) const fn unscripted<S>(system: S) -> Erased<S, false> {
-    Erased(system)
+pub(crate) const fn unscriptable<S>(system: S) -> SystemAdapter<S, false> {
+    SystemAdapter(system)
 }
 
-impl<S: System<Process: Scriptable, Load: Clients>, const SCRIPTS: bool> Simulated for Erased<S, SCRIPTS> {
-    fn swarm(&self, seed: u64) -> Conditions {
+impl<S: System<Process: Scriptable, Load: LoadResults>, const IS_SCRIPTABLE: bool> Simulation
+    for SystemAdapter<S, IS_SCRIPTABLE>
+{
+    fn pick_conditions(&self, seed: u64) -> Conditions {
         Conditions::swarm(seed, self.0.setting().quorums.members(), &self.0.limits())
     }
 
-    fn run(&self, conditions: Conditions, seed: u64, wanted: Wanted) -> Outcome {
-        let mut trace = wanted.trace.map(|run| Trace::of_run(Vec::new(), run));
-        let mut watch = |happening: Happening<'_, S::Process>| trace.iter_mut().for_each(|trace| trace.see(happening));
+    fn run(&self, conditions: Conditions, seed: u64, extra_outputs: ExtraOutputs) -> Outcome {
+        let mut trace = extra_outputs.trace.map(|run_number| Trace::of_run(Vec::new(), run_number));
+        let mut watch = |happening: Happening<'_, S::Process>| {
+            if let Some(trace) = &mut trace {
+                trace.see(happening);
+            }
+        };
         let run = simulate_under(&self.0, conditions, seed, &mut watch);
+
         Outcome {
             tally: run.load.tally(),
-            calls: if wanted.calls { run.load.calls() } else { Vec::new() },
+            calls: if extra_outputs.calls { run.load.calls() } else { Vec::new() },
             trace: trace.map_or_else(Vec::new, |trace| trace.finish().expect("writing to memory cannot fail")),
-            fingerprint: if wanted.fingerprint { run.fingerprint() } else { 0 },
+            fingerprint: if extra_outputs.fingerprint { run.fingerprint() } else { 0 },
             milliseconds: run.time.as_millis() as u64,
             violation: run.violation,
             counts: run.counts,
@@ -134,9 +144,9 @@ impl<S: System<Process: Scriptable, Load: Clients>, const SCRIPTS: bool> Simulat
         conditions: Conditions,
         seed: u64,
         violation: &Violation,
-        go_on: &mut dyn FnMut() -> bool,
+        should_continue: &mut dyn FnMut() -> bool,
     ) -> Conditions {
-        shrink(&self.0, conditions, seed, violation, go_on)
+        shrink(&self.0, conditions, seed, violation, should_continue)
     }
 
     fn script(
@@ -144,33 +154,41 @@ impl<S: System<Process: Scriptable, Load: Clients>, const SCRIPTS: bool> Simulat
         conditions: Conditions,
         seed: u64,
         mut header: Header,
-        go_on: Option<&mut dyn FnMut(usize) -> bool>,
-    ) -> Option<Written> {
-        if !SCRIPTS {
+        should_continue: Option<&mut dyn FnMut(usize) -> bool>,
+    ) -> Option<RunScript> {
+        if !IS_SCRIPTABLE {
             return None;
         }
+
         let (run, mut steps) = simulate_steps(&self.0, conditions, seed, &mut ());
-        let (fresh, mut is_least) = (World::new(self.0.setting(), |id| self.0.make(id)), None);
-        header.quorums = fresh.setting().quorums;
+        let initial_world = World::new(self.0.setting(), |id| self.0.make(id));
+        let mut is_minimal = None;
+        header.quorums = initial_world.setting().quorums;
+
         match run.violation? {
             Violation::Invariant(invariant) => {
                 header.expect = Some(invariant);
-                if let Some(go_on) = go_on {
-                    let smaller = minimise_steps(&fresh, invariant, &steps, EFFORT, go_on);
-                    (steps, is_least) = (smaller.path, Some(smaller.is_least));
+                if let Some(should_continue) = should_continue {
+                    let minimised =
+                        minimise_steps(&initial_world, invariant, &steps, MAX_REPLAYED_STEPS, should_continue);
+                    steps = minimised.path;
+                    is_minimal = Some(minimised.is_least);
                 }
             }
             Violation::Panicked(_) => drop(steps.pop()), // the script ends before the step that causes the panic
             _ => {}
         }
-        let mut text = write_steps(&header, "", fresh.clone(), &steps);
-        if is_least.is_some() {
-            // A short script also has the results of its commands.
+
+        let mut text = write_steps(&header, "", initial_world.clone(), &steps);
+        if is_minimal.is_some() {
+            // A minimised script is short, so replay it to include the results of its commands.
             text = Script::parse(&text)
-                .and_then(|script| script.replay(fresh, &mut ()))
+                .and_then(|script| script.replay(initial_world, &mut ()))
                 .map_or(text, |replayed| replayed.text);
         }
-        Some(Written { text, size: (steps.iter().filter(|step| is_fault(step)).count(), steps.len()), is_least })
+
+        let fault_count = steps.iter().filter(|step| is_fault(step)).count();
+        Some(RunScript { text, size: (fault_count, steps.len()), is_minimal })
     }
 }
 
@@ -182,36 +200,36 @@ const fn is_fault<T, Q>(step: &Step<T, Q>) -> bool {
     )
 }
 
-/// The load of a simulated cluster, with results to report after the run.
-pub(crate) trait Clients {
-    /// The number of events of each kind that clients and the operator have seen.
+/// A workload that has results to report after the run.
+pub(crate) trait LoadResults {
+    /// Returns named counts of the events that the clients and the operator observed.
     fn tally(&self) -> Vec<(&'static str, u64)> {
         Vec::new()
     }
 
-    /// The client history.
+    /// Returns the client history.
     fn calls(&self) -> Vec<Call> {
         Vec::new()
     }
 }
 
-impl Clients for BasicLoad {}
+impl LoadResults for BasicLoad {}
 
-impl Clients for MultiLoad {
+impl LoadResults for MultiLoad {
     fn tally(&self) -> Vec<(&'static str, u64)> {
-        vec![(CHANGES, self.changes())]
+        vec![(VOTER_CHANGES_COUNTER, self.changes())]
     }
 }
 
-impl<M: Example> Clients for CustomLoad<M> {
+impl<M: Example> LoadResults for CustomLoad<M> {
     fn tally(&self) -> Vec<(&'static str, u64)> {
-        vec![(CHANGES, self.changes())]
+        vec![(VOTER_CHANGES_COUNTER, self.changes())]
     }
 }
 
-impl Clients for CasLoad {
+impl LoadResults for CasLoad {
     fn tally(&self) -> Vec<(&'static str, u64)> {
-        vec![(UNDECIDED, self.undecided())]
+        vec![(UNDECIDED_COUNTER, self.undecided())]
     }
 
     fn calls(&self) -> Vec<Call> {
@@ -219,9 +237,9 @@ impl Clients for CasLoad {
     }
 }
 
-impl Clients for GraphLoad {
+impl LoadResults for GraphLoad {
     fn tally(&self) -> Vec<(&'static str, u64)> {
-        vec![(UNDECIDED, self.undecided())]
+        vec![(UNDECIDED_COUNTER, self.undecided())]
     }
 
     fn calls(&self) -> Vec<Call> {
@@ -229,17 +247,17 @@ impl Clients for GraphLoad {
     }
 }
 
-impl Clients for CoordinationLoad {
+impl LoadResults for CoordinationLoad {
     fn tally(&self) -> Vec<(&'static str, u64)> {
-        Self::tally(self).into_iter().chain([(CHANGES, self.changes())]).collect()
+        Self::tally(self).into_iter().chain([(VOTER_CHANGES_COUNTER, self.changes())]).collect()
     }
 }
 
-impl Clients for KvLoad {
+impl LoadResults for KvLoad {
     fn tally(&self) -> Vec<(&'static str, u64)> {
         let Tally { answered, refused, unknown, asked_again, twice, expired, undecided, .. } = Self::tally(self);
         let counts = [answered, refused, unknown, asked_again, twice, expired, undecided];
-        OPERATIONS.into_iter().zip(counts).chain([(CHANGES, self.changes())]).collect()
+        OPERATION_COUNTERS.into_iter().zip(counts).chain([(VOTER_CHANGES_COUNTER, self.changes())]).collect()
     }
 
     fn calls(&self) -> Vec<Call> {
@@ -247,8 +265,9 @@ impl Clients for KvLoad {
     }
 }
 
-/// The name for the number of changes of the voters that were chosen and settled.
-const CHANGES: &str = "changes of the voters";
+/// The name of the counter for changes to the set of voters that were chosen and have settled.
+const VOTER_CHANGES_COUNTER: &str = "changes of the voters";
 
-/// The maximum number of steps that are replayed to make a script smaller. This takes from one minute to a few minutes.
-const EFFORT: u64 = 20_000_000;
+/// The maximum number of steps to replay while minimising a script. Reaching this limit takes from one to a few
+/// minutes.
+const MAX_REPLAYED_STEPS: u64 = 20_000_000;

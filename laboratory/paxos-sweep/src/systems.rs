@@ -1,4 +1,4 @@
-//! Creates the simulated cluster of a combination.
+//! Builds the simulated cluster for a [`Combination`], using the right processes for its service, features and mutant.
 
 use std::collections::BTreeMap;
 
@@ -17,118 +17,143 @@ use paxos_registers::Egalitarian;
 use paxos_small::{Changing, Commands, Reads};
 
 use crate::{
-    Combination, Feature, Undone,
-    combination::uneven_elections,
-    host::Host,
-    own::{self, Updating},
-    simulated::{Simulated, scripted, unscripted},
-    undone::{NoPast, PassedLease, WrongTimer},
+    Combination, Feature, SweepMutant,
+    combination::pick_election_timeouts,
+    custom_machine::{self, WithUpgrades},
+    host::HostSimulation,
+    mutants::{OvertakenLeaseTimer, TimerBug, UnreportedPast},
+    simulated::{Simulation, scriptable, unscriptable},
 };
 
-/// Calls `task` with the cluster of `combination`.
-pub(crate) fn with_system<R>(combination: &Combination, task: impl FnOnce(&dyn Simulated) -> R) -> R {
-    let (mut task, mut result) = (Some(task), None);
-    Creating { combination, task: &mut |system| result = task.take().map(|task| task(system)) }.create();
+/// Builds the cluster for `combination` and calls `task` with it.
+pub(crate) fn with_system<R>(combination: &Combination, task: impl FnOnce(&dyn Simulation) -> R) -> R {
+    let mut task = Some(task);
+    let mut result = None;
+    SystemBuilder { combination, task: &mut |system| result = task.take().map(|task| task(system)) }.build();
     result.expect("the task was called")
 }
 
-/// The options of the processes. They are small, so that short runs reach their limits.
-pub(crate) fn options(combination: &Combination) -> Options {
-    let compact_after = if combination.has(Feature::Snapshots) { simulated::STORE.compact_after } else { NEVER };
+/// Returns the options for the processes. The limits are small, so that even short runs reach them.
+pub(crate) fn process_options(combination: &Combination) -> Options {
+    let compact_after =
+        if combination.has_feature(Feature::Snapshots) { simulated::STORE.compact_after } else { NEVER_COMPACT };
     Options {
         log: simulated::OPTIONS,
-        thrifty: combination.has(Feature::Thrifty),
-        leases: combination.has(Feature::Leases),
+        thrifty: combination.has_feature(Feature::Thrifty),
+        leases: combination.has_feature(Feature::Leases),
         store: paxos_kv::Options { compact_after, ..simulated::STORE },
-        // Each register keeps only three answers to clients, so that sessions also expire in these short runs. Scripts
-        // do not have this option, so the store with the name `epaxos` keeps the default.
+        // Each register keeps only three client responses, so that sessions expire even in these short runs. Scripts
+        // can't set this option, so the `epaxos` store keeps the default.
         answers: (combination.protocol != "epaxos").then_some(3),
     }
 }
 
-struct Creating<'a> {
+/// Builds a combination's cluster and passes it to `task`. For ordinary protocols, the catalogue supplies the process
+/// type through the [`Visitor`] implementation below.
+struct SystemBuilder<'a> {
     combination: &'a Combination,
-    task: &'a mut dyn FnMut(&dyn Simulated),
+    task: &'a mut dyn FnMut(&dyn Simulation),
 }
 
-impl Creating<'_> {
-    fn create(self) {
+impl SystemBuilder<'_> {
+    fn build(self) {
         let Combination { protocol, mutant, nodes, .. } = self.combination;
-        let (options, nodes) = (options(self.combination), *nodes);
-        let undone = mutant.as_deref().and_then(|name| name.parse::<Undone>().ok());
-        let wrong = mutant
+        let options = process_options(self.combination);
+        let nodes = *nodes;
+        let sweep_mutant = mutant.as_deref().and_then(|name| name.parse::<SweepMutant>().ok());
+        let protocol_mutant = mutant
             .as_deref()
-            .filter(|_| undone.is_none())
+            .filter(|_| sweep_mutant.is_none())
             .map(|name| name.parse::<Mutant>().expect("the mutant name is known"));
         let tuning = self.combination.tuning();
-        let member = move |id, quorums| -> Member {
-            Member::new(replica(id, quorums, &options).tuned(tuning), options.store, false)
+        let make_member = move |id, quorums| -> Member {
+            Member::new(multi_replica(id, quorums, &options).tuned(tuning), options.store, false)
         };
-        match (protocol.as_str(), undone, wrong) {
-            (_, Some(undone @ (Undone::X1 | Undone::X7)), _) => {
+
+        match (protocol.as_str(), sweep_mutant, protocol_mutant) {
+            (_, Some(timer_mutant @ (SweepMutant::X1 | SweepMutant::X7)), _) => {
                 let make = |id, quorums, _| {
                     Changed(
-                        replica::<String>(id, quorums, &options).tuned(tuning).with_changes(),
-                        WrongTimer::of(undone),
+                        multi_replica::<String>(id, quorums, &options).tuned(tuning).with_changes(),
+                        TimerBug::new(timer_mutant),
                     )
                 };
-                (self.task)(&unscripted(mixed(self.combination, simulated::multi(nodes, make))));
+                (self.task)(&unscriptable(configure_cluster(self.combination, simulated::multi(nodes, make))));
             }
-            (_, Some(Undone::X2), _) => {
-                let make = |id, quorums| Changed(member(id, quorums), PassedLease);
-                (self.task)(&unscripted(mixed(self.combination, simulated::coordination_of(nodes, make))));
+            (_, Some(SweepMutant::X2), _) => {
+                let make = |id, quorums| Changed(make_member(id, quorums), OvertakenLeaseTimer);
+                (self.task)(&unscriptable(configure_cluster(
+                    self.combination,
+                    simulated::coordination_of(nodes, make),
+                )));
             }
-            (_, Some(Undone::X3), _) => {
+            (_, Some(SweepMutant::X3), _) => {
                 let make = |id, quorums, _| {
-                    Changed(Egalitarian::new(id, quorums).retaining(options.log.retain).tuned(tuning), NoPast)
+                    Changed(Egalitarian::new(id, quorums).retaining(options.log.retain).tuned(tuning), UnreportedPast)
                 };
-                (self.task)(&unscripted(mixed(self.combination, simulated::kv(nodes, options.store, make))));
+                (self.task)(&unscriptable(configure_cluster(
+                    self.combination,
+                    simulated::kv(nodes, options.store, make),
+                )));
             }
-            (_, Some(Undone::X8), _) => {
-                self.log(|id, quorums| replica(id, quorums, &options).tuned(tuning).with_equal_snapshots(true));
+            (_, Some(SweepMutant::X8), _) => {
+                self.log(|id, quorums| multi_replica(id, quorums, &options).tuned(tuning).with_equal_snapshots(true));
             }
-            (_, Some(Undone::X9), _) => self.log(|id, quorums| {
+            (_, Some(SweepMutant::X9), _) => self.log(|id, quorums| {
                 let replica = paxos_raft::Replica::new(id, quorums, options.log).leased(options.leases);
                 replica.tuned(tuning).with_equal_snapshots(true)
             }),
-            ("host" | "host-raft", ..) => (self.task)(&Host { combination: self.combination, options, undone }),
+            ("host" | "host-raft", ..) => {
+                (self.task)(&HostSimulation { combination: self.combination, options, mutant: sweep_mutant })
+            }
             ("etcd", ..) => {
-                let updates = self.combination.has(Feature::Updates);
-                let longest = if updates { CoordinationLoad::SHORT } else { MAX_REQUEST };
-                let mut cluster = simulated::coordination_of(nodes, |id, all| member(id, all).halving_above(longest));
-                cluster.adapt = if updates { CoordinationLoad::adapt_with_updates } else { cluster.adapt };
-                (self.task)(&unscripted(mixed(self.combination, cluster)));
+                let has_upgrades = self.combination.has_feature(Feature::Updates);
+                let split_threshold = if has_upgrades { CoordinationLoad::SHORT } else { MAX_REQUEST };
+                let mut cluster = simulated::coordination_of(nodes, |id, quorums| {
+                    make_member(id, quorums).halving_above(split_threshold)
+                });
+                if has_upgrades {
+                    cluster.adapt = CoordinationLoad::adapt_with_updates;
+                }
+                (self.task)(&unscriptable(configure_cluster(self.combination, cluster)));
             }
             ("own", ..) => {
-                let updates = self.combination.has(Feature::Updates);
+                let has_upgrades = self.combination.has_feature(Feature::Updates);
                 let make = |id, quorums| {
-                    let replica = replica(id, quorums, &options)
+                    let replica = multi_replica(id, quorums, &options)
                         .tuned(tuning)
                         .with_equal_snapshots(true)
                         .changeable(Batch::CHANGES);
-                    own::Node::new(replica, options.store, !updates || nodes < id.0)
+                    let is_spare = id.0 > nodes;
+                    custom_machine::UpgradableNode::new(replica, options.store, !has_upgrades || is_spare)
                 };
-                (self.task)(&unscripted(Updating(mixed(self.combination, simulated::custom_of(nodes, make)))));
+                (self.task)(&unscriptable(WithUpgrades(configure_cluster(
+                    self.combination,
+                    simulated::custom_of(nodes, make),
+                ))));
             }
-            ("small", ..) if self.combination.has(Feature::Members) => {
+            ("small", ..) if self.combination.has_feature(Feature::Members) => {
                 let make = |id, quorums, _| {
                     let log = paxos_small::Replica::<String>::new(id, quorums);
                     Reads::new(Changing::new(log, options.log.window, Commands::text()))
                 };
-                (self.task)(&unscripted(mixed(self.combination, simulated::multi(nodes, make))));
+                (self.task)(&unscriptable(configure_cluster(self.combination, simulated::multi(nodes, make))));
             }
-            // A script cannot express the requests to these mutants.
+            // Scripts can't express the requests that these mutants receive.
             ("kv", _, Some(_)) => {
-                let make = |id, quorums, options| WrongService::new(wrong, id, quorums, options);
-                (self.task)(&unscripted(mixed(self.combination, simulated::kv(nodes, options.store, make))));
+                let make = |id, quorums, options| WrongService::new(protocol_mutant, id, quorums, options);
+                (self.task)(&unscriptable(configure_cluster(
+                    self.combination,
+                    simulated::kv(nodes, options.store, make),
+                )));
             }
             ("epaxos", _, None) => enter("kv-epaxos", &options, self).expect("the catalogue has this store"),
-            _ => visit(protocol, wrong, &options, self),
+            _ => visit(protocol, protocol_mutant, &options, self),
         }
     }
 }
 
-impl Visitor<String> for Creating<'_> {
+impl Visitor<String> for SystemBuilder<'_> {
     type Output = ();
 
     fn tuning(&self) -> Tuning {
@@ -136,57 +161,57 @@ impl Visitor<String> for Creating<'_> {
     }
 
     fn decision<P: Decision<String>>(self, make: impl Make<P>) {
-        (self.task)(&scripted(mixed(self.combination, simulated::basic(self.combination.nodes, make))));
+        (self.task)(&scriptable(configure_cluster(self.combination, simulated::basic(self.combination.nodes, make))));
     }
 
     fn log<P: Log<String>>(self, make: impl Make<P>) {
-        // Looking for changes in all commands takes time, so only a run with spare nodes does it.
+        // Checking every command for a membership change takes time, so only runs with spare nodes do it.
         let Combination { nodes, spare, .. } = *self.combination;
-        let make = move |id, quorums, _| if 0 < spare { make(id, quorums).with_changes() } else { make(id, quorums) };
-        (self.task)(&scripted(mixed(self.combination, simulated::multi(nodes, make))));
+        let make = move |id, quorums, _| if spare > 0 { make(id, quorums).with_changes() } else { make(id, quorums) };
+        (self.task)(&scriptable(configure_cluster(self.combination, simulated::multi(nodes, make))));
     }
 
     fn registers<P: Registered>(self, make: impl Make<P>) {
-        (self.task)(&scripted(mixed(self.combination, simulated::cas(self.combination.nodes, make))));
+        (self.task)(&scriptable(configure_cluster(self.combination, simulated::cas(self.combination.nodes, make))));
     }
 
     fn graph<P: Graph>(self, make: impl Make<P>) {
-        (self.task)(&scripted(mixed(self.combination, simulated::graph(self.combination.nodes, make))));
+        (self.task)(&scriptable(configure_cluster(self.combination, simulated::graph(self.combination.nodes, make))));
     }
 
     fn store<P: StoreNode>(self, make: impl Make<P>) {
         let cluster = simulated::kv(self.combination.nodes, simulated::STORE, |id, quorums, _| make(id, quorums));
-        (self.task)(&scripted(mixed(self.combination, cluster)));
+        (self.task)(&scriptable(configure_cluster(self.combination, cluster)));
     }
 }
 
-fn replica<V: Value>(id: NodeId, quorums: Quorums, options: &Options) -> Replica<V> {
+fn multi_replica<V: Value>(id: NodeId, quorums: Quorums, options: &Options) -> Replica<V> {
     Replica::new(id, quorums, options.log).thrifty(options.thrifty).leased(options.leases)
 }
 
-/// Adds the features that are no options of the processes.
-fn mixed<F, L>(combination: &Combination, cluster: Cluster<F, L>) -> Cluster<F, L> {
-    let [joined, uneven, snapshots] =
-        [Feature::Joined, Feature::Uneven, Feature::Snapshots].map(|it| combination.has(it));
-    let elections = if uneven {
-        uneven_elections(combination.seed, combination.nodes + combination.spare)
+/// Applies the features that belong to the cluster and its workload rather than to the processes' options.
+fn configure_cluster<F, L>(combination: &Combination, cluster: Cluster<F, L>) -> Cluster<F, L> {
+    let elections = if combination.has_feature(Feature::Uneven) {
+        pick_election_timeouts(combination.seed, combination.nodes + combination.spare)
     } else {
         BTreeMap::new()
     };
-    // The clients of the key-value store can search for the leader for long, so a time without a decision says nothing
-    // there.
+
+    // The key-value store's clients can spend a long time looking for the leader, so for that service, a period without
+    // decisions doesn't indicate an outage.
     let has_steady_requests = ["multi", "raft", "etcd", "own"].contains(&combination.protocol.as_str());
-    let judges_outages = has_steady_requests && combination.mutant.as_deref().is_none_or(|name| name == "X7");
+    let checks_outages = has_steady_requests && combination.mutant.as_deref().is_none_or(|name| name == "X7");
+
     let mix = Mix {
-        joined,
+        joined: combination.has_feature(Feature::Joined),
         elections,
-        without_snapshots: !snapshots,
-        unlike: combination.has(Feature::Unlike),
+        without_snapshots: !combination.has_feature(Feature::Snapshots),
+        unlike: combination.has_feature(Feature::Unlike),
         aims: combination.faults.aims.clone(),
-        judges_outages,
+        judges_outages: checks_outages,
     };
     cluster.with(combination.quorums()).spare(combination.spare).mixed(mix)
 }
 
-/// No run applies this many bytes.
-const NEVER: u64 = 1 << 40;
+/// A compaction threshold, in bytes, that no run ever reaches.
+const NEVER_COMPACT: u64 = 1 << 40;

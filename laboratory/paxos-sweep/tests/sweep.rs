@@ -1,5 +1,5 @@
-//! The ordinary sweep, with the seeds of the long checks. The correct code holds in all of them, and each mutant fails
-//! in one. Without `PAXOS_FULL`, the correct code runs only a tenth of the seeds.
+//! Runs the ordinary sweep with the seeds of the long checks. The correct code must pass every seed, and each mutant
+//! must fail at least one. Unless `PAXOS_FULL` is set, the correct code runs only a tenth of the seeds.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -7,12 +7,12 @@ use paxos_sim::{
     Invariant,
     timed::{Aim, Kind, Violation},
 };
-use paxos_sweep::{BEYOND_A_LIMIT, Combination, Faults, Feature, Plan, SERVICES, Undone, Wanted};
+use paxos_sweep::{BEYOND_A_LIMIT, Combination, ExtraOutputs, Faults, Feature, Plan, SERVICES, SweepMutant};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// The seeds for one service, or for all.
+/// Returns the seeds to run for one service, or for the mix of all services if `protocol` is `None`.
 fn seeds(protocol: Option<&str>) -> Range<u64> {
     0..match protocol {
         Some("multi" | "raft") | None => 800,
@@ -22,66 +22,84 @@ fn seeds(protocol: Option<&str>) -> Range<u64> {
     }
 }
 
-fn is_full() -> bool {
+fn is_full_run() -> bool {
     std::env::var_os("PAXOS_FULL").is_some()
 }
 
-/// Runs the seeds with the correct code. Returns how often each aimed fault and each other event has happened.
-fn holds(protocol: Option<&str>) -> BTreeMap<&'static str, u64> {
-    let (plan, mut happened) = (Plan { protocol: protocol.map(str::to_owned), ..Plan::default() }, BTreeMap::new());
-    for seed in 0..seeds(protocol).end / if is_full() { 1 } else { 10 } {
-        let combination = plan.draw(seed);
-        let outcome = combination.run(Wanted::default());
+/// Sweeps the correct code and asserts that no seed fails. Returns how often each targeted fault and each other event
+/// occurred.
+fn assert_sweep_passes(protocol: Option<&str>) -> BTreeMap<&'static str, u64> {
+    let plan = Plan { protocol: protocol.map(str::to_owned), ..Plan::default() };
+    let mut event_counts = BTreeMap::new();
+    let seed_count = seeds(protocol).end / if is_full_run() { 1 } else { 10 };
+
+    for seed in 0..seed_count {
+        let combination = plan.combination_for(seed);
+        let outcome = combination.run(ExtraOutputs::default());
         assert_eq!(outcome.violation, None, "cargo paxos sweep {}", combination.flags());
-        for (what, count) in Aim::ALL.iter().map(|aim| (aim.name(), outcome.counts.of_aim(*aim))).chain(outcome.tally) {
-            *happened.entry(what).or_default() += count;
+
+        for (name, count) in Aim::ALL.iter().map(|aim| (aim.name(), outcome.counts.of_aim(*aim))).chain(outcome.tally) {
+            *event_counts.entry(name).or_default() += count;
         }
     }
-    happened
+    event_counts
 }
 
 #[test]
-fn all_services_hold() {
-    let happened = holds(None);
-    let names =
-        Aim::ALL.iter().map(|aim| aim.name()).chain(Feature::ALL.map(Feature::runs)).chain(["changes of the voters"]);
-    names.for_each(|name| assert!(0 < happened[name], "no {name}"));
+fn a_sweep_of_all_services_passes_and_covers_every_feature() {
+    let event_counts = assert_sweep_passes(None);
+    let names = Aim::ALL
+        .iter()
+        .map(|aim| aim.name())
+        .chain(Feature::ALL.map(Feature::counter_name))
+        .chain(["changes of the voters"]);
+    for name in names {
+        assert!(event_counts[name] > 0, "no {name}");
+    }
 }
 
 #[test]
-fn the_services_of_the_mutants_hold() {
-    let [_, etcd, _] = [Undone::X1, Undone::X2, Undone::X3].map(|mutant| holds(Some(mutant.protocol())));
-    assert!(0 < etcd["withdrawn writes"], "{etcd:?}");
-    assert!(0 < etcd["writes in halves"] && 0 < etcd["commands refused as too new"], "{etcd:?}");
+fn the_mutated_services_pass_without_their_mutants() {
+    let [_, etcd_counts, _] =
+        [SweepMutant::X1, SweepMutant::X2, SweepMutant::X3].map(|mutant| assert_sweep_passes(Some(mutant.protocol())));
+    assert!(etcd_counts["withdrawn writes"] > 0, "{etcd_counts:?}");
+    assert!(etcd_counts["writes in halves"] > 0 && etcd_counts["commands refused as too new"] > 0, "{etcd_counts:?}");
 }
 
-/// The power fails while a node goes on during a sync. So it can have delivered commands that its own disk lacks.
+/// The power fails while a node keeps working during a sync, so the node may have delivered commands that aren't on its
+/// own disk.
 #[test]
 fn each_service_survives_a_power_cut_during_a_sync() {
     for (protocol, _) in SERVICES {
         let faults = Some(Faults { kinds: vec![Kind::Crashed, Kind::AllCrashed], aims: vec![Aim::PowerCut] });
         let plan = Plan { protocol: Some(protocol.to_owned()), faults, ..Plan::default() };
-        let runs = (0..300).map(|seed| plan.draw(seed)).filter(|run| !run.faults.aims.is_empty());
-        let has_cut = |run: &Combination| {
-            let outcome = run.run(Wanted::default());
+        let runs = (0..300).map(|seed| plan.combination_for(seed)).filter(|run| !run.faults.aims.is_empty());
+
+        let passes_with_power_cut = |run: &Combination| {
+            let outcome = run.run(ExtraOutputs::default());
             assert_eq!(outcome.violation, None, "cargo paxos sweep {}", run.flags());
-            0 < outcome.counts.of_aim(Aim::PowerCut) || outcome.tally.iter().any(|it| it.0 == Aim::PowerCut.name())
+            outcome.counts.of_aim(Aim::PowerCut) > 0
+                || outcome.tally.iter().any(|counter| counter.0 == Aim::PowerCut.name())
         };
-        let wanted = if is_full() { 3 } else { 1 };
-        assert_eq!(runs.filter(has_cut).take(wanted).count(), wanted, "{protocol}");
+
+        let required_runs = if is_full_run() { 3 } else { 1 };
+        assert_eq!(runs.filter(passes_with_power_cut).take(required_runs).count(), required_runs, "{protocol}");
     }
 }
 
 #[test]
-fn updates_hold_during_faults() {
-    let happened = holds(Some("own"));
-    assert!(0 < happened["programs replaced"] && 0 < happened["commands refused as too new"], "{happened:?}");
+fn rolling_upgrades_are_safe_during_faults() {
+    let event_counts = assert_sweep_passes(Some("own"));
+    assert!(
+        event_counts["programs replaced"] > 0 && event_counts["commands refused as too new"] > 0,
+        "{event_counts:?}"
+    );
 }
 
 #[test]
-fn the_host_holds_and_few_seeds_pass_a_limit_of_the_manual() {
+fn the_host_passes_and_few_seeds_exceed_a_documented_limit() {
     for protocol in ["host", "host-raft"] {
-        let happened = holds(Some(protocol));
+        let event_counts = assert_sweep_passes(Some(protocol));
         for name in [
             "starts with wrong options",
             "disks replaced",
@@ -92,160 +110,192 @@ fn the_host_holds_and_few_seeds_pass_a_limit_of_the_manual() {
             "writes acknowledged",
             "backups",
         ] {
-            assert!(happened.get(name).is_some_and(|count| 0 < *count), "{protocol}: no {name}");
+            assert!(event_counts.get(name).is_some_and(|count| *count > 0), "{protocol}: no {name}");
         }
-        if is_full() {
-            assert!(10 * happened[BEYOND_A_LIMIT] < seeds(Some(protocol)).end, "{happened:?}");
+
+        if is_full_run() {
+            assert!(10 * event_counts[BEYOND_A_LIMIT] < seeds(Some(protocol)).end, "{event_counts:?}");
             for name in ["old copies", "old files of members", "sessions ended with their cluster"] {
-                assert!(0 < happened[name], "{protocol}: no {name}");
+                assert!(event_counts[name] > 0, "{protocol}: no {name}");
             }
         }
     }
 }
 
-/// The first seed in which `mutant` fails.
-fn kill(mutant: Undone) -> (Combination, Violation) {
-    kill_in(mutant.protocol(), &mutant.to_string())
+/// Returns the first run in which `mutant` fails, together with its failure.
+fn first_failure(mutant: SweepMutant) -> (Combination, Violation) {
+    first_failure_in(mutant.protocol(), &mutant.to_string())
 }
 
-fn kill_in(protocol: &str, mutant: &str) -> (Combination, Violation) {
+fn first_failure_in(protocol: &str, mutant: &str) -> (Combination, Violation) {
     let plan = Plan { protocol: Some(protocol.to_owned()), mutant: Some(mutant.to_owned()), ..Plan::default() };
-    let fails = |run: Combination| run.run(Wanted::default()).violation.map(|violation| (run, violation));
-    // X1 needs a rare coincidence, and any change to the timing of a protocol changes the seeds in which it occurs.
+    let failure_of = |run: Combination| run.run(ExtraOutputs::default()).violation.map(|violation| (run, violation));
+
+    // X1 needs a rare coincidence, and any change to a protocol's timing changes which seeds produce it.
     let seeds = if mutant == "X1" { 0..5_000 } else { seeds(Some(protocol)) };
-    let (run, violation) = seeds.map(|seed| plan.draw(seed)).find_map(fails).expect("the mutant survives");
+    let (run, violation) =
+        seeds.map(|seed| plan.combination_for(seed)).find_map(failure_of).expect("the mutant survives");
+
     println!("{mutant}, seed {}: {violation}\n{run}", run.seed);
     (run, violation)
 }
 
 #[test]
-fn a_follower_that_waits_only_for_its_last_leader_is_found() {
-    let (run, violation) = kill(Undone::X1);
+fn detects_a_follower_that_waits_only_for_its_last_leaders_lease() {
+    let (run, violation) = first_failure(SweepMutant::X1);
     assert_eq!(violation, Violation::Invariant(Invariant::FreshReads));
-    let needed = run.shrunk(&violation, &mut || true).features;
-    assert!(needed.contains(&Feature::Leases) && needed.contains(&Feature::Members), "{needed:?}");
+    let needed_features = run.shrunk(&violation, &mut || true).features;
+    assert!(
+        needed_features.contains(&Feature::Leases) && needed_features.contains(&Feature::Members),
+        "{needed_features:?}"
+    );
 }
 
 #[test]
-fn a_message_that_passes_an_overdue_lease_is_found() {
-    let (run, violation) = kill(Undone::X2);
+fn detects_a_message_that_overtakes_an_overdue_lease_timer() {
+    let (run, violation) = first_failure(SweepMutant::X2);
     assert!(violation.to_string().contains("real time") && run.features.contains(&Feature::Leases), "{violation}");
 }
 
 #[test]
-fn a_node_that_runs_without_its_past_is_found() {
-    let (run, violation) = kill(Undone::X3);
+fn detects_a_node_that_runs_on_an_old_copy_of_its_disk() {
+    let (run, violation) = first_failure(SweepMutant::X3);
     assert_eq!(violation, Violation::Invariant(Invariant::DurableBeforeVote));
     assert!(run.shrunk(&violation, &mut || true).faults.aims.contains(&Aim::OldCopy));
 }
 
 #[test]
-fn the_mistakes_in_the_switches_of_a_real_node_are_found() {
+fn detects_bugs_in_the_tuning_options_of_real_nodes() {
     for mutant in ["L12", "L13"] {
-        assert_eq!(kill_in("multi", mutant).1, Violation::Invariant(Invariant::FreshReads));
+        assert_eq!(first_failure_in("multi", mutant).1, Violation::Invariant(Invariant::FreshReads));
     }
-    assert_eq!(kill_in("raft", "R9").1, Violation::Invariant(Invariant::DurableBeforeVote));
+    assert_eq!(first_failure_in("raft", "R9").1, Violation::Invariant(Invariant::DurableBeforeVote));
 }
 
 #[test]
-fn joined_parts_of_two_snapshots_are_found() {
-    for mutant in [Undone::X8, Undone::X9] {
-        let (run, violation) = kill(mutant);
+fn detects_a_mixture_of_two_snapshots() {
+    for mutant in [SweepMutant::X8, SweepMutant::X9] {
+        let (run, violation) = first_failure(mutant);
         assert!(violation.to_string().contains("parts of two different snapshots"), "{violation}");
-        assert_eq!(Combination { mutant: None, ..run }.run(Wanted::default()).violation, None);
+        assert_eq!(Combination { mutant: None, ..run }.run(ExtraOutputs::default()).violation, None);
     }
 }
 
 #[test]
-fn a_long_outage_is_found() {
-    assert!(kill(Undone::X7).1.to_string().contains("an outage"));
+fn detects_a_long_outage() {
+    assert!(first_failure(SweepMutant::X7).1.to_string().contains("an outage"));
 }
 
-/// Without other faults, no timer may be longer than its setting, and the limit for an outage is the shortest.
+/// With no other faults, no timer may run longer than its configured duration, and the limit on outages is at its
+/// strictest.
 #[test]
-fn a_stall_of_the_disks_costs_at_most_an_ordinary_election() {
+fn stalled_disks_cost_at_most_an_ordinary_election() {
     for protocol in ["multi", "raft"] {
         let faults = Some(Faults { kinds: Vec::new(), aims: vec![Aim::DiskStall] });
         let plan = Plan { protocol: Some(protocol.to_owned()), faults, ..Plan::default() };
-        let runs = (0..).map(|seed| plan.draw(seed)).filter(|run| !run.faults.aims.is_empty());
-        for run in runs.take(if is_full() { 300 } else { 50 }) {
-            assert_eq!(run.run(Wanted::default()).violation, None, "cargo paxos sweep {}", run.flags());
+        let runs = (0..).map(|seed| plan.combination_for(seed)).filter(|run| !run.faults.aims.is_empty());
+
+        for run in runs.take(if is_full_run() { 300 } else { 50 }) {
+            assert_eq!(run.run(ExtraOutputs::default()).violation, None, "cargo paxos sweep {}", run.flags());
         }
     }
 }
 
 #[test]
-fn the_mistakes_of_the_host_are_found_and_told_as_steps() {
-    for (mutant, problem, step) in [
-        (Undone::X4, "DoesNotRecover", "timed out after 15s"),
-        (Undone::X5, "a client with a session in", "recreate the cluster there"),
-        (Undone::X6, "a tool mistook a response from", "to a second cluster"),
+fn detects_host_bugs_and_reports_the_operators_steps() {
+    for (mutant, expected_failure, expected_step) in [
+        (SweepMutant::X4, "DoesNotRecover", "timed out after 15s"),
+        (SweepMutant::X5, "a client with a session in", "recreate the cluster there"),
+        (SweepMutant::X6, "a tool mistook a response from", "to a second cluster"),
     ] {
-        let (run, violation) = kill(mutant);
-        let steps = run.run(Wanted::default()).steps;
-        assert!(violation.to_string().contains(problem) && steps.concat().contains(step), "{steps:#?}");
-        assert_eq!(steps, run.run(Wanted::default()).steps, "a seed always gives the same run");
+        let (run, violation) = first_failure(mutant);
+        let steps = run.run(ExtraOutputs::default()).steps;
+
+        assert!(
+            violation.to_string().contains(expected_failure) && steps.concat().contains(expected_step),
+            "{steps:#?}"
+        );
+        assert_eq!(steps, run.run(ExtraOutputs::default()).steps, "a seed always gives the same run");
     }
 }
 
-/// Each feature and each aimed fault of a service meets each other one within a thousand seeds. Only with members are
-/// the first quorums always majorities, because the operator changes them. The small log does not detect old copies,
-/// and the host has no other aimed fault than these and power cuts.
+/// Within a thousand seeds, every pair of a service's features and targeted faults occurs together in some run. The
+/// exception is `members` with `quorums`: runs with membership changes start with majorities, because the operator
+/// changes the quorums. `paxos-small` can't detect old disk copies, and the host's only targeted faults are old copies
+/// and power cuts.
 #[test]
-fn all_pairs_meet() {
+fn every_pair_of_features_and_faults_occurs_together() {
     for (protocol, _) in SERVICES {
         let plan = Plan { protocol: Some(protocol.to_owned()), ..Plan::default() };
-        let words = |run: Combination| -> Vec<_> {
-            let lost = run.faults.kinds.contains(&Kind::Replaced).then_some("replaced");
+        let enabled_names = |run: Combination| -> Vec<_> {
+            let disk_loss = run.faults.kinds.contains(&Kind::Replaced).then_some("replaced");
             run.features
                 .iter()
-                .map(|it| it.word())
-                .chain(run.faults.aims.iter().map(|it| it.word()))
-                .chain(lost)
+                .map(|feature| feature.name())
+                .chain(run.faults.aims.iter().map(|aim| aim.word()))
+                .chain(disk_loss)
                 .collect()
         };
-        let runs: Vec<_> = (0..1_000).map(|seed| words(plan.draw(seed))).collect();
-        let has_aim = |aim: &&str| match *aim {
+        let runs: Vec<_> = (0..1_000).map(|seed| enabled_names(plan.combination_for(seed))).collect();
+
+        let supports_aim = |aim: &&str| match *aim {
             "old-copy" => protocol != "small",
             "power-cut" => true,
             _ => !protocol.starts_with("host"),
         };
-        let all = Feature::of(protocol)
+        let supported_names = Feature::supported_by(protocol)
             .iter()
-            .map(|it| it.word())
-            .chain(Aim::ALL.iter().map(|it| it.word()).filter(has_aim))
+            .map(|feature| feature.name())
+            .chain(Aim::ALL.iter().map(|aim| aim.word()).filter(supports_aim))
             .chain(["replaced"]);
-        for pair in all.clone().flat_map(|one| all.clone().map(move |other| [one, other])) {
-            let meets = runs.iter().any(|run| pair.iter().all(|word| run.contains(word)));
-            assert_eq!(meets, pair != ["members", "quorums"] && pair != ["quorums", "members"], "{protocol}: {pair:?}");
+
+        for pair in supported_names.clone().flat_map(|first| supported_names.clone().map(move |second| [first, second]))
+        {
+            let occurs_together = runs.iter().any(|run| pair.iter().all(|name| run.contains(name)));
+            assert_eq!(
+                occurs_together,
+                pair != ["members", "quorums"] && pair != ["quorums", "members"],
+                "{protocol}: {pair:?}"
+            );
         }
     }
 }
 
-/// The command that a failing seed prints fixes all that the seed has drawn. It must lead to the same run.
+/// The command that is printed for a failing seed specifies everything that the seed picked, and must reproduce the
+/// same run.
 #[test]
-fn a_combination_can_be_fixed() {
-    let (protocol, mutant) = (Some("multi".to_owned()), Some("G8".to_owned()));
+fn specifying_every_setting_reproduces_the_combination() {
+    let protocol = Some("multi".to_owned());
+    let mutant = Some("G8".to_owned());
     let plans = [Plan::default(), Plan { protocol, mutant, spare: Some(2), ..Plan::default() }];
+
     for (plan, seed) in plans.iter().flat_map(|plan| (0..500).map(move |seed| (plan, seed))) {
-        let drawn = plan.draw(seed);
-        let Combination { protocol, mutant, nodes, spare, features, faults, .. } = drawn.clone();
-        let (protocol, nodes, spare) = (Some(protocol), Some(nodes), (0 < spare).then_some(spare));
-        let fixed =
+        let combination = plan.combination_for(seed);
+        let Combination { protocol, mutant, nodes, spare, features, faults, .. } = combination.clone();
+        let protocol = Some(protocol);
+        let nodes = Some(nodes);
+        let spare = (spare > 0).then_some(spare);
+        let explicit_plan =
             Plan { protocol, mutant, nodes, spare, features: Some(features), faults: Some(faults), ..Plan::default() };
-        assert_eq!((fixed.check(), fixed.draw(seed)), (Ok(()), drawn));
+
+        assert_eq!((explicit_plan.check(), explicit_plan.combination_for(seed)), (Ok(()), combination));
     }
 }
 
 #[test]
-fn nodes_join_their_messages_only_with_the_feature() {
-    let steps = |features| {
-        let (protocol, faults) = (Some("multi".to_owned()), Some(Faults::default()));
+fn the_joined_feature_reduces_the_messages_per_proposal() {
+    let messages_per_proposal = |features| {
+        let protocol = Some("multi".to_owned());
+        let faults = Some(Faults::default());
         let counts = Plan { protocol, features: Some(features), faults, ..Plan::default() }
-            .draw(1)
-            .run(Wanted::default())
+            .combination_for(1)
+            .run(ExtraOutputs::default())
             .counts;
         counts.delivered as f64 / counts.of(Kind::Proposed) as f64
     };
-    assert!(steps(vec![Feature::Joined]) < 0.8 * steps(Vec::new()), "a proposal needs fewer messages");
+
+    assert!(
+        messages_per_proposal(vec![Feature::Joined]) < 0.8 * messages_per_proposal(Vec::new()),
+        "a proposal needs fewer messages"
+    );
 }

@@ -61,7 +61,7 @@ mod mermaid;
 mod space_time;
 
 #[cfg(feature = "files")]
-mod test;
+mod test_generator;
 
 pub use mermaid::Mermaid;
 #[cfg(feature = "files")]
@@ -69,7 +69,7 @@ pub use paxos_sim::Recorder;
 #[cfg(feature = "files")]
 pub use replay::{ReplayError, Replayed, replay, replay_first};
 #[cfg(feature = "files")]
-pub use run::{Does, Input, ReadError, Run};
+pub use run::{Input, InputKind, ReadError, Run};
 pub use space_time::SpaceTime;
 #[cfg(feature = "files")]
-pub use test::rust_test;
+pub use test_generator::rust_test;

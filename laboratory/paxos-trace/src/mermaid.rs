@@ -1,7 +1,7 @@
-//! Draws a run as a sequence diagram in the Mermaid language, which books, wikis and code hosts can show.
+//! Draws a run as a sequence diagram in the Mermaid language, which books, wikis and code hosting sites can render.
 //!
-//! Each arrow is a message, at the moment when it arrives or is lost. Arrows of the same phase that follow each other
-//! have a common background. `autonumber` numbers the arrows, so that a text can refer to them.
+//! Each arrow is a message, drawn at the moment when it arrives or is lost. Consecutive arrows of the same phase share
+//! a background colour. The arrows are numbered (`autonumber`), so that prose can refer to them.
 
 use std::{
     fmt::{Display, Write as _},
@@ -12,62 +12,67 @@ use paxos_messages::{Observed, Phase};
 use paxos_process::{NodeId, NodeSet};
 use paxos_sim::{Happening, Packet, Watch};
 
-/// Writes a sequence diagram while a run happens.
+/// A [`Watch`] that writes a Mermaid sequence diagram as a run progresses.
 #[derive(Clone, Debug)]
 pub struct Mermaid {
     text: String,
-    open: Option<Phase>,
+    /// The phase whose coloured `rect` block is currently open, if any.
+    open_phase: Option<Phase>,
 }
 
 impl Mermaid {
-    /// An empty diagram of `nodes`.
+    /// Creates an empty diagram with a participant for each of `nodes`.
     #[must_use]
     pub fn new(nodes: NodeSet) -> Self {
         let mut text = String::from("sequenceDiagram\n    autonumber\n");
         for node in nodes {
             _ = writeln!(text, "    participant {node}");
         }
-        Self { text, open: None }
+        Self { text, open_phase: None }
     }
 
-    /// The diagram. If it is too long for Mermaid, a comment at its beginning says so.
+    /// Returns the diagram's source. If it is too long for Mermaid to render, a comment at the top says so.
     #[must_use]
     pub fn finish(mut self) -> String {
-        self.close();
+        self.close_phase_block();
         if Self::is_too_long(&self.text) {
-            let first = "sequenceDiagram\n".len();
-            self.text.insert_str(first, "    %% To render this diagram, raise `maxTextSize` in Mermaid above 50000\n");
+            let first_line_len = "sequenceDiagram\n".len();
+            self.text.insert_str(
+                first_line_len,
+                "    %% To render this diagram, raise `maxTextSize` in Mermaid above 50000\n",
+            );
         }
         self.text
     }
 
-    /// Whether Mermaid shows an error instead of this diagram. Its limit is 50,000 characters, unless `maxTextSize` in
-    /// its configuration is higher.
+    /// Whether Mermaid would show an error instead of this diagram. Its limit is 50,000 characters, unless
+    /// `maxTextSize` is raised in its configuration.
     #[must_use]
     pub fn is_too_long(diagram: &str) -> bool {
         // JavaScript counts UTF-16 code units.
-        50_000 < diagram.encode_utf16().count()
+        diagram.encode_utf16().count() > 50_000
     }
 
-    /// Draws an arrow. The text begins with `label`, or with the name of the phase.
-    fn arrow(&mut self, packet: &Packet<impl Display>, phase: Phase, arrow: &str, label: Option<&str>) {
+    /// Draws an arrow for `packet`. Its text starts with `label`, or with the phase's name if there is no label.
+    fn draw_arrow(&mut self, packet: &Packet<impl Display>, phase: Phase, arrow_style: &str, label: Option<&str>) {
         let Packet { from, to, message } = packet;
-        if self.open != Some(phase) {
-            self.close();
-            self.open = Some(phase);
+        if self.open_phase != Some(phase) {
+            self.close_phase_block();
+            self.open_phase = Some(phase);
             _ = writeln!(self.text, "    rect {}", background(phase));
         }
+
         let text = format!("{}: {message}", label.unwrap_or(phase.name()));
-        _ = writeln!(self.text, "        {from}{arrow}{to}: {}", plain(&text));
+        _ = writeln!(self.text, "        {from}{arrow_style}{to}: {}", escape(&text));
     }
 
-    fn note(&mut self, node: NodeId, text: &str) {
-        self.close();
-        _ = writeln!(self.text, "    Note over {node}: {}", plain(text));
+    fn draw_note(&mut self, node: NodeId, text: &str) {
+        self.close_phase_block();
+        _ = writeln!(self.text, "    Note over {node}: {}", escape(text));
     }
 
-    fn close(&mut self) {
-        if take(&mut self.open).is_some() {
+    fn close_phase_block(&mut self) {
+        if take(&mut self.open_phase).is_some() {
             self.text += "    end\n";
         }
     }
@@ -79,19 +84,21 @@ where
 {
     fn see(&mut self, happening: Happening<'_, P>) {
         match happening {
-            Happening::Delivered(packet) => self.arrow(packet, P::phase(&packet.message), "->>", None),
-            Happening::Dropped(packet) => self.arrow(packet, P::phase(&packet.message), "--x", Some("lost")),
-            Happening::Asked(node, request) => self.note(node, &format!("request: {request}")),
-            Happening::Fired(node, timer) => self.note(node, &format!("{timer} timer fires")),
-            Happening::Told(node, output) => self.note(node, &output.to_string()),
-            Happening::Synced(node) => self.note(node, "synced"),
-            Happening::Crashed(node, 0) => self.note(node, "crashes"),
-            Happening::Crashed(node, 1) => self.note(node, "crashes, loses 1 unsynced record"),
-            Happening::Crashed(node, lost) => self.note(node, &format!("crashes, loses {lost} unsynced records")),
-            Happening::Lost(node) => self.note(node, "loses its disk"),
-            Happening::Restarted(node, _) => self.note(node, "restarts"),
-            Happening::Cut(from, to) => self.note(to, &format!("link from {from} cut")),
-            Happening::Healed(from, to) => self.note(to, &format!("link from {from} works again")),
+            Happening::Delivered(packet) => self.draw_arrow(packet, P::phase(&packet.message), "->>", None),
+            Happening::Dropped(packet) => self.draw_arrow(packet, P::phase(&packet.message), "--x", Some("lost")),
+            Happening::Asked(node, request) => self.draw_note(node, &format!("request: {request}")),
+            Happening::Fired(node, timer) => self.draw_note(node, &format!("{timer} timer fires")),
+            Happening::Told(node, output) => self.draw_note(node, &output.to_string()),
+            Happening::Synced(node) => self.draw_note(node, "synced"),
+            Happening::Crashed(node, 0) => self.draw_note(node, "crashes"),
+            Happening::Crashed(node, 1) => self.draw_note(node, "crashes, loses 1 unsynced record"),
+            Happening::Crashed(node, lost_records) => {
+                self.draw_note(node, &format!("crashes, loses {lost_records} unsynced records"))
+            }
+            Happening::Lost(node) => self.draw_note(node, "loses its disk"),
+            Happening::Restarted(node, _) => self.draw_note(node, "restarts"),
+            Happening::Cut(from, to) => self.draw_note(to, &format!("link from {from} cut")),
+            Happening::Healed(from, to) => self.draw_note(to, &format!("link from {from} works again")),
             Happening::Sent(_)
             | Happening::Duplicated(_)
             | Happening::TimerSet(..)
@@ -101,20 +108,20 @@ where
     }
 }
 
-/// Escapes the characters that have a meaning in Mermaid, and replaces line breaks by spaces.
-fn plain(text: &str) -> String {
-    let mut plain = String::new();
+/// Escapes the characters that are special in Mermaid, and replaces line breaks with spaces.
+fn escape(text: &str) -> String {
+    let mut escaped = String::new();
     for character in text.chars() {
         match character {
-            '#' | ';' | '<' | '>' | '&' => _ = write!(plain, "#{};", character as u32),
-            '\n' | '\r' => plain.push(' '),
-            _ => plain.push(character),
+            '#' | ';' | '<' | '>' | '&' => _ = write!(escaped, "#{};", character as u32),
+            '\n' | '\r' => escaped.push(' '),
+            _ => escaped.push(character),
         }
     }
-    plain
+    escaped
 }
 
-/// The background of a phase. The terminal diagrams of `paxos-sim` use the same colours.
+/// Returns the background colour for a phase. The terminal diagrams in `paxos-sim` use the same colours.
 const fn background(phase: Phase) -> &'static str {
     match phase {
         Phase::Elect => "rgba(0, 150, 170, 0.12)",

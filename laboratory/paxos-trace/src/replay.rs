@@ -1,14 +1,14 @@
-//! Replays the inputs of a run, as choices in a simulated cluster.
+//! Replays a recorded run by turning its inputs into choices in a simulated cluster.
 //!
-//! The run of a simulated cluster is one list, which already has the right order. Each real node has its own list. The
-//! replay merges these lists by the clocks of the nodes. The clocks can be wrong. So if a node receives a message, its
-//! list also waits until this message is in flight.
+//! A simulated cluster produces a single recording that is already in the right order. Real nodes each produce their
+//! own, so the replay merges them by timestamp. Because the nodes' clocks can be wrong, a recording whose next event
+//! receives a message also waits until that message is in flight.
 //!
-//! The replay stops if a received message was never sent, or if a record or an output differs from the recorded one.
-//! Then the run comes from another program, or the list of a node is missing.
+//! The replay fails if a received message was never sent, or if a record or an output differs from the recorded one.
+//! This means that the run comes from a different program, or that a node's recording is missing.
 //!
-//! Real disks can keep more than they must: after a process was killed, most of its unsynced records are still there.
-//! The next start of the node reports how many records it has found, and the replay keeps exactly these.
+//! Real disks can keep more than they guarantee: after a node is killed, most of its unsynced records are still there.
+//! When the node next starts, it records how many it found, and the replay keeps exactly that many.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -20,26 +20,26 @@ use paxos_process::NodeId;
 use paxos_sim::{Choice, ChoiceOf, Happening, Loopback, Packet, Scriptable, Watch, World};
 use serde::{Deserialize as _, de::DeserializeOwned};
 
-use crate::{Does, Input, Run};
+use crate::{Input, InputKind, Run};
 
-/// A replayed run.
+/// The result of a successful replay.
 #[derive(Clone, Debug)]
 pub struct Replayed<P: Scriptable> {
     /// The simulated cluster at the end of the run.
     pub world: World<P>,
-    /// All choices of the replay, in order.
+    /// All the choices that the replay made, in order.
     pub choices: Vec<ChoiceOf<P>>,
 }
 
-/// The reason why a run cannot be replayed: an event is not possible in the simulated cluster, or the runs cannot be
-/// merged.
+/// The error returned when a run can't be replayed, either because an event is impossible in the simulated cluster or
+/// because the recordings can't be merged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplayError {
-    /// The real node that has recorded the run, if there is one.
+    /// The real node whose recording caused the error, if any.
     pub node: Option<NodeId>,
-    /// The line in the file of this run, counted from 1. 0 if the error concerns all runs together.
+    /// The line number in that recording, starting at 1. It is 0 if the error concerns the recordings as a whole.
     pub line: usize,
-    /// The reason.
+    /// A description of the problem.
     pub what: String,
 }
 
@@ -55,14 +55,14 @@ impl fmt::Display for ReplayError {
 
 impl Error for ReplayError {}
 
-/// Replays a run in `world`, and reports all events to `watch`. `world` must be new, and match the header of the run.
-/// `runs` contains one run of a simulated cluster, or one run of each real node.
+/// Replays a run in `world` and reports every event to `watch`. `world` must be newly created and match the run's
+/// header. `runs` contains either a single recording of a simulated cluster, or one recording from each real node.
 ///
 /// # Errors
 ///
-/// - If the runs cannot be merged: there are none, they come from different clusters, or two of them come from the same
-///   node.
-/// - If the replay cannot continue: an event is not possible in `world`, or a record or an output differs from the
+/// - The recordings can't be merged, because there are none, they come from different clusters, or two come from the
+///   same node.
+/// - The replay can't continue, because an event is impossible in `world`, or a record or an output differs from the
 ///   recorded one.
 pub fn replay<P>(runs: &[Run], world: World<P>, watch: &mut dyn Watch<P>) -> Result<Replayed<P>, ReplayError>
 where
@@ -71,50 +71,64 @@ where
     replay_first(usize::MAX, runs, world, watch)
 }
 
-/// The same as [`replay`], but stops after the line with which the number of choices reaches `most`.
+/// Like [`replay`], but stops after the line that brings the number of choices to at least `max_choices`.
 ///
 /// # Errors
 ///
-/// The same as for [`replay`].
+/// Fails in the same cases as [`replay`].
 pub fn replay_first<P: Scriptable<Message: DeserializeOwned>>(
-    most: usize,
+    max_choices: usize,
     runs: &[Run],
     world: World<P>,
     watch: &mut dyn Watch<P>,
 ) -> Result<Replayed<P>, ReplayError> {
-    check(runs)?;
-    let source = |run| Source { run, passed: 0, packet: None, blocked: false };
-    let mut sources: Vec<Source<'_, P>> = runs.iter().map(source).collect();
-    let (choices, nodes, lost) = (Vec::new(), BTreeMap::new(), Vec::new());
-    let mut cluster = Cluster { world, choices, nodes, lost, copied: None, clock: None };
-    while cluster.choices.len() < most {
-        for source in &mut sources {
-            source.look(&cluster)?;
+    check_mergeable(runs)?;
+
+    let new_cursor = |run| Cursor { run, position: 0, next_packet: None, is_blocked: false };
+    let mut cursors: Vec<Cursor<'_, P>> = runs.iter().map(new_cursor).collect();
+    let mut cluster = Cluster {
+        world,
+        choices: Vec::new(),
+        nodes: BTreeMap::new(),
+        lost_on_cut_links: Vec::new(),
+        pending_duplicate: None,
+        clock: None,
+    };
+
+    while cluster.choices.len() < max_choices {
+        for cursor in &mut cursors {
+            cursor.prepare_next_input(&cluster)?;
         }
-        let heads = (0..sources.len()).filter(|position| sources[*position].next().is_some());
-        let Some(first) = heads.min_by_key(|position| sources[*position].rank()) else { break };
-        if sources[first].blocked {
-            // All runs wait for a message. If the run of a sender has ended or is missing, its message can never
-            // arrive. So the error names such a message if there is one.
-            let speaks = |node: NodeId| {
-                sources.iter().any(|source| source.run.node.is_none_or(|own| own == node) && source.next().is_some())
+        let unfinished = (0..cursors.len()).filter(|index| cursors[*index].peek().is_some());
+        let Some(earliest) = unfinished.min_by_key(|index| cursors[*index].merge_key()) else { break };
+
+        if cursors[earliest].is_blocked {
+            // Every recording is waiting for a message. A message can never arrive if its sender's recording has
+            // ended or is missing, so prefer to report such a message.
+            let has_more_inputs = |node: NodeId| {
+                cursors.iter().any(|cursor| cursor.run.node.is_none_or(|id| id == node) && cursor.peek().is_some())
             };
-            let deaf = |source: &&Source<'_, P>| source.packet.as_ref().is_some_and(|packet| !speaks(packet.from));
-            let told = sources.iter().filter(|source| source.blocked).find(deaf).unwrap_or(&sources[first]);
-            return Err(told.error(told.why_blocked(&cluster)));
+            let is_sender_finished = |cursor: &&Cursor<'_, P>| {
+                cursor.next_packet.as_ref().is_some_and(|packet| !has_more_inputs(packet.from))
+            };
+            let mut blocked_cursors = cursors.iter().filter(|cursor| cursor.is_blocked);
+            let culprit = blocked_cursors.find(is_sender_finished).unwrap_or(&cursors[earliest]);
+            return Err(culprit.error(culprit.blocked_reason(&cluster)));
         }
-        let source = &mut sources[first];
-        source.step(&mut cluster, watch).map_err(|what| source.error(what))?;
-        source.passed += 1;
-        source.packet = None;
+
+        let cursor = &mut cursors[earliest];
+        cursor.replay_next_input(&mut cluster, watch).map_err(|reason| cursor.error(reason))?;
+        cursor.position += 1;
+        cursor.next_packet = None;
     }
+
     Ok(Replayed { world: cluster.world, choices: cluster.choices })
 }
 
-/// Checks that there is only one run, or that the runs come from different nodes of one cluster.
-fn check(runs: &[Run]) -> Result<(), ReplayError> {
+/// Checks that there is either a single recording, or several from different nodes of the same cluster.
+fn check_mergeable(runs: &[Run]) -> Result<(), ReplayError> {
     let nodes: BTreeSet<NodeId> = runs.iter().filter_map(|run| run.node).collect();
-    let what = match runs {
+    let reason = match runs {
         [] => "there are no runs to replay",
         [first, ..] if runs.iter().any(|run| run.header != first.header) => {
             "cannot merge the runs: their protocols, nodes or options differ"
@@ -125,206 +139,246 @@ fn check(runs: &[Run]) -> Result<(), ReplayError> {
         }
         _ => return Ok(()),
     };
-    Err(ReplayError { node: None, line: 0, what: what.to_owned() })
+    Err(ReplayError { node: None, line: 0, what: reason.to_owned() })
 }
 
-/// A run, and the number of lines that were already replayed.
-struct Source<'a, P: Scriptable> {
+/// A recording, and how far it has been replayed.
+struct Cursor<'a, P: Scriptable> {
     run: &'a Run,
-    passed: usize,
-    /// The message in the next line, if this line has one and it was already read.
-    packet: Option<Packet<P::Message>>,
-    /// Whether the next line must wait, because the node receives a message that is not in flight yet.
-    blocked: bool,
+    /// The index of the next input to replay.
+    position: usize,
+    /// The message in the next input, if it has one, once it has been decoded.
+    next_packet: Option<Packet<P::Message>>,
+    /// Whether the next input has to wait, because it receives a message that isn't in flight yet.
+    is_blocked: bool,
 }
 
-/// The data about a node that the replay compares with its run.
+/// What the replay tracks about a node in order to compare it with the recording.
 #[derive(Default)]
-struct Node {
-    has_begun: bool,
-    /// Whether nothing has happened since the first start of the node. The new cluster already contains this start, so
-    /// the replay has not seen its outputs and cannot compare them.
-    just_begun: bool,
-    wrote: VecDeque<String>,
-    told: VecDeque<String>,
-    stable: u64,
-    /// The number of records in the new log, while it replaces the old one. A node that crashes now can find either
-    /// log.
-    cutting: Option<u64>,
+struct NodeState {
+    has_started: bool,
+    /// Whether nothing has happened since the node's first start. A new world has already performed that start, so the
+    /// replay never sees its outputs and can't compare them.
+    is_in_first_start: bool,
+    /// The records that the node wrote in the replay and that haven't been compared with the recording yet.
+    unmatched_records: VecDeque<String>,
+    /// The outputs that the node produced in the replay and that haven't been compared with the recording yet.
+    unmatched_outputs: VecDeque<String>,
+    durable_records: u64,
+    /// The number of records in a checkpoint that is currently replacing the log. If the node crashes now, it may find
+    /// either the old log or the new one.
+    pending_checkpoint: Option<u64>,
 }
 
-/// The simulated cluster, and the events that the replay has seen.
+/// The simulated cluster, together with the replay's bookkeeping.
 struct Cluster<P: Scriptable> {
     world: World<P>,
     choices: Vec<ChoiceOf<P>>,
-    nodes: BTreeMap<NodeId, Node>,
-    /// Messages that were lost without a choice, because their link was cut.
-    lost: Vec<Packet<P::Message>>,
-    /// The message that is received next, if a copy of it stays in flight.
-    copied: Option<Packet<P::Message>>,
+    nodes: BTreeMap<NodeId, NodeState>,
+    /// Messages that the world dropped by itself because their link was cut, so that no choice is needed to drop them.
+    lost_on_cut_links: Vec<Packet<P::Message>>,
+    /// The message to be received next, if it is being duplicated so that a copy stays in flight.
+    pending_duplicate: Option<Packet<P::Message>>,
+    /// The latest timestamp so far, in nanoseconds.
     clock: Option<u64>,
 }
 
-impl<'a, P: Scriptable<Message: DeserializeOwned>> Source<'a, P> {
-    fn next(&self) -> Option<&'a Input> {
-        self.run.inputs.get(self.passed)
+impl<'a, P: Scriptable<Message: DeserializeOwned>> Cursor<'a, P> {
+    fn peek(&self) -> Option<&'a Input> {
+        self.run.inputs.get(self.position)
     }
 
-    /// The order of the runs: first those that are not blocked, sorted by their clocks.
-    fn rank(&self) -> (bool, Option<u64>, Option<NodeId>) {
-        (self.blocked, self.next().and_then(|input| input.at), self.run.node)
+    /// The key that decides which recording goes next: unblocked ones come first, ordered by their next timestamp.
+    fn merge_key(&self) -> (bool, Option<u64>, Option<NodeId>) {
+        (self.is_blocked, self.peek().and_then(|input| input.at), self.run.node)
     }
 
-    fn error(&self, what: String) -> ReplayError {
-        ReplayError { node: self.run.node, line: self.next().map_or(0, |input| input.line), what }
+    fn error(&self, reason: String) -> ReplayError {
+        ReplayError { node: self.run.node, line: self.peek().map_or(0, |input| input.line), what: reason }
     }
 
-    /// Reads the message in the next line, if this line has one, and checks whether the message is in flight.
-    fn look(&mut self, cluster: &Cluster<P>) -> Result<(), ReplayError> {
-        self.blocked = false;
-        let Some(input) = self.next() else { return Ok(()) };
-        let (from, message) = match &input.does {
-            Does::Receive { from, .. } if *from == input.node && cluster.loops_back() => return Ok(()),
-            Does::Receive { from, message } | Does::Dropped { from, message } | Does::Duplicated { from, message } => {
-                (*from, message)
-            }
+    /// Decodes the message in the next input, if there is one, and updates `is_blocked` according to whether that
+    /// message is in flight.
+    fn prepare_next_input(&mut self, cluster: &Cluster<P>) -> Result<(), ReplayError> {
+        self.is_blocked = false;
+        let Some(input) = self.peek() else { return Ok(()) };
+        let (from, message) = match &input.kind {
+            InputKind::Receive { from, .. } if *from == input.node && cluster.has_immediate_loopback() => return Ok(()),
+            InputKind::Receive { from, message }
+            | InputKind::Dropped { from, message }
+            | InputKind::Duplicated { from, message } => (*from, message),
             _ => return Ok(()),
         };
-        if self.packet.is_none() {
+
+        if self.next_packet.is_none() {
             let message = P::Message::deserialize(message)
                 .map_err(|error| self.error(format!("invalid message for this protocol: {error}")))?;
-            self.packet = Some(Packet { from, to: input.node, message });
+            self.next_packet = Some(Packet { from, to: input.node, message });
         }
-        let flying = self.packet.as_ref().is_some_and(|packet| cluster.world.network().binary_search(packet).is_ok());
-        self.blocked = !flying && matches!(input.does, Does::Receive { .. });
+
+        let is_in_flight =
+            self.next_packet.as_ref().is_some_and(|packet| cluster.world.network().binary_search(packet).is_ok());
+        self.is_blocked = !is_in_flight && matches!(input.kind, InputKind::Receive { .. });
         Ok(())
     }
 
-    fn why_blocked(&self, cluster: &Cluster<P>) -> String {
-        let Some(Packet { from, to, message }) = &self.packet else { return "the replay cannot continue".to_owned() };
+    /// Explains which message this recording is waiting for, and lists up to three similar ones that are in flight.
+    fn blocked_reason(&self, cluster: &Cluster<P>) -> String {
+        let Some(Packet { from, to, message }) = &self.next_packet else {
+            return "the replay cannot continue".to_owned();
+        };
+
         let on_link = cluster.world.network().iter().filter(|packet| packet.from == *from && packet.to == *to);
-        let near = on_link.filter(|packet| P::phase(&packet.message) == P::phase(message));
-        let near: Vec<String> = near.rev().take(3).map(|packet| format!("`{}`", packet.message)).collect();
-        let near = if near.is_empty() {
+        let same_phase = on_link.filter(|packet| P::phase(&packet.message) == P::phase(message));
+        let examples: Vec<String> = same_phase.rev().take(3).map(|packet| format!("`{}`", packet.message)).collect();
+        let note = if examples.is_empty() {
             String::new()
         } else {
-            format!("\nnote: similar messages in flight include {}", near.join(", "))
+            format!("\nnote: similar messages in flight include {}", examples.join(", "))
         };
+
         format!(
-            "{to} receives `{message}` from {from}, but {from} has not sent this message yet{near}\n\
+            "{to} receives `{message}` from {from}, but {from} has not sent this message yet{note}\n\
              help: pass the recordings of all nodes together. They must come from this version of the program"
         )
     }
 
-    fn step(&self, cluster: &mut Cluster<P>, watch: &mut dyn Watch<P>) -> Result<(), String> {
-        let Some(Input { at, node, does, .. }) = self.next() else { return Ok(()) };
+    /// Applies the next input to the cluster. A recorded write or output is compared with the replay's instead.
+    fn replay_next_input(&self, cluster: &mut Cluster<P>, watch: &mut dyn Watch<P>) -> Result<(), String> {
+        let Some(Input { at, node, kind, .. }) = self.peek() else { return Ok(()) };
         let node = *node;
         if !cluster.world.setting().quorums.members().contains(node) {
             return Err(format!("there is no node {node}"));
         }
-        if let Some(at) = at.filter(|at| cluster.clock < Some(*at)) {
+
+        if let Some(at) = at.filter(|at| Some(*at) > cluster.clock) {
             cluster.clock = Some(at);
             watch.at(std::time::Duration::from_nanos(at));
         }
-        let packet = || self.packet.clone().ok_or_else(|| "`message` is missing".to_owned());
-        match does {
-            Does::Start { records } => return Self::start(node, *records, cluster, watch),
-            Does::Receive { from, .. } if *from == node && cluster.loops_back() => {}
-            Does::Receive { .. } => {
+
+        let packet = || self.next_packet.clone().ok_or_else(|| "`message` is missing".to_owned());
+        match kind {
+            InputKind::Start { records } => return Self::replay_start(node, *records, cluster, watch),
+            InputKind::Receive { from, .. } if *from == node && cluster.has_immediate_loopback() => {}
+            InputKind::Receive { .. } => {
                 let packet = packet()?;
-                let index = cluster.find(&packet)?;
-                let choice = match cluster.copied.take() {
+                let index = cluster.index_in_flight(&packet)?;
+                let choice = match cluster.pending_duplicate.take() {
                     None => Choice::Deliver(index),
-                    Some(copied) if copied == packet => Choice::Duplicate(index),
-                    Some(copied) => {
-                        return Err(format!("`{}` was duplicated, but another message is received", copied.message));
+                    Some(duplicate) if duplicate == packet => Choice::Duplicate(index),
+                    Some(duplicate) => {
+                        return Err(format!("`{}` was duplicated, but another message is received", duplicate.message));
                     }
                 };
                 cluster.apply(choice, watch)?;
             }
-            Does::Duplicated { .. } => cluster.copied = Some(packet()?),
-            Does::Dropped { .. } => {
+            InputKind::Duplicated { .. } => cluster.pending_duplicate = Some(packet()?),
+            InputKind::Dropped { .. } => {
                 let packet = packet()?;
-                match cluster.lost.iter().position(|lost| *lost == packet) {
-                    Some(lost) => _ = cluster.lost.swap_remove(lost),
-                    None => cluster.apply(Choice::Drop(cluster.find(&packet)?), watch)?,
+                match cluster.lost_on_cut_links.iter().position(|lost_packet| *lost_packet == packet) {
+                    Some(index) => _ = cluster.lost_on_cut_links.swap_remove(index),
+                    None => cluster.apply(Choice::Drop(cluster.index_in_flight(&packet)?), watch)?,
                 }
             }
-            Does::Timeout { timer } => {
-                let set = cluster.world.timers(node).iter().find(|set| set.to_string() == *timer).copied();
-                let set = set.ok_or_else(|| format!("the timer {timer} fires, but {node} has not set it"))?;
-                cluster.apply(Choice::Fire(node, set), watch)?;
+            InputKind::Timeout { timer } => {
+                let pending = cluster.world.timers(node).iter().find(|pending| pending.to_string() == *timer).copied();
+                let pending = pending.ok_or_else(|| format!("the timer {timer} fires, but {node} has not set it"))?;
+                cluster.apply(Choice::Fire(node, pending), watch)?;
             }
-            Does::Request { request } => {
+            InputKind::Request { request } => {
                 let request = request.parse().map_err(|error| format!("cannot read the request: {error}"))?;
                 cluster.apply(Choice::Request(node, request), watch)?;
             }
-            // For a real node, `keep` may already have synced these records.
-            Does::Synced if self.run.node.is_some() && !cluster.world.has_unsynced(node) => {}
-            Does::Synced => cluster.apply(Choice::Sync(node), watch)?,
-            Does::Checkpointing { records } => cluster.of(node).cutting = Some(*records),
-            Does::Checkpoint { records } => {
-                let of = cluster.of(node);
-                (of.stable, of.cutting) = (*records, None);
+            // For a real node, `sync_surviving_records` may already have synced these records.
+            InputKind::Synced if self.run.node.is_some() && !cluster.world.has_unsynced(node) => {}
+            InputKind::Synced => cluster.apply(Choice::Sync(node), watch)?,
+            InputKind::Checkpointing { records } => cluster.node_state(node).pending_checkpoint = Some(*records),
+            InputKind::Checkpoint { records } => {
+                let state = cluster.node_state(node);
+                state.durable_records = *records;
+                state.pending_checkpoint = None;
             }
-            Does::Crashed { forgets } => cluster.crash(node, *forgets, watch)?,
-            Does::Lost => cluster.apply(Choice::Lose(node), watch)?,
-            Does::Restart => cluster.apply(Choice::Restart(node), watch)?,
-            Does::Cut { from } => cluster.apply(Choice::Cut(*from, node), watch)?,
-            Does::Healed { from } => cluster.apply(Choice::Heal(*from, node), watch)?,
-            Does::Wrote { .. } | Does::Told { .. } if cluster.of(node).just_begun => return Ok(()),
-            Does::Wrote { text } => return same(node, text, "writes", &mut cluster.of(node).wrote),
-            Does::Told { text } => return same(node, text, "reports", &mut cluster.of(node).told),
+            InputKind::Crashed { forgets } => cluster.crash(node, *forgets, watch)?,
+            InputKind::Lost => cluster.apply(Choice::Lose(node), watch)?,
+            InputKind::Restart => cluster.apply(Choice::Restart(node), watch)?,
+            InputKind::Cut { from } => cluster.apply(Choice::Cut(*from, node), watch)?,
+            InputKind::Healed { from } => cluster.apply(Choice::Heal(*from, node), watch)?,
+            InputKind::Wrote { .. } | InputKind::Told { .. } if cluster.node_state(node).is_in_first_start => {
+                return Ok(());
+            }
+            InputKind::Wrote { text } => {
+                return check_matches_recording(node, text, "writes", &mut cluster.node_state(node).unmatched_records);
+            }
+            InputKind::Told { text } => {
+                return check_matches_recording(node, text, "reports", &mut cluster.node_state(node).unmatched_outputs);
+            }
         }
-        cluster.of(node).just_begun = false;
-        self.keep(node, cluster, watch)
+
+        cluster.node_state(node).is_in_first_start = false;
+        self.sync_surviving_records(node, cluster, watch)
     }
 
-    /// A node starts. The new cluster already contains its first start. Before each later start, the node has crashed.
-    /// `records` shows how many records have survived the crash.
-    fn start(node: NodeId, records: u64, cluster: &mut Cluster<P>, watch: &mut dyn Watch<P>) -> Result<(), String> {
-        let of = cluster.of(node);
-        if of.cutting.take() == Some(records) {
-            of.stable = records;
+    /// Replays a node's start, at which it found `records` records on its disk. A new world has already performed the
+    /// first start. Any later start implies a crash, and `records` shows how many records survived it.
+    fn replay_start(
+        node: NodeId,
+        records: u64,
+        cluster: &mut Cluster<P>,
+        watch: &mut dyn Watch<P>,
+    ) -> Result<(), String> {
+        let state = cluster.node_state(node);
+        if state.pending_checkpoint.take() == Some(records) {
+            state.durable_records = records;
         }
-        of.just_begun = !std::mem::replace(&mut of.has_begun, true);
-        let (just_begun, stable) = (of.just_begun, of.stable);
-        let written = stable + cluster.world.unsynced(node) as u64;
-        match (just_begun, records) {
+        let is_first_start = !state.has_started;
+        state.has_started = true;
+        state.is_in_first_start = is_first_start;
+
+        let durable = state.durable_records;
+        let written = durable + cluster.world.unsynced(node) as u64;
+        match (is_first_start, records) {
             (true, 0) => Ok(()),
             (true, _) => Err(format!(
                 "{node}'s disk was not empty when its recording started (records found: {records}). A replay needs a \
                  recording that goes back to the node's first start"
             )),
-            _ if records < stable => {
-                Err(format!("amnesia: {node} lost synced records in a restart ({stable} synced, {records} found)"))
+            _ if records < durable => {
+                Err(format!("amnesia: {node} lost synced records in a restart ({durable} synced, {records} found)"))
             }
-            _ if written < records => Err(format!(
+            _ if records > written => Err(format!(
                 "{node} found more records after a restart than it had written ({written} written, {records} found)"
             )),
             _ => {
-                // The unsynced records reach the disk in their order. So the node has found the first ones, and the
-                // crash loses the others.
+                // Unsynced records reach the disk in order, so the node found the earlier ones and the crash lost the
+                // rest.
                 cluster.crash(node, Some(written - records), watch)?;
                 cluster.apply(Choice::Restart(node), watch)
             }
         }
     }
 
-    /// A real node can be killed before its next sync. If its next start has still found all its records, the replay
-    /// syncs them now.
-    fn keep(&self, node: NodeId, cluster: &mut Cluster<P>, watch: &mut dyn Watch<P>) -> Result<(), String> {
+    /// Syncs a real node's records now if it is killed before its next sync but still finds all of them when it
+    /// restarts.
+    fn sync_surviving_records(
+        &self,
+        node: NodeId,
+        cluster: &mut Cluster<P>,
+        watch: &mut dyn Watch<P>,
+    ) -> Result<(), String> {
         if self.run.node.is_none() || !cluster.world.has_unsynced(node) {
             return Ok(());
         }
-        let later = self.run.inputs[self.passed + 1..].iter();
-        let found = later.map(|input| &input.does).find_map(|does| match does {
-            Does::Start { records } => Some(Some(*records)),
-            Does::Checkpointing { .. } | Does::Synced | Does::Checkpoint { .. } => Some(None),
+
+        // Look ahead for a restart that comes before any sync or checkpoint.
+        let later_inputs = self.run.inputs[self.position + 1..].iter();
+        let records_at_restart = later_inputs.map(|input| &input.kind).find_map(|kind| match kind {
+            InputKind::Start { records } => Some(Some(*records)),
+            InputKind::Checkpointing { .. } | InputKind::Synced | InputKind::Checkpoint { .. } => Some(None),
             _ => None,
         });
-        let written = cluster.of(node).stable + cluster.world.unsynced(node) as u64;
-        match found.flatten() {
+
+        let written = cluster.node_state(node).durable_records + cluster.world.unsynced(node) as u64;
+        match records_at_restart.flatten() {
             Some(found) if found == written => cluster.apply(Choice::Sync(node), watch),
             _ => Ok(()),
         }
@@ -332,64 +386,81 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Source<'a, P> {
 }
 
 impl<P: Scriptable> Cluster<P> {
-    fn loops_back(&self) -> bool {
+    /// Whether nodes receive their own messages immediately, without a choice.
+    fn has_immediate_loopback(&self) -> bool {
         self.world.setting().loopback == Loopback::AtOnce
     }
 
-    fn of(&mut self, node: NodeId) -> &mut Node {
+    fn node_state(&mut self, node: NodeId) -> &mut NodeState {
         self.nodes.entry(node).or_default()
     }
 
-    /// The position of a message in flight. It makes no difference which of several equal messages is used.
-    fn find(&self, packet: &Packet<P::Message>) -> Result<usize, String> {
-        let first = self.world.network().partition_point(|other| other < packet);
-        let found = self.world.network().get(first).filter(|found| *found == packet).map(|_| first);
-        found.ok_or_else(|| {
-            format!("the message `{}` is not in flight from {} to {}", packet.message, packet.from, packet.to)
-        })
+    /// Returns the index of `packet` among the messages in flight. If there are several equal copies, any of them will
+    /// do.
+    fn index_in_flight(&self, packet: &Packet<P::Message>) -> Result<usize, String> {
+        let index = self.world.network().partition_point(|other| other < packet);
+        if self.world.network().get(index) == Some(packet) {
+            Ok(index)
+        } else {
+            Err(format!("the message `{}` is not in flight from {} to {}", packet.message, packet.from, packet.to))
+        }
     }
 
-    /// A node crashes and loses the last `forgets` records, or all unsynced records if this is `None`.
-    fn crash(&mut self, node: NodeId, forgets: Option<u64>, watch: &mut dyn Watch<P>) -> Result<(), String> {
+    /// Crashes a node, which loses its last `lost_records` records, or all its unsynced records if that is `None`.
+    fn crash(&mut self, node: NodeId, lost_records: Option<u64>, watch: &mut dyn Watch<P>) -> Result<(), String> {
         let unsynced = self.world.unsynced(node) as u64;
-        let kept = unsynced.saturating_sub(forgets.unwrap_or(unsynced));
+        let kept = unsynced.saturating_sub(lost_records.unwrap_or(unsynced));
         match usize::try_from(kept) {
-            Ok(kept) if 0 < kept => self.apply(Choice::CrashKeeping(node, kept), watch)?,
+            Ok(kept) if kept > 0 => self.apply(Choice::CrashKeeping(node, kept), watch)?,
             _ => self.apply(Choice::Crash(node), watch)?,
         }
-        let of = self.of(node);
-        of.stable += kept;
-        of.wrote.clear();
-        of.told.clear();
+
+        let state = self.node_state(node);
+        state.durable_records += kept;
+        state.unmatched_records.clear();
+        state.unmatched_outputs.clear();
         Ok(())
     }
 
+    /// Applies `choice` to the world, and collects the resulting records, outputs and lost messages for later
+    /// comparison.
     fn apply(&mut self, choice: ChoiceOf<P>, watch: &mut dyn Watch<P>) -> Result<(), String> {
-        let Self { world, nodes, lost, .. } = self;
-        let dropping = matches!(choice, Choice::Drop(_));
+        let Self { world, nodes, lost_on_cut_links, .. } = self;
+        let is_explicit_drop = matches!(choice, Choice::Drop(_));
         if let Choice::Sync(node) = choice {
-            nodes.entry(node).or_default().stable += world.unsynced(node) as u64;
+            nodes.entry(node).or_default().durable_records += world.unsynced(node) as u64;
         }
-        let both: &mut dyn Watch<P> = &mut |happening: Happening<'_, P>| {
+
+        let tracking_watch: &mut dyn Watch<P> = &mut |happening: Happening<'_, P>| {
             match &happening {
-                Happening::Wrote(node, record) => nodes.entry(*node).or_default().wrote.push_back(record.to_string()),
-                Happening::Told(node, output) => nodes.entry(*node).or_default().told.push_back(output.to_string()),
-                Happening::Dropped(packet) if !dropping => lost.push((*packet).clone()),
+                Happening::Wrote(node, record) => {
+                    nodes.entry(*node).or_default().unmatched_records.push_back(record.to_string())
+                }
+                Happening::Told(node, output) => {
+                    nodes.entry(*node).or_default().unmatched_outputs.push_back(output.to_string())
+                }
+                Happening::Dropped(packet) if !is_explicit_drop => lost_on_cut_links.push((*packet).clone()),
                 _ => {}
             }
             watch.see(happening);
         };
-        world.try_apply(&choice, both)?;
+
+        world.try_apply(&choice, tracking_watch)?;
         self.choices.push(choice);
         Ok(())
     }
 }
 
-/// Checks that the next record or output of a node in the replay is the same as in the run.
-fn same(node: NodeId, text: &str, does: &str, replayed: &mut VecDeque<String>) -> Result<(), String> {
-    match replayed.pop_front() {
-        Some(same) if same == text => Ok(()),
-        Some(other) => Err(format!("{node} {does} {text:?} in the recording, but {other:?} in the replay")),
-        None => Err(format!("{node} {does} {text:?} in the recording, but nothing in the replay")),
+/// Checks that a node's next record or output in the replay matches the `recorded` text.
+fn check_matches_recording(
+    node: NodeId,
+    recorded: &str,
+    verb: &str,
+    unmatched: &mut VecDeque<String>,
+) -> Result<(), String> {
+    match unmatched.pop_front() {
+        Some(replayed_text) if replayed_text == recorded => Ok(()),
+        Some(other) => Err(format!("{node} {verb} {recorded:?} in the recording, but {other:?} in the replay")),
+        None => Err(format!("{node} {verb} {recorded:?} in the recording, but nothing in the replay")),
     }
 }

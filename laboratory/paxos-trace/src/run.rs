@@ -1,4 +1,4 @@
-//! Reads the file of a run.
+//! Parses a recorded run from a `paxos-run/1` file, which contains one JSON object per line.
 
 use std::{collections::BTreeMap, fmt::Write as _, io::BufRead};
 
@@ -7,35 +7,36 @@ use paxos_sim::{Header, Script};
 use paxos_text::{LineError, json_lines, json_problem, utf8};
 use serde_json::Value as Json;
 
-/// A run as it was recorded: by a simulated cluster, or by one real node.
+/// A recording of either a whole simulated cluster or one real node.
 #[derive(Clone, Debug)]
 pub struct Run {
-    /// The simulated cluster in which the run happened, or in which it can be replayed.
+    /// Describes the simulated cluster in which the run took place, or in which it can be replayed.
     pub header: Header,
-    /// The real node that has recorded the run. `None` for a simulated cluster.
+    /// The real node that made the recording, or `None` for a simulated cluster.
     pub node: Option<NodeId>,
     /// The events, in order.
     pub inputs: Vec<Input>,
 }
 
-/// A line of a run.
+/// One event in a recording, parsed from one line of the file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Input {
-    /// The number of the line in the file, from 1.
+    /// The line number in the file, starting at 1.
     pub line: usize,
-    /// The time in nanoseconds: since 1970 for a real node, and since the start of the run for a simulation. `None` if
-    /// the run was recorded without a clock.
+    /// The timestamp in nanoseconds, measured from the Unix epoch for a real node and from the start of the run for a
+    /// simulation. `None` if the run was recorded without a clock.
     pub at: Option<u64>,
-    /// The node to which the event happened.
+    /// The node at which the event happened.
     pub node: NodeId,
-    /// The event.
-    pub does: Does,
+    /// What happened.
+    pub kind: InputKind,
 }
 
-/// An event at a node. Its message or request is not parsed yet, because this depends on the protocol.
+/// The kind of a recorded event, with its data. Messages and requests aren't parsed yet, because their types depend on
+/// the protocol. `recorder.rs` in `paxos-run` has a table that describes each kind.
 #[derive(Clone, Debug, PartialEq)]
 #[expect(missing_docs, reason = "they are the rows of the table in `record`, and their fields its columns")]
-pub enum Does {
+pub enum InputKind {
     Start { records: u64 },
     Receive { from: NodeId, message: Json },
     Timeout { timer: String },
@@ -55,140 +56,156 @@ pub enum Does {
 }
 
 impl Run {
-    /// Reads a run. A machine that crashes can leave an incomplete line. Such a line is ignored at the end of the file,
-    /// and before a restart of the node.
+    /// Reads a recording. A machine crash can leave an incomplete line, so such a line is ignored if it comes at the
+    /// end of the file or just before the node restarts.
     ///
     /// # Errors
     ///
-    /// If the file cannot be read, or is not a valid run.
-    pub fn read(from: impl BufRead) -> Result<Self, ReadError> {
-        let (mut run, mut inputs, mut torn) = (None, Vec::new(), None);
-        // A sync covers only the inputs before its beginning, so the replay makes it there. One that never ends is left
-        // out.
-        let mut syncing = None;
-        for line in json_lines(from) {
-            let (number, bytes) = line?;
-            let wrong = |what| ReadError { line: number, what };
-            let line: Json = match parsed(&bytes) {
+    /// Fails if the file can't be read or isn't a valid recording.
+    pub fn read(reader: impl BufRead) -> Result<Self, ReadError> {
+        let mut metadata = None;
+        let mut inputs = Vec::new();
+        let mut torn_line_error = None;
+        // A sync covers only the inputs from before it started, so its `Synced` event is moved back to that position
+        // and time. A sync that never finishes is left out.
+        let mut sync_start = None;
+
+        for line in json_lines(reader) {
+            let (line_number, bytes) = line?;
+            let error_here = |what| ReadError { line: line_number, what };
+            let line: Json = match parse_json(&bytes) {
                 Ok(line) => line,
-                Err(what) => {
-                    // After an incomplete line, only a restart of the node can follow. It begins with a `meta` line.
-                    torn = Some(wrong(what));
+                Err(reason) => {
+                    // Only a restart of the node, which starts with a `meta` line, may follow an incomplete line.
+                    torn_line_error = Some(error_here(reason));
                     continue;
                 }
             };
-            match (line["ev"] == "meta", torn.take()) {
+
+            match (line["ev"] == "meta", torn_line_error.take()) {
                 (true, _) => {
-                    syncing = None;
-                    let (header, node) = meta(&line).map_err(wrong)?;
-                    match &run {
-                        None => run = Some((header, node)),
-                        Some((first, of)) if *of == node && first.options != header.options => {
-                            let what = "the node restarted here with different options or a different version\nhelp: \
+                    sync_start = None;
+                    let (header, node) = parse_meta(&line).map_err(error_here)?;
+                    match &metadata {
+                        None => metadata = Some((header, node)),
+                        Some((first_header, first_node))
+                            if *first_node == node && first_header.options != header.options =>
+                        {
+                            let text = "the node restarted here with different options or a different version\nhelp: \
                                         replay a copy of the file that ends before this line";
-                            return Err(wrong(what.to_owned()));
+                            return Err(error_here(text.to_owned()));
                         }
-                        Some(first) if *first == (header, node) => {}
+                        Some(first_metadata) if *first_metadata == (header, node) => {}
                         Some(_) => {
-                            return Err(wrong(
+                            return Err(error_here(
                                 "from here on, the file was recorded by a different node or cluster".to_owned(),
                             ));
                         }
                     }
                 }
-                (false, Some(torn)) => return Err(torn),
-                (false, None) if run.is_none() => {
-                    let what = "expected a `meta` line, which starts every recorded run\nhelp: if this file is a \
+                (false, Some(error)) => return Err(error),
+                (false, None) if metadata.is_none() => {
+                    let text = "expected a `meta` line, which starts every recorded run\nhelp: if this file is a \
                                 client history, check it with the `judge` command";
-                    return Err(wrong(what.to_owned()));
+                    return Err(error_here(text.to_owned()));
                 }
-                (false, None) if line["ev"] == "syncing" => syncing = Some((inputs.len(), line["at_ns"].as_u64())),
+                (false, None) if line["ev"] == "syncing" => sync_start = Some((inputs.len(), line["at_ns"].as_u64())),
                 (false, None) => {
-                    let input = input(number, &line).map_err(wrong)?;
-                    match syncing.take_if(|_| input.does == Does::Synced) {
-                        Some((place, at)) => inputs.insert(place, Input { at, ..input }),
+                    let input = parse_input(line_number, &line).map_err(error_here)?;
+                    match sync_start.take_if(|_| input.kind == InputKind::Synced) {
+                        Some((index, at)) => inputs.insert(index, Input { at, ..input }),
                         None => inputs.push(input),
                     }
                 }
             }
         }
-        match run {
+
+        match metadata {
             Some((header, node)) => Ok(Self { header, node, inputs }),
-            None => Err(torn.unwrap_or_else(|| ReadError { line: 0, what: "the run is empty".to_owned() })),
+            None => Err(torn_line_error.unwrap_or_else(|| ReadError { line: 0, what: "the run is empty".to_owned() })),
         }
     }
 }
 
-fn parsed(line: &[u8]) -> Result<Json, String> {
+fn parse_json(line: &[u8]) -> Result<Json, String> {
     let text = utf8(line).map_err(|error| error.what)?;
     serde_json::from_str(text).map_err(|error| json_problem(line, error))
 }
 
-/// Reads the header, and the real node that has recorded the run.
-fn meta(line: &Json) -> Result<(Header, Option<NodeId>), String> {
+/// Parses a `meta` line into the header and, for a real node's recording, that node's ID.
+fn parse_meta(line: &Json) -> Result<(Header, Option<NodeId>), String> {
     if line["format"] != FORMAT {
         return Err(format!("invalid format {}: expected \"{FORMAT}\"", line["format"]));
     }
+
     let members = line["members"].as_array().ok_or("invalid `members`: expected a list")?;
-    let named: Option<Vec<NodeId>> = members.iter().map(name).collect();
+    let member_ids: Option<Vec<NodeId>> = members.iter().map(parse_node_id).collect();
     let count = members.len();
-    if named.is_none_or(|named| !named.iter().map(|id| usize::from(id.0)).eq(1..=count)) {
+    if member_ids.is_none_or(|ids| !ids.iter().map(|id| usize::from(id.0)).eq(1..=count)) {
         return Err(format!("invalid `members` {}: expected n1 to n{count}", line["members"]));
     }
-    // The header has the same content as that of a script. So it is written as a script, and the parser of scripts
-    // reads it.
-    let mut head = format!("protocol {}\nnodes {count}\n", word(line, "protocol")?);
-    _ = writeln!(head, "quorums {}\ndisk {}", word(line, "quorums")?, word(line, "disk")?);
-    _ = writeln!(head, "loopback {}", word(line, "loopback")?);
+
+    // A run's header holds the same information as a script's, so rewrite it in that syntax and reuse the script
+    // parser.
+    let mut header_text = format!("protocol {}\nnodes {count}\n", string_field(line, "protocol")?);
+    _ = writeln!(header_text, "quorums {}\ndisk {}", string_field(line, "quorums")?, string_field(line, "disk")?);
+    _ = writeln!(header_text, "loopback {}", string_field(line, "loopback")?);
     let options: BTreeMap<String, u64> =
         serde_json::from_value(line["options"].clone()).map_err(|error| format!("invalid `options`: {error}"))?;
-    options.iter().for_each(|(name, value)| _ = writeln!(head, "option {name} {value}"));
-    if !line["mutant"].is_null() {
-        _ = writeln!(head, "mutant {}", word(line, "mutant")?);
+    for (option, value) in &options {
+        _ = writeln!(header_text, "option {option} {value}");
     }
-    let header = Script::parse(&head).map_err(|error| error.to_string())?.header;
-    let node =
-        (!line["node"].is_null()).then(|| name(&line["node"]).ok_or("invalid `node`: expected a name such as \"n1\""));
-    Ok((header, node.transpose()?))
+    if !line["mutant"].is_null() {
+        _ = writeln!(header_text, "mutant {}", string_field(line, "mutant")?);
+    }
+    let header = Script::parse(&header_text).map_err(|error| error.to_string())?.header;
+
+    if line["node"].is_null() {
+        return Ok((header, None));
+    }
+    let node = parse_node_id(&line["node"]).ok_or("invalid `node`: expected a name such as \"n1\"")?;
+    Ok((header, Some(node)))
 }
 
-/// Reads the event in a line.
-fn input(number: usize, line: &Json) -> Result<Input, String> {
-    let node = name(&line["node"]).ok_or("invalid or missing `node`: expected a name such as \"n1\"")?;
-    let from = || name(&line["from"]).ok_or("invalid or missing `from`: expected a name such as \"n1\"");
+/// Parses a line that describes an event.
+fn parse_input(line_number: usize, line: &Json) -> Result<Input, String> {
+    let node = parse_node_id(&line["node"]).ok_or("invalid or missing `node`: expected a name such as \"n1\"")?;
+    let from = || parse_node_id(&line["from"]).ok_or("invalid or missing `from`: expected a name such as \"n1\"");
     let message = || line.get("message").cloned().ok_or("`message` is missing");
     let records = || line["records"].as_u64().ok_or("invalid or missing `records`: expected a number");
-    let does = match word(line, "ev")? {
-        "start" => Does::Start { records: records()? },
-        "receive" => Does::Receive { from: from()?, message: message()? },
-        "timeout" => Does::Timeout { timer: word(line, "timer")?.to_owned() },
-        "request" => Does::Request { request: word(line, "request")?.to_owned() },
-        "synced" => Does::Synced,
-        "checkpointing" => Does::Checkpointing { records: records()? },
-        "checkpoint" => Does::Checkpoint { records: records()? },
-        "crashed" => Does::Crashed { forgets: line["forgets"].as_u64() },
-        "lost" => Does::Lost,
-        "restart" => Does::Restart,
-        "dropped" => Does::Dropped { from: from()?, message: message()? },
-        "duplicated" => Does::Duplicated { from: from()?, message: message()? },
-        "cut" => Does::Cut { from: from()? },
-        "healed" => Does::Healed { from: from()? },
-        "wrote" => Does::Wrote { text: word(line, "text")?.to_owned() },
-        "told" => Does::Told { text: word(line, "text")?.to_owned() },
+
+    let kind = match string_field(line, "ev")? {
+        "start" => InputKind::Start { records: records()? },
+        "receive" => InputKind::Receive { from: from()?, message: message()? },
+        "timeout" => InputKind::Timeout { timer: string_field(line, "timer")?.to_owned() },
+        "request" => InputKind::Request { request: string_field(line, "request")?.to_owned() },
+        "synced" => InputKind::Synced,
+        "checkpointing" => InputKind::Checkpointing { records: records()? },
+        "checkpoint" => InputKind::Checkpoint { records: records()? },
+        "crashed" => InputKind::Crashed { forgets: line["forgets"].as_u64() },
+        "lost" => InputKind::Lost,
+        "restart" => InputKind::Restart,
+        "dropped" => InputKind::Dropped { from: from()?, message: message()? },
+        "duplicated" => InputKind::Duplicated { from: from()?, message: message()? },
+        "cut" => InputKind::Cut { from: from()? },
+        "healed" => InputKind::Healed { from: from()? },
+        "wrote" => InputKind::Wrote { text: string_field(line, "text")?.to_owned() },
+        "told" => InputKind::Told { text: string_field(line, "text")?.to_owned() },
         other => return Err(format!("unknown event {other:?}")),
     };
-    Ok(Input { line: number, at: line["at_ns"].as_u64(), node, does })
+    Ok(Input { line: line_number, at: line["at_ns"].as_u64(), node, kind })
 }
 
-fn word<'a>(line: &'a Json, name: &str) -> Result<&'a str, String> {
+fn string_field<'a>(line: &'a Json, name: &str) -> Result<&'a str, String> {
     line[name].as_str().ok_or_else(|| format!("invalid or missing `{name}`: expected a string"))
 }
 
-fn name(name: &Json) -> Option<NodeId> {
-    NodeId::try_from(name.as_str()?.strip_prefix('n')?.parse::<u8>().ok()?).ok()
+/// Parses a node's name, such as `"n1"`.
+fn parse_node_id(value: &Json) -> Option<NodeId> {
+    NodeId::try_from(value.as_str()?.strip_prefix('n')?.parse::<u8>().ok()?).ok()
 }
 
-/// The reason why a file is not a valid run. The line is 0 if the error concerns the whole file.
+/// The error returned for a file that isn't a valid recording. Its line number is 0 if it concerns the whole file.
 pub type ReadError = LineError;
 
 const FORMAT: &str = "paxos-run/1";

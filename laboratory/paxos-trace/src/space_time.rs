@@ -1,22 +1,22 @@
-//! A run as a space-time diagram in SVG (Lamport, *Time, Clocks, and the Ordering of Events*, 1978). Nodes are vertical
-//! lines, and time runs from top to bottom. A message is an arrow from the moment when it leaves to the moment when it
+//! Draws a run as a space-time diagram in SVG (Lamport, *Time, Clocks, and the Ordering of Events*, 1978). Nodes are
+//! vertical lines, time runs from top to bottom, and each message is an arrow from where it is sent to where it
 //! arrives.
 //!
-//! Each step has its own row. Its text is in this row, beside the node where the step happens. So texts never overlap,
-//! and three nodes fit on the screen of a phone. A text that is too long continues in the next line.
+//! Each step has its own row, with its label next to the node that takes the step. This keeps labels from overlapping,
+//! and lets three nodes fit on a phone screen. Long labels wrap onto the next line.
 //!
-//! - The colour of a message shows its phase.
-//! - A lost message ends in a cross. The last rows name the messages that have not arrived.
-//! - A message from a node to itself is a ↺ on its line.
-//! - A heartbeat or its answer is drawn only if it has an effect, for example if a follower learns a value, or if it
-//!   confirms a read or a lease. A note says that the others are left out.
-//! - The line of a node is dashed while the node is down.
-//! - [`SpaceTime::with_votes`] also marks the moment at which a value is chosen. The arrows do not show this moment: a
-//!   value is chosen as soon as a quorum has voted, even if no message with these votes arrives.
+//! - A message's colour shows its phase.
+//! - A lost message ends in a cross. The last rows list the messages that are still in flight.
+//! - A message from a node to itself is a ↺ on that node's line.
+//! - A heartbeat or its reply is drawn only if it has an effect, such as making a follower learn a value or confirming
+//!   a read or a lease. A note says that the others are omitted.
+//! - A node's line is dashed while the node is down.
+//! - [`SpaceTime::with_votes`] also marks the moment at which a value is chosen. The arrows alone can't show this,
+//!   because a value is chosen as soon as a quorum has voted, even if none of those votes is ever delivered.
 //!
-//! The same run always gives the same bytes.
+//! The same run always produces a byte-identical diagram.
 
-mod sheet;
+mod canvas;
 
 mod heartbeats;
 mod label;
@@ -31,77 +31,82 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_sim::{Happening, Packet, SlotVoters, Watch};
 
-use sheet::{Departure, Sheet};
+use canvas::{Canvas, Departure};
 
-/// Draws a space-time diagram while a run happens.
+/// A [`Watch`] that draws a space-time diagram as a run progresses.
 #[derive(Clone, Debug)]
 pub struct SpaceTime<M> {
-    /// For each message in flight, how its copies left.
-    flying: BTreeMap<Packet<M>, VecDeque<Departure>>,
-    /// Whether a copy of the next message that arrives stays in flight.
-    copied: bool,
-    sheet: Sheet,
+    /// For each message in flight, where each of its copies was sent, oldest first.
+    in_flight: BTreeMap<Packet<M>, VecDeque<Departure>>,
+    /// Whether the next message to arrive is being duplicated, so that a copy stays in flight.
+    is_duplicating: bool,
+    canvas: Canvas,
 }
 
 impl<M: Ord> SpaceTime<M> {
-    /// An empty diagram of `nodes`.
+    /// Creates an empty diagram with a line for each of `nodes`.
     #[must_use]
     pub fn new(nodes: NodeSet) -> Self {
-        Self { flying: BTreeMap::new(), copied: false, sheet: Sheet::new(nodes) }
+        Self { in_flight: BTreeMap::new(), is_duplicating: false, canvas: Canvas::new(nodes) }
     }
 
-    /// An empty diagram of the members of `quorums`, which marks votes and decisions. With `is_log`, only decisions get
-    /// marks, and each mark names its slot.
+    /// Creates an empty diagram for the members of `quorums` that also marks votes and decisions. If `is_log` is true,
+    /// only decisions are marked, each with its slot.
     #[must_use]
     pub fn with_votes(quorums: Quorums, is_log: bool) -> Self {
         Self::with_voters(quorums.members(), SlotVoters::fixed(quorums), is_log)
     }
 
-    /// The same as [`with_votes`](Self::with_votes), also for a log whose members change.
+    /// Like [`with_votes`](Self::with_votes), but also supports a log whose membership changes.
     #[must_use]
     pub fn with_voters(nodes: NodeSet, voters: SlotVoters, is_log: bool) -> Self {
         let mut drawing = Self::new(nodes);
-        drawing.sheet.mark_votes(voters, is_log);
+        drawing.canvas.enable_vote_marks(voters, is_log);
         drawing
     }
 
-    /// Adds the invariant that this run violates, at the end of the diagram.
+    /// Adds a row at the end of the diagram that names the invariant that the run violates.
     pub fn violates(&mut self, invariant: &str) {
-        self.sheet.violates(invariant);
+        self.canvas.draw_violation(invariant);
     }
 
-    /// The distance from the top of the diagram to the end of its last row so far, in pixels.
+    /// Returns the distance in pixels from the top of the diagram to the end of the last row drawn so far.
     #[must_use]
     pub fn height(&self) -> usize {
-        self.sheet.height()
+        self.canvas.height()
     }
 
-    /// The diagram as a complete SVG file.
+    /// Returns the diagram as a complete SVG file.
     #[must_use]
     pub fn finish(mut self) -> String
     where
         M: Display,
     {
-        let mut late: Vec<(NodeId, NodeId, Vec<String>)> = Vec::new();
-        for (Packet { from, to, message }, copies) in &self.flying {
-            self.sheet.has_left_out |= copies.iter().any(|copy| copy.is_routine);
+        // Group the messages that are still in flight by link, leaving out routine heartbeats.
+        let mut undelivered: Vec<(NodeId, NodeId, Vec<String>)> = Vec::new();
+        for (Packet { from, to, message }, copies) in &self.in_flight {
+            self.canvas.has_omitted_messages |= copies.iter().any(|copy| copy.is_routine);
             if copies.iter().all(|copy| copy.is_routine) {
                 continue;
             }
-            match late.last_mut().filter(|link| (link.0, link.1) == (*from, *to)) {
+
+            match undelivered.last_mut().filter(|link| (link.0, link.1) == (*from, *to)) {
                 Some((.., texts)) => texts.push(message.to_string()),
-                None => late.push((*from, *to, vec![message.to_string()])),
+                None => undelivered.push((*from, *to, vec![message.to_string()])),
             }
         }
-        self.sheet.finish(late)
+
+        self.canvas.finish(undelivered)
     }
 
-    /// How this message left. If there are several copies, it is the one that has been in flight longest.
-    fn departure(&mut self, packet: &Packet<M>) -> Departure {
-        let copied = std::mem::take(&mut self.copied);
-        let copies = self.flying.get_mut(packet);
-        let first = copies.and_then(|copies| if copied { copies.front().copied() } else { copies.pop_front() });
-        first.unwrap_or(Departure { row: self.sheet.row, is_routine: false })
+    /// Returns where an arriving or lost message was sent, using its oldest copy. That copy is removed unless the
+    /// message is being duplicated.
+    fn take_departure(&mut self, packet: &Packet<M>) -> Departure {
+        let is_duplicating = std::mem::take(&mut self.is_duplicating);
+        let copies = self.in_flight.get_mut(packet);
+        let oldest =
+            copies.and_then(|copies| if is_duplicating { copies.front().copied() } else { copies.pop_front() });
+        oldest.unwrap_or(Departure { y: self.canvas.next_y, is_routine: false })
     }
 }
 
@@ -112,48 +117,49 @@ where
     fn see(&mut self, happening: Happening<'_, P>) {
         match happening {
             Happening::Sent(packet @ Packet { from, to, message }) => {
-                let departure = self.sheet.sent((*from, *to), P::phase(message), &message.to_string());
-                self.flying.entry(packet.clone()).or_default().push_back(departure);
+                let departure = self.canvas.on_sent((*from, *to), P::phase(message), &message.to_string());
+                self.in_flight.entry(packet.clone()).or_default().push_back(departure);
             }
-            Happening::Duplicated(_) => self.copied = true,
+            Happening::Duplicated(_) => self.is_duplicating = true,
             Happening::Delivered(packet @ Packet { from, to, message }) => {
-                let departure = self.departure(packet);
-                self.sheet.delivered((*from, *to), departure, P::phase(message), &message.to_string());
+                let departure = self.take_departure(packet);
+                self.canvas.on_delivered((*from, *to), departure, P::phase(message), &message.to_string());
             }
             Happening::Dropped(packet @ Packet { from, to, message }) => {
-                let departure = self.departure(packet);
-                self.sheet.dropped((*from, *to), departure, P::phase(message), &message.to_string());
+                let departure = self.take_departure(packet);
+                self.canvas.on_dropped((*from, *to), departure, P::phase(message), &message.to_string());
             }
             Happening::Asked(node, request) => {
-                self.sheet.begin_step(node, "●", "strong", &format!("client: {request}"));
+                self.canvas.start_step(node, "●", "strong", &format!("client: {request}"));
             }
-            Happening::Fired(node, timer) => self.sheet.begin_step(node, "◷", "", &format!("timer: {timer}")),
-            Happening::Synced(node) => self.sheet.begin_step(node, "▣", "note", "disk synced"),
-            Happening::Told(node, output) => self.sheet.output(node, &output.to_string()),
-            Happening::Crashed(node, lost) => {
-                self.sheet.becomes(node, false);
-                let lost = match lost {
+            Happening::Fired(node, timer) => self.canvas.start_step(node, "◷", "", &format!("timer: {timer}")),
+            Happening::Synced(node) => self.canvas.start_step(node, "▣", "note", "disk synced"),
+            Happening::Told(node, output) => self.canvas.on_output(node, &output.to_string()),
+            Happening::Crashed(node, lost_records) => {
+                self.canvas.set_node_up(node, false);
+                let suffix = match lost_records {
                     0 => "",
                     1 => ", last record lost",
                     _ => ", last records lost",
                 };
-                self.sheet.begin_step(node, "✗", "bad", &format!("crash{lost}"));
+                self.canvas.start_step(node, "✗", "bad", &format!("crash{suffix}"));
             }
-            Happening::Lost(node) => self.sheet.begin_step(node, "✗", "bad", "disk lost"),
+            Happening::Lost(node) => self.canvas.start_step(node, "✗", "bad", "disk lost"),
             Happening::Restarted(node, _) => {
-                self.sheet.becomes(node, true);
-                self.sheet.begin_step(node, "○", "", "restart");
+                self.canvas.set_node_up(node, true);
+                self.canvas.start_step(node, "○", "", "restart");
             }
-            Happening::Cut(from, to) => self.sheet.begin_step(to, "╱", "bad", &format!("link from {from} cut")),
-            Happening::Healed(from, to) => self.sheet.begin_step(to, "─", "", &format!("link from {from} works")),
+            Happening::Cut(from, to) => self.canvas.start_step(to, "╱", "bad", &format!("link from {from} cut")),
+            Happening::Healed(from, to) => self.canvas.start_step(to, "─", "", &format!("link from {from} works")),
             Happening::Fact(node, Fact::Voted { slot, vote: Vote { ballot, value } }) => {
-                self.sheet.voted(node, *slot, *ballot, value.to_string());
+                self.canvas.on_vote(node, *slot, *ballot, value.to_string());
             }
             Happening::Fact(node, Fact::VotedAll { ballot, from, values }) => {
-                let slots = (from.0..).map(Slot).zip(values);
-                slots.for_each(|(slot, value)| self.sheet.voted(node, slot, *ballot, value.to_string()));
+                for (slot, value) in (from.0..).map(Slot).zip(values) {
+                    self.canvas.on_vote(node, slot, *ballot, value.to_string());
+                }
             }
-            Happening::Wrote(..) => self.sheet.keep_step(),
+            Happening::Wrote(..) => self.canvas.keep_step(),
             Happening::TimerSet(..) | Happening::Fact(..) => {}
         }
     }

@@ -10,7 +10,7 @@ use paxos_quick::{
     progress,
 };
 use paxos_sim::timed::Kind;
-use paxos_sweep::{Faults, Feature, OPERATIONS, Plan};
+use paxos_sweep::{Faults, Feature, OPERATION_COUNTERS, Plan};
 use serde_json::json;
 
 use crate::sweep::{
@@ -36,7 +36,7 @@ fn report(flags: &Kv, total: &Total) -> u8 {
     let Kv { protocol, seed, runs: wanted, nodes, .. } = flags;
     let (runs, counts) = (total.next - seed, &total.counts);
     let [answered, refused, unknown, asked_again, twice, expired, undecided] =
-        OPERATIONS.map(|what| total.tally.get(what).copied().unwrap_or(0));
+        OPERATION_COUNTERS.map(|what| total.tally.get(what).copied().unwrap_or(0));
     let [lost, copied, crashed, replaced, restored] =
         [Kind::Lost, Kind::Copied, Kind::Crashed, Kind::Replaced, Kind::Installed].map(|kind| counts.of(kind));
     let (verdict, code, text) = match &total.violation {

@@ -14,7 +14,7 @@ use paxos_quick::{
     output::{called, say},
 };
 use paxos_sim::timed::Violation;
-use paxos_sweep::{Combination, Wanted};
+use paxos_sweep::{Combination, ExtraOutputs};
 
 use super::report::Broken;
 use crate::search::Line;
@@ -35,7 +35,7 @@ pub(super) fn save(
         line.say(format!("attempt {tried}"));
         !stop.load(Relaxed)
     });
-    let outcome = shrunk.run(Wanted { calls: true, ..Wanted::default() });
+    let outcome = shrunk.run(ExtraOutputs { calls: true, ..ExtraOutputs::default() });
     let (violation, again) =
         (outcome.violation.as_ref().unwrap_or(violation), format!("{} sweep {}", called(), shrunk.flags()));
     let text = shrunk.script(whole, violation, &again, &mut |left| {

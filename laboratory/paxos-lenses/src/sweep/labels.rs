@@ -57,7 +57,7 @@ const LABELS: &[(&str, &str)] = &[
     ("operations asked again", "retried requests"),
     ("commands twice in the log", "duplicate commands in the log"),
     ("sessions expired", "operations on expired sessions"),
-    (paxos_sweep::UNDECIDED, "histories too hard to check"),
+    (paxos_sweep::UNDECIDED_COUNTER, "histories too hard to check"),
     ("changes of the voters", "voter changes"),
     ("programs replaced", "node upgrades and rollbacks"),
     ("commands refused as too new", "commands rejected as too new"),

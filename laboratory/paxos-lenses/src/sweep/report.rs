@@ -99,7 +99,7 @@ impl Report {
 
     /// Whether a client history was too hard to check.
     pub(super) fn is_undecided(&self) -> bool {
-        self.counts.get(paxos_sweep::UNDECIDED).is_some_and(|many| 0 < *many)
+        self.counts.get(paxos_sweep::UNDECIDED_COUNTER).is_some_and(|many| 0 < *many)
     }
 
     /// Whether each run has ended at a limit of the manual, before its last checks.

@@ -12,7 +12,7 @@ use paxos_sim::{
     Trace,
     timed::{Aim, Counts, Violation},
 };
-use paxos_sweep::{Combination, Outcome, Wanted};
+use paxos_sweep::{Combination, ExtraOutputs, Outcome};
 
 use crate::search::{ResultFile, check_directories};
 
@@ -35,7 +35,8 @@ impl SeedResults {
     /// Simulates the run of a seed.
     pub(super) fn of(combination: &Combination, files: &Files<'_>) -> Self {
         let (run, mut history) = (combination.seed - files.origin, Vec::new());
-        let wanted = Wanted { calls: files.history.is_some(), trace: files.trace.map(|_| run), fingerprint: false };
+        let wanted =
+            ExtraOutputs { calls: files.history.is_some(), trace: files.trace.map(|_| run), fingerprint: false };
         let mut outcome = combination.run(wanted);
         if wanted.calls {
             let calls: Vec<Call> = outcome.calls.drain(..).map(|call| of_run(run, call)).collect();

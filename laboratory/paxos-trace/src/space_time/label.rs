@@ -1,13 +1,15 @@
-//! Breaks a label into lines, because SVG does not do this.
+//! Wraps a diagram's labels into lines, because SVG doesn't wrap text by itself.
 
-/// The lines of `text`, each at most `room` pixels wide. If possible, a line ends after a comma or a semicolon, so that
-/// a field such as `chosen below s1` stays together. Otherwise it ends after a word, or within a word that is too long.
-pub(super) fn lines(mut text: &str, room: usize) -> Vec<&str> {
+/// Splits `text` into lines that are at most `max_width` pixels wide. It prefers to break after a comma or semicolon,
+/// so that a field such as `chosen below s1` stays together. Failing that, it breaks after a word, or inside a word
+/// that is too long.
+pub(super) fn wrap(mut text: &str, max_width: usize) -> Vec<&str> {
     let mut lines = Vec::new();
-    while let Some(end) = overflow(text, room) {
-        let start = &text[..end];
-        let field = start.rfind(", ").max(start.rfind("; ")).map(|at| at + 2);
-        let (line, rest) = text.split_at(field.or_else(|| start.rfind(' ').map(|at| at + 1)).unwrap_or(end));
+    while let Some(end) = first_overflow(text, max_width) {
+        let fitting = &text[..end];
+        let after_field = fitting.rfind(", ").max(fitting.rfind("; ")).map(|index| index + 2);
+        let after_word = fitting.rfind(' ').map(|index| index + 1);
+        let (line, rest) = text.split_at(after_field.or(after_word).unwrap_or(end));
         lines.push(line);
         text = rest;
     }
@@ -15,19 +17,22 @@ pub(super) fn lines(mut text: &str, room: usize) -> Vec<&str> {
     lines
 }
 
-/// The position of the first letter that does not fit. The first letter of a line and spaces always fit.
-fn overflow(text: &str, room: usize) -> Option<usize> {
-    let mut used = 0;
-    text.char_indices().find_map(|(at, letter)| {
-        used += width(letter);
-        (room < used && 0 < at && letter != ' ').then_some(at)
-    })
+/// Returns the byte offset of the first character that doesn't fit. Spaces and a line's first character always fit.
+fn first_overflow(text: &str, max_width: usize) -> Option<usize> {
+    let mut line_width = 0;
+    for (offset, character) in text.char_indices() {
+        line_width += char_width(character);
+        if line_width > max_width && offset > 0 && character != ' ' {
+            return Some(offset);
+        }
+    }
+    None
 }
 
-/// The width of a letter in pixels, rounded up. The widths are for DejaVu Sans, which is the widest font of the style
+/// Returns a character's width in pixels, rounded up. The widths are those of DejaVu Sans, the widest font in the style
 /// sheet.
-const fn width(letter: char) -> usize {
-    match letter {
+const fn char_width(character: char) -> usize {
+    match character {
         ' ' | '.' | ',' | ':' | ';' | '-' | 'f' | 'i' | 'j' | 'l' => 4,
         'r' | 't' => 5,
         's' => 6,

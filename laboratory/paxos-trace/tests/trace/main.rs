@@ -1,6 +1,6 @@
 //! Tests that writing a run to a file and replaying it reproduces the same run.
 
-mod forms;
+mod formats;
 mod logs;
 mod nodes;
 mod worlds;
@@ -8,12 +8,12 @@ mod worlds;
 use paxos_basic::Replica;
 use paxos_sim::{Header, World};
 
-/// Three nodes of Basic Paxos.
-fn header() -> Header {
+/// The header for a Basic Paxos cluster of three nodes.
+fn basic_header() -> Header {
     Header::new("basic", 3).unwrap()
 }
 
-/// The cluster that [`header`] describes.
-fn fresh() -> World<Replica<String>> {
-    World::new(header().setting(), |id| Replica::new(id, header().quorums))
+/// Creates the cluster that [`basic_header`] describes.
+fn basic_world() -> World<Replica<String>> {
+    World::new(basic_header().setting(), |id| Replica::new(id, basic_header().quorums))
 }

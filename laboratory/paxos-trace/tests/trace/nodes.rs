@@ -1,6 +1,8 @@
-//! Runs of real nodes: each node has its own file. The replay merges the files by their clocks, but lets no message
-//! arrive before it was sent. Here, a simulated cluster takes the place of the real nodes. Its events are written to
-//! one file for each node, as a real node would write them. Two of the three clocks are wrong.
+//! Tests replaying the recordings of real nodes, which each write their own file. The replay merges the files by
+//! timestamp, but never delivers a message before it was sent.
+//!
+//! A simulated cluster stands in for the real nodes here. Its events are written to one file per node, just as real
+//! nodes would write them, and two of the three clocks are set wrong.
 
 use std::collections::BTreeMap;
 
@@ -10,172 +12,193 @@ use paxos_process::{Event, NodeId};
 use paxos_sim::{Choice, Happening, Invariant, Watch, World};
 use paxos_trace::{Recorder, Run, replay};
 
-use crate::{fresh, header};
+use crate::{basic_header, basic_world};
 
 const N1: NodeId = NodeId(1);
 
-/// The recording of each node.
-struct Nodes(BTreeMap<NodeId, Recorder<Vec<u8>>>);
+/// One recorder for each of the three nodes.
+struct NodeRecorders(BTreeMap<NodeId, Recorder<Vec<u8>>>);
 
-impl Nodes {
+impl NodeRecorders {
     fn new() -> Self {
-        Self((1..=3).map(NodeId).map(|id| (id, Recorder::of_node(Vec::new(), &header(), id, 0))).collect())
+        Self((1..=3).map(NodeId).map(|id| (id, Recorder::of_node(Vec::new(), &basic_header(), id, 0))).collect())
     }
 
-    fn of(&mut self, id: NodeId) -> &mut Recorder<Vec<u8>> {
+    fn recorder(&mut self, id: NodeId) -> &mut Recorder<Vec<u8>> {
         self.0.get_mut(&id).expect("there are three nodes")
     }
 
-    /// Ends the recording of a node, and returns its file.
+    /// Ends a node's recording and returns the file's contents.
     fn finish(&mut self, id: NodeId) -> Vec<u8> {
         self.0.remove(&id).expect("there are three nodes").finish().unwrap()
     }
 
-    /// A node that was killed starts again, and finds this number of records.
+    /// Records that a killed node has restarted and found `records` records on its disk.
     fn restart(&mut self, id: NodeId, records: usize) {
         let file = self.finish(id);
-        self.0.insert(id, Recorder::of_node(file, &header(), id, records));
+        self.0.insert(id, Recorder::of_node(file, &basic_header(), id, records));
     }
 
-    /// Reads the files, and sets the clocks of two nodes wrong by several seconds.
-    fn runs(self) -> Vec<Run> {
+    /// Parses the recordings, and sets two nodes' clocks back by several seconds.
+    fn into_runs(self) -> Vec<Run> {
         let read = |recorder: Recorder<Vec<u8>>| Run::read(recorder.finish().unwrap().as_slice()).unwrap();
         let mut runs: Vec<Run> = self.0.into_values().map(read).collect();
-        for (run, wrong) in runs.iter_mut().zip([0, 9_000_000_000, 3_000_000_000]) {
-            run.inputs.iter_mut().for_each(|input| input.at = input.at.map(|at| at - wrong));
+
+        for (run, skew_nanos) in runs.iter_mut().zip([0, 9_000_000_000, 3_000_000_000]) {
+            for input in &mut run.inputs {
+                input.at = input.at.map(|at| at - skew_nanos);
+            }
         }
         runs
     }
 }
 
-impl Watch<Replica<String>> for Nodes {
+impl Watch<Replica<String>> for NodeRecorders {
     fn see(&mut self, happening: Happening<'_, Replica<String>>) {
         let id = match &happening {
             Happening::Delivered(packet) => packet.to,
             Happening::Asked(id, _) | Happening::Wrote(id, _) | Happening::Synced(id) | Happening::Told(id, _) => *id,
             _ => return,
         };
-        self.of(id).see(happening);
+        self.recorder(id).see(happening);
     }
 }
 
-fn decided() -> Nodes {
-    let (mut world, mut nodes) = (fresh(), Nodes::new());
+/// Records a run in which n1 and then n2 each propose a value.
+fn record_two_proposals() -> NodeRecorders {
+    let mut world = basic_world();
+    let mut recorders = NodeRecorders::new();
     for (node, value) in [(1, "a"), (2, "b")] {
-        world.apply(&Choice::Request(NodeId(node), Request::Propose(value.to_owned())), &mut nodes);
-        world.stabilize(&mut nodes);
+        world.apply(&Choice::Request(NodeId(node), Request::Propose(value.to_owned())), &mut recorders);
+        world.stabilize(&mut recorders);
     }
-    nodes
+    recorders
 }
 
 #[test]
-fn files_of_three_nodes_are_one_run() {
-    let replayed = replay(&decided().runs(), fresh(), &mut ()).unwrap_or_else(|error| panic!("{error}"));
+fn three_nodes_recordings_merge_into_one_run() {
+    let replayed =
+        replay(&record_two_proposals().into_runs(), basic_world(), &mut ()).unwrap_or_else(|error| panic!("{error}"));
     assert!(replayed.world.history().learned().iter().count() > 0, "it was decided");
     assert_eq!(replayed.world.violated(&Invariant::ALL), None);
-    assert!(20 < replayed.choices.len());
+    assert!(replayed.choices.len() > 20);
 }
 
 #[test]
 fn the_error_names_a_message_that_was_never_sent() {
-    let mut nodes = decided();
-    nodes.finish(NodeId(2));
-    let error = replay(&nodes.runs(), fresh(), &mut ()).unwrap_err().to_string();
+    let mut recorders = record_two_proposals();
+    recorders.finish(NodeId(2));
+    let error = replay(&recorders.into_runs(), basic_world(), &mut ()).unwrap_err().to_string();
     assert!(error.contains("from n2, but n2 has not sent this message yet"), "{error}");
 
-    let mut twice = decided().runs();
-    twice.push(twice[0].clone());
-    let error = replay(&twice, fresh(), &mut ()).unwrap_err().to_string();
+    let mut with_duplicate_node = record_two_proposals().into_runs();
+    with_duplicate_node.push(with_duplicate_node[0].clone());
+    let error = replay(&with_duplicate_node, basic_world(), &mut ()).unwrap_err().to_string();
     assert!(error.contains("each comes from a different node"), "{error}");
 }
 
-/// n1 opens a ballot and syncs its disk. Then it promises this ballot, but is killed before the next sync. At its next
-/// start, it finds `found` records. With `replaces`, it syncs the promise too, and is killed while it replaces its two
-/// records by one.
-fn killed(replaces: bool, found: usize) -> Result<World<Replica<String>>, String> {
-    let (mut world, mut nodes) = (fresh(), Nodes::new());
+/// Records and replays a run in which n1 is killed and finds `records_found` records when it restarts.
+///
+/// n1 opens a ballot and syncs its disk, then promises that ballot but is killed before the next sync. If
+/// `during_checkpoint` is true, it syncs the promise too, and is killed while a checkpoint replaces its two records
+/// with one.
+fn replay_kill_and_restart(during_checkpoint: bool, records_found: usize) -> Result<World<Replica<String>>, String> {
+    let mut world = basic_world();
+    let mut recorders = NodeRecorders::new();
+
     let propose = Choice::Request(N1, Request::Propose("a".to_owned()));
     for choice in [propose, Choice::Sync(N1), Choice::Deliver(0)] {
-        world.apply(&choice, &mut nodes);
+        world.apply(&choice, &mut recorders);
     }
-    if replaces {
-        world.apply(&Choice::Sync(N1), &mut nodes);
-        nodes.of(N1).checkpointing(N1, 1);
+    if during_checkpoint {
+        world.apply(&Choice::Sync(N1), &mut recorders);
+        recorders.recorder(N1).checkpointing(N1, 1);
     }
-    nodes.restart(N1, found);
-    replay(&nodes.runs(), fresh(), &mut ()).map(|replayed| replayed.world).map_err(|error| error.to_string())
+    recorders.restart(N1, records_found);
+
+    replay(&recorders.into_runs(), basic_world(), &mut ())
+        .map(|replayed| replayed.world)
+        .map_err(|error| error.to_string())
 }
 
 #[test]
-fn the_replay_keeps_the_records_that_a_killed_node_finds_again() {
-    let promised = |found| killed(false, found).unwrap().process(N1).acceptor().promised().is_some();
-    assert!(!promised(1), "only the round was stable");
-    assert!(promised(2), "the promise was on the disk before its sync");
-    let error = killed(false, 0).unwrap_err();
+fn replay_keeps_the_records_that_survive_a_kill() {
+    let has_promised = |records_found| {
+        replay_kill_and_restart(false, records_found).unwrap().process(N1).acceptor().promised().is_some()
+    };
+    assert!(!has_promised(1), "only the round was stable");
+    assert!(has_promised(2), "the promise was on the disk before its sync");
+
+    let error = replay_kill_and_restart(false, 0).unwrap_err();
     assert!(error.contains("amnesia: n1 lost synced records in a restart (1 synced, 0 found)"), "{error}");
-    let error = killed(false, 3).unwrap_err();
+    let error = replay_kill_and_restart(false, 3).unwrap_err();
     assert!(
         error.contains("n1 found more records after a restart than it had written (2 written, 3 found)"),
         "{error}"
     );
 }
 
-/// n1 opens one ballot before its sync begins, and another one during the sync. Then it is killed.
+/// n1 opens one ballot before its sync starts and another during the sync, and is then killed.
 #[test]
-fn a_sync_covers_only_the_inputs_before_its_beginning() {
-    let replays = |has_ended: bool, found| {
-        let (mut nodes, propose) = (Nodes::new(), |value: &str| Event::Request(Request::Propose(value.to_owned())));
-        nodes.of(N1).input::<Replica<String>>(N1, &propose("a"));
-        nodes.of(N1).syncing(N1);
-        nodes.of(N1).input::<Replica<String>>(N1, &Event::Timeout(Timer::Retry));
-        if has_ended {
-            nodes.of(N1).synced(N1);
+fn a_sync_covers_only_the_inputs_from_before_it_started() {
+    let replay_succeeds = |sync_finished: bool, records_found| {
+        let mut recorders = NodeRecorders::new();
+        let propose = |value: &str| Event::Request(Request::Propose(value.to_owned()));
+
+        recorders.recorder(N1).input::<Replica<String>>(N1, &propose("a"));
+        recorders.recorder(N1).syncing(N1);
+        recorders.recorder(N1).input::<Replica<String>>(N1, &Event::Timeout(Timer::Retry));
+        if sync_finished {
+            recorders.recorder(N1).synced(N1);
         }
-        nodes.restart(N1, found);
-        replay(&nodes.runs(), fresh(), &mut ()).is_ok()
+
+        recorders.restart(N1, records_found);
+        replay(&recorders.into_runs(), basic_world(), &mut ()).is_ok()
     };
-    assert_eq!([0, 1, 2, 3].map(|found| replays(true, found)), [false, true, true, false]);
-    assert_eq!([0, 1, 2, 3].map(|found| replays(false, found)), [true, true, true, false]);
+
+    assert_eq!([0, 1, 2, 3].map(|found| replay_succeeds(true, found)), [false, true, true, false]);
+    assert_eq!([0, 1, 2, 3].map(|found| replay_succeeds(false, found)), [true, true, true, false]);
 }
 
 #[test]
-fn a_node_that_is_killed_while_it_replaces_its_log_finds_either_log() {
-    assert_eq!([2, 1, 0].map(|found| killed(true, found).is_ok()), [true, true, false]);
+fn a_node_killed_during_a_checkpoint_may_find_either_log() {
+    assert_eq!([2, 1, 0].map(|found| replay_kill_and_restart(true, found).is_ok()), [true, true, false]);
 }
 
-/// The replay does not see the first start of a node, so it accepts every recorded output of this start. It checks the
-/// outputs of all later starts.
+/// The replay doesn't see a node's first start, so it accepts any output recorded for that start. It does check the
+/// outputs of later starts, even if nothing happened in between.
 #[test]
-fn outputs_of_a_second_start_are_checked_although_nothing_happened_after_the_first() {
-    let replay_with_output_after = |start: usize| {
-        let mut nodes = Nodes::new();
-        if start == 2 {
-            nodes.restart(N1, 0);
+fn outputs_are_checked_after_a_restart_but_not_after_the_first_start() {
+    let replay_with_output_after = |start_number: usize| {
+        let mut recorders = NodeRecorders::new();
+        if start_number == 2 {
+            recorders.restart(N1, 0);
         }
-        nodes.of(N1).told(N1, &"a");
-        let run = Run::read(nodes.finish(N1).as_slice()).unwrap();
-        replay(&[run], fresh(), &mut ()).map_err(|error| error.to_string())
+        recorders.recorder(N1).told(N1, &"a");
+        let run = Run::read(recorders.finish(N1).as_slice()).unwrap();
+        replay(&[run], basic_world(), &mut ()).map_err(|error| error.to_string())
     };
+
     assert!(replay_with_output_after(1).is_ok());
     let error = replay_with_output_after(2).unwrap_err();
     assert!(error.contains("n1 reports \"a\" in the recording, but nothing in the replay"), "{error}");
 }
 
 #[test]
-fn an_incomplete_line_is_accepted_only_at_the_end() {
-    let whole = decided().finish(N1);
-    let lines = Run::read(whole.as_slice()).unwrap().inputs.len();
-    let torn = Run::read(&whole[..whole.len() - 7]).unwrap();
-    assert_eq!(torn.inputs.len(), lines - 1);
+fn an_incomplete_line_is_accepted_only_at_the_end_or_before_a_restart() {
+    let recording = record_two_proposals().finish(N1);
+    let input_count = Run::read(recording.as_slice()).unwrap().inputs.len();
+    let torn_run = Run::read(&recording[..recording.len() - 7]).unwrap();
+    assert_eq!(torn_run.inputs.len(), input_count - 1);
 
-    let mut restarted = whole[..whole.len() - 7].to_vec();
+    let mut restarted = recording[..recording.len() - 7].to_vec();
     restarted.push(b'\n');
-    let restarted = Recorder::of_node(restarted, &header(), N1, 5).finish().unwrap();
-    let again = Run::read(restarted.as_slice()).unwrap();
-    assert_eq!(again.inputs.len(), lines, "all but the torn line, and a start");
+    let restarted = Recorder::of_node(restarted, &basic_header(), N1, 5).finish().unwrap();
+    let restarted_run = Run::read(restarted.as_slice()).unwrap();
+    assert_eq!(restarted_run.inputs.len(), input_count, "all but the torn line, and a start");
 
-    let text = String::from_utf8(whole).unwrap();
-    let middle: Vec<&str> =
-        text.lines().enumerate().map(|(at, line)| if at == 4 { &line[..9] } else { line }).collect();
-    assert!(Run::read(middle.join("\n").as_bytes()).unwrap_err().to_string().starts_with("line 5: "));
+    let text = String::from_utf8(recording).unwrap();
+    let torn_in_middle: Vec<&str> =
+        text.lines().enumerate().map(|(index, line)| if index == 4 { &line[..9] } else { line }).collect();
+    assert!(Run::read(torn_in_middle.join("\n").as_bytes()).unwrap_err().to_string().starts_with("line 5: "));
 }

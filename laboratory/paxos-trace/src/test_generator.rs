@@ -1,0 +1,44 @@
+//! Generates the source code of a Rust test that replays a run.
+
+use std::fmt::Write as _;
+
+/// Generates a test that replays `script` and expects the same events. `script` must already include its events, in the
+/// form that a replay writes them. `description` becomes the comment at the top of the file.
+///
+/// - `imports`: the paths that `process_type` and `constructor` need.
+/// - `process_type`: the type of the processes.
+/// - `constructor`: an expression that creates a process from `id` and `quorums`.
+/// - `invariants`: an expression for the invariants that the test checks.
+#[must_use]
+pub fn rust_test(
+    description: &str,
+    script: &str,
+    imports: &[&str],
+    process_type: &str,
+    constructor: &str,
+    invariants: &str,
+) -> String {
+    let mut source = String::new();
+    for line in description.lines() {
+        _ = writeln!(source, "//! {line}");
+    }
+    source += "#![cfg_attr(rustfmt, rustfmt_skip)]\n\n";
+    for path in imports {
+        _ = writeln!(source, "use {path};");
+    }
+
+    // A raw string ends at the first quote that is followed by as many `#` as it started with, so the delimiter needs
+    // more of them than follow any quote in the script.
+    let max_hashes = script.split('"').skip(1).map(|rest| rest.len() - rest.trim_start_matches('#').len()).max();
+    let hashes = "#".repeat(1 + max_hashes.unwrap_or(0));
+    let script = format!("r{hashes}\"{script}\"{hashes}");
+
+    source
+        + &format!(
+            include_str!("test.txt"),
+            script = script,
+            process = process_type,
+            make = constructor,
+            judged = invariants
+        )
+}
