@@ -1,7 +1,9 @@
-//! The node of a student as a [`Process`] with the requests, outputs and timers of all logs of this workspace.
+//! Wraps a student's node as a [`Process`] that has the same requests, outputs and timers as the workspace's other
+//! logs.
 //!
-//! Messages and records become bytes. Drivers know only a few timers, whose lengths are fixed. But `Timer::Lease` has a
-//! number, so each timer of the student becomes such a timer, with its length in this number.
+//! Messages and records are serialised to bytes. Timers need more care, because drivers know only a few timers with
+//! fixed durations. However, `Timer::Lease` carries a number, so the adapter maps each of the student's timers to a
+//! lease timer and encodes the duration in that number.
 
 use std::{
     any::type_name,
@@ -19,95 +21,102 @@ use paxos_messages::{
 };
 use paxos_process::{EffectsOf, Event, EventOf, NodeId, NodeSet, Outgoing, Process};
 
-use crate::{Command, Data, Node, Out, pulse::Pulse};
+use crate::{Command, Data, Node, Out, watchdog::Watchdog};
 
-/// A type of [`Node`], as a value.
+/// A type-erased [`Node`] implementation, which can create nodes and format their messages and records.
 #[derive(Clone, Copy, Debug)]
 pub struct Design {
-    new: fn(NodeId, NodeSet) -> Box<dyn Running>,
+    create_node: fn(NodeId, NodeSet) -> Box<dyn ErasedNode>,
     pub(crate) show_message: fn(&Bytes) -> String,
     pub(crate) show_record: fn(&Bytes) -> String,
 }
 
 impl Design {
-    /// The design of the node `N`.
+    /// Returns the design of the node type `N`.
     #[must_use]
     pub fn of<N: Node>() -> Self {
         Self {
-            new: |id, nodes| Box::new(Typed { node: N::new(id, nodes), timers: BTreeMap::new(), free: Vec::new() }),
-            show_message: shown::<N::Message>,
-            show_record: shown::<N::Record>,
+            create_node: |id, nodes| {
+                Box::new(TypedNode { node: N::new(id, nodes), timers: BTreeMap::new(), free_indexes: Vec::new() })
+            },
+            show_message: format_encoded::<N::Message>,
+            show_record: format_encoded::<N::Record>,
         }
     }
 }
 
-/// Runs a [`Node`]. Each delivered command gets the next slot, so the node needs no slots of its own.
+/// Runs a [`Node`] as a process. The adapter assigns each delivered command the next slot, so the node doesn't need
+/// slots of its own.
 pub struct Adapter {
     design: Design,
     id: NodeId,
     nodes: NodeSet,
-    /// The records that were replayed or written.
+    /// All records that have been replayed or written.
     records: Vec<Bytes>,
-    /// The node exists from `Event::Start` on.
-    running: Option<Box<dyn Running>>,
-    next: Slot,
+    /// The student's node, which is created on `Event::Start`.
+    node: Option<Box<dyn ErasedNode>>,
+    next_slot: Slot,
     leads: bool,
 }
 
 impl Adapter {
-    /// Creates a node without data.
+    /// Creates the adapter for a node with an empty disk.
     #[must_use]
     pub const fn new(design: Design, id: NodeId, nodes: NodeSet) -> Self {
-        Self { design, id, nodes, records: Vec::new(), running: None, next: Slot(0), leads: false }
+        Self { design, id, nodes, records: Vec::new(), node: None, next_slot: Slot(0), leads: false }
     }
 
-    /// The length that the node has given to a timer. The driver must use it. `None` for a timer of another process.
+    /// Returns the range of durations that the node requested for `timer`, which the driver must use. Returns `None`
+    /// for a timer that belongs to another process.
     #[must_use]
     pub fn length(timer: Timer) -> Option<RangeInclusive<Duration>> {
         let Timer::Lease(number) = timer else { return None };
-        let part = |shift: u32| Duration::from_millis(number >> shift & LONGEST);
-        Some(part(BITS)..=part(0))
+        let duration_at = |shift: u32| Duration::from_millis(number >> shift & MAX_TIMER_MS);
+        Some(duration_at(DURATION_BITS)..=duration_at(0))
     }
 
-    /// The command with these bytes, for the application of a driver.
+    /// Creates a command from its bytes, for use by a driver's application.
     #[must_use]
     pub fn command(bytes: Vec<u8>) -> Command {
         Command(bytes.into())
     }
 
-    /// The bytes of a command.
+    /// Returns the bytes of a command.
     #[must_use]
     pub fn bytes(command: &Command) -> &[u8] {
         command.0.as_slice()
     }
 
-    /// Whether the node takes commands now.
+    /// Returns true if the node currently accepts commands.
     #[must_use]
     pub const fn leads(&self) -> bool {
         self.leads
     }
 
-    /// The name that the node has given to a timer that is set.
-    pub(crate) fn name(&self, timer: Timer) -> String {
-        self.running.as_ref().and_then(|running| running.name(timer)).unwrap_or_default()
+    /// Returns the node's own name for a pending timer.
+    pub(crate) fn timer_name(&self, timer: Timer) -> String {
+        self.node.as_ref().and_then(|node| node.timer_name(timer)).unwrap_or_default()
     }
 
-    /// The comparison selects the first leader, but a student's node campaigns only at a timeout. It is always safe to
-    /// fire a timer early. A node can count many short timeouts, so its longest timer fires until the node sends a
-    /// message.
+    /// Forces an election. The protocol comparison picks the first leader, but a student's node campaigns only after a
+    /// timeout, so this fires its longest timer early, which is always safe. The node may be counting many short
+    /// timeouts, so the timer fires repeatedly until a message is sent.
     fn campaign(&mut self, out: &mut EffectsOf<Self>) {
-        let sent = |out: &EffectsOf<Self>| out.sends.len() + out.sends_after_sync.len();
-        let before = sent(out);
+        let count_sends = |out: &EffectsOf<Self>| out.sends.len() + out.sends_after_sync.len();
+        let initial_sends = count_sends(out);
+
         for _ in 0..1_000 {
-            let timer = self.running.as_ref().and_then(|running| running.longest_timer());
-            let Some(timer) = timer.filter(|_| !self.leads && sent(out) == before) else { return };
+            let Some(timer) = self.node.as_ref().and_then(|node| node.longest_timer()) else { return };
+            if self.leads || count_sends(out) != initial_sends {
+                return;
+            }
             out.cancel_timer(timer);
             self.step(Event::Timeout(timer), out);
         }
     }
 
-    /// A node that has not started, with the same records.
-    pub(crate) fn stopped(&self) -> Self {
+    /// Returns a copy that has the same records but hasn't started.
+    pub(crate) fn stopped_copy(&self) -> Self {
         Self { records: self.records.clone(), ..Self::new(self.design, self.id, self.nodes) }
     }
 }
@@ -123,21 +132,26 @@ impl Process for Adapter {
         if event == Event::Request(Request::Campaign) {
             return self.campaign(out);
         }
-        let running = self.running.get_or_insert_with(|| {
-            let mut running = (self.design.new)(self.id, self.nodes);
-            self.records.iter().for_each(|record| running.replay(record));
-            running
+
+        let node = self.node.get_or_insert_with(|| {
+            let mut node = (self.design.create_node)(self.id, self.nodes);
+            for record in &self.records {
+                node.replay(record);
+            }
+            node
         });
-        let earlier = out.records.len();
-        let delivered = running.step(event, out);
-        self.records.extend_from_slice(&out.records[earlier..]);
+
+        let first_new_record = out.records.len();
+        let delivered = node.step(event, out);
+        self.records.extend_from_slice(&out.records[first_new_record..]);
         for command in delivered {
-            out.emit(Output::Chosen { slot: self.next, value: Entry::Command(command) });
-            self.next = self.next.next();
+            out.emit(Output::Chosen { slot: self.next_slot, value: Entry::Command(command) });
+            self.next_slot = self.next_slot.next();
         }
-        if self.leads != running.leads() {
+
+        if self.leads != node.leads() {
             self.leads = !self.leads;
-            let ballot = Ballot { round: 1, node: self.id }; // it is only displayed
+            let ballot = Ballot { round: 1, node: self.id }; // used only for display
             out.emit(if self.leads { Output::Leads { ballot } } else { Output::Follows { leader: None } });
         }
     }
@@ -157,68 +171,78 @@ impl fmt::Debug for Adapter {
     }
 }
 
-/// A [`Node`] without its types.
-trait Running: Send {
+/// A [`Node`] with its message, record and timer types erased.
+trait ErasedNode: Send {
     fn replay(&mut self, record: &Bytes);
-    /// Returns the delivered commands.
+    /// Handles an event and returns the commands that the node delivered.
     fn step(&mut self, event: EventOf<Adapter>, out: &mut EffectsOf<Adapter>) -> Vec<Command>;
     fn leads(&self) -> bool;
-    fn name(&self, timer: Timer) -> Option<String>;
+    fn timer_name(&self, timer: Timer) -> Option<String>;
     fn longest_timer(&self) -> Option<Timer>;
 }
 
-struct Typed<N: Node> {
+/// Converts between the student's types and the driver's.
+struct TypedNode<N: Node> {
     node: N,
-    /// The timers that are set, each with the timer of the driver.
+    /// Maps each of the node's pending timers to the driver's timer.
     timers: BTreeMap<N::Timer, Timer>,
-    /// The indexes that no timer has any more. They are used again, because drivers keep data for each timer.
-    free: Vec<u64>,
+    /// Timer indexes that are no longer in use. They are reused, because drivers keep state for every distinct timer.
+    free_indexes: Vec<u64>,
 }
 
-impl<N: Node> Running for Typed<N> {
+impl<N: Node> ErasedNode for TypedNode<N> {
     fn replay(&mut self, record: &Bytes) {
-        self.node.replay(decoded(record));
+        self.node.replay(decode(record));
     }
 
     fn step(&mut self, event: EventOf<Adapter>, out: &mut EffectsOf<Adapter>) -> Vec<Command> {
         let event = match event {
             Event::Start => Some(Event::Start),
-            Event::Receive { from, message } => Some(Event::Receive { from, message: decoded(&message) }),
+            Event::Receive { from, message } => Some(Event::Receive { from, message: decode(&message) }),
             Event::Request(Request::Propose(command)) => Some(Event::Request(command)),
-            Event::Timeout(timer) => self.timers.extract_if(.., |_, set| *set == timer).next().map(|(name, _)| {
-                self.free.push(index(timer));
-                Event::Timeout(name)
-            }),
+            Event::Timeout(timer) => {
+                self.timers.extract_if(.., |_, pending| *pending == timer).next().map(|(name, _)| {
+                    self.free_indexes.push(timer_index(timer));
+                    Event::Timeout(name)
+                })
+            }
             Event::Request(_) => None,
         };
         let Some(event) = event else { return Vec::new() };
-        let mut own = Out::new();
-        self.node.step(event, &mut own);
-        let outgoing = |Outgoing { to, message }| Outgoing { to, message: encoded(&message) };
-        out.sends.extend(own.effects.sends.into_iter().map(outgoing));
-        out.sends_after_sync.extend(own.effects.sends_after_sync.into_iter().map(outgoing));
-        out.records.extend(own.effects.records.iter().map(encoded));
-        for (name, length) in own.timers {
-            if let Some(old) = self.timers.remove(&name) {
-                self.free.push(index(old));
-                out.cancel_timer(old);
+
+        let mut node_out = Out::new();
+        self.node.step(event, &mut node_out);
+
+        let encode_outgoing = |Outgoing { to, message }| Outgoing { to, message: encode(&message) };
+        out.sends.extend(node_out.effects.sends.into_iter().map(encode_outgoing));
+        out.sends_after_sync.extend(node_out.effects.sends_after_sync.into_iter().map(encode_outgoing));
+        out.records.extend(node_out.effects.records.iter().map(encode));
+
+        for (name, range) in node_out.timers {
+            if let Some(old_timer) = self.timers.remove(&name) {
+                self.free_indexes.push(timer_index(old_timer));
+                out.cancel_timer(old_timer);
             }
-            if let Some((shortest, longest)) = length.map(RangeInclusive::into_inner) {
-                let index = self.free.pop().unwrap_or(self.timers.len() as u64);
-                let timer = Timer::Lease((index << BITS | shortest.min(LONGEST)) << BITS | longest.min(LONGEST));
+            if let Some((min_ms, max_ms)) = range.map(RangeInclusive::into_inner) {
+                let index = self.free_indexes.pop().unwrap_or(self.timers.len() as u64);
+                // From the high bits to the low ones, the number holds the index, the minimum and the maximum.
+                let timer = Timer::Lease(
+                    (index << DURATION_BITS | min_ms.min(MAX_TIMER_MS)) << DURATION_BITS | max_ms.min(MAX_TIMER_MS),
+                );
                 self.timers.insert(name, timer);
                 out.set_timer(timer);
             }
         }
-        own.effects.outputs
+
+        node_out.effects.outputs
     }
 
     fn leads(&self) -> bool {
         self.node.leads()
     }
 
-    fn name(&self, timer: Timer) -> Option<String> {
-        self.timers.iter().find(|(_, set)| **set == timer).map(|(name, _)| debugged(name))
+    fn timer_name(&self, timer: Timer) -> Option<String> {
+        self.timers.iter().find(|(_, pending)| **pending == timer).map(|(name, _)| format_debug(name))
     }
 
     fn longest_timer(&self) -> Option<Timer> {
@@ -226,31 +250,34 @@ impl<N: Node> Running for Typed<N> {
     }
 }
 
-/// The part of a timer's number that distinguishes it from other timers with the same length.
-const fn index(timer: Timer) -> u64 {
-    if let Timer::Lease(number) = timer { number >> (2 * BITS) } else { 0 }
+/// Returns the part of a timer's number that distinguishes it from other timers with the same duration.
+const fn timer_index(timer: Timer) -> u64 {
+    if let Timer::Lease(number) = timer { number >> (2 * DURATION_BITS) } else { 0 }
 }
 
-fn encoded<T: Data>(value: &T) -> Bytes {
-    encode_long(value).unwrap_or_else(|error| panic!("`{}` {UNENCODED}: {error}", type_name::<T>())).into()
+fn encode<T: Data>(value: &T) -> Bytes {
+    encode_long(value).unwrap_or_else(|error| panic!("`{}` {ENCODING_ERROR}: {error}", type_name::<T>())).into()
 }
 
-fn decoded<T: Data>(bytes: &Bytes) -> T {
-    decode_long(bytes.as_slice()).unwrap_or_else(|error| panic!("`{}` {UNENCODED}: {error}", type_name::<T>()))
+fn decode<T: Data>(bytes: &Bytes) -> T {
+    decode_long(bytes.as_slice()).unwrap_or_else(|error| panic!("`{}` {ENCODING_ERROR}: {error}", type_name::<T>()))
 }
 
-/// A message or a record for a story. If it has no text, the story says why, and the verdict stays the same.
-fn shown<T: Data>(bytes: &Bytes) -> String {
-    decode_long::<T>(bytes.as_slice()).map_or_else(|_| format!("(it {UNENCODED})"), |value| debugged(&value))
+/// Formats an encoded message or record for a trace. If that fails, the text gives the reason, and the verdict is
+/// unaffected.
+fn format_encoded<T: Data>(bytes: &Bytes) -> String {
+    decode_long::<T>(bytes.as_slice()).map_or_else(|_| format!("(it {ENCODING_ERROR})"), |value| format_debug(&value))
 }
 
-fn debugged(value: &impl fmt::Debug) -> String {
+/// Formats `value` with the student's `Debug` implementation, which may panic.
+fn format_debug(value: &impl fmt::Debug) -> String {
     catch_unwind(AssertUnwindSafe(|| format!("{value:?}")))
-        .unwrap_or_else(|panic| format!("(its `Debug` panicked{})", Pulse::describe(&*panic)))
+        .unwrap_or_else(|panic| format!("(its `Debug` panicked{})", Watchdog::describe_panic(&*panic)))
 }
 
-/// `outcome.rs` recognises this kind of panic by these words.
-pub(crate) const UNENCODED: &str = "cannot be serialised and then deserialised";
-/// The bits for each end of a length, and the longest length in milliseconds, which is 17 minutes.
-const BITS: u32 = 20;
-const LONGEST: u64 = (1 << BITS) - 1;
+/// `outcome.rs` recognises a serialisation panic by this text.
+pub(crate) const ENCODING_ERROR: &str = "cannot be serialised and then deserialised";
+/// The number of bits in a timer's number for each end of its range of durations.
+const DURATION_BITS: u32 = 20;
+/// The longest duration that fits in these bits, about 17 minutes.
+const MAX_TIMER_MS: u64 = (1 << DURATION_BITS) - 1;

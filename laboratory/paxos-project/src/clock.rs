@@ -1,16 +1,15 @@
-//! The unit of the times in a run.
+//! The unit in which a run measures time.
 
-/// What the times of a run count.
+/// Timed runs count simulated milliseconds. Search runs have no clock and count turns instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Clock {
     Milliseconds,
-    /// The turns of a search.
     Turns,
 }
 
 impl Clock {
-    pub(crate) fn time(self, time: u64) -> String {
-        if self == Self::Turns { format!("turn {time}") } else { format!("{time} ms") }
+    pub(crate) fn format_time(self, amount: u64) -> String {
+        if self == Self::Turns { format!("turn {amount}") } else { format!("{amount} ms") }
     }
 
     pub(crate) fn unit(self) -> &'static str {

@@ -1,6 +1,6 @@
-//! The most important lines of a story as a space-time diagram in SVG.
+//! Draws the most important events of a failed run as a space-time diagram in SVG.
 //!
-//! The messages of a student can have any length. So their texts stand in a column of their own, and cover no arrow.
+//! A student's messages can be of any length, so their text goes in a separate column where it can't cover the arrows.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,128 +11,151 @@ use paxos_process::{NodeId, NodeSet};
 
 use crate::{
     ledger::Failure,
-    story::{Line, Story, What, cut, gap},
+    trace::{Line, Trace, TraceEvent, gap_marker, truncate},
 };
 
-/// Returns the SVG file.
-pub(crate) fn draw(story: &Story, nodes: NodeSet, failure: &Failure) -> String {
-    let count = ROWS.max(story.decisive(failure).len() + ROWS / 2);
-    let mut drawn: BTreeSet<usize> = story.by_importance(failure).into_iter().take(count).collect();
-    let conflict = story.conflict(failure);
-    // An arrow begins at the event that has sent it.
-    drawn.extend(drawn.clone().into_iter().filter_map(|position| story.lines[position].cause));
-    let mut sheet = Sheet { left: column(NodeId(nodes.len() as u8)) + MARGIN, bottom: ROW, ..Sheet::default() };
-    let unit = story.clock.unit();
-    sheet.row(
+/// Returns the contents of the SVG file.
+pub(crate) fn draw(trace: &Trace, nodes: NodeSet, failure: &Failure) -> String {
+    let line_count = TARGET_ROWS.max(trace.decisive_lines(failure).len() + TARGET_ROWS / 2);
+    let mut positions: BTreeSet<usize> = trace.lines_by_importance(failure).into_iter().take(line_count).collect();
+    let conflict = trace.conflicting_deliveries(failure);
+    // An arrow starts at the event that sent its message, so draw these events too.
+    positions.extend(positions.clone().into_iter().filter_map(|position| trace.lines[position].cause));
+
+    let mut canvas =
+        Canvas { text_x: column_x(NodeId(nodes.len() as u8)) + MARGIN, bottom: LINE_HEIGHT, ..Canvas::default() };
+    let unit = trace.clock.unit();
+    canvas.add_row(
         "note",
         &format!("…7 means that 7 events are omitted. Times are in {unit}. ↺ is a message from a node to itself."),
     );
-    let (mut rows, mut down, mut next) = (BTreeMap::new(), NodeSet::EMPTY, 0);
-    for position in drawn {
-        let (line, top) = (&story.lines[position], sheet.bottom);
-        let class = if line.what.is_fault() { "bad" } else { "" };
-        let text = gap(position - next) + &story.text(position, NodeSet::only(line.node));
-        let middle = match conflict.iter().position(|delivery| *delivery == position) {
-            Some(which) => sheet.conflict(line.node, &format!("{text}   ◀ {}", CONFLICT[which])),
-            None => sheet.row(class, &text),
+
+    let mut y_by_position = BTreeMap::new();
+    let mut down = NodeSet::EMPTY;
+    let mut next_position = 0;
+    for position in positions {
+        let line = &trace.lines[position];
+        let top = canvas.bottom;
+        let class = if line.event.is_fault() { "bad" } else { "" };
+        let text = gap_marker(position - next_position) + &trace.format_line(position, NodeSet::only(line.node));
+        let y = match conflict.iter().position(|delivery| *delivery == position) {
+            Some(note) => canvas.add_conflict_row(line.node, &format!("{text}   ◀ {}", CONFLICT_NOTES[note])),
+            None => canvas.add_row(class, &text),
         };
-        sheet.event(line, line.cause.and_then(|cause| rows.get(&cause).copied()).unwrap_or(top), middle);
-        match line.what {
-            What::Crashed(_) => down = down.with(line.node),
-            What::Lost(..) | What::Fault(_) => {}
+        let sent_y = line.cause.and_then(|cause| y_by_position.get(&cause).copied()).unwrap_or(top);
+        canvas.add_event(line, sent_y, y);
+
+        match line.event {
+            TraceEvent::Crashed(_) => down = down.with(line.node),
+            TraceEvent::Lost(..) | TraceEvent::Fault(_) => {}
             _ => down = down.without(line.node),
         }
         for node in nodes {
             let class = if down.contains(node) { "down" } else { "up" };
-            _ = writeln!(sheet.lines, "<path class=\"{class}\" d=\"M{},{top} V{}\"/>", column(node), sheet.bottom);
+            _ = writeln!(canvas.shapes, "<path class=\"{class}\" d=\"M{},{top} V{}\"/>", column_x(node), canvas.bottom);
         }
-        rows.insert(position, middle);
-        next = position + 1;
+
+        y_by_position.insert(position, y);
+        next_position = position + 1;
     }
-    sheet.row("bad", &format!("{}✗ {}", gap(story.lines.len() - next), failure.mistake));
-    nodes.iter().for_each(|node| sheet.mark(column(node), ROW + ROW / 2, &node.to_string()));
-    let Sheet { left, bottom, stripes, lines, words } = sheet;
-    let (width, height) = (left + LETTERS * LETTER + MARGIN, bottom + ROW);
+
+    canvas.add_row("bad", &format!("{}✗ {}", gap_marker(trace.lines.len() - next_position), failure.description));
+    for node in nodes {
+        canvas.add_symbol(column_x(node), LINE_HEIGHT + LINE_HEIGHT / 2, &node.to_string());
+    }
+
+    let Canvas { text_x, bottom, stripes, shapes, labels } = canvas;
+    let width = text_x + CHARS_PER_LINE * CHAR_WIDTH + MARGIN;
+    let height = bottom + LINE_HEIGHT;
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\" \
-         role=\"img\">\n<style>{STYLE}</style>\n<rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>\n{}{lines}{words}</svg>\n",
+         role=\"img\">\n<style>{STYLE}</style>\n<rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>\n{}{shapes}{labels}</svg>\n",
         stripes.into_iter().step_by(2).collect::<String>()
     )
 }
 
-/// A drawing so far. Positions are pixels.
+/// A drawing under construction. Coordinates are in pixels.
 #[derive(Default)]
-struct Sheet {
-    /// Where the texts begin, and where the next row begins.
-    left: usize,
+struct Canvas {
+    /// The left edge of the text column.
+    text_x: usize,
+    /// The bottom of the last row, where the next one starts.
     bottom: usize,
-    /// A background for each row. Every second one is drawn, to lead the eye from an event to its text.
+    /// A background for each row. Every second one is drawn, to guide the eye from an event to its text.
     stripes: Vec<String>,
-    lines: String,
-    words: String,
+    shapes: String,
+    labels: String,
 }
 
-impl Sheet {
-    /// Adds a row with this text, and returns the middle of its first line.
-    fn row(&mut self, class: &str, text: &str) -> usize {
-        let (top, letters) = (self.bottom, cut(text, 2 * LETTERS - INDENT).chars().collect::<Vec<_>>());
-        let (first, rest) = letters.split_at(letters.len().min(LETTERS));
-        for (indent, part) in [(0, first), (INDENT, rest)].into_iter().filter(|(_, part)| !part.is_empty()) {
-            let (x, y, text) = (self.left + indent * LETTER, self.bottom + ROW / 2, escaped(&String::from_iter(part)));
-            _ = writeln!(self.words, "<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{text}</text>");
-            self.bottom += ROW;
+impl Canvas {
+    /// Adds a row of text, wrapped to at most two lines, and returns the vertical centre of its first line.
+    fn add_row(&mut self, class: &str, text: &str) -> usize {
+        let top = self.bottom;
+        let chars = truncate(text, 2 * CHARS_PER_LINE - INDENT_CHARS).chars().collect::<Vec<_>>();
+        let (first_line, second_line) = chars.split_at(chars.len().min(CHARS_PER_LINE));
+
+        for (indent, part) in
+            [(0, first_line), (INDENT_CHARS, second_line)].into_iter().filter(|(_, part)| !part.is_empty())
+        {
+            let x = self.text_x + indent * CHAR_WIDTH;
+            let y = self.bottom + LINE_HEIGHT / 2;
+            let text = escape_xml(&String::from_iter(part));
+            _ = writeln!(self.labels, "<text class=\"{class}\" x=\"{x}\" y=\"{y}\">{text}</text>");
+            self.bottom += LINE_HEIGHT;
         }
+
         self.stripes
             .push(format!("<rect y=\"{top}\" width=\"100%\" height=\"{}\" fill=\"#f3f5f7\"/>\n", self.bottom - top));
-        top + ROW / 2
+        top + LINE_HEIGHT / 2
     }
 
-    /// The same for a delivery that breaks safety, with a ring around its event.
-    fn conflict(&mut self, node: NodeId, text: &str) -> usize {
-        let y = self.row("conflict", text);
-        _ = writeln!(self.lines, "<circle class=\"ring\" cx=\"{}\" cy=\"{y}\" r=\"10\"/>", column(node));
+    /// Like `add_row`, but for a delivery involved in a safety violation, whose event gets a ring around it.
+    fn add_conflict_row(&mut self, node: NodeId, text: &str) -> usize {
+        let y = self.add_row("conflict", text);
+        _ = writeln!(self.shapes, "<circle class=\"ring\" cx=\"{}\" cy=\"{y}\" r=\"10\"/>", column_x(node));
         y
     }
 
-    /// Draws an event at the height `y`. A message has left at the height `sent`.
-    fn event(&mut self, line: &Line, sent: usize, y: usize) {
-        let x = column(line.node);
-        let symbol = match &line.what {
-            What::Arrived(packet, _) if packet.from != packet.to => {
-                let from = column(packet.from);
-                _ = writeln!(self.lines, "<path class=\"arrow\" d=\"M{from},{sent} L{x},{y}\"/>");
-                if from < x { "▸" } else { "◂" }
+    /// Draws an event at height `y`. If the event is a message, its arrow starts at height `sent_y`.
+    fn add_event(&mut self, line: &Line, sent_y: usize, y: usize) {
+        let x = column_x(line.node);
+        let symbol = match &line.event {
+            TraceEvent::Arrived(packet, _) if packet.from != packet.to => {
+                let from_x = column_x(packet.from);
+                _ = writeln!(self.shapes, "<path class=\"arrow\" d=\"M{from_x},{sent_y} L{x},{y}\"/>");
+                if from_x < x { "▸" } else { "◂" }
             }
-            What::Lost(packet, _) => {
-                let (from, halfway) = (column(packet.from), column(packet.from).midpoint(x));
-                _ = writeln!(self.lines, "<path class=\"lost\" d=\"M{from},{sent} L{halfway},{y}\"/>");
-                return self.mark(halfway, y, "×");
+            TraceEvent::Lost(packet, _) => {
+                let from_x = column_x(packet.from);
+                let halfway = column_x(packet.from).midpoint(x);
+                _ = writeln!(self.shapes, "<path class=\"lost\" d=\"M{from_x},{sent_y} L{halfway},{y}\"/>");
+                return self.add_symbol(halfway, y, "×");
             }
-            What::Fault(_) => return,
-            What::Arrived(..) => "↺",
-            What::Started(_) => "○",
-            What::Asked(_) => "●",
-            What::Fired(_) => "◷",
-            What::Wrote(_) | What::Synced => "▣",
-            What::Delivered(_) | What::Leads(_) => "★",
-            What::Crashed(_) => "✗",
+            TraceEvent::Fault(_) => return,
+            TraceEvent::Arrived(..) => "↺",
+            TraceEvent::Started(_) => "○",
+            TraceEvent::Requested(_) => "●",
+            TraceEvent::TimerFired(_) => "◷",
+            TraceEvent::Wrote(_) | TraceEvent::Synced => "▣",
+            TraceEvent::Delivered(_) | TraceEvent::Leads(_) => "★",
+            TraceEvent::Crashed(_) => "✗",
         };
-        self.mark(x, y, symbol);
+        self.add_symbol(x, y, symbol);
     }
 
-    fn mark(&mut self, x: usize, y: usize, symbol: &str) {
-        _ = writeln!(self.words, "<text class=\"mark\" x=\"{x}\" y=\"{y}\">{symbol}</text>");
+    fn add_symbol(&mut self, x: usize, y: usize, symbol: &str) {
+        _ = writeln!(self.labels, "<text class=\"mark\" x=\"{x}\" y=\"{y}\">{symbol}</text>");
     }
 }
 
-/// The position of the line of a node.
-fn column(node: NodeId) -> usize {
+/// Returns the horizontal position of a node's timeline.
+fn column_x(node: NodeId) -> usize {
     MARGIN + 70 * usize::from(node.0 - 1)
 }
 
-/// XML allows neither control characters nor these two.
-fn escaped(text: &str) -> String {
-    let is_forbidden = |letter: char| letter.is_control() || ['\u{fffe}', '\u{ffff}'].contains(&letter);
+/// Escapes text for XML, which forbids control characters, U+FFFE and U+FFFF.
+fn escape_xml(text: &str) -> String {
+    let is_forbidden = |character: char| character.is_control() || ['\u{fffe}', '\u{ffff}'].contains(&character);
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace(is_forbidden, " ")
 }
 
@@ -141,14 +164,15 @@ const STYLE: &str = "text { font: 11px monospace; fill: #1b1f24; white-space: pr
                      path { stroke: #afb8c1; stroke-width: 1.4px } .down { stroke-dasharray: 2 4 } \
                      .arrow { stroke: #00707c } .lost { stroke: #b3261e; stroke-dasharray: 4 3 } \
                      .conflict { fill: #b3261e; font-weight: bold } .ring { fill: #ffe08a; stroke: #b3261e; stroke-width: 2px }";
-/// The notes at the wrong delivery, and at the one that it contradicts.
-const CONFLICT: [&str; 2] = ["this delivery violates safety", "the last delivery contradicts this one"];
-/// The number of lines that are drawn, without their causes.
-const ROWS: usize = 40;
-/// The letters in a line of text, and those before its second line.
-const LETTERS: usize = 120;
-const INDENT: usize = 16;
-/// The width of a letter, the height of a line, and the margin around the nodes.
-const LETTER: usize = 7;
-const ROW: usize = 20;
+/// The notes next to the unsafe delivery and the earlier delivery that it contradicts.
+const CONFLICT_NOTES: [&str; 2] = ["this delivery violates safety", "the last delivery contradicts this one"];
+/// The usual number of events to draw, not counting their causes.
+const TARGET_ROWS: usize = 40;
+const CHARS_PER_LINE: usize = 120;
+/// The indentation of a row's second line.
+const INDENT_CHARS: usize = 16;
+
+// Sizes in pixels.
+const CHAR_WIDTH: usize = 7;
+const LINE_HEIGHT: usize = 20;
 const MARGIN: usize = 30;

@@ -1,237 +1,343 @@
-//! Draws the steps of a plan from a seed.
+//! Generates the commands and faults of a timed run from a seed.
 //!
-//! Random faults rarely show a mistake of safety, because it needs several events in one order. So most plans consist
-//! of *episodes*, each of which aims at one rule. They also judge progress. `search.rs` finds what no episode expects.
+//! Purely random faults rarely expose a safety bug, which takes several events in a particular order. Most plans
+//! therefore consist of *episodes*, short scenarios that each target one rule of the protocol. These plans also test
+//! progress. `search.rs` finds the bugs that no episode anticipates.
 
 use paxos_process::{NodeId, NodeSet};
 
 use crate::{
     Stage,
     step::{
-        Lost,
-        Moment::{Answered, Elected, Led, Proposed, Written},
+        Loss,
+        Moment::{Elected, HasLeader, Proposed, Responded, Written},
         Role, Roles, Step,
-        Step::{Aim, Command, Crash, Cut, Disk, Heal, Hold, Hurry, Mute, Noise, Release, Restart, Until, Wait},
+        Step::{
+            BindLeader, Crash, Cut, CutOneWay, FaultRates, FireTimers, Heal, Hold, Release, Restart, Submit, SyncTime,
+            Until, Wait,
+        },
         random,
     },
 };
 
-/// The nodes of a run, and its steps.
-pub(crate) fn draw(stage: Stage, has_bare_majority: bool, seed: u64) -> (NodeSet, Vec<Step>) {
-    let all = NodeSet::first(if stage == Stage::Economy || random(&[seed]).is_multiple_of(2) { 3 } else { 5 });
-    let mut draw = Draw { seed, drawn: 0, all, steps: Vec::new() };
-    let episodes: &[fn(&mut Draw)] = match stage {
-        Stage::Agree => &[Draw::burst, Draw::slow_followers],
-        Stage::FailOver => &[Draw::crash_after_answer, Draw::crash_in_burst, Draw::crash_at_any_time],
-        Stage::BadNetwork => {
-            &[Draw::noise, Draw::minority, Draw::rivals, Draw::old_promise, Draw::old_vote, Draw::any_links]
+/// Returns the nodes and the steps of the run with this seed.
+pub(crate) fn generate_steps(stage: Stage, has_bare_majority: bool, seed: u64) -> (NodeSet, Vec<Step>) {
+    let nodes = NodeSet::first(if stage == Stage::Economy || random(&[seed]).is_multiple_of(2) { 3 } else { 5 });
+    let mut generator = Generator { seed, pick_count: 0, roles: nodes, steps: Vec::new() };
+
+    let episodes: &[fn(&mut Generator)] = match stage {
+        Stage::Agree => &[Generator::command_burst, Generator::slow_followers],
+        Stage::FailOver => {
+            &[Generator::crash_after_response, Generator::crash_in_burst, Generator::crash_at_random_time]
         }
-        Stage::Restart => {
-            &[Draw::power_cut, Draw::short_crash, Draw::forgotten_promise, Draw::any_crashes, Draw::rivals, Draw::noise]
-        }
-        Stage::Economy => return (all, Vec::new()),
+        Stage::BadNetwork => &[
+            Generator::unreliable_network,
+            Generator::leader_in_minority,
+            Generator::rival_leaders,
+            Generator::stale_promise,
+            Generator::stale_vote,
+            Generator::random_network_faults,
+        ],
+        Stage::Restart => &[
+            Generator::power_cut,
+            Generator::new_leader_restarts,
+            Generator::forgotten_promise,
+            Generator::random_crashes,
+            Generator::rival_leaders,
+            Generator::unreliable_network,
+        ],
+        Stage::Economy => return (nodes, Vec::new()),
     };
-    // In stage 2, each episode crashes one node, and a majority must remain.
-    let most = if stage == Stage::FailOver { all.len() as u64 / 2 } else { 3 };
-    for _ in 0..=draw.below(most) {
-        draw.add([Until(Led), Aim(A)]);
-        if draw.below(3) != 0 {
-            let pause = draw.below(150);
-            draw.add([Command(A), Until(Answered), Wait(pause), Aim(A)]);
+
+    // In stage 2, each episode crashes one node for good, and a majority must survive.
+    let max_episodes = if stage == Stage::FailOver { nodes.len() as u64 / 2 } else { 3 };
+    for _ in 0..=generator.pick_below(max_episodes) {
+        generator.add([Until(HasLeader), BindLeader(A)]);
+        if generator.pick_below(3) != 0 {
+            let delay = generator.pick_below(150);
+            generator.add([Submit(A), Until(Responded), Wait(delay), BindLeader(A)]);
         }
-        draw.one_of(episodes)(&mut draw);
+        generator.one_of(episodes)(&mut generator);
     }
+
     if has_bare_majority {
-        draw.add([Until(Led), Aim(A)]);
-        draw.one_of::<fn(&mut Draw)>(&[Draw::burst, Draw::long_old_log])(&mut draw);
+        generator.add([Until(HasLeader), BindLeader(A)]);
+        generator.one_of::<fn(&mut Generator)>(&[Generator::command_burst, Generator::long_stale_log])(&mut generator);
     }
-    (all, draw.steps)
+    (nodes, generator.steps)
 }
 
-/// The roles that stay down at the end of a plan with a bare majority.
-pub(crate) fn staying_down(nodes: NodeSet) -> Roles {
+/// Returns the roles that stay down at the end of a plan that leaves only a bare majority running.
+pub(crate) fn roles_left_down(nodes: NodeSet) -> Roles {
     nodes.iter().filter(|role| ![A, B].contains(role)).take(nodes.len() / 2).collect()
 }
 
-/// At the beginning of an episode, `A` is the leader.
+/// `A` is the leader at the start of each episode.
 const A: Role = NodeId(1);
 const B: Role = NodeId(2);
 const C: Role = NodeId(3);
 
-struct Draw {
+/// Builds a plan's steps by appending episodes.
+struct Generator {
     seed: u64,
-    drawn: u64,
-    all: Roles,
+    /// How many random numbers have been picked so far.
+    pick_count: u64,
+    roles: Roles,
     steps: Vec<Step>,
 }
 
-impl Draw {
-    /// Several commands are in flight, and one goes to a node that may not lead.
-    fn burst(&mut self) {
-        for _ in 0..2 + self.below(5) {
-            let (any, pause) = (self.role(), self.below(4));
-            let to = self.one_of(&[A, A, A, any]);
-            self.add([Command(to), Wait(pause)]);
+impl Generator {
+    /// Puts several commands in flight at once. Some may go to a node that isn't the leader.
+    fn command_burst(&mut self) {
+        for _ in 0..2 + self.pick_below(5) {
+            let any_role = self.pick_role();
+            let delay = self.pick_below(4);
+            let to = self.one_of(&[A, A, A, any_role]);
+            self.add([Submit(to), Wait(delay)]);
         }
     }
 
-    /// Only a minority gets a proposal soon, so the leader must wait.
+    /// Delays a proposal to all but a minority, so the leader has to wait.
     fn slow_followers(&mut self) {
-        self.add([Hold(set([A]), self.rest(self.minority_of_leader())), Command(A), Wait(30), Release]);
+        self.add([Hold(set([A]), self.all_but(self.minority_with_leader())), Submit(A), Wait(30), Release]);
     }
 
-    /// The smallest majority has voted, and the next leader may be outside of it.
-    fn crash_after_answer(&mut self) {
-        let late = self.rest(self.majority_of_leader());
-        self.add([Hold(set([A]), late), Command(A), Until(Answered), Crash(A, Lost::All), Release, Until(Elected)]);
+    /// Crashes the leader after a bare majority has voted. The next leader may come from outside that majority.
+    fn crash_after_response(&mut self) {
+        let non_voters = self.all_but(self.majority_with_leader());
+        self.add([
+            Hold(set([A]), non_voters),
+            Submit(A),
+            Until(Responded),
+            Crash(A, Loss::All),
+            Release,
+            Until(Elected),
+        ]);
     }
 
+    /// Crashes the leader with two commands in flight, and loses the earlier one.
     fn crash_in_burst(&mut self) {
-        self.add([Command(A), Command(A), Until(Proposed), Crash(A, Lost::Earlier), Until(Elected)]);
+        self.add([Submit(A), Submit(A), Until(Proposed), Crash(A, Loss::AllButLatest), Until(Elected)]);
     }
 
-    fn crash_at_any_time(&mut self) {
-        self.burst();
-        let (pause, any, lost) = (self.below(12), self.role(), self.lost());
-        let victim = self.one_of(&[A, A, A, any]);
-        self.add([Wait(pause), Crash(victim, lost)]);
+    fn crash_at_random_time(&mut self) {
+        self.command_burst();
+        let delay = self.pick_below(12);
+        let any_role = self.pick_role();
+        let loss = self.pick_loss();
+        let victim = self.one_of(&[A, A, A, any_role]);
+        self.add([Wait(delay), Crash(victim, loss)]);
     }
 
-    fn noise(&mut self) {
+    fn unreliable_network(&mut self) {
         let rates = [(); 3].map(|()| self.one_of(&[0, 10, 30, 60]));
-        self.add([Noise(rates)]);
-        self.burst();
-        let pause = self.below(600);
-        self.add([Wait(pause), Noise([0; 3])]);
+        self.add([FaultRates(rates)]);
+        self.command_burst();
+        let duration = self.pick_below(600);
+        self.add([Wait(duration), FaultRates([0; 3])]);
     }
 
-    /// The leader is in a minority that repeats its votes. The majority elects another leader, and both get commands.
-    fn minority(&mut self) {
-        let (few, pause) = (self.minority_of_leader(), self.below(300));
-        self.add([Cut(few, self.rest(few)), Noise([0, 60, 0]), Command(A), Until(Elected), Noise([0; 3])]);
-        self.add([Aim(C), Command(C), Until(Answered), Command(A), Wait(pause), Heal]);
+    /// Cuts the leader off in a minority whose votes are duplicated. The majority elects another leader, and both
+    /// leaders receive commands.
+    fn leader_in_minority(&mut self) {
+        let minority = self.minority_with_leader();
+        let delay = self.pick_below(300);
+        self.add([
+            Cut(minority, self.all_but(minority)),
+            FaultRates([0, 60, 0]),
+            Submit(A),
+            Until(Elected),
+            FaultRates([0; 3]),
+        ]);
+        self.add([BindLeader(C), Submit(C), Until(Responded), Submit(A), Wait(delay), Heal]);
     }
 
-    /// The log of `A` is the longest, but the others have a newer one. Their leader is `C`, which will stay down.
-    fn long_old_log(&mut self) {
-        self.add([Cut(set([A]), self.rest(set([A])))]);
-        let commands = 1 + self.below(5);
-        self.add((0..commands).flat_map(|_| [Command(A), Wait(5)]));
-        self.add([Until(Elected), Aim(C), Command(C), Until(Answered), Wait(10)]);
+    /// Gives `A` the longest log and the other nodes a newer one. Their leader is `C`, which will stay down.
+    fn long_stale_log(&mut self) {
+        self.add([Cut(set([A]), self.all_but(set([A])))]);
+        let command_count = 1 + self.pick_below(5);
+        self.add((0..command_count).flat_map(|_| [Submit(A), Wait(5)]));
+        self.add([Until(Elected), BindLeader(C), Submit(C), Until(Responded), Wait(10)]);
     }
 
-    /// Leaders follow each other, and each reaches only some nodes. So the votes of a slot differ in their ballots.
-    fn rivals(&mut self) {
-        for _ in 0..2 + self.below(3) {
-            let (few, next) = (self.roles().with(A), self.role());
-            let (few, pause) = (self.one_of(&[few, set([A])]), self.below(20));
-            self.add([Heal, Cut(few, self.rest(few)), Command(A), Wait(pause), Heal]);
-            self.add([Cut(set([A]), self.rest(set([A]))), Hurry(next), Until(Elected), Aim(A)]);
+    /// Elects a series of leaders that each reach only some nodes, so that one slot has votes from different ballots.
+    fn rival_leaders(&mut self) {
+        for _ in 0..2 + self.pick_below(3) {
+            let small_group = self.pick_roles().with(A);
+            let successor = self.pick_role();
+            let group = self.one_of(&[small_group, set([A])]);
+            let delay = self.pick_below(20);
+            self.add([Heal, Cut(group, self.all_but(group)), Submit(A), Wait(delay), Heal]);
+            self.add([Cut(set([A]), self.all_but(set([A]))), FireTimers(successor), Until(Elected), BindLeader(A)]);
         }
         self.add([Heal]);
     }
 
-    /// The promises for a campaign of `B` arrive in its next campaign, after the others have chosen more commands.
-    fn old_promise(&mut self) {
-        let (own, others) = (set([B]), self.rest(set([B])));
-        self.add([Hold(others, own), Hurry(B), Wait(15), Mute(own, others), Until(Elected), Aim(A)]);
-        self.add([Command(A), Until(Answered), Hurry(B), Hurry(B), Wait(3), Release, Command(B), Heal, Wait(50)]);
+    /// Delays the promises for one of `B`'s campaigns until its next campaign, after the others have chosen more
+    /// commands.
+    fn stale_promise(&mut self) {
+        let candidate = set([B]);
+        let others = self.all_but(set([B]));
+        self.add([
+            Hold(others, candidate),
+            FireTimers(B),
+            Wait(15),
+            CutOneWay(candidate, others),
+            Until(Elected),
+            BindLeader(A),
+        ]);
+        self.add([
+            Submit(A),
+            Until(Responded),
+            FireTimers(B),
+            FireTimers(B),
+            Wait(3),
+            Release,
+            Submit(B),
+            Heal,
+            Wait(50),
+        ]);
     }
 
-    /// A vote of `B` for `A` arrives when `A` leads again, and proposes the value of `C` in the same slot.
-    fn old_vote(&mut self) {
-        let (pair, rival) = (set([A, B]), set([C]));
-        self.add([Cut(pair, self.rest(pair)), Hold(set([B]), set([A])), Command(A), Wait(15)]);
-        self.add([Cut(set([B]), self.rest(set([B]))), Hurry(C), Until(Elected), Aim(C), Heal]);
-        self.add([Mute(self.rest(set([B])), set([B])), Cut(rival, self.rest(set([A, C]))), Command(C), Wait(60)]);
-        self.add([Hurry(A), Until(Elected), Mute(set([A]), self.rest(set([A, C]))), Wait(15), Release, Wait(15), Heal]);
+    /// Delays `B`'s vote for `A` until `A` leads again and proposes `C`'s value in the same slot.
+    fn stale_vote(&mut self) {
+        let pair = set([A, B]);
+        let rival = set([C]);
+        self.add([Cut(pair, self.all_but(pair)), Hold(set([B]), set([A])), Submit(A), Wait(15)]);
+        self.add([Cut(set([B]), self.all_but(set([B]))), FireTimers(C), Until(Elected), BindLeader(C), Heal]);
+        self.add([
+            CutOneWay(self.all_but(set([B])), set([B])),
+            Cut(rival, self.all_but(set([A, C]))),
+            Submit(C),
+            Wait(60),
+        ]);
+        self.add([
+            FireTimers(A),
+            Until(Elected),
+            CutOneWay(set([A]), self.all_but(set([A, C]))),
+            Wait(15),
+            Release,
+            Wait(15),
+            Heal,
+        ]);
     }
 
-    fn any_links(&mut self) {
-        for _ in 0..3 + self.below(8) {
-            self.any_step();
+    fn random_network_faults(&mut self) {
+        for _ in 0..3 + self.pick_below(8) {
+            self.random_fault();
         }
     }
 
-    /// All nodes crash right after an answer, while some disks are slow. Only a majority returns at first.
+    /// Crashes all nodes right after a response, while some disks are slow. At first, only a majority restarts.
     fn power_cut(&mut self) {
-        let (some, any, voters) = (self.roles(), set([self.role()]), self.majority_of_leader());
-        let slow = self.one_of(&[self.all, self.rest(set([A])), set([A]), set([A]), some]);
-        // If only the smallest majority has voted, each of its votes must be on a disk.
-        let (unreached, late) = self.one_of(&[(NodeSet::EMPTY, any), (self.rest(voters), voters.without(A))]);
-        self.add([Disk(slow, 80), Mute(set([A]), unreached), Command(A), Until(Answered)]);
-        self.add(self.all.iter().map(|role| Crash(role, Lost::All)));
-        self.add([Disk(slow, crate::bounds::SYNC), Heal, Wait(10)]);
-        self.add(self.rest(late).iter().map(Restart));
+        let some_roles = self.pick_roles();
+        let any_role = set([self.pick_role()]);
+        let voters = self.majority_with_leader();
+        let slow_disks = self.one_of(&[self.roles, self.all_but(set([A])), set([A]), set([A]), some_roles]);
+        // If only a bare majority has voted, every one of these votes must have reached a disk.
+        let (unreached, late_starters) =
+            self.one_of(&[(NodeSet::EMPTY, any_role), (self.all_but(voters), voters.without(A))]);
+
+        self.add([SyncTime(slow_disks, 80), CutOneWay(set([A]), unreached), Submit(A), Until(Responded)]);
+        self.add(self.roles.iter().map(|role| Crash(role, Loss::All)));
+        self.add([SyncTime(slow_disks, crate::bounds::SYNC), Heal, Wait(10)]);
+
+        self.add(self.all_but(late_starters).iter().map(Restart));
         self.add([Until(Elected), Wait(50)]);
-        self.add(late.iter().map(Restart));
+        self.add(late_starters.iter().map(Restart));
     }
 
     /// A new leader with a slow disk proposes to `B` alone, crashes, and campaigns again while `B` is down.
-    fn short_crash(&mut self) {
-        self.add([Disk(set([C]), 80), Hurry(C), Until(Elected), Aim(A), Mute(set([A]), self.rest(set([A, B])))]);
-        self.add([Command(A), Until(Proposed), Crash(A, Lost::None), Wait(10), Crash(B, Lost::All), Heal]);
-        self.add([Disk(self.all, crate::bounds::SYNC), Restart(A), Hurry(A), Until(Elected)]);
-        self.add([Command(A), Until(Answered), Restart(B), Wait(100)]);
+    fn new_leader_restarts(&mut self) {
+        self.add([
+            SyncTime(set([C]), 80),
+            FireTimers(C),
+            Until(Elected),
+            BindLeader(A),
+            CutOneWay(set([A]), self.all_but(set([A, B]))),
+        ]);
+        self.add([Submit(A), Until(Proposed), Crash(A, Loss::None), Wait(10), Crash(B, Loss::All), Heal]);
+        self.add([SyncTime(self.roles, crate::bounds::SYNC), Restart(A), FireTimers(A), Until(Elected)]);
+        self.add([Submit(A), Until(Responded), Restart(B), Wait(100)]);
     }
 
-    /// The nodes that have elected a new leader restart, and then hear from the old one first.
+    /// Restarts the nodes that have elected a new leader, and lets them hear from the old leader first.
     fn forgotten_promise(&mut self) {
-        let voters = self.rest(set([A, B]));
-        self.add([Cut(set([A]), self.rest(set([A]))), Hurry(B), Until(Elected), Aim(B), Hold(set([B]), voters)]);
-        self.add(voters.iter().flat_map(|role| [Crash(role, Lost::None), Restart(role)]));
-        self.add([Command(B), Heal, Cut(set([A]), set([B])), Command(A), Wait(20), Release, Wait(20), Heal]);
+        let voters = self.all_but(set([A, B]));
+        self.add([
+            Cut(set([A]), self.all_but(set([A]))),
+            FireTimers(B),
+            Until(Elected),
+            BindLeader(B),
+            Hold(set([B]), voters),
+        ]);
+        self.add(voters.iter().flat_map(|role| [Crash(role, Loss::None), Restart(role)]));
+        self.add([Submit(B), Heal, Cut(set([A]), set([B])), Submit(A), Wait(20), Release, Wait(20), Heal]);
     }
 
-    fn any_crashes(&mut self) {
-        for _ in 0..2 + self.below(4) {
-            self.any_step();
-            let (victim, lost, down) = (self.role(), self.lost(), self.one_of(&[1, 20, 400]));
-            let moment = self.one_of(&[Elected, Proposed, Written, Answered]);
-            self.add([Command(A), Until(moment), Crash(victim, lost), Wait(down), Restart(victim), Aim(A)]);
+    fn random_crashes(&mut self) {
+        for _ in 0..2 + self.pick_below(4) {
+            self.random_fault();
+            let victim = self.pick_role();
+            let loss = self.pick_loss();
+            let downtime = self.one_of(&[1, 20, 400]);
+            let moment = self.one_of(&[Elected, Proposed, Written, Responded]);
+            self.add([Submit(A), Until(moment), Crash(victim, loss), Wait(downtime), Restart(victim), BindLeader(A)]);
         }
     }
 
-    fn any_step(&mut self) {
-        let (role, some, others) = (self.role(), self.roles(), self.roles());
-        let faults = [Cut(some, self.rest(some)), Mute(some, others), Hold(some, others), Hurry(role), Heal, Release];
-        let (fault, pause) = (self.one_of(&faults), self.one_of(&[0, 3, 10, 50, 300]));
-        self.add([fault, Command(role), Wait(pause)]);
+    /// Adds one random change to the links or timers, followed by a command.
+    fn random_fault(&mut self) {
+        let role = self.pick_role();
+        let group = self.pick_roles();
+        let other_group = self.pick_roles();
+        let faults = [
+            Cut(group, self.all_but(group)),
+            CutOneWay(group, other_group),
+            Hold(group, other_group),
+            FireTimers(role),
+            Heal,
+            Release,
+        ];
+        let fault = self.one_of(&faults);
+        let delay = self.one_of(&[0, 3, 10, 50, 300]);
+        self.add([fault, Submit(role), Wait(delay)]);
     }
 
     /// The largest minority that contains `A`.
-    fn minority_of_leader(&self) -> Roles {
-        NodeSet::first(self.all.len() as u8 / 2)
+    fn minority_with_leader(&self) -> Roles {
+        NodeSet::first(self.roles.len() as u8 / 2)
     }
 
     /// The smallest majority that contains `A`.
-    fn majority_of_leader(&self) -> Roles {
-        NodeSet::first(self.all.len() as u8 / 2 + 1)
+    fn majority_with_leader(&self) -> Roles {
+        NodeSet::first(self.roles.len() as u8 / 2 + 1)
     }
 
-    fn rest(&self, roles: Roles) -> Roles {
-        self.all.difference(roles)
+    fn all_but(&self, roles: Roles) -> Roles {
+        self.roles.difference(roles)
     }
 
-    fn role(&mut self) -> Role {
-        NodeId(1 + self.below(self.all.len() as u64) as u8)
+    fn pick_role(&mut self) -> Role {
+        NodeId(1 + self.pick_below(self.roles.len() as u64) as u8)
     }
 
-    fn roles(&mut self) -> Roles {
-        set([self.role(), self.role()])
+    /// Picks one or two roles.
+    fn pick_roles(&mut self) -> Roles {
+        set([self.pick_role(), self.pick_role()])
     }
 
-    fn lost(&mut self) -> Lost {
-        self.one_of(&[Lost::None, Lost::All, Lost::Earlier])
+    fn pick_loss(&mut self) -> Loss {
+        self.one_of(&[Loss::None, Loss::All, Loss::AllButLatest])
     }
 
-    fn one_of<T: Copy>(&mut self, all: &[T]) -> T {
-        all[self.below(all.len() as u64) as usize]
+    fn one_of<T: Copy>(&mut self, options: &[T]) -> T {
+        options[self.pick_below(options.len() as u64) as usize]
     }
 
-    fn below(&mut self, end: u64) -> u64 {
-        self.drawn += 1;
-        random(&[self.seed, self.drawn]) % end
+    fn pick_below(&mut self, end: u64) -> u64 {
+        self.pick_count += 1;
+        random(&[self.seed, self.pick_count]) % end
     }
 
     fn add(&mut self, steps: impl IntoIterator<Item = Step>) {

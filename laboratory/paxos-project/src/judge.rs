@@ -1,4 +1,4 @@
-//! Tries the plans of a stage, and shortens the first one that fails.
+//! The grader, which runs a stage's plans and shrinks a failing one to a short counterexample.
 
 use std::{
     iter,
@@ -13,34 +13,34 @@ use crate::{
     bounds::{EVENTS, RUNS},
     clock::Clock,
     drawing::draw,
-    ledger::Kind,
+    ledger::FailureKind,
     outcome::Outcome,
     plan::{Method, Plan},
-    pulse::Pulse,
-    run::run,
-    search::{Search, walk},
+    run::run_timed,
+    search::{Search, run_search},
     step::random,
-    story::Story,
+    trace::Trace,
+    watchdog::Watchdog,
 };
 
-/// Judges one design. The same seed always gives the same verdicts.
+/// The grader for one design. The same seed always produces the same verdicts.
 #[derive(Clone, Debug)]
 pub struct Judge {
     design: Design,
     seed: u64,
-    pulse: Arc<Pulse>,
+    watchdog: Arc<Watchdog>,
 }
 
-/// The verdict about a stage that has failed.
+/// The verdict for a failed stage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Failed {
-    /// What has happened, in a sentence without its full stop.
+    /// What went wrong, as a sentence without a full stop.
     pub mistake: String,
-    /// What a client could expect, and the most important lines of the run.
+    /// What a client was entitled to expect, followed by the most important events of the run.
     pub story: String,
-    /// The file from which [`Judge::repeat`] repeats the run. It also lists the events.
+    /// The contents of the file from which [`Judge::repeat`] replays the run. It also lists the run's events.
     pub saved: String,
-    /// The run as SVG. Empty if no run can be shown.
+    /// A diagram of the run in SVG. Empty if there is no run to show.
     pub drawing: String,
 }
 
@@ -51,119 +51,136 @@ impl Failed {
 }
 
 impl Judge {
-    /// All students have the runs of the seed 0. Another `seed` adds runs to the stages 3 and 4.
+    /// Creates a grader. All students get the runs of seed 0. Any other `seed` adds runs to stages 3 and 4.
     #[must_use]
     pub fn new(design: Design, seed: u64) -> Self {
-        Self { design, seed, pulse: Arc::default() }
+        Self { design, seed, watchdog: Arc::default() }
     }
 
-    /// The number of runs before the first one of `stage` that fails, among those that only this seed selects.
+    /// Returns how many runs of `stage` pass before the first one fails, or `None` if they all pass. This tries only
+    /// the runs selected by the grader's own seed.
     #[must_use]
     pub fn first_failure(&self, stage: Stage) -> Option<u64> {
-        let mut runs = self.episodes(stage, self.seed).chain(self.later_runs(stage, self.seed));
-        runs.position(|failing| failing.is_some()).map(|runs| runs as u64)
+        let mut results = self.episode_runs(stage, self.seed).chain(self.extra_runs(stage, self.seed));
+        results.position(|failing_plan| failing_plan.is_some()).map(|index| index as u64)
     }
 
-    /// Judges a stage. A step counts as endless if it outlasts a computation that takes about `patience` on an idle
-    /// machine. Its thread then stays until the program ends.
+    /// Grades a stage. A step of the node is considered hung if it outlasts a computation that takes about `timeout` on
+    /// an idle machine. Its thread is then leaked until the program exits.
     ///
     /// # Errors
     ///
-    /// If a run fails, or if there were too few runs. With `shortens`, the verdict tells a shorter run with the same
-    /// kind of mistake.
-    pub fn stage(&self, stage: Stage, shortens: bool, patience: Duration) -> Result<(), Failed> {
-        let (judge, (send, verdict)) = (Self::new(self.design, self.seed), channel());
-        let pulse = Arc::clone(&judge.pulse);
+    /// Returns the verdict if a run fails or too few runs complete. If `shrink` is true, the verdict describes a
+    /// shorter run with the same kind of failure.
+    pub fn stage(&self, stage: Stage, shrink: bool, timeout: Duration) -> Result<(), Failed> {
+        let judge = Self::new(self.design, self.seed);
+        let (sender, receiver) = channel();
+        let watchdog = Arc::clone(&judge.watchdog);
         let worker = thread::spawn(move || {
-            send.send(catch_unwind(|| judge.verdict(stage, shortens)).unwrap_or_else(|panic| {
-                let mistake = format!("your code panicked outside of a step{}", Pulse::describe(&*panic));
+            sender.send(catch_unwind(|| judge.grade(stage, shrink)).unwrap_or_else(|panic| {
+                let mistake = format!("your code panicked outside of a step{}", Watchdog::describe_panic(&*panic));
                 Err(Failed::without_run(
                     mistake,
                     "Check your types' `Drop` and `Deserialize`, which the grader also calls.",
                 ))
             }))
         });
+
         loop {
-            let beats = pulse.beats.load(Relaxed);
-            if let Ok(verdict) = verdict.recv_timeout(patience / 10) {
+            let ticks = watchdog.ticks.load(Relaxed);
+            if let Ok(verdict) = receiver.recv_timeout(timeout / 10) {
                 return verdict;
             }
-            if pulse.stands_still(beats, patience, || worker.is_finished()) {
+            if watchdog.is_hung(ticks, timeout, || worker.is_finished()) {
                 break;
             }
         }
+
         let story =
             "A replay of the run hangs in the same step, and the last event it prints is the one being handled.";
-        let saved =
-            pulse.plan.lock().unwrap_or_else(PoisonError::into_inner).iter().map(|it| format!("{it}\n")).collect();
+        let saved = watchdog
+            .plan
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .iter()
+            .map(|plan| format!("{plan}\n"))
+            .collect();
         Err(Failed { saved, ..Failed::without_run("a step of your node never finishes".to_owned(), story) })
     }
 
-    /// Repeats a [saved](Failed::saved) run. `print` gets each event before the node handles it. Returns the mistake,
-    /// if the run still has one.
+    /// Replays a [saved](Failed::saved) run, passing each event to `print` before the node handles it. Returns a
+    /// description of the failure, or `None` if the run now passes.
     ///
     /// # Errors
     ///
-    /// If the text is not a saved run.
+    /// Returns an error if `saved` is not a saved run.
     pub fn repeat(&self, saved: &str, print: fn(&str)) -> Result<Option<String>, &'static str> {
         let plan: Plan = saved.parse()?;
-        let story = Story::recorded(self.design, plan.clock(), Some(print));
-        Ok(self.run(&plan, story).failure.map(|failure| failure.mistake))
+        let trace = Trace::enabled(self.design, plan.clock(), Some(print));
+        Ok(self.run_plan(&plan, trace).failure.map(|failure| failure.description))
     }
 
-    fn run(&self, plan: &Plan, story: Story) -> Outcome {
-        *self.pulse.plan.lock().unwrap_or_else(PoisonError::into_inner) = Some(plan.clone());
-        let carry_out = if plan.method.has_episodes() { run } else { walk };
-        let outcome = carry_out(self.design, plan, &self.pulse, story);
-        // In a flood, each event takes longer.
-        let is_flood = outcome.failure.as_ref().is_some_and(|failure| failure.kind == Kind::Flood);
-        self.pulse.work.fetch_add(outcome.work + if is_flood { EVENTS / 4 } else { 0 }, Relaxed);
+    /// Runs one plan and adds its cost to the total work.
+    fn run_plan(&self, plan: &Plan, trace: Trace) -> Outcome {
+        *self.watchdog.plan.lock().unwrap_or_else(PoisonError::into_inner) = Some(plan.clone());
+        let execute = if plan.method.has_episodes() { run_timed } else { run_search };
+        let outcome = execute(self.design, plan, &self.watchdog, trace);
+
+        // Events take longer during a flood, so charge extra for one.
+        let is_flood = outcome.failure.as_ref().is_some_and(|failure| failure.kind == FailureKind::Flood);
+        self.watchdog.work.fetch_add(outcome.work + if is_flood { EVENTS / 4 } else { 0 }, Relaxed);
         outcome
     }
 
-    /// The runs with episodes that fit into the work of a stage. A run that fails has its plan.
-    fn episodes(&self, stage: Stage, seed: u64) -> impl Iterator<Item = Option<Plan>> {
-        let end = self.pulse.work.load(Relaxed) + EVENTS;
-        let numbers = (0..stage.runs()).take_while(move |_| self.pulse.work.load(Relaxed) < end);
+    /// Lazily executes as many episode runs as fit in a stage's work budget. Yields the plan of each run that fails,
+    /// and `None` for each that passes.
+    fn episode_runs(&self, stage: Stage, seed: u64) -> impl Iterator<Item = Option<Plan>> {
+        let work_limit = self.watchdog.work.load(Relaxed) + EVENTS;
+        let numbers = (0..stage.runs()).take_while(move |_| self.watchdog.work.load(Relaxed) < work_limit);
         let plans =
             numbers.map(move |number| Plan::new(stage, Method::Episodes, random(&[seed, stage as u64, number])));
-        plans.map(|plan| self.run(&plan, Story::silent()).failure.map(|_| plan))
+        plans.map(|plan| self.run_plan(&plan, Trace::disabled()).failure.map(|_| plan))
     }
 
-    /// The runs that follow the episodes in the stages 3 and 4.
-    fn later_runs(&self, stage: Stage, seed: u64) -> impl Iterator<Item = Option<Plan>> {
-        let numbers = 0..if stage.is_searched() { BARE_MAJORITIES } else { 0 };
+    /// Like `episode_runs`, for the runs that follow in stages 3 and 4: first the search, then the runs that end with a
+    /// bare majority.
+    fn extra_runs(&self, stage: Stage, seed: u64) -> impl Iterator<Item = Option<Plan>> {
+        let numbers = 0..if stage.has_search() { BARE_MAJORITY_RUNS } else { 0 };
         let plans =
             numbers.map(move |number| Plan::new(stage, Method::BareMajority, random(&[seed, stage as u64, number, 0])));
-        self.search(stage, seed).chain(plans.map(|plan| self.run(&plan, Story::silent()).failure.map(|_| plan)))
+        self.search_runs(stage, seed)
+            .chain(plans.map(|plan| self.run_plan(&plan, Trace::disabled()).failure.map(|_| plan)))
     }
 
-    /// The runs of the search that fit into its work.
-    fn search(&self, stage: Stage, seed: u64) -> impl Iterator<Item = Option<Plan>> {
+    /// Like `episode_runs`, for as many search runs as fit in the search's work budget.
+    fn search_runs(&self, stage: Stage, seed: u64) -> impl Iterator<Item = Option<Plan>> {
         let mut search = Search::new(stage, random(&[seed, stage as u64]));
         iter::from_fn(move || {
             let plan = search.next_plan()?;
-            let outcome = self.run(&plan, Story::silent());
-            search.note(&plan, outcome.work);
+            let outcome = self.run_plan(&plan, Trace::disabled());
+            search.record_work(&plan, outcome.work);
             Some(outcome.failure.map(|_| plan))
         })
     }
 
-    /// The runs of all students always count, so another seed finds each mistake that they find. It adds runs only to
-    /// the stages with a search. The few runs of the other stages would find a rare mistake with one seed, and not with
-    /// the next.
-    fn verdict(&self, stage: Stage, shortens: bool) -> Result<(), Failed> {
-        if self.seed != COMMON && stage.is_searched() {
-            self.all_pass(self.episodes(stage, self.seed), shortens)?;
-            self.all_pass(self.later_runs(stage, self.seed), shortens)?;
+    /// Executes all the runs of a stage.
+    ///
+    /// The runs that all students get always count, so another seed finds every bug that they find. It adds runs only
+    /// to the stages that have a search. The other stages have so few runs that one seed would find a rare bug and the
+    /// next would miss it.
+    fn grade(&self, stage: Stage, shrink: bool) -> Result<(), Failed> {
+        if self.seed != COMMON_SEED && stage.has_search() {
+            self.check_runs(self.episode_runs(stage, self.seed), shrink)?;
+            self.check_runs(self.extra_runs(stage, self.seed), shrink)?;
         }
-        let runs = self.all_pass(self.episodes(stage, COMMON), shortens)?;
-        let needed = RUNS.min(stage.runs());
-        if runs < needed {
+
+        let run_count = self.check_runs(self.episode_runs(stage, COMMON_SEED), shrink)?;
+        let required_runs = RUNS.min(stage.runs());
+        if run_count < required_runs {
             return Err(Failed::without_run(
                 format!(
-                    "the grader completed only {runs} of the {needed} required runs, because your nodes use too many \
-                     messages and timers or fail to elect a new leader"
+                    "the grader completed only {run_count} of the {required_runs} required runs, because your nodes \
+                     use too many messages and timers or fail to elect a new leader"
                 ),
                 &format!(
                     "Each stage is limited to {EVENTS} events. Use longer timers or send fewer messages per timeout.\n\
@@ -171,102 +188,124 @@ impl Judge {
                 ),
             ));
         }
-        self.all_pass(self.later_runs(stage, COMMON), shortens).map(|_| ())
+
+        self.check_runs(self.extra_runs(stage, COMMON_SEED), shrink).map(|_| ())
     }
 
-    /// Returns the number of the runs, or tells one that fails.
-    fn all_pass(&self, runs: impl Iterator<Item = Option<Plan>>, shortens: bool) -> Result<u64, Failed> {
+    /// Returns the number of runs if they all pass, and otherwise the verdict for one that fails.
+    fn check_runs(&self, runs: impl Iterator<Item = Option<Plan>>, shrink: bool) -> Result<u64, Failed> {
         let mut count = 0;
-        let failing = runs.inspect(|_| count += 1).flatten();
-        let mut plans: Vec<Plan> = failing.take(if shortens { CANDIDATES } else { 1 }).collect();
-        let told = if shortens { self.simplest(plans) } else { plans.pop() };
-        told.map_or(Ok(count), |plan| Err(self.tell(&plan)))
+        let failing_plans = runs.inspect(|_| count += 1).flatten();
+        let mut plans: Vec<Plan> = failing_plans.take(if shrink { MAX_SHRUNK_RUNS } else { 1 }).collect();
+
+        let counterexample = if shrink { self.simplest_failure(plans) } else { plans.pop() };
+        match counterexample {
+            Some(plan) => Err(self.explain(&plan)),
+            None => Ok(count),
+        }
     }
 
-    /// The simplest of some failures. Another run can show the same mistake with fewer nodes or elections.
-    fn simplest(&self, plans: Vec<Plan>) -> Option<Plan> {
-        let end = self.pulse.work.load(Relaxed) + WORK;
-        let size = |plan: &Plan| {
-            let outcome = self.run(plan, Story::silent());
-            outcome.work + 20 * (plan.steps.len() + outcome.hit.len()) as u64
+    /// Shrinks each failing plan and returns the simplest result. One run may show the same bug with fewer nodes or
+    /// elections than another.
+    fn simplest_failure(&self, plans: Vec<Plan>) -> Option<Plan> {
+        let work_limit = self.watchdog.work.load(Relaxed) + MAX_SHRINK_EVENTS;
+        let complexity = |plan: &Plan| {
+            let outcome = self.run_plan(plan, Trace::disabled());
+            outcome.work + 20 * (plan.steps.len() + outcome.message_faults.len()) as u64
         };
-        plans.into_iter().map(|plan| self.shortened(plan, end)).min_by_key(size)
+        plans.into_iter().map(|plan| self.shrink_plan(plan, work_limit)).min_by_key(complexity)
     }
 
-    /// Removes steps, and then the faults of single messages, while the run has the same kind of failure. Gives up when
-    /// the work reaches `end`.
-    fn shortened(&self, mut plan: Plan, end: u64) -> Plan {
-        let kind = |plan: &Plan| -> Option<Kind> {
-            let outcome = (self.pulse.work.load(Relaxed) < end).then(|| self.run(plan, Story::silent()))?;
-            outcome.failure.map(|failure| failure.kind)
+    /// Removes steps, and then faults of individual messages, as long as the run still has the same kind of failure.
+    /// Gives up when the total work reaches `work_limit`.
+    fn shrink_plan(&self, mut plan: Plan, work_limit: u64) -> Plan {
+        let failure_kind = |plan: &Plan| -> Option<FailureKind> {
+            if self.watchdog.work.load(Relaxed) >= work_limit {
+                return None;
+            }
+            self.run_plan(plan, Trace::disabled()).failure.map(|failure| failure.kind)
         };
-        let Some(first) = kind(&plan) else { return plan };
-        // Without the first steps, which wait for a leader, a story would begin with requests that no node takes.
-        let kept = if plan.method.has_episodes() { plan.steps.len().min(2) } else { 0 };
+        let Some(original_kind) = failure_kind(&plan) else { return plan };
+        // Keep the first steps, which wait for a leader. Without them, the trace would start with requests that no node
+        // accepts.
+        let prefix_len = if plan.method.has_episodes() { plan.steps.len().min(2) } else { 0 };
+
         loop {
-            let before = plan.clone();
-            let with = |steps: Vec<u64>| [&before.steps[..kept], &steps].concat();
-            let fails = |steps| kind(&Plan { steps: with(steps), ..before.clone() }) == Some(first);
-            plan.steps = with(fewer(&before.steps[kept..], fails));
-            let hit = self.run(&plan, Story::silent()).hit;
-            plan.noisy = Some(fewer(&hit, |noisy| kind(&Plan { noisy: Some(noisy), ..plan.clone() }) == Some(first)));
-            if plan == before {
+            let previous = plan.clone();
+            let with_prefix = |steps: Vec<u64>| [&previous.steps[..prefix_len], &steps].concat();
+            let fails_with_steps =
+                |steps| failure_kind(&Plan { steps: with_prefix(steps), ..previous.clone() }) == Some(original_kind);
+            plan.steps = with_prefix(minimise(&previous.steps[prefix_len..], fails_with_steps));
+
+            let injected = self.run_plan(&plan, Trace::disabled()).message_faults;
+            let fails_with_faults = |fault_ids| {
+                failure_kind(&Plan { allowed_faults: Some(fault_ids), ..plan.clone() }) == Some(original_kind)
+            };
+            plan.allowed_faults = Some(minimise(&injected, fails_with_faults));
+
+            if plan == previous {
                 return plan;
             }
         }
     }
 
-    fn tell(&self, plan: &Plan) -> Failed {
-        let Outcome { nodes, failure, story, .. } = self.run(plan, Story::recorded(self.design, plan.clock(), None));
+    /// Reruns a failing plan with tracing enabled and builds its verdict.
+    fn explain(&self, plan: &Plan) -> Failed {
+        let Outcome { nodes, failure, trace, .. } =
+            self.run_plan(plan, Trace::enabled(self.design, plan.clock(), None));
         let Some(failure) = failure else {
             let story = "The grader can only show deterministic runs. Look for a `HashMap`, a clock or random numbers.";
             let mistake = "a run failed, but your node behaved differently when it was replayed".to_owned();
             return Failed::without_run(mistake, story);
         };
-        let faults = match plan.clock() {
+
+        let clock_note = match plan.clock() {
             Clock::Milliseconds => "",
             Clock::Turns => "This run has no clock: timers fire early or late, and many messages never arrive.",
         };
         Failed {
             story: format!(
-                "{}\n{faults}\nA run with {} nodes, timed in {} (! marks a fault, …7 means 7 omitted events). \
+                "{}\n{clock_note}\nA run with {} nodes, timed in {} (! marks a fault, …7 means 7 omitted events). \
                  Messages appear when they arrive:\n{}",
-                failure.promise,
+                failure.expectation,
                 nodes.len(),
                 plan.clock().unit(),
-                story.short(&failure)
+                trace.summary(&failure)
             ),
-            saved: format!("{plan}\n\n{}.\n{}\n\n{}", failure.mistake, failure.promise, story.whole()),
-            drawing: draw(&story, nodes, &failure),
-            mistake: failure.mistake,
+            saved: format!("{plan}\n\n{}.\n{}\n\n{}", failure.description, failure.expectation, trace.full_text()),
+            drawing: draw(&trace, nodes, &failure),
+            mistake: failure.description,
         }
     }
 }
 
-/// Removes large parts of a list, and then small ones, as long as the rest `fails` (delta debugging; Zeller and
-/// Hildebrandt, TSE 2002).
-fn fewer(all: &[u64], fails: impl Fn(Vec<u64>) -> bool) -> Vec<u64> {
-    let (mut kept, mut size) = (all.to_vec(), all.len());
-    while 0 < size {
+/// Removes chunks from a list, first large ones and then smaller ones, as long as the remainder still `fails` (delta
+/// debugging; Zeller and Hildebrandt, TSE 2002).
+fn minimise(items: &[u64], fails: impl Fn(Vec<u64>) -> bool) -> Vec<u64> {
+    let mut kept = items.to_vec();
+    let mut chunk_size = items.len();
+
+    while chunk_size > 0 {
         let mut end = kept.len();
-        while 0 < end {
-            let start = end.saturating_sub(size);
-            let rest = [&kept[..start], &kept[end..]].concat();
-            if fails(rest.clone()) {
-                kept = rest;
+        while end > 0 {
+            let start = end.saturating_sub(chunk_size);
+            let remainder = [&kept[..start], &kept[end..]].concat();
+            if fails(remainder.clone()) {
+                kept = remainder;
             }
             end = start;
         }
-        size /= 2;
+        chunk_size /= 2;
     }
+
     kept
 }
 
-/// The seed of the runs that all students have.
-const COMMON: u64 = 0;
-/// The runs of a stage in which a minority stays down.
-const BARE_MAJORITIES: u64 = 40;
-/// The number of events after which failing runs are not shortened further.
-const WORK: u64 = 1_000_000;
-/// The number of failing runs that are shortened.
-const CANDIDATES: usize = 6;
+/// The seed of the runs that all students get.
+const COMMON_SEED: u64 = 0;
+/// The number of runs per stage in which a minority stays down at the end.
+const BARE_MAJORITY_RUNS: u64 = 40;
+/// The number of events after which the grader stops shrinking.
+const MAX_SHRINK_EVENTS: u64 = 1_000_000;
+/// The number of failing runs to shrink before picking the simplest.
+const MAX_SHRUNK_RUNS: usize = 6;

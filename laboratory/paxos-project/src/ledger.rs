@@ -1,4 +1,4 @@
-//! The commands of the clients, and the rules of safety for what the nodes deliver.
+//! Tracks the clients' commands and checks every delivery against the log's safety rules.
 
 use std::collections::BTreeMap;
 
@@ -7,178 +7,215 @@ use paxos_process::{NodeId, NodeSet};
 
 use crate::{Command, clock::Clock};
 
-/// What has gone wrong in a run.
+/// What went wrong in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Failure {
-    pub(crate) kind: Kind,
-    /// What has happened, in a sentence without its full stop.
-    pub(crate) mistake: String,
-    /// What a client could expect instead, in whole sentences.
-    pub(crate) promise: String,
-    /// The line of the run in which this promise was made.
-    pub(crate) promised_in: Option<usize>,
-    /// The client whose command the mistake concerns.
-    pub(crate) about: Option<usize>,
+    pub(crate) kind: FailureKind,
+    /// What happened, as a sentence without a full stop.
+    pub(crate) description: String,
+    /// What a client was entitled to expect instead, in complete sentences.
+    pub(crate) expectation: String,
+    /// The trace line of the delivery that created this expectation.
+    pub(crate) expectation_line: Option<usize>,
+    /// The client whose command is affected.
+    pub(crate) client: Option<usize>,
 }
 
-/// A shorter run counts only if it has the same kind of failure.
+/// The category of a failure. A shrunk run counts only if it fails in the same way as the original.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum FailureKind {
+    /// Two deliveries at the same log position have different commands.
     Disagreement,
+    /// A command was delivered before a majority had received it.
     NoMajority,
-    Invented,
+    InventedCommand,
+    /// The log didn't make progress after the faults had stopped.
     Stalled,
-    Costly,
+    /// A command exceeded one of the limits of stage 5.
+    TooCostly,
     Flood,
     Panic,
 }
 
 impl Failure {
-    pub(crate) fn new(kind: Kind, mistake: String, promise: impl Into<String>) -> Self {
-        Self { kind, mistake, promise: promise.into(), promised_in: None, about: None }
+    pub(crate) fn new(kind: FailureKind, description: String, expectation: impl Into<String>) -> Self {
+        Self { kind, description, expectation: expectation.into(), expectation_line: None, client: None }
     }
 }
 
-/// The client of one command.
+/// A simulated client. Each client sends a single command.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Client {
-    /// The nodes that have the request, and have not crashed since.
-    pub(crate) waits_at: NodeSet,
-    /// The node that has answered, and the time.
-    pub(crate) answer: Option<(NodeId, u64)>,
-    /// The nodes that have sent or received a message with the command.
+    /// The nodes that have received the request and haven't crashed since.
+    pub(crate) waiting_at: NodeSet,
+    /// The node that responded, and when.
+    pub(crate) response: Option<(NodeId, u64)>,
+    /// The nodes that have sent or received a message containing the command.
     pub(crate) holders: NodeSet,
-    /// The first position of the command in the log.
+    /// The first log position at which the command was delivered.
     position: Option<usize>,
 }
 
-/// The first delivery at a position of the log.
+/// The first delivery at a log position, which all later deliveries at that position must match.
 #[derive(Clone, Copy, Debug)]
-struct First {
+struct FirstDelivery {
     client: usize,
     node: NodeId,
-    at: u64,
+    time: u64,
     line: Option<usize>,
 }
 
+/// The grader's view of the clients and of the log that the nodes have delivered.
 #[derive(Debug)]
 pub(crate) struct Ledger {
     clock: Clock,
     pub(crate) clients: Vec<Client>,
-    log: Vec<First>,
-    /// How many commands each node has delivered since its last start.
-    delivered: BTreeMap<NodeId, usize>,
+    log: Vec<FirstDelivery>,
+    /// How many commands each node has delivered since it last started.
+    delivered_counts: BTreeMap<NodeId, usize>,
 }
 
 impl Ledger {
     pub(crate) const fn new(clock: Clock) -> Self {
-        Self { clock, clients: Vec::new(), log: Vec::new(), delivered: BTreeMap::new() }
+        Self { clock, clients: Vec::new(), log: Vec::new(), delivered_counts: BTreeMap::new() }
     }
 
-    /// Notes a request. Returns whether the node must handle it. If it has delivered the command, it answers at once.
-    pub(crate) fn ask(&mut self, node: NodeId, client: usize, now: u64) -> bool {
-        let (delivered, client) = (self.delivered(node), &mut self.clients[client]);
-        client.waits_at.insert(node);
-        client.answer = client.position.filter(|position| *position < delivered).map(|_| (node, now));
-        client.answer.is_none()
+    /// Records a client's request and returns whether the node has to handle it. If the node has already delivered the
+    /// command, the client gets its response immediately.
+    pub(crate) fn record_request(&mut self, node: NodeId, client: usize, now: u64) -> bool {
+        let delivered_count = self.delivered_count(node);
+        let client = &mut self.clients[client];
+        client.waiting_at.insert(node);
+        client.response = client.position.filter(|position| *position < delivered_count).map(|_| (node, now));
+        client.response.is_none()
     }
 
-    /// Notes that a node knows the commands in a message.
-    pub(crate) fn hold(&mut self, node: NodeId, message: &Bytes) {
+    /// Records that `node` has seen the commands in `message`.
+    pub(crate) fn record_holder(&mut self, node: NodeId, message: &Bytes) {
         for client in clients_in(message) {
-            self.clients.get_mut(client).map(|client| client.holders.insert(node));
+            if let Some(client) = self.clients.get_mut(client) {
+                client.holders.insert(node);
+            }
         }
     }
 
-    pub(crate) fn crash(&mut self, node: NodeId) {
-        self.delivered.remove(&node);
-        self.clients.iter_mut().for_each(|client| client.waits_at = client.waits_at.without(node));
+    pub(crate) fn record_crash(&mut self, node: NodeId) {
+        self.delivered_counts.remove(&node);
+        for client in &mut self.clients {
+            client.waiting_at = client.waiting_at.without(node);
+        }
     }
 
-    /// Checks a delivery, which is in this `line` of the run.
-    pub(crate) fn deliver(
+    /// Checks and records a delivery by `node`. `line` is the delivery's position in the trace.
+    pub(crate) fn check_delivery(
         &mut self,
         (node, nodes): (NodeId, NodeSet),
         delivered: &Command,
         (now, line): (u64, Option<usize>),
     ) -> Result<(), Failure> {
-        let is_sent = |client: &usize| *client < self.clients.len() && command(*client) == *delivered;
-        let Some(client) = clients_in(&delivered.0).find(is_sent) else {
-            let mistake = format!("{node} delivered {delivered:?}, which no client has sent");
-            return Err(Failure::new(Kind::Invented, mistake, "The log may contain only commands sent by clients."));
+        let sent_this_command = |client: &usize| *client < self.clients.len() && command_of(*client) == *delivered;
+        let Some(client) = clients_in(&delivered.0).find(sent_this_command) else {
+            let description = format!("{node} delivered {delivered:?}, which no client has sent");
+            return Err(Failure::new(
+                FailureKind::InventedCommand,
+                description,
+                "The log may contain only commands sent by clients.",
+            ));
         };
-        let (position, holders) = (self.delivered(node), self.clients[client].holders.with(node));
+
+        let position = self.delivered_count(node);
+        let holders = self.clients[client].holders.with(node);
         match self.log.get(position) {
             Some(first) if first.client != client => return Err(self.disagreement(node, client, position)),
             Some(_) => {}
-            // No design can deliver this safely, so the judge need not show the crash that would lose the command.
+            // No design can deliver this safely, so the grader doesn't need to show the crash that would lose the
+            // command.
             None if holders.len() <= nodes.len() / 2 => {
-                let received = format!("{} of {} nodes ({})", holders.len(), nodes.len(), names(holders));
-                let mistake = format!("{node} delivered {delivered:?} when only {received} had received it");
-                let promise = format!(
+                let holders_text = format!("{} of {} nodes ({})", holders.len(), nodes.len(), list_nodes(holders));
+                let description = format!("{node} delivered {delivered:?} when only {holders_text} had received it");
+                let expectation = format!(
                     "A delivered command must stay in the log, but {} form a majority that could continue without \
                      {delivered:?}.",
-                    names(nodes.difference(holders))
+                    list_nodes(nodes.difference(holders))
                 );
-                return Err(Failure { about: Some(client), ..Failure::new(Kind::NoMajority, mistake, promise) });
+                return Err(Failure {
+                    client: Some(client),
+                    ..Failure::new(FailureKind::NoMajority, description, expectation)
+                });
             }
-            None => self.log.push(First { client, node, at: now, line }),
+            None => self.log.push(FirstDelivery { client, node, time: now, line }),
         }
-        self.delivered.insert(node, position + 1);
+
+        self.delivered_counts.insert(node, position + 1);
         let client = &mut self.clients[client];
         client.position.get_or_insert(position);
-        client.answer = client.answer.or_else(|| client.waits_at.contains(node).then_some((node, now)));
+        if client.response.is_none() && client.waiting_at.contains(node) {
+            client.response = Some((node, now));
+        }
         Ok(())
     }
 
-    /// The number of commands that some node has delivered.
-    pub(crate) const fn length(&self) -> usize {
+    /// Returns the number of commands that at least one node has delivered.
+    pub(crate) const fn log_len(&self) -> usize {
         self.log.len()
     }
 
-    /// A node of `running` that has not delivered the whole log, and the first position that it lacks.
-    pub(crate) fn behind(&self, running: NodeSet) -> Option<(NodeId, usize)> {
-        running.iter().map(|node| (node, self.delivered(node))).find(|(_, delivered)| *delivered < self.log.len())
+    /// Finds a node in `running` that hasn't delivered the whole log, and returns it with the first position that it is
+    /// missing.
+    pub(crate) fn find_lagging_node(&self, running: NodeSet) -> Option<(NodeId, usize)> {
+        running.iter().map(|node| (node, self.delivered_count(node))).find(|(_, count)| *count < self.log.len())
     }
 
-    /// The client at this position, the promise that its first delivery has made, and the line of this delivery.
-    pub(crate) fn promise(&self, position: usize) -> (usize, String, Option<usize>) {
-        let First { client, node, at, line } = self.log[position];
-        let (command, number) = (command(client), position + 1);
-        let (first, later) = if self.clock == Clock::Turns { ("In", "in") } else { ("At", "at") };
-        let answer = match self.clients[client].answer {
-            Some((node, at)) => format!(" Its client got a response from {node} {later} {}.", self.clock.time(at)),
+    /// Describes the first delivery at `position`. Returns the command's client, the expectation that the delivery
+    /// created, and its trace line.
+    pub(crate) fn expectation_at(&self, position: usize) -> (usize, String, Option<usize>) {
+        let FirstDelivery { client, node, time, line } = self.log[position];
+        let command = command_of(client);
+        let number = position + 1;
+        let (opening_preposition, preposition) = if self.clock == Clock::Turns { ("In", "in") } else { ("At", "at") };
+        let response = match self.clients[client].response {
+            Some((node, time)) => {
+                format!(" Its client got a response from {node} {preposition} {}.", self.clock.format_time(time))
+            }
             None => String::new(),
         };
-        let at = self.clock.time(at);
-        let promise = format!("{first} {at}, {node} delivered {command:?} as command {number} of the log.{answer}");
-        (client, promise, line)
+
+        let when = self.clock.format_time(time);
+        let expectation = format!(
+            "{opening_preposition} {when}, {node} delivered {command:?} as command {number} of the log.{response}"
+        );
+        (client, expectation, line)
     }
 
     fn disagreement(&self, node: NodeId, client: usize, position: usize) -> Failure {
-        let ((first, promise, promised_in), number) = (self.promise(position), position + 1);
-        let (delivered, first) = (command(client), command(first));
-        let mistake = format!("{node} delivered {delivered:?} as command {number} of the log, instead of {first:?}");
-        Failure { kind: Kind::Disagreement, mistake, promise, promised_in, about: Some(client) }
+        let (first_client, expectation, expectation_line) = self.expectation_at(position);
+        let number = position + 1;
+        let delivered = command_of(client);
+        let expected = command_of(first_client);
+
+        let description =
+            format!("{node} delivered {delivered:?} as command {number} of the log, instead of {expected:?}");
+        Failure { kind: FailureKind::Disagreement, description, expectation, expectation_line, client: Some(client) }
     }
 
-    fn delivered(&self, node: NodeId) -> usize {
-        self.delivered.get(&node).copied().unwrap_or(0)
+    fn delivered_count(&self, node: NodeId) -> usize {
+        self.delivered_counts.get(&node).copied().unwrap_or(0)
     }
 }
 
-/// `n1`, `n1 and n2`, or `n1, n2 and n3`.
-pub(crate) fn names(nodes: NodeSet) -> String {
-    let all: Vec<String> = nodes.iter().map(|node| node.to_string()).collect();
-    all.join(" and ").replacen(" and", ",", all.len().saturating_sub(2))
+/// Lists nodes in prose: `n1`, `n1 and n2`, or `n1, n2 and n3`.
+pub(crate) fn list_nodes(nodes: NodeSet) -> String {
+    let ids: Vec<String> = nodes.iter().map(|node| node.to_string()).collect();
+    ids.join(" and ").replacen(" and", ",", ids.len().saturating_sub(2))
 }
 
-/// The command of a client. With its brackets, it can be found in the bytes of any message.
-pub(crate) fn command(client: usize) -> Command {
+/// Returns a client's command, such as `<c1>`. The brackets make it possible to find the command in the bytes of any
+/// message.
+pub(crate) fn command_of(client: usize) -> Command {
     Command(format!("<c{}>", client + 1).into_bytes().into())
 }
 
-/// The clients whose commands are in these bytes.
+/// Returns the clients whose commands appear in `bytes`.
 pub(crate) fn clients_in(bytes: &Bytes) -> impl Iterator<Item = usize> {
     bytes.as_slice().split(|byte| *byte == b'<').skip(1).filter_map(|rest| {
         let end = rest.iter().position(|byte| *byte == b'>')?;

@@ -16,8 +16,10 @@
 //!    nodes deliver.
 //! 5. `search.rs` adds untimed runs, which don't target any particular bug. `outcome.rs` and `clock.rs` are shared by
 //!    both kinds of run.
-//! 6. `judge.rs` tries many plans and shrinks one that fails. `pulse.rs` lets it detect a step that never finishes.
-//! 7. `story.rs` describes the failing run, including the quorums found by `quorum.rs`, and `drawing.rs` draws it.
+//! 6. `judge.rs` is the grader, which tries many plans and shrinks one that fails. `watchdog.rs` lets it detect a step
+//!    that never finishes.
+//! 7. `trace.rs` records and explains the failing run, including the quorums found by `quorum.rs`, and `drawing.rs`
+//!    draws it.
 //! 8. `program.rs` is the program that `paxos lab` builds together with the student's file.
 //!
 //! The `labs` folder contains the files that students see.
@@ -44,11 +46,11 @@ mod run;
 mod search;
 
 mod judge;
-mod pulse;
+mod watchdog;
 
 mod drawing;
 mod quorum;
-mod story;
+mod trace;
 
 mod program;
 

@@ -1,4 +1,4 @@
-//! The interface of a student's node.
+//! The interface that a student's node implements, and the effects that it can produce.
 
 use std::{fmt, ops::RangeInclusive};
 
@@ -6,37 +6,40 @@ use paxos_messages::Bytes;
 use paxos_process::{Effects, Event, NodeId, NodeSet};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-/// One node of a replicated log. The same events must always have the same effects, or a run cannot be repeated. So use
-/// no clock, no random numbers, and `BTreeMap` instead of `HashMap`. Keep all code in one file and all state in the
-/// node, and reach the disk and other nodes only through [`Out`].
+/// One node of a replicated log.
+///
+/// A node must be deterministic, or its runs can't be replayed. Don't use a clock or random numbers, and use `BTreeMap`
+/// instead of `HashMap`. Keep all code in one file and all state in the node, and access the disk and other nodes only
+/// through [`Out`].
 pub trait Node: Sized + Send + 'static {
-    /// What the nodes send to each other.
+    /// A message that nodes send to each other.
     type Message: Data;
-    /// What a node writes to its disk.
+    /// A record that a node writes to its disk.
     type Record: Data;
-    /// The name of a timer. It can contain data, such as a slot.
+    /// Identifies a timer. It can carry data, such as a slot.
     type Timer: Clone + fmt::Debug + Ord + Send;
 
-    /// Creates the node `id`, at its first start and after each crash. `nodes` are all nodes, including this one.
+    /// Creates node `id`, both at its first start and after each crash. `nodes` is the whole cluster, including this
+    /// node.
     fn new(id: NodeId, nodes: NodeSet) -> Self;
 
-    /// Called after `new` for each record on the disk, in order, and before `Event::Start`.
+    /// Restores one record from disk. It is called for each record in order, after `new` and before `Event::Start`.
     fn replay(&mut self, record: Self::Record);
 
     /// Handles one event.
     fn step(&mut self, event: Event<Self::Message, Self::Timer, Command>, out: &mut Out<Self>);
 
-    /// The answer to a client that looks for the leader: whether this node now proposes commands itself, without
-    /// forwarding.
+    /// Returns true if this node currently proposes commands itself instead of forwarding them. Clients use this method
+    /// to find the leader.
     fn leads(&self) -> bool;
 }
 
-/// A message or a record: a type with `#[derive(Debug, Serialize, Deserialize)]`.
+/// A message or record type. Any type with `#[derive(Debug, Serialize, Deserialize)]` implements this trait.
 pub trait Data: fmt::Debug + Serialize + DeserializeOwned {}
 
 impl<T: fmt::Debug + Serialize + DeserializeOwned> Data for T {}
 
-/// The command of a client. A node stores, sends and compares it, but cannot look into it.
+/// A client's command. A node can store, send and compare it, but its contents are opaque.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Command(pub(crate) Bytes);
@@ -47,72 +50,73 @@ impl fmt::Debug for Command {
     }
 }
 
-/// The effects of a step. Each method panics if the step has more than a million effects.
+/// Collects the effects of a step. Every method panics if the step produces more than a million effects.
 #[expect(missing_debug_implementations, reason = "a node need not implement `Debug`")]
 pub struct Out<N: Node> {
     pub(crate) effects: Effects<N::Message, N::Record, (), Command>,
-    /// The timers to set, with their lengths, and the timers to cancel.
+    /// The timers to set, each with its range of durations, or to cancel (`None`).
     pub(crate) timers: Vec<(N::Timer, Option<RangeInclusive<u64>>)>,
-    count: u64,
+    effect_count: u64,
 }
 
 impl<N: Node> Out<N> {
-    /// Sends `message` at once to each node in `to`, which can contain the sender.
+    /// Sends `message` immediately to every node in `to`, which may include the sender.
     #[track_caller]
     pub fn send(&mut self, to: NodeSet, message: N::Message) {
-        self.counted().effects.send(to, message);
+        self.count_effect().effects.send(to, message);
     }
 
-    /// Appends `record` to the disk. A crash before the next sync can lose it, and then loses all later records too.
+    /// Appends `record` to the disk. A crash before the next sync can lose it, along with all later records.
     #[track_caller]
     pub fn persist(&mut self, record: N::Record) {
-        self.counted().effects.persist(record);
+        self.count_effect().effects.persist(record);
     }
 
-    /// Sends `message` when all records of this step and of earlier steps are synced.
+    /// Sends `message` once all records from this step and earlier steps have been synced.
     #[track_caller]
     pub fn send_after_sync(&mut self, to: NodeSet, message: N::Message) {
-        self.counted().effects.send_after_sync(to, message);
+        self.count_effect().effects.send_after_sync(to, message);
     }
 
-    /// Sets or restarts `timer`. It fires once, after a random number of `milliseconds`, such as `200..=400` or
-    /// `40..=40`.
+    /// Starts or restarts `timer`. It fires once, after a random number of `milliseconds` in a range such as
+    /// `200..=400` or `40..=40`.
     ///
     /// # Panics
     ///
-    /// If the range is empty or begins at 0. Such a timer could fire again and again while no time passes.
+    /// Panics if the range is empty or starts at 0. Such a timer could keep firing without any time passing.
     #[track_caller]
     pub fn set_timer(&mut self, timer: N::Timer, milliseconds: RangeInclusive<u64>) {
-        let is_valid = 0 < *milliseconds.start() && !milliseconds.is_empty();
+        let is_valid = *milliseconds.start() > 0 && !milliseconds.is_empty();
         assert!(
             is_valid,
             "cannot set timer {timer:?} to {milliseconds:?}: expected a non-empty range that starts at 1 or more"
         );
-        self.counted().timers.push((timer, Some(milliseconds)));
+        self.count_effect().timers.push((timer, Some(milliseconds)));
     }
 
-    /// Stops `timer` if it is set.
+    /// Cancels `timer` if it is pending.
     #[track_caller]
     pub fn cancel_timer(&mut self, timer: N::Timer) {
-        self.counted().timers.push((timer, None));
+        self.count_effect().timers.push((timer, None));
     }
 
-    /// Delivers the next command of the log. If its client waits at this node, the client gets its answer. After a
-    /// restart, deliver the log from its first command again.
+    /// Delivers the next command in the log. If the command's client is waiting at this node, it gets its response.
+    /// After a restart, deliver the log again from its first command.
     #[track_caller]
     pub fn deliver(&mut self, command: Command) {
-        self.counted().effects.emit(command);
+        self.count_effect().effects.emit(command);
     }
 
     pub(crate) const fn new() -> Self {
-        Self { effects: Effects::new(), timers: Vec::new(), count: 0 }
+        Self { effects: Effects::new(), timers: Vec::new(), effect_count: 0 }
     }
 
-    /// An endless loop with effects would fill the memory before the judge notices it.
+    /// Counts an effect and panics if there are too many. Otherwise, an infinite loop that produces effects would
+    /// exhaust the memory before the grader noticed it.
     #[track_caller]
-    fn counted(&mut self) -> &mut Self {
-        self.count += 1;
-        assert!(self.count <= 1_000_000, "a single step produced more than a million effects");
+    fn count_effect(&mut self) -> &mut Self {
+        self.effect_count += 1;
+        assert!(self.effect_count <= 1_000_000, "a single step produced more than a million effects");
         self
     }
 }

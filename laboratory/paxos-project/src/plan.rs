@@ -1,4 +1,4 @@
-//! The plan of a run: its commands and its faults, one after the other.
+//! The plan of a run, which selects its sequence of commands and faults, and the plan's text format.
 
 use std::{fmt, str::FromStr};
 
@@ -6,48 +6,50 @@ use paxos_process::NodeSet;
 
 use crate::{Stage, clock::Clock, faults, step::Step};
 
-/// All that decides a run, besides the node. Its text is the first line of a saved run, so the format must not change.
+/// Everything that determines a run, apart from the node's code. A plan's text is the first line of a saved run, so its
+/// format must not change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Plan {
     pub(crate) stage: Stage,
     pub(crate) method: Method,
     pub(crate) seed: u64,
-    /// The positions of the steps that happen, among all steps of this seed.
+    /// The steps to execute, as indexes into all the steps that this seed generates.
     pub(crate) steps: Vec<u64>,
-    /// The numbers of the single messages that a fault may hit. `None` for all.
-    pub(crate) noisy: Option<Vec<u64>>,
+    /// The IDs of the message faults that may be injected, or `None` to allow them all. Saved runs call this field
+    /// `noisy`.
+    pub(crate) allowed_faults: Option<Vec<u64>>,
 }
 
-/// What the steps of a plan are.
+/// How a plan's steps are generated and executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Method {
-    /// The episodes of `faults.rs`, in a run with a clock.
+    /// A timed run of the episodes from `faults.rs`.
     Episodes,
-    /// The same, but at the end a minority stays down.
+    /// Like `Episodes`, but a minority stays down at the end.
     BareMajority,
-    /// The moves of `search.rs`.
+    /// An untimed run of the moves from `search.rs`.
     Search,
-    /// The same, with many commands for the first leader.
-    LongSearch,
-    /// The same, with styles in which the past of a node returns.
+    /// A search in which the first leader receives many commands at once.
+    LongLogSearch,
+    /// A search in which old messages catch up with a node that has since restarted or changed its role.
     PastSearch,
-    /// The same, with a long log that grows by one command in each round.
+    /// A search with a long log that grows by one command per round.
     RoundSearch,
-    /// The same, with a candidate that times out while its messages are in flight.
+    /// A search in which a candidate times out while its messages are in flight.
     TimeoutSearch,
 }
 
 impl Plan {
-    /// All episodes of a seed.
+    /// Creates a timed plan that includes every step generated from `seed`.
     pub(crate) fn new(stage: Stage, method: Method, seed: u64) -> Self {
-        let steps = (0..faults::draw(stage, method == Method::BareMajority, seed).1.len() as u64).collect();
-        Self { stage, method, seed, steps, noisy: None }
+        let (_, generated) = faults::generate_steps(stage, method == Method::BareMajority, seed);
+        Self { stage, method, seed, steps: (0..generated.len() as u64).collect(), allowed_faults: None }
     }
 
-    /// The nodes, and the steps of the episodes that happen.
-    pub(crate) fn unfold(&self) -> (NodeSet, Vec<Step>) {
-        let (nodes, all) = faults::draw(self.stage, self.method == Method::BareMajority, self.seed);
-        (nodes, self.steps.iter().filter_map(|position| all.get(usize::try_from(*position).ok()?).copied()).collect())
+    /// Returns the nodes of a timed plan and the steps that it executes.
+    pub(crate) fn expand(&self) -> (NodeSet, Vec<Step>) {
+        let (nodes, generated) = faults::generate_steps(self.stage, self.method == Method::BareMajority, self.seed);
+        (nodes, self.steps.iter().filter_map(|index| generated.get(usize::try_from(*index).ok()?).copied()).collect())
     }
 
     pub(crate) fn clock(&self) -> Clock {
@@ -60,7 +62,7 @@ impl Method {
         Self::Episodes,
         Self::BareMajority,
         Self::Search,
-        Self::LongSearch,
+        Self::LongLogSearch,
         Self::PastSearch,
         Self::RoundSearch,
         Self::TimeoutSearch,
@@ -70,15 +72,15 @@ impl Method {
         matches!(self, Self::Episodes | Self::BareMajority)
     }
 
-    /// The beginning of the steps in a saved run.
-    const fn field(self) -> &'static str {
+    /// Returns the text that precedes the list of steps in a saved run.
+    const fn steps_prefix(self) -> &'static str {
         match self {
             Self::Episodes => "steps=",
             Self::BareMajority => "majority-steps=",
             Self::Search => "moves=",
             Self::RoundSearch => "round-moves=",
             Self::TimeoutSearch => "timeout-moves=",
-            Self::LongSearch => "long-moves=",
+            Self::LongLogSearch => "long-moves=",
             Self::PastSearch => "past-moves=",
         }
     }
@@ -86,10 +88,16 @@ impl Method {
 
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let list = |numbers: &[u64]| numbers.iter().map(u64::to_string).collect::<Vec<_>>().join(",");
-        let noisy = self.noisy.as_deref().map_or_else(|| "all".to_owned(), list);
-        let field = self.method.field();
-        write!(f, "stage={} seed={} {field}{} noisy={noisy}", self.stage as u8, self.seed, list(&self.steps))
+        let format_list = |numbers: &[u64]| numbers.iter().map(u64::to_string).collect::<Vec<_>>().join(",");
+        let allowed_faults = self.allowed_faults.as_deref().map_or_else(|| "all".to_owned(), format_list);
+        let prefix = self.method.steps_prefix();
+        write!(
+            f,
+            "stage={} seed={} {prefix}{} noisy={allowed_faults}",
+            self.stage as u8,
+            self.seed,
+            format_list(&self.steps)
+        )
     }
 }
 
@@ -99,19 +107,22 @@ impl FromStr for Plan {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let line = text.lines().next().unwrap_or_default();
         let field = |name: &str| line.split(' ').find_map(|field| field.strip_prefix(name));
-        let list = |text: &str| text.split_terminator(',').map(|number| number.parse().ok()).collect::<Option<_>>();
-        let plan = || {
+        let parse_list =
+            |text: &str| text.split_terminator(',').map(|number| number.parse().ok()).collect::<Option<_>>();
+
+        let parse_plan = || {
             let stage = *Stage::ALL.get(field("stage=")?.parse::<usize>().ok()?.checked_sub(1)?)?;
-            let noisy = if field("noisy=")? == "all" { None } else { Some(list(field("noisy=")?)?) };
-            let method = Method::ALL.into_iter().find(|method| field(method.field()).is_some())?;
+            let allowed_faults = if field("noisy=")? == "all" { None } else { Some(parse_list(field("noisy=")?)?) };
+            let method = Method::ALL.into_iter().find(|method| field(method.steps_prefix()).is_some())?;
             Some(Self {
                 stage,
                 method,
                 seed: field("seed=")?.parse().ok()?,
-                steps: list(field(method.field())?)?,
-                noisy,
+                steps: parse_list(field(method.steps_prefix())?)?,
+                allowed_faults,
             })
         };
-        plan().ok_or("not a saved run of lab 13: expected a valid first line starting with `stage=`")
+
+        parse_plan().ok_or("not a saved run of lab 13: expected a valid first line starting with `stage=`")
     }
 }

@@ -1,56 +1,60 @@
-//! The program that `paxos lab` builds with the node of a student.
+//! The grader's command-line program, which `paxos lab` compiles together with a student's node.
 
 use std::{env, fs, io::stdin, process::ExitCode, time::Duration};
 
-use crate::{Design, Failed, Judge, Stage, pulse::Pulse};
+use crate::{Design, Failed, Judge, Stage, watchdog::Watchdog};
 
-/// The whole `main` of this program. It has two uses:
+/// Runs the grader program for `design`. It has two modes:
 ///
-/// - With the file of a saved run as its argument, it repeats this run in its main thread, and prints each event. The
-///   exit code is 1 if the run still fails, and 2 if the file is invalid.
-/// - With `--report SEED STAGE short`, it judges one stage for `paxos lab`. With `whole` instead of `short`, it does
-///   not shorten the run. The first line of its input is a secret, which marks the verdict. So the node cannot print a
-///   verdict of its own.
+/// - Given the path of a saved run, it replays the run on the main thread and prints each event. The exit code is 1 if
+///   the run still fails, and 2 if the file is invalid.
+/// - Given `--report SEED STAGE short`, it grades one stage for `paxos lab`. With `whole` instead of `short`, it
+///   doesn't shrink the failing run. The first line of standard input is a secret that marks the verdict, so that the
+///   node can't forge one.
 #[must_use]
 pub fn main(design: Design) -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
     let result = match &arguments[..] {
         [option, seed, stage, length] if option == "--report" => {
-            let stage = Stage::ALL.into_iter().find(|known| (*known as u8).to_string() == *stage);
+            let stage = Stage::ALL.into_iter().find(|candidate| (*candidate as u8).to_string() == *stage);
             let report = |(seed, stage)| report(&Judge::new(design, seed), stage, length == "short");
             seed.parse().ok().zip(stage).map(report).ok_or_else(|| "expected a seed and a stage".to_owned())
         }
-        [file] => repeat(&Judge::new(design, 0), file).map_err(|error| format!("cannot replay {file}: {error}")),
+        [file] => replay(&Judge::new(design, 0), file).map_err(|error| format!("cannot replay {file}: {error}")),
         _ => Err("expected the path of a saved run".to_owned()),
     };
-    ExitCode::from(result.map_or_else(
-        |error| {
+
+    match result {
+        Ok(has_passed) => ExitCode::from(u8::from(!has_passed)),
+        Err(error) => {
             eprintln!("error: {error}");
-            2
-        },
-        |has_passed| u8::from(!has_passed),
-    ))
+            ExitCode::from(2)
+        }
+    }
 }
 
-fn repeat(judge: &Judge, file: &str) -> Result<bool, String> {
+/// Replays the run saved in `file` and returns whether it passes.
+fn replay(judge: &Judge, file: &str) -> Result<bool, String> {
     let saved = fs::read_to_string(file).map_err(|error| error.to_string())?;
-    let mistake = judge.repeat(&saved, |line| println!("{line}"))?;
-    match &mistake {
-        Some(mistake) => println!("\nThe run fails: {mistake}."),
+    let failure = judge.repeat(&saved, |line| println!("{line}"))?;
+    match &failure {
+        Some(description) => println!("\nThe run fails: {description}."),
         None => println!("\nThis run passes."),
     }
-    Ok(mistake.is_none())
+    Ok(failure.is_none())
 }
 
-/// Prints the fields that the judge of the other labs has too: see `report` in `paxos-labs`.
-fn report(judge: &Judge, stage: Stage, shortens: bool) -> bool {
+/// Grades a stage, prints the verdict and returns whether the stage passed. The verdict has the same fields as in the
+/// other labs (see `report` in `paxos-labs`).
+fn report(judge: &Judge, stage: Stage, shrink: bool) -> bool {
     let secret = stdin().lines().next().and_then(Result::ok).unwrap_or_default();
-    Pulse::listen();
-    let Failed { mistake, story, saved, drawing } = judge.stage(stage, shortens, PATIENCE).err().unwrap_or_default();
+    Watchdog::install_panic_hook();
+    let Failed { mistake, story, saved, drawing } = judge.stage(stage, shrink, STEP_TIMEOUT).err().unwrap_or_default();
+
     let fields = [&secret, &mistake, &format!("\n{story}"), "", "0", "", "", &saved, "", &drawing];
     print!("{}", fields.map(|field| format!("{field}\u{1e}")).concat());
     mistake.is_empty()
 }
 
-/// A step takes microseconds, also on a slow machine.
-const PATIENCE: Duration = Duration::from_secs(3);
+/// How long a step may run before it is considered hung. A normal step takes microseconds, even on a slow machine.
+const STEP_TIMEOUT: Duration = Duration::from_secs(3);

@@ -1,7 +1,7 @@
-//! The messages on which a delivery or an election rests.
+//! Finds the messages in a trace that made up the quorum for a delivery or an election.
 //!
-//! The last message of a quorum causes the decision, but the mistake can be in any of them. The judge cannot read a
-//! message. So it takes those that equal the last one, or that answer an equal request.
+//! The last message of a quorum triggers the decision, but the bug can be in any of them. The grader can't interpret
+//! messages, so it selects those that are identical to the last one or that reply to an identical request.
 
 use paxos_messages::Bytes;
 use paxos_process::{NodeId, NodeSet};
@@ -9,128 +9,145 @@ use paxos_sim::Packet;
 
 use crate::{
     ledger::clients_in,
-    story::{Story, What},
+    trace::{Trace, TraceEvent},
 };
 
-impl Story {
-    /// The lines that have led to a delivery: the votes, the election of their leader, and the requests for both.
-    pub(crate) fn grounds(&self, delivery: usize) -> Vec<usize> {
-        let mut lines = self.quorum(delivery);
-        lines.extend(self.last_vote(delivery).into_iter().flat_map(|vote| self.quorum_up_to(vote)));
+impl Trace {
+    /// Returns the lines that led to a delivery: the votes, the election of their leader, and the requests for both.
+    pub(crate) fn supporting_lines(&self, delivery: usize) -> Vec<usize> {
+        let mut lines = self.decision_with_quorum(delivery);
+        lines.extend(self.last_vote(delivery).into_iter().flat_map(|vote| self.quorum_ending_at(vote)));
+
         let mut leader = self.lines[delivery].node;
-        let mut decided = delivery;
-        // A follower learns from a leader, which has had the quorum.
-        if let Some(told) = self.lines[delivery].cause.filter(|cause| !self.is_answer(*cause)) {
-            lines.extend(self.last_with_command(delivery));
-            leader = self.arrival(told).map_or(leader, |packet| packet.from);
-            decided = self.lines[told].cause.unwrap_or(told);
-            let learned = self.last_at(leader, decided, |what| matches!(what, What::Delivered(_)));
-            lines.extend(learned.into_iter().flat_map(|learned| self.quorum(learned)));
+        let mut decision = delivery;
+        // If a follower learned the command from a leader, it was the leader that had the quorum.
+        if let Some(notification) = self.lines[delivery].cause.filter(|cause| !self.is_reply(*cause)) {
+            lines.extend(self.last_arrival_with_command(delivery));
+            leader = self.arrival(notification).map_or(leader, |packet| packet.from);
+            decision = self.lines[notification].cause.unwrap_or(notification);
+            let leader_delivery =
+                self.last_line_of(leader, decision, |event| matches!(event, TraceEvent::Delivered(_)));
+            lines.extend(leader_delivery.into_iter().flat_map(|line| self.decision_with_quorum(line)));
         }
-        let election = self.last_at(leader, decided, |what| *what == What::Leads(true));
-        lines.extend(election.into_iter().flat_map(|election| self.quorum(election)));
+
+        let election = self.last_line_of(leader, decision, |event| *event == TraceEvent::Leads(true));
+        lines.extend(election.into_iter().flat_map(|election| self.decision_with_quorum(election)));
         lines
     }
 
-    /// A decision, the messages of its quorum, and the arrivals of their requests.
-    fn quorum(&self, decision: usize) -> Vec<usize> {
-        let last = self.lines[decision].cause.filter(|cause| self.arrival(*cause).is_some());
-        [decision].into_iter().chain(last.into_iter().flat_map(|last| self.quorum_up_to(last))).collect()
+    /// Returns the lines of a decision, of the messages in its quorum, and of the requests that these reply to.
+    fn decision_with_quorum(&self, decision: usize) -> Vec<usize> {
+        let last_arrival = self.lines[decision].cause.filter(|cause| self.arrival(*cause).is_some());
+        [decision].into_iter().chain(last_arrival.into_iter().flat_map(|last| self.quorum_ending_at(last))).collect()
     }
 
-    /// The same without the decision, for the quorum that ends with this arrival.
-    fn quorum_up_to(&self, last: usize) -> Vec<usize> {
+    /// Returns the lines of the quorum that ends with the arrival `last`, and of the requests that it replies to.
+    fn quorum_ending_at(&self, last: usize) -> Vec<usize> {
         let node = self.lines[last].node;
         let kind = self.kind(last);
-        let start = self.last_at(node, last, |what| matches!(what, What::Started(_))).unwrap_or(0);
-        let is_alike =
+        let node_start = self.last_line_of(node, last, |event| matches!(event, TraceEvent::Started(_))).unwrap_or(0);
+        let has_same_kind =
             |line: &usize| self.lines[*line].node == node && self.arrival(*line).is_some() && self.kind(*line) == kind;
-        let is_equal = |line: &usize| {
+        let matches_last = |line: &usize| {
             let has_same_request = self.request(*line).is_some() && self.request(*line) == self.request(last);
-            self.bytes(*line) == self.bytes(last) || has_same_request
+            self.message_bytes(*line) == self.message_bytes(last) || has_same_request
         };
-        let (equal, others): (Vec<usize>, Vec<usize>) = (start..=last).rev().filter(is_alike).partition(is_equal);
+        let (matching, others): (Vec<usize>, Vec<usize>) =
+            (node_start..=last).rev().filter(has_same_kind).partition(matches_last);
+
         let majority = self.nodes().len() / 2 + 1;
         let mut quorum: Vec<usize> = Vec::new();
         let mut senders = NodeSet::only(node);
-        for line in equal {
-            // A node may have counted a message twice. Further copies tell nothing new.
+        for line in matching {
+            // Keep two messages per sender, because the node may have counted one twice. Further copies add nothing.
             if quorum.iter().filter(|other| self.sender(**other) == self.sender(line)).count() < 2 {
                 quorum.push(line);
                 senders = senders.with(self.sender(line));
             }
         }
-        // If they are too few, the node may have counted other messages, such as the answers to an earlier request.
-        for line in others.into_iter().filter(|_| self.is_answer(last)) {
+
+        // If that isn't a majority, the node may have counted other messages, such as replies to an earlier request.
+        for line in others.into_iter().filter(|_| self.is_reply(last)) {
             if senders.len() < majority && senders.insert(self.sender(line)) {
                 quorum.push(line);
             }
         }
+
         let requests =
             quorum.iter().filter_map(|line| self.lines[*line].cause).filter(|line| self.arrival(*line).is_some());
         quorum.iter().copied().chain(requests).collect()
     }
 
-    /// Whether the message of a line comes from its own node, or answers a message of this node.
-    fn is_answer(&self, line: usize) -> bool {
+    /// Returns true if the message on `line` is one that its recipient sent to itself, or a reply to a request that the
+    /// recipient, a leader, had sent.
+    fn is_reply(&self, line: usize) -> bool {
         let node = self.lines[line].node;
-        let asker = self.lines[line].cause.and_then(|request| self.arrival(request)).map(|packet| packet.from);
-        self.sender(line) == node || asker == Some(node) && self.is_leading(node, line)
+        let requester = self.lines[line].cause.and_then(|request| self.arrival(request)).map(|packet| packet.from);
+        self.sender(line) == node || requester == Some(node) && self.is_leading(node, line)
     }
 
-    /// Whether a node leads at a line, or is elected by it.
+    /// Returns true if `node` leads at `line` or is elected by it.
     fn is_leading(&self, node: NodeId, line: usize) -> bool {
-        let change = self.last_at(node, line, |what| matches!(what, What::Leads(_) | What::Started(_)));
-        change.is_some_and(|change| self.lines[change].what == What::Leads(true))
+        let role_change =
+            self.last_line_of(node, line, |event| matches!(event, TraceEvent::Leads(_) | TraceEvent::Started(_)));
+        role_change.is_some_and(|change| self.lines[change].event == TraceEvent::Leads(true))
     }
 
-    /// The last answer to a message with the delivered command. The vote that causes a delivery can be for an earlier
-    /// slot.
+    /// Returns the last reply to a message that contains the delivered command. This needn't be the vote that triggered
+    /// the delivery, which can be for an earlier slot.
     fn last_vote(&self, delivery: usize) -> Option<usize> {
         let node = self.lines[delivery].node;
         let last =
-            self.lines[delivery].cause.filter(|cause| self.arrival(*cause).is_some() && self.is_answer(*cause))?;
+            self.lines[delivery].cause.filter(|cause| self.arrival(*cause).is_some() && self.is_reply(*cause))?;
         let kind = self.kind(last);
-        let is_vote = |line: &usize| self.request(*line).is_some_and(|request| self.has_command(request, delivery));
+        let is_vote =
+            |line: &usize| self.request(*line).is_some_and(|request| self.contains_command(request, delivery));
         let arrivals = (0..=last).rev().filter(|line| self.lines[*line].node == node && self.arrival(*line).is_some());
         arrivals.filter(is_vote).find(|line| self.kind(*line) == kind)
     }
 
-    fn has_command(&self, message: &Bytes, delivery: usize) -> bool {
-        let What::Delivered(command) = &self.lines[delivery].what else { return false };
+    /// Returns true if `message` contains the command that is delivered on line `delivery`.
+    fn contains_command(&self, message: &Bytes, delivery: usize) -> bool {
+        let TraceEvent::Delivered(command) = &self.lines[delivery].event else { return false };
         clients_in(&command.0).any(|delivered| clients_in(message).any(|client| client == delivered))
     }
 
-    /// The first messages of the leader that has this delivery. They show what it proposes in the slots that it takes
-    /// over.
+    /// Returns the first messages that the delivering node sent as a leader. They show what it proposed for the slots
+    /// that it took over.
     pub(crate) fn first_proposals(&self, delivery: usize) -> Vec<usize> {
-        let election = self.last_at(self.lines[delivery].node, delivery, |what| *what == What::Leads(true));
-        let Some(step) = election.and_then(|election| self.lines[election].cause) else { return Vec::new() };
-        let is_sent = |line: &usize| self.lines[*line].cause == Some(step) && self.arrival(*line).is_some();
-        (step..delivery).filter(is_sent).take(2).collect()
+        let election =
+            self.last_line_of(self.lines[delivery].node, delivery, |event| *event == TraceEvent::Leads(true));
+        let Some(trigger) = election.and_then(|election| self.lines[election].cause) else { return Vec::new() };
+        let is_proposal = |line: &usize| self.lines[*line].cause == Some(trigger) && self.arrival(*line).is_some();
+        (trigger..delivery).filter(is_proposal).take(2).collect()
     }
 
-    /// The last message that has brought the command of a delivery to its node.
-    fn last_with_command(&self, delivery: usize) -> Option<usize> {
-        let has_it = |what: &What| matches!(what, What::Arrived(it, _) if self.has_command(&it.message, delivery));
-        self.last_at(self.lines[delivery].node, delivery, has_it)
+    /// Returns the last message that brought the delivered command to the delivering node.
+    fn last_arrival_with_command(&self, delivery: usize) -> Option<usize> {
+        let brings_command = |event: &TraceEvent| match event {
+            TraceEvent::Arrived(packet, _) => self.contains_command(&packet.message, delivery),
+            _ => false,
+        };
+        self.last_line_of(self.lines[delivery].node, delivery, brings_command)
     }
 
-    /// The last such line of a node, among those before `end` and those that `end` has caused.
-    fn last_at(&self, node: NodeId, end: usize, is_wanted: impl Fn(&What) -> bool) -> Option<usize> {
-        let caused = self.lines[end + 1..].iter().take_while(|line| line.cause == Some(end)).count();
-        self.lines[..=end + caused].iter().rposition(|line| line.node == node && is_wanted(&line.what))
+    /// Returns the last line of `node` whose event matches, searching up to `end` and through the lines that `end`
+    /// caused.
+    fn last_line_of(&self, node: NodeId, end: usize, is_wanted: impl Fn(&TraceEvent) -> bool) -> Option<usize> {
+        let effect_count = self.lines[end + 1..].iter().take_while(|line| line.cause == Some(end)).count();
+        self.lines[..=end + effect_count].iter().rposition(|line| line.node == node && is_wanted(&line.event))
     }
 
     fn nodes(&self) -> NodeSet {
-        self.lines.iter().filter(|line| line.what == What::Started(false)).map(|line| line.node).collect()
+        self.lines.iter().filter(|line| line.event == TraceEvent::Started(false)).map(|line| line.node).collect()
     }
 
+    /// Returns the message whose arrival caused `line`.
     fn request(&self, line: usize) -> Option<&Bytes> {
-        self.bytes(self.lines[line].cause?)
+        self.message_bytes(self.lines[line].cause?)
     }
 
-    fn bytes(&self, line: usize) -> Option<&Bytes> {
+    fn message_bytes(&self, line: usize) -> Option<&Bytes> {
         self.arrival(line).map(|packet| &packet.message)
     }
 
@@ -139,6 +156,6 @@ impl Story {
     }
 
     fn arrival(&self, line: usize) -> Option<&Packet<Bytes>> {
-        if let What::Arrived(packet, _) = &self.lines[line].what { Some(packet) } else { None }
+        if let TraceEvent::Arrived(packet, _) = &self.lines[line].event { Some(packet) } else { None }
     }
 }

@@ -1,14 +1,14 @@
-//! One run. A `World` of `paxos-sim` has the nodes, their disks and the messages. This file gives each of its choices a
-//! time.
+//! Executes a timed run. A `World` from `paxos-sim` holds the nodes, their disks and the messages in flight, and this
+//! module decides when each of the world's choices happens.
 //!
-//! The module `timed` of `paxos-sim` draws all faults from one generator, and can leave out only whole kinds of them. A
-//! student needs a run with two or three faults, so here each fault is a step of a [`Plan`], which the judge can
-//! remove.
+//! The `timed` module in `paxos-sim` picks all faults from one random generator, so it can only omit whole categories
+//! of faults. A student needs a run with just two or three faults, so here each fault is a step of a [`Plan`] that the
+//! grader can remove.
 //!
-//! - `steps.rs` carries out the steps of the plan, and checks the progress at the end.
-//! - `network.rs` decides when a message arrives, and whether it is lost or repeated.
-//! - `economy.rs` measures stage 5.
-//! - `simulated.rs` is the process in the world.
+//! - `steps.rs` executes the plan's steps and checks for progress at the end.
+//! - `network.rs` decides when a message arrives, and whether it is lost or duplicated.
+//! - `economy.rs` measures the costs in stage 5.
+//! - `simulated.rs` wraps the adapter so that a world can run it.
 
 mod economy;
 mod network;
@@ -25,58 +25,60 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_sim::{Choice, ChoiceOf, Happening, Packet, Setting, World};
 
-use self::simulated::Simulated;
+use self::simulated::SimulatedNode;
 use crate::{
     Adapter, Design, Stage,
     bounds::{FLOOD, PENDING, RETRY, SYNC},
     clock::Clock,
-    ledger::{Failure, Kind, Ledger, command},
+    ledger::{Failure, FailureKind, Ledger, command_of},
     outcome::{self, Outcome},
     plan::Plan,
-    pulse::Pulse,
     step::{Moment, random},
-    story::{Story, What},
+    trace::{Trace, TraceEvent},
+    watchdog::Watchdog,
 };
 
-/// Carries out a plan of episodes.
-pub(crate) fn run(design: Design, plan: &Plan, pulse: &Pulse, story: Story) -> Outcome {
-    let mut run = Run::new(design, plan, pulse, story);
-    let failure = run.finish().err();
-    Outcome { nodes: run.nodes, failure, work: run.planned, hit: run.hit, story: run.story }
+/// Executes a plan that consists of episodes.
+pub(crate) fn run_timed(design: Design, plan: &Plan, watchdog: &Watchdog, trace: Trace) -> Outcome {
+    let mut run = TimedRun::new(design, plan, watchdog, trace);
+    let failure = run.execute().err();
+    Outcome { nodes: run.nodes, failure, work: run.event_count, message_faults: run.message_faults, trace: run.trace }
 }
 
-/// A run in progress. Times are milliseconds.
-struct Run<'a> {
+/// A timed run in progress. All times are in simulated milliseconds.
+struct TimedRun<'a> {
     plan: &'a Plan,
-    pulse: &'a Pulse,
-    world: World<Simulated>,
+    watchdog: &'a Watchdog,
+    world: World<SimulatedNode>,
     nodes: NodeSet,
     ledger: Ledger,
     now: u64,
-    /// The planned events, by their time and their number.
-    agenda: BTreeMap<(u64, u64), Due>,
-    /// The number of events that were planned. This is also a measure of the work.
-    planned: u64,
+    /// The scheduled events, keyed by their time and sequence number.
+    queue: BTreeMap<(u64, u64), Scheduled>,
+    /// The number of events scheduled so far. It provides the sequence numbers and measures the run's work.
+    event_count: u64,
     machines: BTreeMap<NodeId, Machine>,
     links: BTreeMap<(NodeId, NodeId), Link>,
-    /// The node of each role, and the nodes that lead, with the latest one last.
+    /// The node that currently has each role.
     roles: Vec<NodeId>,
+    /// The nodes that claim to lead, most recently elected last.
     leaders: Vec<NodeId>,
-    /// The moments that the last event has reached.
-    reached: Vec<Moment>,
-    noise: [u64; 3],
-    /// The numbers of the messages that the noise has hit.
-    hit: Vec<u64>,
-    /// The current second, and the number of effects in it.
-    effects: (u64, u64),
-    /// The messages between different nodes, and the bytes that were sent and stored.
+    /// The moments that occurred during the latest event.
+    latest_moments: Vec<Moment>,
+    /// The percentages of messages that are lost, duplicated and late.
+    fault_rates: [u64; 3],
+    /// The IDs of the messages that have had one of these faults.
+    message_faults: Vec<u64>,
+    /// The current second and the number of effects in it, for detecting floods.
+    effects_in_second: (u64, u64),
+    /// The number of messages between different nodes, and the number of bytes sent and stored.
     costs: (u64, u64),
-    story: Story,
+    trace: Trace,
 }
 
 #[derive(Clone, Debug)]
-enum Due {
-    /// A message arrives. `cause` is the line of the story that has sent it.
+enum Scheduled {
+    /// A message arrives. `cause` is the trace line of the event that sent it.
     Arrive {
         packet: Packet<Bytes>,
         cause: Option<usize>,
@@ -84,220 +86,258 @@ enum Due {
     },
     Fire(NodeId, Timer),
     Sync(NodeId),
-    /// A client sends its command for the second, third or a later time.
+    /// A client resends its command, unless it has had a response.
     Retry {
         client: usize,
         attempt: usize,
     },
 }
 
+/// What the network does with a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fate {
-    Usual,
+    Normal,
     Lost,
-    Repeated,
+    Duplicated,
     Late,
-    /// The second arrival of a repeated message.
+    /// The second arrival of a duplicated message.
     Copy,
-    /// It is lost with the crash of its sender.
-    Crashed,
+    /// The message is lost because its sender crashed.
+    SenderCrashed,
 }
 
+/// The scheduling state of one node's timers and disk.
 #[derive(Debug, Default)]
 struct Machine {
-    /// The place of each timer in the agenda, and the number of timers that were set.
+    /// Each timer's key in the event queue.
     timers: BTreeMap<Timer, (u64, u64)>,
-    set: u64,
+    /// How many timers the node has set. The count seeds each timer's random duration.
+    timers_set: u64,
     is_syncing: bool,
-    /// The time of a sync, if the disk is slow.
-    disk: Option<u64>,
-    /// For each message that waits for the sync, the line of the story that has caused it.
+    /// How long a sync takes if the disk is slow.
+    slow_sync_ms: Option<u64>,
+    /// For each message that is waiting for a sync, the trace line that caused it.
     causes: BTreeMap<Bytes, Option<usize>>,
 }
 
+/// One direction of the connection between two nodes.
 #[derive(Debug, Default)]
 struct Link {
-    sent: u64,
-    /// The time at which the last message arrives, unless it has a fault.
-    arrives: u64,
+    sent_count: u64,
+    /// When the latest message arrives if it has no fault. Later messages don't overtake it.
+    last_arrival: u64,
     is_cut: bool,
-    /// The messages that wait, each with its number in the agenda. `None` if messages pass.
-    held: Option<Vec<(u64, Due)>>,
+    /// The messages that are being held back, with their sequence numbers. `None` if the link isn't holding messages.
+    held: Option<Vec<(u64, Scheduled)>>,
 }
 
-/// What a choice has caused. A `Happening` only borrows its data.
+/// An effect of a choice. This is an owned version of `Happening`, which only borrows its data.
 enum Effect {
     Sent(Packet<Bytes>),
     Wrote(Bytes),
-    Set(Timer),
-    Told(Output<crate::Command>),
+    TimerSet(Timer),
+    Output(Output<crate::Command>),
 }
 
-impl<'a> Run<'a> {
-    fn new(design: Design, plan: &'a Plan, pulse: &'a Pulse, story: Story) -> Self {
-        let (nodes, _) = plan.unfold();
+impl<'a> TimedRun<'a> {
+    fn new(design: Design, plan: &'a Plan, watchdog: &'a Watchdog, trace: Trace) -> Self {
+        let (nodes, _) = plan.expand();
         let setting = Setting::new(Quorums::majority(nodes).expect("a plan has nodes"));
         let mut roles: Vec<NodeId> = nodes.iter().collect();
         roles.sort_by_key(|node| random(&[plan.seed, node.0.into(), 0]));
+
         Self {
             plan,
-            pulse,
-            world: World::new(setting, |id| Simulated { adapter: Adapter::new(design, id, nodes), is_first: true }),
+            watchdog,
+            world: World::new(setting, |id| SimulatedNode {
+                adapter: Adapter::new(design, id, nodes),
+                is_placeholder: true,
+            }),
             nodes,
             ledger: Ledger::new(Clock::Milliseconds),
             now: 0,
-            agenda: BTreeMap::new(),
-            planned: 0,
+            queue: BTreeMap::new(),
+            event_count: 0,
             machines: BTreeMap::new(),
             links: BTreeMap::new(),
             roles,
             leaders: Vec::new(),
-            reached: Vec::new(),
-            noise: [0; 3],
-            hit: Vec::new(),
-            effects: (0, 0),
+            latest_moments: Vec::new(),
+            fault_rates: [0; 3],
+            message_faults: Vec::new(),
+            effects_in_second: (0, 0),
             costs: (0, 0),
-            story,
+            trace,
         }
     }
 
-    /// Continues until `is_done`, but at most for this time. Returns whether it is done.
-    fn until(&mut self, time: u64, is_done: impl Fn(&Self) -> bool) -> Result<bool, Failure> {
-        let end = self.now + time;
+    /// Handles events until `is_done` returns true or `timeout` milliseconds have passed. Returns whether it is done.
+    fn run_until(&mut self, timeout: u64, is_done: impl Fn(&Self) -> bool) -> Result<bool, Failure> {
+        let deadline = self.now + timeout;
         while !is_done(self) {
-            let Some(next) = self.agenda.first_entry().filter(|next| next.key().0 <= end) else {
-                self.now = end;
+            let Some(next) = self.queue.first_entry().filter(|next| next.key().0 <= deadline) else {
+                self.now = deadline;
                 return Ok(false);
             };
-            let ((at, number), due) = next.remove_entry();
-            self.now = at;
-            self.reached.clear();
-            self.happen(number, due)?;
+            let ((time, sequence), event) = next.remove_entry();
+            self.now = time;
+            self.latest_moments.clear();
+            self.handle_event(sequence, event)?;
         }
         Ok(true)
     }
 
-    fn happen(&mut self, number: u64, due: Due) -> Result<(), Failure> {
-        match due {
-            Due::Arrive { packet, cause, fate } => self.arrive(number, packet, cause, fate),
-            Due::Fire(node, timer) => self.fire(node, timer),
-            Due::Sync(node) => {
+    fn handle_event(&mut self, sequence: u64, event: Scheduled) -> Result<(), Failure> {
+        match event {
+            Scheduled::Arrive { packet, cause, fate } => self.arrive(sequence, packet, cause, fate),
+            Scheduled::Fire(node, timer) => self.fire_timer(node, timer),
+            Scheduled::Sync(node) => {
                 self.machine(node).is_syncing = false;
-                let line = self.story.add(self.now, node, None, || What::Synced);
-                self.choose(node, &Choice::Sync(node), line)
+                let line = self.trace.add(self.now, node, None, || TraceEvent::Synced);
+                self.apply_choice(node, &Choice::Sync(node), line)
             }
-            Due::Retry { client, .. } if self.ledger.clients[client].answer.is_some() => Ok(()),
-            Due::Retry { client, attempt } => {
-                // A leader without a majority gives each copy a slot, so the client waits longer and longer.
-                self.enter(RETRY << (attempt + 1).min(3), Due::Retry { client, attempt: attempt + 1 });
-                // An old leader may not know that it is replaced, so the client tries each node that leads.
+            Scheduled::Retry { client, .. } if self.ledger.clients[client].response.is_some() => Ok(()),
+            Scheduled::Retry { client, attempt } => {
+                // A leader without a majority assigns a slot to every retry, so the client backs off exponentially.
+                self.schedule(RETRY << (attempt + 1).min(3), Scheduled::Retry { client, attempt: attempt + 1 });
+                // An old leader may not know that it has been replaced, so the client tries each leader in turn.
                 let leader = self.leaders.iter().rev().cycle().nth(attempt);
-                leader.copied().map_or(Ok(()), |leader| self.ask(leader, client))
+                leader.copied().map_or(Ok(()), |leader| self.send_request(leader, client))
             }
         }
     }
 
     /// Fires a timer, unless the node has cancelled it.
-    fn fire(&mut self, node: NodeId, timer: Timer) -> Result<(), Failure> {
+    fn fire_timer(&mut self, node: NodeId, timer: Timer) -> Result<(), Failure> {
         if !self.world.timers(node).contains(&timer) {
             return Ok(());
         }
-        let line = self.story.add(self.now, node, None, || What::Fired(self.world.process(node).adapter.name(timer)));
-        self.choose(node, &Choice::Fire(node, timer), line)
+        let line = self
+            .trace
+            .add(self.now, node, None, || TraceEvent::TimerFired(self.world.process(node).adapter.timer_name(timer)));
+        self.apply_choice(node, &Choice::Fire(node, timer), line)
     }
 
-    /// A new client sends its command.
-    fn begin_client(&mut self, node: NodeId) -> Result<(), Failure> {
+    /// Creates a client and sends its command to `node`.
+    fn start_client(&mut self, node: NodeId) -> Result<(), Failure> {
         let client = self.ledger.clients.len();
         self.ledger.clients.push(Default::default());
-        self.enter(RETRY, Due::Retry { client, attempt: 0 });
-        self.ask(node, client)
+        self.schedule(RETRY, Scheduled::Retry { client, attempt: 0 });
+        self.send_request(node, client)
     }
 
-    fn ask(&mut self, node: NodeId, client: usize) -> Result<(), Failure> {
-        if !self.world.is_up(node) || !self.ledger.ask(node, client, self.now) {
+    fn send_request(&mut self, node: NodeId, client: usize) -> Result<(), Failure> {
+        if !self.world.is_up(node) || !self.ledger.record_request(node, client, self.now) {
             return Ok(());
         }
-        let line = self.story.add(self.now, node, None, || What::Asked(command(client)));
-        self.choose(node, &Choice::Request(node, Request::Propose(command(client))), line)
+        let line = self.trace.add(self.now, node, None, || TraceEvent::Requested(command_of(client)));
+        self.apply_choice(node, &Choice::Request(node, Request::Propose(command_of(client))), line)
     }
 
-    /// Applies a choice that runs `node`, and plans what follows from it. `line` tells the choice.
-    fn choose(&mut self, node: NodeId, choice: &ChoiceOf<Simulated>, line: Option<usize>) -> Result<(), Failure> {
+    /// Applies a choice that makes `node` take a step, and schedules the consequences. `line` is the choice's trace
+    /// line.
+    fn apply_choice(
+        &mut self,
+        node: NodeId,
+        choice: &ChoiceOf<SimulatedNode>,
+        line: Option<usize>,
+    ) -> Result<(), Failure> {
         let mut effects = Vec::new();
-        let mut watch = |happening: Happening<'_, Simulated>| match happening {
+        let mut collect_effect = |happening: Happening<'_, SimulatedNode>| match happening {
             Happening::Sent(packet) => effects.push(Effect::Sent(packet.clone())),
             Happening::Wrote(_, record) => effects.push(Effect::Wrote(record.clone())),
-            Happening::TimerSet(_, timer) => effects.push(Effect::Set(timer)),
-            Happening::Told(_, output) => effects.push(Effect::Told(output.clone())),
+            Happening::TimerSet(_, timer) => effects.push(Effect::TimerSet(timer)),
+            Happening::Told(_, output) => effects.push(Effect::Output(output.clone())),
             _ => {}
         };
-        let waited = if self.story.is_recorded() { self.world.waiting(node).count() } else { usize::MAX };
-        outcome::of_step(self.pulse, node, || self.world.apply(choice, &mut watch))?;
+
+        // Only a trace needs the causes of waiting messages, so skip all of them if there is no trace.
+        let already_waiting = if self.trace.is_enabled() { self.world.waiting(node).count() } else { usize::MAX };
+        outcome::guard_step(self.watchdog, node, || self.world.apply(choice, &mut collect_effect))?;
+
         let second = self.now / 1_000;
-        self.effects = (second, effects.len() as u64 + if self.effects.0 == second { self.effects.1 } else { 0 });
-        if FLOOD < self.effects.1 {
-            let mistake = format!("the nodes produced more than {FLOOD} messages, records and timers in one second");
-            return Err(Failure::new(Kind::Flood, mistake, NO_TIME));
+        let (counted_second, count) = self.effects_in_second;
+        let earlier_count = if counted_second == second { count } else { 0 };
+        self.effects_in_second = (second, effects.len() as u64 + earlier_count);
+        if self.effects_in_second.1 > FLOOD {
+            let description =
+                format!("the nodes produced more than {FLOOD} messages, records and timers in one second");
+            return Err(Failure::new(FailureKind::Flood, description, FLOOD_HELP));
         }
-        if PENDING < self.agenda.len() as u64 {
-            let mistake = format!("more than {PENDING} messages and timers are pending at once");
-            return Err(Failure::new(Kind::Flood, mistake, NO_TIME));
+        if self.queue.len() as u64 > PENDING {
+            let description = format!("more than {PENDING} messages and timers are pending at once");
+            return Err(Failure::new(FailureKind::Flood, description, FLOOD_HELP));
         }
-        effects.into_iter().try_for_each(|effect| self.follow(node, effect, line))?;
-        let waiting: Vec<_> = self.world.waiting(node).skip(waited).map(|sent| (sent.message.clone(), line)).collect();
+
+        for effect in effects {
+            self.handle_effect(node, effect, line)?;
+        }
+
+        let new_causes: Vec<_> =
+            self.world.waiting(node).skip(already_waiting).map(|sent| (sent.message.clone(), line)).collect();
         if self.world.has_unsynced(node) {
-            self.machine(node).causes.extend(waiting);
+            self.machine(node).causes.extend(new_causes);
         } else {
             self.machine(node).causes.clear();
         }
         Ok(())
     }
 
-    fn follow(&mut self, node: NodeId, effect: Effect, line: Option<usize>) -> Result<(), Failure> {
+    fn handle_effect(&mut self, node: NodeId, effect: Effect, line: Option<usize>) -> Result<(), Failure> {
         match effect {
             Effect::Sent(packet) => self.send(packet, line),
             Effect::Wrote(record) => {
                 self.costs.1 += record.len() as u64;
-                self.reached.push(Moment::Written);
-                self.story.add(self.now, node, line, || What::Wrote(record));
+                self.latest_moments.push(Moment::Written);
+                self.trace.add(self.now, node, line, || TraceEvent::Wrote(record));
                 let machine = self.machine(node);
                 if !std::mem::replace(&mut machine.is_syncing, true) {
-                    let time = machine.disk.unwrap_or(SYNC);
-                    self.enter(time, Due::Sync(node));
+                    let sync_ms = machine.slow_sync_ms.unwrap_or(SYNC);
+                    self.schedule(sync_ms, Scheduled::Sync(node));
                 }
             }
-            Effect::Set(timer) => {
-                let length = Adapter::length(timer).expect("a timer of the adapter");
-                let [shortest, longest] = [length.start(), length.end()].map(|time| time.as_millis() as u64);
-                self.machine(node).set += 1;
-                let more = random(&[self.plan.seed, node.0.into(), self.machine(node).set]) % (longest - shortest + 1);
-                // Stage 1 needs no fail-over, so one node gets a head start in the first election.
-                let is_first = self.plan.stage == Stage::Agree && self.now == 0;
-                let first = is_first.then(|| if node == self.roles[0] { shortest } else { longest });
-                let place = self.enter(first.unwrap_or(shortest + more), Due::Fire(node, timer));
-                self.machine(node).timers.insert(timer, place).map(|earlier| self.agenda.remove(&earlier));
+            Effect::TimerSet(timer) => {
+                let range = Adapter::length(timer).expect("a timer of the adapter");
+                let [min_ms, max_ms] = [range.start(), range.end()].map(|time| time.as_millis() as u64);
+                self.machine(node).timers_set += 1;
+                let jitter =
+                    random(&[self.plan.seed, node.0.into(), self.machine(node).timers_set]) % (max_ms - min_ms + 1);
+
+                // Stage 1 doesn't require failover, so one node gets a head start in the first election.
+                let is_first_election = self.plan.stage == Stage::Agree && self.now == 0;
+                let delay = if is_first_election {
+                    if node == self.roles[0] { min_ms } else { max_ms }
+                } else {
+                    min_ms + jitter
+                };
+
+                let queue_key = self.schedule(delay, Scheduled::Fire(node, timer));
+                if let Some(old_key) = self.machine(node).timers.insert(timer, queue_key) {
+                    self.queue.remove(&old_key);
+                }
             }
-            Effect::Told(Output::Chosen { value: Entry::Command(command), .. }) => {
-                let line = self.story.add(self.now, node, line, || What::Delivered(command.clone()));
-                self.ledger.deliver((node, self.nodes), &command, (self.now, line))?;
+            Effect::Output(Output::Chosen { value: Entry::Command(command), .. }) => {
+                let line = self.trace.add(self.now, node, line, || TraceEvent::Delivered(command.clone()));
+                self.ledger.check_delivery((node, self.nodes), &command, (self.now, line))?;
             }
-            Effect::Told(output) => {
+            Effect::Output(output) => {
                 let leads = matches!(output, Output::Leads { .. });
-                self.story.add(self.now, node, line, || What::Leads(leads));
+                self.trace.add(self.now, node, line, || TraceEvent::Leads(leads));
                 self.leaders.retain(|leader| *leader != node);
-                self.leaders.extend(leads.then_some(node));
-                self.reached.extend(leads.then_some(Moment::Elected));
+                if leads {
+                    self.leaders.push(node);
+                    self.latest_moments.push(Moment::Elected);
+                }
             }
         }
         Ok(())
     }
 
-    /// Plans an event after this time, and returns its place in the agenda.
-    fn enter(&mut self, time: u64, due: Due) -> (u64, u64) {
-        self.planned += 1;
-        self.agenda.insert((self.now + time, self.planned), due);
-        (self.now + time, self.planned)
+    /// Schedules an event `delay` milliseconds from now, and returns its key in the queue.
+    fn schedule(&mut self, delay: u64, event: Scheduled) -> (u64, u64) {
+        self.event_count += 1;
+        self.queue.insert((self.now + delay, self.event_count), event);
+        (self.now + delay, self.event_count)
     }
 
     fn machine(&mut self, node: NodeId) -> &mut Machine {
@@ -305,4 +345,4 @@ impl<'a> Run<'a> {
     }
 }
 
-const NO_TIME: &str = "The nodes must not flood the cluster, or no time is left for clients' commands.";
+const FLOOD_HELP: &str = "The nodes must not flood the cluster, or no time is left for clients' commands.";

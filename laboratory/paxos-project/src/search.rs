@@ -1,23 +1,23 @@
-//! A search for runs that break safety. It has no clock, and aims at no mistake.
+//! A randomised search for safety violations. Its runs have no clock and don't target any particular bug.
 //!
-//! A run consists of *turns*. In each turn, a few nodes elect a leader, which gets commands and talks with a few nodes.
-//! All other messages stay in flight, and can arrive in any later turn. The first turns make the logs differ. Then a
-//! leader delivers, and another majority elects a leader that must deliver the same. Such a run has only a few hundred
-//! steps, so a stage has thousands of them.
+//! A run consists of *turns*. In each turn, a few nodes elect a leader, which receives commands and exchanges messages
+//! with a few nodes. All other messages stay in flight and can arrive in any later turn. The opening turns make the
+//! logs diverge. Then one leader delivers commands, and a different majority elects a leader that must deliver the same
+//! ones. A run takes only a few hundred steps, so a stage can afford thousands of them.
 //!
-//! - `turn.rs` has the kinds of turns, and their moves.
-//! - `style.rs` draws the nodes of a run, its first turns, and how frequent each fault is.
-//! - `moves.rs` carries out the moves.
-//! - `cluster.rs` has the nodes, their disks and the messages.
+//! - `turn.rs` defines the kinds of turn and the *moves* that make up a turn.
+//! - `profile.rs` picks a run's nodes, its opening turns and the frequency of each fault.
+//! - `moves.rs` executes the moves.
+//! - `cluster.rs` simulates the nodes, their disks and the messages.
 
 mod cluster;
 mod moves;
-mod style;
+mod profile;
 mod turn;
 
-pub(crate) use self::moves::walk;
+pub(crate) use self::moves::run_search;
 use self::{
-    style::{BURSTS, Random, Style},
+    profile::{BURST_SIZES, Profile, Random},
     turn::Turn::{Decide, Probe},
 };
 use crate::{
@@ -26,60 +26,79 @@ use crate::{
     plan::{Method, Plan},
 };
 
-/// Selects the plans of a search, one after the other.
+/// Generates the search's plans one at a time, dividing a work budget among the search methods.
 pub(crate) struct Search {
     stage: Stage,
     random: Random,
-    /// The work of the runs with short logs, and of those with each length of long logs.
-    work: u64,
-    long_work: [u64; BURSTS.len()],
-    /// The work of each of the [`LATER`] methods.
-    later_work: [u64; LATER.len()],
+    /// The work spent on runs with short logs.
+    short_log_work: u64,
+    /// The work spent on runs with long logs, for each burst size.
+    long_log_work: [u64; BURST_SIZES.len()],
+    /// The work spent on each of the [`FINAL_METHODS`].
+    final_method_work: [u64; FINAL_METHODS.len()],
 }
 
 impl Search {
     pub(crate) const fn new(stage: Stage, seed: u64) -> Self {
-        Self { stage, random: Random::new(seed), work: 0, long_work: [0; BURSTS.len()], later_work: [0; LATER.len()] }
+        Self {
+            stage,
+            random: Random::new(seed),
+            short_log_work: 0,
+            long_log_work: [0; BURST_SIZES.len()],
+            final_method_work: [0; FINAL_METHODS.len()],
+        }
     }
 
-    /// `None` if the work is used up.
+    /// Returns the next plan, or `None` if the budget is used up or the stage has no search.
     pub(crate) fn next_plan(&mut self) -> Option<Plan> {
-        let later = self.later_method().filter(|_| self.stage.is_searched())?;
-        let burst = self.long_work.iter().zip(LONG_SHARES).position(|(work, share)| *work < self.work / share);
-        let method = match burst {
-            _ if SEARCH <= self.work => later,
-            Some(_) => Method::LongSearch,
+        if !self.stage.has_search() {
+            return None;
+        }
+        let final_method = self.next_final_method()?;
+
+        // A long log is due if its runs have fallen behind their share of the work.
+        let burst_index = self
+            .long_log_work
+            .iter()
+            .zip(LONG_LOG_DIVISORS)
+            .position(|(spent, divisor)| *spent < self.short_log_work / divisor);
+        let method = match burst_index {
+            _ if self.short_log_work >= SEARCH => final_method,
+            Some(_) => Method::LongLogSearch,
             None => Method::Search,
         };
-        // The remainder of the seed selects the length of a long log.
-        let seed = self.random.below(1 << 60) * BURSTS.len() as u64 + burst.unwrap_or(0) as u64;
-        let mut plan = Plan { stage: self.stage, method, seed, steps: Vec::new(), noisy: None };
-        let opening = self.random.one_of(Style::of(&plan).openings);
-        let again = self.random.chance(15).then_some(Probe);
-        let turns = opening.iter().copied().chain([Decide, Probe]).chain(again);
+
+        // The seed's remainder selects the burst size, which is the length of a long log.
+        let seed = self.random.below(1 << 60) * BURST_SIZES.len() as u64 + burst_index.unwrap_or(0) as u64;
+        let mut plan = Plan { stage: self.stage, method, seed, steps: Vec::new(), allowed_faults: None };
+
+        let opening = self.random.one_of(Profile::for_plan(&plan).openings);
+        let second_probe = self.random.chance(15).then_some(Probe);
+        let turns = opening.iter().copied().chain([Decide, Probe]).chain(second_probe);
         plan.steps = turns.zip(0..).flat_map(|(turn, number)| turn.steps(number)).collect();
         Some(plan)
     }
 
-    /// The first of the later methods that has work left. The search ends when none has.
-    fn later_method(&self) -> Option<Method> {
-        let has_work = |index: &usize| self.later_work[*index] < SEARCH / LATER[*index].1;
-        (0..LATER.len()).find(has_work).map(|index| LATER[index].0)
+    /// Returns the first of the final methods that has budget left. The search ends when there is none.
+    fn next_final_method(&self) -> Option<Method> {
+        let has_budget = |index: &usize| self.final_method_work[*index] < SEARCH / FINAL_METHODS[*index].1;
+        (0..FINAL_METHODS.len()).find(has_budget).map(|index| FINAL_METHODS[index].0)
     }
 
-    /// Notes what the run of a plan has cost.
-    pub(crate) fn note(&mut self, plan: &Plan, work: u64) {
-        if let Some(later) = LATER.iter().position(|(method, _)| *method == plan.method) {
-            self.later_work[later] += work;
-        } else if plan.method == Method::LongSearch {
-            self.long_work[(plan.seed % BURSTS.len() as u64) as usize] += work;
+    /// Charges the cost of a run to its method's budget.
+    pub(crate) fn record_work(&mut self, plan: &Plan, work: u64) {
+        if let Some(index) = FINAL_METHODS.iter().position(|(method, _)| *method == plan.method) {
+            self.final_method_work[index] += work;
+        } else if plan.method == Method::LongLogSearch {
+            self.long_log_work[(plan.seed % BURST_SIZES.len() as u64) as usize] += work;
         } else {
-            self.work += work;
+            self.short_log_work += work;
         }
     }
 }
 
-/// The runs with each length of long logs add this part of the work.
-const LONG_SHARES: [u64; BURSTS.len()] = [8, 20, 16];
-/// These methods follow all other runs, and each adds this part of the work.
-const LATER: [(Method, u64); 3] = [(Method::PastSearch, 3), (Method::RoundSearch, 6), (Method::TimeoutSearch, 6)];
+/// For each burst size, the runs with long logs get the work spent on short logs divided by this number.
+const LONG_LOG_DIVISORS: [u64; BURST_SIZES.len()] = [8, 20, 16];
+/// The methods that run after all the others. Each one's budget is [`SEARCH`] divided by its number.
+const FINAL_METHODS: [(Method, u64); 3] =
+    [(Method::PastSearch, 3), (Method::RoundSearch, 6), (Method::TimeoutSearch, 6)];

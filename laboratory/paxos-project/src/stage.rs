@@ -1,42 +1,47 @@
-//! The five stages, and the bounds that a node must keep.
+//! The project's five stages, and the limits that a node must stay within.
 
 use std::fmt;
 
-/// The numbers that the page of the lab states. Times are simulated milliseconds. A test compares the page with them.
+/// The simulation's parameters and limits. Times are in simulated milliseconds. A test checks that the lab's page in
+/// the book states the same numbers.
 pub mod bounds {
-    /// The longest time of a message without a fault, in the stages 1 to 4. The shortest is 1 ms.
+    /// The maximum delay of a message without a fault in stages 1 to 4. The minimum is 1 ms.
     pub const DELAY: u64 = 5;
-    /// The time of a sync without a fault.
+    /// How long a sync takes on a healthy disk.
     pub const SYNC: u64 = 2;
-    /// The time after which a client without an answer sends its command again. It doubles three times.
+    /// How long a client waits for a response before it resends its command. This delay doubles three times.
     pub const RETRY: u64 = 200;
-    /// The time after the last fault in which each command must be answered, and delivered by all running nodes.
+    /// The time after the last fault within which every command must get a response and be delivered by all running
+    /// nodes.
     pub const PROGRESS: u64 = 10_000;
-    /// The most messages, records, timers and deliveries of all nodes in one second.
+    /// The maximum number of messages, records, timers and deliveries per second, across all nodes.
     pub const FLOOD: u64 = 100_000;
-    /// The most messages in flight and timers of all nodes at one moment.
+    /// The maximum number of messages in flight and pending timers at any moment, across all nodes.
     pub const PENDING: u64 = 10_000;
-    /// A stage begins no further run after this many messages, timers and syncs. So each design gets its verdict soon.
+    /// The number of messages, timers and syncs after which a stage starts no more runs, so that every design gets its
+    /// verdict quickly.
     pub const EVENTS: u64 = 2_000_000;
-    /// A stage needs this many runs to pass, or all if it has fewer. Fewer runs would miss typical mistakes.
+    /// The minimum number of runs that a stage must complete, unless it has fewer in total. A smaller sample would miss
+    /// typical bugs.
     pub const RUNS: u64 = 150;
-    /// The steps of the search in each of the stages 3 and 4, without its added runs. A long message counts as several.
+    /// The search's budget of steps in each of stages 3 and 4, not counting its additional kinds of run. A long message
+    /// counts as several steps.
     pub const SEARCH: u64 = 700_000;
 
-    /// Stage 5: the time of each message. It is long, so that a design may wait a little to fill a batch.
+    /// Stage 5: the delay of every message. It is long enough that a design can wait briefly to fill a batch.
     pub const FAR: u64 = 20;
     /// Stage 5: the number of commands.
     pub const COMMANDS: u64 = 1_000;
-    /// Stage 5: the following bounds are for the mean of this many successive commands.
+    /// Stage 5: the number of consecutive commands over which the following limits are averaged.
     pub const WINDOW: u64 = 100;
-    /// Stage 5: the time from a command to its answer. It is less than two round trips.
+    /// Stage 5: the maximum time from a command to its response. It is less than two round trips.
     pub const LATENCY: u64 = 75;
-    /// Stage 5: the messages between different nodes for each command, including heartbeats.
+    /// Stage 5: the maximum number of messages between different nodes per command, including heartbeats.
     pub const MESSAGES: u64 = 60;
-    /// Stage 5: the bytes that all nodes send and store for each command.
+    /// Stage 5: the maximum number of bytes that all nodes send and store per command.
     pub const BYTES: u64 = 4_000;
-    /// Stage 5: the factor by which these bytes may grow. The number of heartbeats and repetitions varies, so it is
-    /// not 1.
+    /// Stage 5: the maximum factor by which the bytes per command may grow. It is above 1 because the number of
+    /// heartbeats and retransmissions varies.
     pub const GROWTH: u64 = 3;
 }
 
@@ -45,13 +50,13 @@ pub mod bounds {
 pub enum Stage {
     /// Messages arrive once and in order, and no node crashes.
     Agree = 1,
-    /// Leaders crash, and stay down.
+    /// Leaders crash and stay down.
     FailOver,
-    /// Messages are lost, repeated and reordered, and links are cut.
+    /// Messages are lost, duplicated and reordered, and links are cut.
     BadNetwork,
     /// Nodes also crash and restart.
     Restart,
-    /// The costs of a stable leader.
+    /// There are no faults, and the grader measures the cost of a command under a stable leader.
     Economy,
 }
 
@@ -59,7 +64,7 @@ impl Stage {
     /// All stages, in order.
     pub const ALL: [Self; 5] = [Self::Agree, Self::FailOver, Self::BadNetwork, Self::Restart, Self::Economy];
 
-    /// The number of runs, unless they need more than [`bounds::EVENTS`].
+    /// Returns the number of timed runs in this stage. It stops earlier if they use up [`bounds::EVENTS`].
     #[must_use]
     pub const fn runs(self) -> u64 {
         match self {
@@ -70,8 +75,8 @@ impl Stage {
         }
     }
 
-    /// Whether the stage allows the runs of the search, in which messages and timers have any order.
-    pub(crate) const fn is_searched(self) -> bool {
+    /// Returns true if the stage includes search runs, in which messages and timers can occur in any order.
+    pub(crate) const fn has_search(self) -> bool {
         matches!(self, Self::BadNetwork | Self::Restart)
     }
 }

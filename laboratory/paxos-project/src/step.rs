@@ -1,72 +1,73 @@
-//! The steps of a plan.
+//! The steps from which timed plans are built, and the source of all randomness in a run.
 //!
-//! A step names *roles* instead of nodes, and waits for events instead of times. So it hits the leader of any design at
-//! the right moment, and keeps its meaning when the judge removes the steps before it.
+//! A step refers to *roles* instead of nodes, and waits for events instead of fixed times. It therefore hits the leader
+//! of any design at the right moment, and keeps its meaning when the grader removes earlier steps.
 
 use paxos_process::{NodeId, NodeSet};
 
-/// A role has the type of a node. The run knows which node has it.
+/// A placeholder for a node. It reuses the `NodeId` type, and the run maps each role to an actual node.
 pub(crate) type Role = NodeId;
 pub(crate) type Roles = NodeSet;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// This many milliseconds pass.
+    /// Lets this many milliseconds pass.
     Wait(u64),
-    /// The run continues until this moment, or until it is unlikely to come.
+    /// Continues the run until the moment occurs or has become unlikely.
     Until(Moment),
-    /// The latest leader takes this role, in exchange for its own.
-    Aim(Role),
+    /// Gives this role to the most recently elected leader, swapping it with the leader's previous role.
+    BindLeader(Role),
     /// A new client sends its command to this role.
-    Command(Role),
-    Crash(Role, Lost),
+    Submit(Role),
+    Crash(Role, Loss),
     Restart(Role),
-    /// The messages between the two groups are lost, in both directions.
+    /// Drops the messages between the two groups, in both directions.
     Cut(Roles, Roles),
-    /// The messages from the first group to the second one are lost.
-    Mute(Roles, Roles),
-    /// Ends `Cut` and `Mute`.
+    /// Drops the messages from the first group to the second.
+    CutOneWay(Roles, Roles),
+    /// Ends `Cut` and `CutOneWay`.
     Heal,
-    /// The messages from the first group to the second one wait.
+    /// Holds back the messages from the first group to the second.
     Hold(Roles, Roles),
-    /// Ends `Hold`.
+    /// Ends `Hold` and lets the held messages arrive.
     Release,
-    /// Of a hundred messages, this many are lost, repeated and late.
-    Noise([u64; 3]),
-    /// The syncs of these roles take this many milliseconds.
-    Disk(Roles, u64),
-    /// All timers of this role fire now, as after a pause of its process.
-    Hurry(Role),
+    /// Sets the percentages of messages that are lost, duplicated and late.
+    FaultRates([u64; 3]),
+    /// Sets how many milliseconds a sync takes for these roles.
+    SyncTime(Roles, u64),
+    /// Fires all of this role's timers now, as if its process had been paused.
+    FireTimers(Role),
 }
 
+/// A point in a run that a step can wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Moment {
-    /// A node leads, perhaps for a long time already.
-    Led,
+    /// Some node leads, however long ago it was elected.
+    HasLeader,
     /// A node has just become a leader.
     Elected,
     /// A node has just sent the latest command to another node.
     Proposed,
     /// A node has just written a record.
     Written,
-    /// The latest command has its answer.
-    Answered,
+    /// The latest command's client has received its response.
+    Responded,
 }
 
-/// Which messages of a node are lost at its crash, if they have not arrived yet.
+/// Which of a node's messages in flight are lost when it crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Lost {
+pub(crate) enum Loss {
     None,
     All,
-    /// All but those with the latest command. This leaves a hole in the log.
-    Earlier,
+    /// All except those that contain the latest command, which leaves a hole in the log.
+    AllButLatest,
 }
 
-/// A random number that depends only on these parts (SplitMix64; Steele, Lea and Flood, OOPSLA 2014). With one
-/// generator for a whole run, removing a fault would change all later delays, and the mistake would disappear.
+/// Returns a pseudorandom number that depends only on `parts` (SplitMix64; Steele, Lea and Flood, OOPSLA 2014). If a
+/// whole run shared one generator, removing a fault would change all later delays and the failure would disappear.
 pub(crate) fn random(parts: &[u64]) -> u64 {
-    parts.iter().fold(0, |sum: u64, part| {
-        let mixed = (sum ^ part).wrapping_add(0x9e37_79b9_7f4a_7c15);
+    parts.iter().fold(0, |state: u64, part| {
+        let mixed = (state ^ part).wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (mixed ^ mixed >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
         mixed ^ mixed >> 31

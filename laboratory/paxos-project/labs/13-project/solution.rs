@@ -1,4 +1,4 @@
-//! The solution of lab 13: the log of the chapter "Multi-Paxos in one file".
+//! The solution to lab 13, which uses the log from the chapter "Multi-Paxos in one file".
 //!
 //! This file is only an adapter. The log's rules are in `judge/crates/paxos-small/src/replica.rs` in your folder:
 //!
@@ -44,7 +44,7 @@ impl Node for Replica {
     }
 }
 
-/// The log has more kinds of requests than commands.
+/// Converts an event for the log, which accepts several kinds of request. A client's command becomes a proposal.
 pub fn for_log<M, T>(event: Event<M, T, Command>) -> Event<M, T, Request<Command>> {
     match event {
         Event::Start => Event::Start,
@@ -54,14 +54,21 @@ pub fn for_log<M, T>(event: Event<M, T, Command>) -> Event<M, T, Request<Command
     }
 }
 
-/// Gives each timer a length, and delivers all chosen values except no-ops.
+/// Passes the log's effects to `out`, giving each timer a duration and delivering every chosen value except no-ops.
 pub fn carry_out<N: Node<Timer: From<Timer>>>(
     effects: process::Effects<N::Message, N::Record, Timer, Output<Command>>,
     out: &mut Out<N>,
 ) {
-    effects.records.into_iter().for_each(|record| out.persist(record));
-    effects.sends.into_iter().for_each(|sent| out.send(sent.to, sent.message));
-    effects.sends_after_sync.into_iter().for_each(|sent| out.send_after_sync(sent.to, sent.message));
+    for record in effects.records {
+        out.persist(record);
+    }
+    for outgoing in effects.sends {
+        out.send(outgoing.to, outgoing.message);
+    }
+    for outgoing in effects.sends_after_sync {
+        out.send_after_sync(outgoing.to, outgoing.message);
+    }
+
     for timer in effects.timers {
         match timer {
             TimerOp::Set(timer @ Timer::Heartbeat) => out.set_timer(timer.into(), 40..=40),
@@ -69,6 +76,7 @@ pub fn carry_out<N: Node<Timer: From<Timer>>>(
             TimerOp::Cancel(timer) => out.cancel_timer(timer.into()),
         }
     }
+
     for output in effects.outputs {
         if let Output::Chosen { value: Entry::Command(command), .. } = output {
             out.deliver(command);

@@ -60,7 +60,7 @@ impl Node for Replica {
     fn step(&mut self, event: Event<Message, Timer, Command>, out: &mut Out<Self>) {
         match event {
             Event::Start => {}
-            // This leader does not wait for votes.
+            // This leader doesn't wait for votes.
             Event::Request(command) if self.leads() => out.send(self.nodes, Message::Deliver(command)),
             Event::Request(_) => {} // the client will try again
             Event::Receive { from: _, message: Message::Deliver(command) } => out.deliver(command),

@@ -1,87 +1,108 @@
-//! The messages of a run: their delays, and their faults.
+//! The network of a timed run, which delays messages and injects their faults.
 
 use paxos_messages::Bytes;
 use paxos_sim::{Choice, Packet};
 
-use super::{Due, Fate, Run};
+use super::{Fate, Scheduled, TimedRun};
 use crate::{
     Stage,
     bounds::{DELAY, FAR},
     ledger::{Failure, clients_in},
     step::{Moment, random},
-    story::What,
+    trace::TraceEvent,
 };
 
-impl Run<'_> {
-    /// Plans the arrival of a message. A message of a node to itself takes no time, and has no faults.
+impl TimedRun<'_> {
+    /// Schedules a message's arrival. A message from a node to itself arrives immediately and never has a fault.
     pub(super) fn send(&mut self, packet: Packet<Bytes>, line: Option<usize>) {
-        let (from, to) = (packet.from, packet.to);
-        let waited = self.machines.get(&from).filter(|_| !self.world.has_unsynced(from));
-        let cause = waited.and_then(|machine| machine.causes.get(&packet.message)).map_or(line, |cause| *cause);
-        self.ledger.hold(from, &packet.message);
+        let from = packet.from;
+        let to = packet.to;
+        // A message that waited for a sync was caused by the step that produced it, not by the sync.
+        let synced_machine = self.machines.get(&from).filter(|_| !self.world.has_unsynced(from));
+        let cause = synced_machine.and_then(|machine| machine.causes.get(&packet.message)).map_or(line, |cause| *cause);
+        self.ledger.record_holder(from, &packet.message);
         if from == to {
-            self.enter(0, Due::Arrive { packet, cause, fate: Fate::Usual });
+            self.schedule(0, Scheduled::Arrive { packet, cause, fate: Fate::Normal });
             return;
         }
+
         self.costs = (self.costs.0 + 1, self.costs.1 + packet.message.len() as u64);
-        self.reached.extend(self.has_latest(&packet).then_some(Moment::Proposed));
+        if self.has_latest_command(&packet) {
+            self.latest_moments.push(Moment::Proposed);
+        }
+
         let link = self.links.entry((from, to)).or_default();
-        link.sent += 1;
-        let number = link.sent * 100 + u64::from(from.0 * 10 + to.0);
-        let draw = |purpose: u64| random(&[self.plan.seed, number, purpose]);
-        let delay = if self.plan.stage == Stage::Economy { FAR } else { 1 + draw(3) % DELAY };
-        link.arrives = link.arrives.max(self.now + delay);
-        let may_be_hit = self.plan.noisy.as_ref().is_none_or(|noisy| noisy.contains(&number));
-        let fault = (0..3).find(|fault| may_be_hit && draw(*fault as u64) % 100 < self.noise[*fault]);
-        let fate = fault.map_or(Fate::Usual, |fault| [Fate::Lost, Fate::Repeated, Fate::Late][fault]);
-        self.hit.extend(fault.map(|_| number));
-        let delay = link.arrives - self.now + if fate == Fate::Late { self.lateness(number) } else { 0 };
-        self.enter(delay, Due::Arrive { packet, cause, fate });
+        link.sent_count += 1;
+        let message_id = link.sent_count * 100 + u64::from(from.0 * 10 + to.0);
+        let random_for = |purpose: u64| random(&[self.plan.seed, message_id, purpose]);
+        let delay = if self.plan.stage == Stage::Economy { FAR } else { 1 + random_for(3) % DELAY };
+        link.last_arrival = link.last_arrival.max(self.now + delay);
+
+        let is_fault_allowed = self.plan.allowed_faults.as_ref().is_none_or(|allowed| allowed.contains(&message_id));
+        let fault = (0..3).find(|fault| is_fault_allowed && random_for(*fault as u64) % 100 < self.fault_rates[*fault]);
+        let fate = fault.map_or(Fate::Normal, |fault| [Fate::Lost, Fate::Duplicated, Fate::Late][fault]);
+        self.message_faults.extend(fault.map(|_| message_id));
+
+        let delay = link.last_arrival - self.now + if fate == Fate::Late { self.extra_delay(message_id) } else { 0 };
+        self.schedule(delay, Scheduled::Arrive { packet, cause, fate });
     }
 
-    /// A message reaches its receiver, unless it waits or is lost. `number` is its number in the agenda.
+    /// Delivers a message to its recipient, unless it is held back or lost. `sequence` is its sequence number in the
+    /// event queue.
     pub(super) fn arrive(
         &mut self,
-        number: u64,
+        sequence: u64,
         packet: Packet<Bytes>,
         cause: Option<usize>,
         fate: Fate,
     ) -> Result<(), Failure> {
-        let (from, to) = (packet.from, packet.to);
+        let from = packet.from;
+        let to = packet.to;
         let link = self.links.entry((from, to)).or_default();
-        // On a bad network, a link has room for only some messages.
-        let has_room = |held: &&mut Vec<_>| self.plan.stage < Stage::BadNetwork || held.len() < ROOM;
-        if let Some(held) = link.held.as_mut().filter(has_room) {
-            held.push((number, Due::Arrive { packet, cause, fate }));
+
+        // From stage 3 on, a link can hold only a limited number of messages.
+        let has_capacity = |held: &&mut Vec<_>| self.plan.stage < Stage::BadNetwork || held.len() < MAX_HELD_MESSAGES;
+        if let Some(held) = link.held.as_mut().filter(has_capacity) {
+            held.push((sequence, Scheduled::Arrive { packet, cause, fate }));
             return Ok(());
         }
+
         let is_blocked = link.is_cut || link.held.is_some();
         let index = self.world.network().binary_search(&packet).expect("the message is in flight");
-        if is_blocked || matches!(fate, Fate::Lost | Fate::Crashed) || !self.world.is_up(to) {
-            self.story.add(self.now, to, cause, || What::Lost(packet.clone(), fate == Fate::Lost));
+        if is_blocked || matches!(fate, Fate::Lost | Fate::SenderCrashed) || !self.world.is_up(to) {
+            self.trace.add(self.now, to, cause, || TraceEvent::Lost(packet.clone(), fate == Fate::Lost));
             self.world.apply(&Choice::Drop(index), &mut ());
             return Ok(());
         }
-        self.ledger.hold(to, &packet.message);
-        if fate == Fate::Repeated {
-            let copy = Due::Arrive { packet: packet.clone(), cause, fate: Fate::Copy };
-            self.enter(self.lateness(self.now), copy);
+
+        self.ledger.record_holder(to, &packet.message);
+        if fate == Fate::Duplicated {
+            let copy = Scheduled::Arrive { packet: packet.clone(), cause, fate: Fate::Copy };
+            self.schedule(self.extra_delay(self.now), copy);
         }
-        let how = [(Fate::Copy, "again"), (Fate::Late, "late")].iter().find(|(it, _)| *it == fate);
-        let line = self.story.add(self.now, to, cause, || What::Arrived(packet.clone(), how.map(|it| it.1)));
-        self.choose(to, &if fate == Fate::Repeated { Choice::Duplicate(index) } else { Choice::Deliver(index) }, line)
+
+        let note = match fate {
+            Fate::Copy => Some("again"),
+            Fate::Late => Some("late"),
+            _ => None,
+        };
+        let line = self.trace.add(self.now, to, cause, || TraceEvent::Arrived(packet.clone(), note));
+        let choice = if fate == Fate::Duplicated { Choice::Duplicate(index) } else { Choice::Deliver(index) };
+        self.apply_choice(to, &choice, line)
     }
 
-    /// Some late messages only change the order, and others arrive after the next election.
-    fn lateness(&self, number: u64) -> u64 {
-        let draw = |purpose: u64| random(&[self.plan.seed, number, purpose]);
-        1 + draw(4) % [5, 30, 600][(draw(5) % 3) as usize]
+    /// Picks the extra delay of a late message. Short delays only reorder messages, while long ones outlast the next
+    /// election.
+    fn extra_delay(&self, salt: u64) -> u64 {
+        let random_for = |purpose: u64| random(&[self.plan.seed, salt, purpose]);
+        1 + random_for(4) % [5, 30, 600][(random_for(5) % 3) as usize]
     }
 
-    pub(super) fn has_latest(&self, packet: &Packet<Bytes>) -> bool {
+    /// Returns true if the message contains the newest client's command.
+    pub(super) fn has_latest_command(&self, packet: &Packet<Bytes>) -> bool {
         clients_in(&packet.message).any(|client| client + 1 == self.ledger.clients.len())
     }
 }
 
-/// The number of delayed messages on a link. Further ones are lost.
-const ROOM: usize = 50;
+/// The most messages that a link can hold back. Any further ones are lost.
+const MAX_HELD_MESSAGES: usize = 50;

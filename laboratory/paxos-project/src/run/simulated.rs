@@ -1,4 +1,4 @@
-//! The adapter as a node of a `World`.
+//! Wraps the adapter in the traits that a `World`, the simulated cluster, requires of its processes.
 
 use std::hash::{Hash, Hasher};
 
@@ -10,27 +10,29 @@ use paxos_process::{EffectsOf, EventOf, Process};
 
 use crate::{Adapter, Command};
 
-/// A world starts its first processes where nothing is observed. So these do nothing, and a run begins with a restart.
+/// A student's node in a world.
 #[derive(Debug)]
-pub(super) struct Simulated {
+pub(super) struct SimulatedNode {
     pub(super) adapter: Adapter,
-    pub(super) is_first: bool,
+    /// A world starts its initial processes before anything can observe them. These processes therefore do nothing, and
+    /// a run begins by restarting them.
+    pub(super) is_placeholder: bool,
 }
 
-/// A world that is not cloned copies a process only to restart it from its disk. So the student's node need not be
-/// `Clone`.
-impl Clone for Simulated {
+/// As long as the world itself isn't cloned, it clones a process only to restart it from disk. A stopped copy is enough
+/// for that, so the student's node doesn't have to implement `Clone`.
+impl Clone for SimulatedNode {
     fn clone(&self) -> Self {
-        Self { adapter: self.adapter.stopped(), is_first: false }
+        Self { adapter: self.adapter.stopped_copy(), is_placeholder: false }
     }
 }
 
-/// Only a search compares worlds.
-impl Hash for Simulated {
+/// The hash is needed only to compare worlds, which a timed run never does.
+impl Hash for SimulatedNode {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-impl Process for Simulated {
+impl Process for SimulatedNode {
     type Message = Bytes;
     type Record = Bytes;
     type Timer = Timer;
@@ -38,7 +40,7 @@ impl Process for Simulated {
     type Output = Output<Command>;
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
-        if !self.is_first {
+        if !self.is_placeholder {
             self.adapter.step(event, out);
         }
     }
@@ -52,8 +54,8 @@ impl Process for Simulated {
     }
 }
 
-/// The messages of a student mean nothing to the invariants of the world.
-impl Observed for Simulated {
+/// The world's invariants can't interpret a student's messages, so the node reports nothing to them.
+impl Observed for SimulatedNode {
     type Decree = u8;
 
     fn said(&self, _: &Bytes) -> Option<Fact<u8>> {

@@ -1,7 +1,7 @@
-//! The nodes of a searched run, their disks, and the messages in flight.
+//! The simulated cluster of a search run: its nodes, their disks and the messages in flight.
 //!
-//! A `World` of `paxos-sim` also keeps fingerprints, a history and a second copy of each process. The search needs none
-//! of them, and what it finds depends on the number of its steps. So it runs the adapters itself.
+//! A `World` from `paxos-sim` also maintains fingerprints, a history and a second copy of each process. The search
+//! needs none of these, and the more steps it can take the more bugs it finds, so it runs the adapters directly.
 
 use std::{collections::VecDeque, mem::take};
 
@@ -15,75 +15,79 @@ use paxos_sim::Packet;
 use crate::{
     Adapter, Design,
     clock::Clock,
-    ledger::{Failure, Ledger, command},
+    ledger::{Failure, Ledger, command_of},
     outcome,
-    pulse::Pulse,
-    story::{Story, What},
+    trace::{Trace, TraceEvent},
+    watchdog::Watchdog,
 };
 
 pub(super) struct Cluster<'a> {
     design: Design,
-    pulse: &'a Pulse,
+    watchdog: &'a Watchdog,
     pub(super) nodes: NodeSet,
     machines: Vec<Machine>,
-    /// The messages since the last election began, in order. `moves.rs` takes them from here.
-    pub(super) fresh: Vec<Flight>,
-    /// The number of messages to other nodes so far.
-    sent: u64,
-    /// The messages of a node to itself. They arrive before anything else happens.
-    own: VecDeque<Flight>,
-    /// The nodes that lead, with the latest one last, and the number of elections that were won.
+    /// The messages in flight that were sent since the latest election started, in order. `moves.rs` delivers or delays
+    /// them.
+    pub(super) pending: Vec<InFlight>,
+    /// The number of messages sent to other nodes so far.
+    sent_count: u64,
+    /// Messages from a node to itself, which arrive before anything else happens.
+    loopback: VecDeque<InFlight>,
+    /// The nodes that claim to lead, most recently elected last.
     pub(super) leaders: Vec<NodeId>,
-    pub(super) elections: u64,
-    /// The nodes whose disks do not sync now.
-    pub(super) slow: NodeSet,
+    pub(super) elections_won: u64,
+    /// The nodes whose disks currently don't sync.
+    pub(super) stalled_disks: NodeSet,
     pub(super) ledger: Ledger,
-    pub(super) story: Story,
+    pub(super) trace: Trace,
     pub(super) turn: u64,
-    /// The number of steps. Long messages and records count as several steps.
+    /// The cost of the run so far, in steps. Long messages and records count as several steps.
     pub(super) work: u64,
+    /// A buffer that is reused for every step.
     effects: EffectsOf<Adapter>,
 }
 
 /// A message in flight.
 #[derive(Clone, Debug)]
-pub(super) struct Flight {
+pub(super) struct InFlight {
     pub(super) packet: Packet<Bytes>,
-    /// The line of the story that has sent it.
+    /// The trace line of the event that sent the message.
     cause: Option<usize>,
-    /// The turn in which it was sent.
+    /// The turn in which the message was sent.
     pub(super) turn: u64,
-    pub(super) is_copy: bool,
+    pub(super) is_duplicate: bool,
 }
 
+/// One node, with its disk and timers.
 struct Machine {
     adapter: Adapter,
     disk: Vec<Bytes>,
-    /// The number of records on the disk that no crash can lose.
-    synced: usize,
-    /// The messages that wait for the sync, each with the line that has caused it.
+    /// How many of the records on the disk are durable.
+    synced_len: usize,
+    /// The messages that are waiting for a sync, each with the trace line that caused it.
     waiting: Vec<(Outgoing<Bytes>, Option<usize>)>,
-    /// Each timer with the time at which it is due. The time of a node passes only when one of its timers fires.
+    /// The pending timers and their deadlines.
     timers: Vec<(u64, Timer)>,
+    /// The node's local time, which advances only when one of its timers fires.
     now: u64,
 }
 
 impl<'a> Cluster<'a> {
-    /// Creates nodes that have not started.
-    pub(super) fn new(design: Design, nodes: NodeSet, pulse: &'a Pulse, story: Story) -> Self {
+    /// Creates a cluster whose nodes haven't started yet.
+    pub(super) fn new(design: Design, nodes: NodeSet, watchdog: &'a Watchdog, trace: Trace) -> Self {
         Self {
             design,
-            pulse,
+            watchdog,
             nodes,
             machines: nodes.iter().map(|node| Machine::new(Adapter::new(design, node, nodes), Vec::new())).collect(),
-            fresh: Vec::new(),
-            sent: 0,
-            own: VecDeque::new(),
+            pending: Vec::new(),
+            sent_count: 0,
+            loopback: VecDeque::new(),
             leaders: Vec::new(),
-            elections: 0,
-            slow: NodeSet::EMPTY,
+            elections_won: 0,
+            stalled_disks: NodeSet::EMPTY,
             ledger: Ledger::new(Clock::Turns),
-            story,
+            trace,
             turn: 0,
             work: 0,
             effects: Effects::new(),
@@ -91,203 +95,236 @@ impl<'a> Cluster<'a> {
     }
 
     pub(super) fn start(&mut self, node: NodeId, is_restart: bool) -> Result<(), Failure> {
-        let line = self.story.add(self.turn, node, None, || What::Started(is_restart));
-        self.handle(node, Event::Start, line)
+        let line = self.trace.add(self.turn, node, None, || TraceEvent::Started(is_restart));
+        self.step_and_settle(node, Event::Start, line)
     }
 
-    /// The node crashes, and starts again. Of `n` unsynced records, the first `kept(n)` have reached the disk.
-    pub(super) fn restart(&mut self, node: NodeId, kept: impl FnOnce(usize) -> usize) -> Result<(), Failure> {
+    /// Crashes and restarts a node. Of its `n` unsynced records, the first `count_kept(n)` survive.
+    pub(super) fn restart(&mut self, node: NodeId, count_kept: impl FnOnce(usize) -> usize) -> Result<(), Failure> {
         let mut adapter = Adapter::new(self.design, node, self.nodes);
         let machine = self.machine(node);
-        let unsynced = machine.disk.len() - machine.synced;
-        let lost = unsynced - kept(unsynced);
+        let unsynced = machine.disk.len() - machine.synced_len;
+        let lost = unsynced - count_kept(unsynced);
         let mut disk = take(&mut machine.disk);
         disk.truncate(disk.len() - lost);
-        disk.iter().for_each(|record| adapter.replay(record.clone()));
+
+        for record in &disk {
+            adapter.replay(record.clone());
+        }
         *machine = Machine::new(adapter, disk);
-        self.work += self.machine(node).synced as u64 / 4;
-        self.story.add(self.turn, node, None, || What::Crashed(lost));
-        self.ledger.crash(node);
+        self.work += self.machine(node).synced_len as u64 / 4;
+
+        self.trace.add(self.turn, node, None, || TraceEvent::Crashed(lost));
+        self.ledger.record_crash(node);
         self.leaders.retain(|leader| *leader != node);
         self.start(node, true)
     }
 
-    /// From now on, only the disks of these nodes do not sync.
-    pub(super) fn slow_down(&mut self, slow: NodeSet) -> Result<(), Failure> {
-        let before = std::mem::replace(&mut self.slow, slow);
-        if !slow.is_empty() {
-            let fault = || What::Fault(format!("the disks of {slow} do not sync in this turn"));
-            self.story.add(self.turn, NodeId(1), None, fault);
+    /// Stops the disks of `nodes` from syncing, and lets all other disks resume.
+    pub(super) fn stall_disks(&mut self, nodes: NodeSet) -> Result<(), Failure> {
+        let previously_stalled = std::mem::replace(&mut self.stalled_disks, nodes);
+        if !nodes.is_empty() {
+            let fault = || TraceEvent::Fault(format!("the disks of {nodes} do not sync in this turn"));
+            self.trace.add(self.turn, NodeId(1), None, fault);
         }
-        before.iter().try_for_each(|node| self.settle(node))
+        previously_stalled.iter().try_for_each(|node| self.settle(node))
     }
 
-    pub(super) fn ask(&mut self, node: NodeId, client: usize) -> Result<(), Failure> {
-        if !self.ledger.ask(node, client, self.turn) {
+    pub(super) fn send_request(&mut self, node: NodeId, client: usize) -> Result<(), Failure> {
+        if !self.ledger.record_request(node, client, self.turn) {
             return Ok(());
         }
-        let line = self.story.add(self.turn, node, None, || What::Asked(command(client)));
-        self.handle(node, Event::Request(Request::Propose(command(client))), line)
+        let line = self.trace.add(self.turn, node, None, || TraceEvent::Requested(command_of(client)));
+        self.step_and_settle(node, Event::Request(Request::Propose(command_of(client))), line)
     }
 
-    /// Fires the timers of a node in their order, until it sends a message. A design can count many short timeouts.
-    /// Returns the milliseconds that have passed for this node.
-    pub(super) fn wake(&mut self, node: NodeId) -> Result<u64, Failure> {
-        let since = self.machine(node).now;
-        let sent = self.sent;
-        for _ in 0..TICKS {
+    /// Fires a node's timers in deadline order until it sends a message, because a design may count many short timeouts
+    /// before it acts. Returns how many milliseconds passed for the node.
+    pub(super) fn fire_timers(&mut self, node: NodeId) -> Result<u64, Failure> {
+        let start_time = self.machine(node).now;
+        let initial_sent_count = self.sent_count;
+
+        for _ in 0..MAX_SILENT_TIMEOUTS {
             let machine = self.machine(node);
-            let Some((due, timer)) = machine.timers.iter().copied().min() else { break };
+            let Some((deadline, timer)) = machine.timers.iter().copied().min() else { break };
             machine.timers.retain(|(_, other)| *other != timer);
-            machine.now = due;
-            let adapter = &self.machines[index(node)].adapter;
-            let line = self.story.add(self.turn, node, None, || What::Fired(adapter.name(timer)));
-            self.handle(node, Event::Timeout(timer), line)?;
-            if sent < self.sent || !self.machine(node).waiting.is_empty() {
+            machine.now = deadline;
+
+            let adapter = &self.machines[machine_index(node)].adapter;
+            let line = self.trace.add(self.turn, node, None, || TraceEvent::TimerFired(adapter.timer_name(timer)));
+            self.step_and_settle(node, Event::Timeout(timer), line)?;
+            if self.sent_count > initial_sent_count || !self.machine(node).waiting.is_empty() {
                 break;
             }
         }
-        Ok(self.machine(node).now - since)
+
+        Ok(self.machine(node).now - start_time)
     }
 
-    pub(super) fn arrive(&mut self, flight: Flight, is_late: bool) -> Result<(), Failure> {
-        let node = flight.packet.to;
-        self.receive(flight, is_late)?;
+    /// Delivers a message, and then calls `settle` for its recipient.
+    pub(super) fn deliver_message(&mut self, message: InFlight, is_late: bool) -> Result<(), Failure> {
+        let node = message.packet.to;
+        self.receive(message, is_late)?;
         self.settle(node)
     }
 
-    /// Whether the run has used up its work. It then ends without a verdict: the runs with a clock judge floods.
-    pub(super) const fn is_spent(&self) -> bool {
-        WORK < self.work
+    /// Returns true if the run has used up its work budget. It then ends without a failure, because detecting floods is
+    /// left to the timed runs.
+    pub(super) const fn is_out_of_budget(&self) -> bool {
+        self.work > MAX_STEPS_PER_RUN
     }
 
-    fn receive(&mut self, flight: Flight, is_late: bool) -> Result<(), Failure> {
-        let Flight { packet, cause, is_copy, .. } = flight;
-        let how = if is_copy { Some("again") } else { is_late.then_some("late") };
-        let line = self.story.add(self.turn, packet.to, cause, || What::Arrived(packet.clone(), how));
-        self.ledger.hold(packet.to, &packet.message);
+    fn receive(&mut self, message: InFlight, is_late: bool) -> Result<(), Failure> {
+        let InFlight { packet, cause, is_duplicate, .. } = message;
+        let note = if is_duplicate { Some("again") } else { is_late.then_some("late") };
+        let line = self.trace.add(self.turn, packet.to, cause, || TraceEvent::Arrived(packet.clone(), note));
+        self.ledger.record_holder(packet.to, &packet.message);
         self.step(packet.to, Event::Receive { from: packet.from, message: packet.message }, line)
     }
 
-    fn handle(&mut self, node: NodeId, event: EventOf<Adapter>, line: Option<usize>) -> Result<(), Failure> {
+    fn step_and_settle(&mut self, node: NodeId, event: EventOf<Adapter>, line: Option<usize>) -> Result<(), Failure> {
         self.step(node, event, line)?;
         self.settle(node)
     }
 
-    /// Gives a node its own messages, and syncs its disk. A disk syncs only if a message waits, so a crash loses most.
+    /// Delivers a node's messages to itself and syncs its disk, until it has nothing left to do. A disk syncs only when
+    /// a message is waiting for it, so that a crash loses as much as possible.
     fn settle(&mut self, node: NodeId) -> Result<(), Failure> {
-        while !self.is_spent() {
-            if let Some(flight) = self.own.pop_front() {
-                self.receive(flight, false)?;
-            } else if self.slow.contains(node) || self.machine(node).waiting.is_empty() {
+        while !self.is_out_of_budget() {
+            if let Some(message) = self.loopback.pop_front() {
+                self.receive(message, false)?;
+            } else if self.stalled_disks.contains(node) || self.machine(node).waiting.is_empty() {
                 break;
             } else {
-                self.story.add(self.turn, node, None, || What::Synced);
+                self.trace.add(self.turn, node, None, || TraceEvent::Synced);
                 let machine = self.machine(node);
-                machine.synced = machine.disk.len();
-                take(&mut machine.waiting).into_iter().for_each(|(sent, line)| self.send(node, &sent, line));
+                machine.synced_len = machine.disk.len();
+                for (outgoing, line) in take(&mut machine.waiting) {
+                    self.send(node, &outgoing, line);
+                }
             }
         }
         Ok(())
     }
 
-    /// One step of a node. `line` tells its event.
+    /// Runs one step of a node and applies its effects. `line` is the event's trace line.
     fn step(&mut self, node: NodeId, event: EventOf<Adapter>, line: Option<usize>) -> Result<(), Failure> {
-        if self.is_spent() {
+        if self.is_out_of_budget() {
             return Ok(());
         }
+
         let mut effects = std::mem::replace(&mut self.effects, Effects::new());
-        let adapter = &mut self.machines[index(node)].adapter;
-        outcome::of_step(self.pulse, node, || adapter.step(event, &mut effects))?;
+        let adapter = &mut self.machines[machine_index(node)].adapter;
+        outcome::guard_step(self.watchdog, node, || adapter.step(event, &mut effects))?;
         self.work += 1 + self.machine(node).timers.len() as u64 / 16;
+
         for record in effects.records.drain(..) {
-            self.work += record.len() as u64 / BYTES;
-            self.story.add(self.turn, node, line, || What::Wrote(record.clone()));
+            self.work += record.len() as u64 / BYTES_PER_STEP;
+            self.trace.add(self.turn, node, line, || TraceEvent::Wrote(record.clone()));
             self.machine(node).disk.push(record);
         }
-        effects.timers.drain(..).for_each(|change| self.machine(node).change(change));
-        effects.sends.drain(..).for_each(|sent| self.send(node, &sent, line));
-        for sent in effects.sends_after_sync.drain(..) {
+        for operation in effects.timers.drain(..) {
+            self.machine(node).update_timer(operation);
+        }
+
+        for outgoing in effects.sends.drain(..) {
+            self.send(node, &outgoing, line);
+        }
+        for outgoing in effects.sends_after_sync.drain(..) {
             let machine = self.machine(node);
-            if machine.synced < machine.disk.len() {
-                machine.waiting.push((sent, line));
+            if machine.synced_len < machine.disk.len() {
+                machine.waiting.push((outgoing, line));
             } else {
-                self.send(node, &sent, line);
+                self.send(node, &outgoing, line);
             }
         }
-        effects.outputs.drain(..).try_for_each(|output| self.observe(node, output, line))?;
+
+        for output in effects.outputs.drain(..) {
+            self.handle_output(node, output, line)?;
+        }
         self.effects = effects;
         Ok(())
     }
 
-    fn send(&mut self, from: NodeId, sent: &Outgoing<Bytes>, cause: Option<usize>) {
-        self.ledger.hold(from, &sent.message);
-        for to in sent.to.intersection(self.nodes) {
-            self.work += sent.message.len() as u64 / BYTES;
-            self.sent += u64::from(from != to);
-            let packet = Packet { from, to, message: sent.message.clone() };
-            let flight = Flight { packet, cause, turn: self.turn, is_copy: false };
+    fn send(&mut self, from: NodeId, outgoing: &Outgoing<Bytes>, cause: Option<usize>) {
+        self.ledger.record_holder(from, &outgoing.message);
+        for to in outgoing.to.intersection(self.nodes) {
+            self.work += outgoing.message.len() as u64 / BYTES_PER_STEP;
+            self.sent_count += u64::from(from != to);
+
+            let packet = Packet { from, to, message: outgoing.message.clone() };
+            let message = InFlight { packet, cause, turn: self.turn, is_duplicate: false };
             if from == to {
-                self.own.push_back(flight);
-            } else if self.fresh.iter().rev().take(COMPARED).all(|other| other.packet != flight.packet) {
-                self.fresh.push(flight);
+                self.loopback.push_back(message);
+            } else if self.pending.iter().rev().take(DEDUPLICATION_WINDOW).all(|other| other.packet != message.packet) {
+                self.pending.push(message);
             }
         }
     }
 
-    fn observe(&mut self, node: NodeId, output: Output<crate::Command>, cause: Option<usize>) -> Result<(), Failure> {
+    fn handle_output(
+        &mut self,
+        node: NodeId,
+        output: Output<crate::Command>,
+        cause: Option<usize>,
+    ) -> Result<(), Failure> {
         if let Output::Chosen { value: Entry::Command(command), .. } = output {
-            let line = self.story.add(self.turn, node, cause, || What::Delivered(command.clone()));
-            return self.ledger.deliver((node, self.nodes), &command, (self.turn, line));
+            let line = self.trace.add(self.turn, node, cause, || TraceEvent::Delivered(command.clone()));
+            return self.ledger.check_delivery((node, self.nodes), &command, (self.turn, line));
         }
+
         let leads = matches!(output, Output::Leads { .. });
-        self.story.add(self.turn, node, cause, || What::Leads(leads));
+        self.trace.add(self.turn, node, cause, || TraceEvent::Leads(leads));
         self.leaders.retain(|leader| *leader != node);
-        self.leaders.extend(leads.then_some(node));
-        self.elections += u64::from(leads);
+        if leads {
+            self.leaders.push(node);
+            self.elections_won += 1;
+        }
         Ok(())
     }
 
     fn machine(&mut self, node: NodeId) -> &mut Machine {
-        &mut self.machines[index(node)]
+        &mut self.machines[machine_index(node)]
     }
 }
 
 impl Machine {
     const fn new(adapter: Adapter, disk: Vec<Bytes>) -> Self {
-        Self { adapter, synced: disk.len(), disk, waiting: Vec::new(), timers: Vec::new(), now: 0 }
+        Self { adapter, synced_len: disk.len(), disk, waiting: Vec::new(), timers: Vec::new(), now: 0 }
     }
 
-    fn change(&mut self, change: TimerOp<Timer>) {
-        let (TimerOp::Set(timer) | TimerOp::Cancel(timer)) = change;
+    fn update_timer(&mut self, operation: TimerOp<Timer>) {
+        let (TimerOp::Set(timer) | TimerOp::Cancel(timer)) = operation;
         self.timers.retain(|(_, other)| *other != timer);
-        if let (TimerOp::Set(_), Some(length)) = (change, Adapter::length(timer)) {
-            self.timers.push((self.now + length.end().as_millis() as u64, timer));
+        if let (TimerOp::Set(_), Some(range)) = (operation, Adapter::length(timer)) {
+            self.timers.push((self.now + range.end().as_millis() as u64, timer));
         }
     }
 }
 
-impl Flight {
-    /// A number below 64. The encoding of an enum begins with the number of its variant.
+impl InFlight {
+    /// Returns a number below 64 that identifies the type of the message. This works because an encoded enum starts
+    /// with the number of its variant.
     pub(super) fn kind(&self) -> u8 {
-        self.packet.message.as_slice().first().map_or(0, |first| first % 64)
+        self.packet.message.as_slice().first().map_or(0, |byte| byte % 64)
     }
 
-    /// Whether the bit for its kind is set.
-    pub(super) fn is_among(&self, kinds: u64) -> bool {
-        kinds >> self.kind() & 1 == 1
+    /// Returns true if the bit for this message's kind is set in `kind_mask`.
+    pub(super) fn matches_kinds(&self, kind_mask: u64) -> bool {
+        kind_mask >> self.kind() & 1 == 1
     }
 }
 
-const fn index(node: NodeId) -> usize {
+const fn machine_index(node: NodeId) -> usize {
     node.0 as usize - 1
 }
 
-/// The most timers that fire while a node sends nothing.
-const TICKS: usize = 1_000;
-/// A message is lost if it equals one of this many before it. Otherwise, a design that repeats would have few holes.
-const COMPARED: usize = 16;
-/// The bytes that cost as much time as a step.
-const BYTES: u64 = 64;
-/// The most work of one run.
-const WORK: u64 = 300_000;
+/// The most timers to fire in a row while a node sends nothing.
+const MAX_SILENT_TIMEOUTS: usize = 1_000;
+/// A new message is dropped if it equals one of this many preceding messages. Otherwise, a design that retransmits
+/// would rarely have holes in its log.
+const DEDUPLICATION_WINDOW: usize = 16;
+/// The number of bytes that take as long to process as one step.
+const BYTES_PER_STEP: u64 = 64;
+/// The work budget of one run.
+const MAX_STEPS_PER_RUN: u64 = 300_000;

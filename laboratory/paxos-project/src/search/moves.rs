@@ -1,7 +1,8 @@
-//! The moves of a searched run.
+//! Executes a search run, one move at a time.
 //!
-//! A step of its plan is a number, which selects a move and all its random choices. So a change of the moves or the
-//! styles changes what saved runs mean. `tests/project/saved.rs` notices this: give the changed search a new `Method`.
+//! Each step of the plan is a number that selects a move and seeds all its random choices. Any change to the moves or
+//! profiles therefore changes the meaning of saved runs, which `tests/project/saved.rs` detects. To change the search,
+//! add a new `Method`.
 
 mod network;
 
@@ -11,8 +12,8 @@ use paxos_process::{NodeId, NodeSet};
 
 use self::network::Until;
 use super::{
-    cluster::{Cluster, Flight},
-    style::{Random, Style},
+    cluster::{Cluster, InFlight},
+    profile::{Profile, Random},
     turn::{Move, Turn},
 };
 use crate::{
@@ -20,189 +21,213 @@ use crate::{
     ledger::{Failure, clients_in},
     outcome::Outcome,
     plan::Plan,
-    pulse::Pulse,
     step::random,
-    story::Story,
+    trace::Trace,
+    watchdog::Watchdog,
 };
 
-/// Carries out the plan of a search.
-pub(crate) fn walk(design: Design, plan: &Plan, pulse: &Pulse, story: Story) -> Outcome {
-    let style = Style::of(plan);
-    let mut walk = Walk {
+/// Executes a search plan.
+pub(crate) fn run_search(design: Design, plan: &Plan, watchdog: &Watchdog, trace: Trace) -> Outcome {
+    let profile = Profile::for_plan(plan);
+    let mut run = SearchRun {
         plan,
-        style,
-        cluster: Cluster::new(design, style.nodes, pulse, story),
-        old: Vec::new(),
+        profile,
+        cluster: Cluster::new(design, profile.nodes, watchdog, trace),
+        backlog: Vec::new(),
         random: Random::new(0),
         group: NodeSet::EMPTY,
         turn: Turn::Scatter,
-        returned: None,
+        returning_leader: None,
         followers: BTreeMap::new(),
-        length: 0,
-        fault: 0,
-        hit: Vec::new(),
+        initial_log_len: 0,
+        fault_id: 0,
+        message_faults: Vec::new(),
     };
-    let failure = walk.finish().err();
-    let Cluster { work, story, .. } = walk.cluster;
-    Outcome { nodes: style.nodes, failure, work: work + plan.steps.len() as u64 / 4, hit: walk.hit, story }
+
+    let failure = run.execute().err();
+    let Cluster { work, trace, .. } = run.cluster;
+    Outcome {
+        nodes: profile.nodes,
+        failure,
+        work: work + plan.steps.len() as u64 / 4,
+        message_faults: run.message_faults,
+        trace,
+    }
 }
 
-struct Walk<'a> {
+/// A search run in progress.
+struct SearchRun<'a> {
     plan: &'a Plan,
-    style: Style,
+    profile: Profile,
     cluster: Cluster<'a>,
-    /// The messages that arrive only late.
-    old: Vec<Flight>,
+    /// Delayed messages, which can only arrive late.
+    backlog: Vec<InFlight>,
     random: Random,
     turn: Turn,
-    /// The old leader that goes on in this turn.
-    returned: Option<NodeId>,
-    /// The nodes that have talked last.
+    /// An old leader that acts as this turn's leader.
+    returning_leader: Option<NodeId>,
+    /// The nodes that currently exchange messages, or did so most recently.
     group: NodeSet,
-    /// For each node, the group with which it has talked as a leader.
+    /// For each node, the group that it last reached as a leader.
     followers: BTreeMap<NodeId, NodeSet>,
-    /// The length of the log at the beginning of this turn.
-    length: usize,
-    /// The number of the last fault of a message, and those that have happened.
-    fault: u64,
-    hit: Vec<u64>,
+    /// The length of the delivered log at the start of this turn.
+    initial_log_len: usize,
+    /// The ID of the latest opportunity for a message fault.
+    fault_id: u64,
+    /// The IDs of the message faults that were injected.
+    message_faults: Vec<u64>,
 }
 
-impl Walk<'_> {
-    fn finish(&mut self) -> Result<(), Failure> {
-        self.style.nodes.iter().try_for_each(|node| self.cluster.start(node, false))?;
-        let mut last = u64::MAX;
+impl SearchRun<'_> {
+    fn execute(&mut self) -> Result<(), Failure> {
+        for node in self.profile.nodes {
+            self.cluster.start(node, false)?;
+        }
+
+        let mut previous_position = u64::MAX;
         for step in &self.plan.steps {
             let position = Move::position(*step);
-            if position <= last {
+            // Shrinking may have removed any move, so a new turn starts whenever the position doesn't increase.
+            if position <= previous_position {
                 self.cluster.turn += 1;
-                self.cluster.slow_down(NodeSet::EMPTY)?;
-                self.returned = None;
-                self.length = self.cluster.ledger.length();
+                self.cluster.stall_disks(NodeSet::EMPTY)?;
+                self.returning_leader = None;
+                self.initial_log_len = self.cluster.ledger.log_len();
             }
-            last = position;
-            self.turn = Turn::of(*step);
+            previous_position = position;
+
+            self.turn = Turn::from_step(*step);
             self.random = Random::new(random(&[self.plan.seed, *step]));
-            self.fault = step.wrapping_mul(10_000);
-            match Move::of(*step) {
-                Move::Disk => self.disk()?,
+            self.fault_id = step.wrapping_mul(10_000);
+
+            match Move::from_step(*step) {
+                Move::StallDisks => self.maybe_stall_disks()?,
                 Move::Elect => self.elect()?,
-                Move::Ask => self.ask()?,
-                Move::Talk if self.turn == Turn::Scatter => self.scatter()?,
-                Move::Talk => self.decide()?,
-                Move::Beat => self.beat()?,
-                Move::Echo => self.late(self.leader().into_iter().collect(), self.style.late)?,
-                Move::Late => {
-                    let receivers = self.random.one_of(&[self.group, self.style.nodes, self.style.nodes]);
-                    self.late(receivers, self.style.late_after(self.turn))?;
+                Move::Submit => self.submit_commands()?,
+                Move::Replicate if self.turn == Turn::Scatter => self.scatter()?,
+                Move::Replicate => self.decide()?,
+                Move::Heartbeat => self.maybe_send_heartbeats()?,
+                Move::LateToLeader => self.deliver_late(self.leader().into_iter().collect(), self.profile.late)?,
+                Move::LateToAny => {
+                    let recipients = self.random.one_of(&[self.group, self.profile.nodes, self.profile.nodes]);
+                    self.deliver_late(recipients, self.profile.late_after(self.turn))?;
                 }
-                Move::Crash => self.crash()?,
+                Move::Crash => self.maybe_crash()?,
             }
         }
         Ok(())
     }
 
-    fn disk(&mut self) -> Result<(), Failure> {
-        if self.turn == Turn::Probe || !self.random.chance(self.style.slow_disks) {
+    fn maybe_stall_disks(&mut self) -> Result<(), Failure> {
+        if self.turn == Turn::Probe || !self.random.chance(self.profile.stalled_disks) {
             return Ok(());
         }
-        let slow = self.some_nodes();
-        self.cluster.slow_down(slow)
+        let nodes = self.pick_nodes();
+        self.cluster.stall_disks(nodes)
     }
 
-    /// A slow disk matters only if its node crashes, so it usually does.
-    fn crash(&mut self) -> Result<(), Failure> {
-        let some = self.some_nodes();
-        let drawn = if self.random.chance(self.style.crashes) { some } else { NodeSet::EMPTY };
-        let slow = if self.random.chance(80) { self.cluster.slow } else { NodeSet::EMPTY };
-        for node in drawn.union(slow) {
+    /// Crashes and restarts some nodes. A stalled disk matters only if its node crashes, so such nodes usually do.
+    fn maybe_crash(&mut self) -> Result<(), Failure> {
+        let candidates = self.pick_nodes();
+        let victims = if self.random.chance(self.profile.crashes) { candidates } else { NodeSet::EMPTY };
+        let stalled = if self.random.chance(80) { self.cluster.stalled_disks } else { NodeSet::EMPTY };
+        for node in victims.union(stalled) {
             let random = &mut self.random;
-            self.cluster.restart(node, |unsynced| if random.chance(25) { random.position(unsynced + 1) } else { 0 })?;
+            self.cluster.restart(node, |unsynced| if random.chance(25) { random.index(unsynced + 1) } else { 0 })?;
         }
         Ok(())
     }
 
-    /// Any node, the leader, all followers, or all nodes.
-    fn some_nodes(&mut self) -> NodeSet {
-        let all = self.style.nodes;
-        let any = self.random.node(all).into_iter().collect();
+    /// Picks one random node, the leader, all followers or all nodes.
+    fn pick_nodes(&mut self) -> NodeSet {
+        let all = self.profile.nodes;
+        let random_node = self.random.node(all).into_iter().collect();
         let leader = self.leader().into_iter().collect();
         let followers = all.difference(self.leaders());
-        self.random.one_of(&[any, leader, followers, followers, all])
+        self.random.one_of(&[random_node, leader, followers, followers, all])
     }
 
+    /// Picks this turn's leader, either by bringing back an old leader or by holding an election.
     fn elect(&mut self) -> Result<(), Failure> {
         self.delay_all();
-        let latest: NodeSet = self.cluster.leaders.last().copied().into_iter().collect();
-        let old = self.random.node(self.leaders().difference(latest));
-        self.returned = old.filter(|_| self.random.chance(self.style.old_leader_returns));
-        if self.returned.is_some() {
+        let latest_leader: NodeSet = self.cluster.leaders.last().copied().into_iter().collect();
+        let old_leader = self.random.node(self.leaders().difference(latest_leader));
+        self.returning_leader = old_leader.filter(|_| self.random.chance(self.profile.old_leader_returns));
+        if self.returning_leader.is_some() {
             return Ok(());
         }
-        let is_avoiding = self.random.chance(self.style.other_voters) || self.turn == Turn::Probe;
-        let avoided = if is_avoiding { self.group } else { NodeSet::EMPTY };
-        let others = self.style.nodes.difference(latest);
-        let earlier = self.followers.keys().copied().collect();
-        let outside = others.difference(avoided);
-        let preferred = self.random.one_of(&[outside, outside, outside.intersection(earlier), others]);
-        let is_again =
-            self.random.chance(self.style.slow_candidate) || self.style.leaders_alternate && self.turn != Turn::Probe;
-        let preferred = if is_again { others.intersection(earlier) } else { preferred };
-        let candidate = [preferred, outside, others].into_iter().find_map(|nodes| self.random.node(nodes));
+
+        // Pick a candidate.
+        let avoids_last_group = self.random.chance(self.profile.different_voters) || self.turn == Turn::Probe;
+        let avoided = if avoids_last_group { self.group } else { NodeSet::EMPTY };
+        let others = self.profile.nodes.difference(latest_leader);
+        let former_leaders = self.followers.keys().copied().collect();
+        let outsiders = others.difference(avoided);
+        let preferred = self.random.one_of(&[outsiders, outsiders, outsiders.intersection(former_leaders), others]);
+        let prefers_former_leader = self.random.chance(self.profile.stalled_candidate)
+            || self.profile.leaders_alternate && self.turn != Turn::Probe;
+        let preferred = if prefers_former_leader { others.intersection(former_leaders) } else { preferred };
+        let candidate = [preferred, outsiders, others].into_iter().find_map(|nodes| self.random.node(nodes));
         let Some(candidate) = candidate else { return Ok(()) };
-        if self.random.chance(self.style.slow_candidate) && self.turn == Turn::Scatter {
-            self.cluster.slow_down(NodeSet::only(candidate))?;
+
+        // In a scatter turn, some profiles disrupt the election.
+        if self.random.chance(self.profile.stalled_candidate) && self.turn == Turn::Scatter {
+            self.cluster.stall_disks(NodeSet::only(candidate))?;
         }
-        if self.style.loses_election && self.turn == Turn::Scatter {
-            self.gather(candidate, self.majority() - 1, avoided);
-            self.cluster.wake(candidate)?;
-            return self.talk(HOPS, 0, Until::Quiet);
+        if self.profile.loses_election && self.turn == Turn::Scatter {
+            self.pick_group(candidate, self.majority() - 1, avoided);
+            self.cluster.fire_timers(candidate)?;
+            return self.exchange(MAX_HOPS, 0, Until::Quiet);
         }
-        if self.style.times_out_early && self.turn == Turn::Scatter {
+        if self.profile.times_out_early && self.turn == Turn::Scatter {
             return self.time_out_early(candidate);
         }
-        // A node with a slow disk may not vote in time.
-        let spare = usize::from(self.random.chance(if self.cluster.slow.is_empty() { 5 } else { 70 }));
-        self.gather(candidate, self.majority() + spare, avoided);
+
+        // Pick the voters. A node with a stalled disk may not vote in time, so the group may need a spare.
+        let spare = usize::from(self.random.chance(if self.cluster.stalled_disks.is_empty() { 5 } else { 70 }));
+        self.pick_group(candidate, self.majority() + spare, avoided);
         let rival = self
             .random
             .node(others.difference(self.group))
-            .filter(|_| self.random.chance(self.style.rival_campaigns()));
+            .filter(|_| self.random.chance(self.profile.rival_campaigns()));
         if let Some(rival) = rival {
-            self.cluster.wake(rival)?;
+            self.cluster.fire_timers(rival)?;
         }
-        if self.turn == Turn::Scatter && self.random.chance(self.style.abandoned_campaigns()) {
-            self.cluster.wake(candidate)?;
-            return self.talk(1, 0, Until::Quiet);
+
+        if self.turn == Turn::Scatter && self.random.chance(self.profile.abandoned_campaigns()) {
+            self.cluster.fire_timers(candidate)?;
+            return self.exchange(1, 0, Until::Quiet);
         }
         self.campaign(candidate)
     }
 
-    /// An election can have several round trips, such as a pre-vote. So each attempt ends after any number of hops.
+    /// Makes a candidate time out repeatedly while its messages are in flight. An election may take several round
+    /// trips, for example with a pre-vote, so each attempt ends after a random number of hops.
     fn time_out_early(&mut self, candidate: NodeId) -> Result<(), Failure> {
-        self.gather(candidate, self.majority(), NodeSet::EMPTY);
+        self.pick_group(candidate, self.majority(), NodeSet::EMPTY);
         for _ in 0..self.random.one_of(&[2, 2, 3]) {
-            self.cluster.wake(candidate)?;
+            self.cluster.fire_timers(candidate)?;
             let hops = self.random.below(4);
-            self.talk(hops, 0, Until::Quiet)?;
+            self.exchange(hops, 0, Until::Quiet)?;
             self.delay_all();
         }
         Ok(())
     }
 
-    /// A design can refuse to vote while it trusts a leader. So the timers of the other nodes fire too, if necessary.
+    /// Fires the candidate's timers until some node wins an election. A design may refuse to vote while it trusts a
+    /// leader, so the other group members' timers fire too if necessary.
     fn campaign(&mut self, candidate: NodeId) -> Result<(), Failure> {
-        let elections = self.cluster.elections;
+        let elections = self.cluster.elections_won;
         for node in [candidate].into_iter().chain(self.group.without(candidate)) {
             let until = Until::Elected { elections, candidate: node };
-            let mut waited = 0;
-            for attempt in 0..ATTEMPTS {
-                waited += self.cluster.wake(node)?;
-                self.talk(HOPS, 0, until)?;
+            let mut elapsed_ms = 0;
+            for attempt in 0..MAX_CAMPAIGN_ATTEMPTS {
+                elapsed_ms += self.cluster.fire_timers(node)?;
+                self.exchange(MAX_HOPS, 0, until)?;
                 if self.has_reached(until) {
                     return Ok(());
                 }
-                if 0 < attempt && (PATIENCE <= waited || self.cluster.leaders.contains(&node)) {
+                if attempt > 0 && (elapsed_ms >= CAMPAIGN_TIMEOUT_MS || self.cluster.leaders.contains(&node)) {
                     break;
                 }
             }
@@ -210,145 +235,165 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// Some commands are from clients that have asked in an earlier turn, and have no answer.
-    fn ask(&mut self) -> Result<(), Failure> {
+    /// Sends commands to this turn's leader. Some are retries by clients from earlier turns that have had no response.
+    fn submit_commands(&mut self) -> Result<(), Failure> {
         let Some(leader) = self.leader() else { return Ok(()) };
-        let earlier = self.cluster.ledger.clients.len();
-        if earlier == 0 {
+        let earlier_clients = self.cluster.ledger.clients.len();
+        if earlier_clients == 0 {
             self.decide_in_rounds(leader)?;
         }
-        let usual = match self.turn {
-            Turn::Scatter if earlier < 3 => self.random.one_of(self.style.commands),
+
+        let usual_count = match self.turn {
+            Turn::Scatter if earlier_clients < 3 => self.random.one_of(self.profile.command_counts),
             Turn::Scatter => self.random.one_of(&[0, 0, 1]),
-            Turn::Decide => u64::from(self.random.chance(65) || earlier == 0),
+            Turn::Decide => u64::from(self.random.chance(65) || earlier_clients == 0),
             Turn::Probe => 1,
         };
-        for _ in 0..self.style.burst.filter(|_| earlier == 0).unwrap_or(usual) {
+        let command_count =
+            if earlier_clients == 0 { self.profile.burst_size.unwrap_or(usual_count) } else { usual_count };
+
+        for _ in 0..command_count {
             let clients = &mut self.cluster.ledger.clients;
-            let recent = earlier.checked_sub(1 + self.random.position(2));
-            let is_retried = self.random.chance(self.style.retried) && self.turn != Turn::Probe;
-            let client = recent.filter(|client| is_retried && clients[*client].answer.is_none()).unwrap_or_else(|| {
-                clients.push(Default::default());
-                clients.len() - 1
-            });
-            self.cluster.ask(leader, client)?;
+            let recent_client = earlier_clients.checked_sub(1 + self.random.index(2));
+            let is_retry = self.random.chance(self.profile.retried) && self.turn != Turn::Probe;
+            let client =
+                recent_client.filter(|client| is_retry && clients[*client].response.is_none()).unwrap_or_else(|| {
+                    clients.push(Default::default());
+                    clients.len() - 1
+                });
+            self.cluster.send_request(leader, client)?;
         }
         Ok(())
     }
 
-    /// A design can put a burst of commands into one slot. With one command in each round, its log gets long too.
+    /// Decides commands one at a time, so that the log grows long even if a design batches a whole burst into one slot.
     fn decide_in_rounds(&mut self, leader: NodeId) -> Result<(), Failure> {
-        for client in 0..self.style.rounds as usize {
+        for client in 0..self.profile.rounds as usize {
             self.cluster.ledger.clients.push(Default::default());
-            self.cluster.ask(leader, client)?;
-            self.talk(HOPS, 0, Until::Quiet)?;
-            // A design can wait for a timer before it sends a batch.
-            if self.cluster.ledger.length() <= client {
-                self.cluster.wake(leader)?;
-                self.talk(HOPS, 0, Until::Quiet)?;
+            self.cluster.send_request(leader, client)?;
+            self.exchange(MAX_HOPS, 0, Until::Quiet)?;
+            // A design may wait for a timer before it sends a batch.
+            if self.cluster.ledger.log_len() <= client {
+                self.cluster.fire_timers(leader)?;
+                self.exchange(MAX_HOPS, 0, Until::Quiet)?;
             }
-            self.length = self.cluster.ledger.length();
+            self.initial_log_len = self.cluster.ledger.log_len();
         }
         Ok(())
     }
 
+    /// Lets the leader's proposals reach only a few nodes, so that the logs diverge.
     fn scatter(&mut self) -> Result<(), Failure> {
         let Some(leader) = self.leader() else { return Ok(()) };
-        let is_alone = self.random.chance(self.style.isolated_leader);
-        let size = if is_alone { 1 } else { self.random.one_of(&[2, 2, 2, 2, self.majority()]) };
+        let is_isolated = self.random.chance(self.profile.isolated_leader);
+        let group_size = if is_isolated { 1 } else { self.random.one_of(&[2, 2, 2, 2, self.majority()]) };
         let avoided =
-            if self.style.leaders_alternate { self.style.nodes.difference(self.leaders()) } else { NodeSet::EMPTY };
-        self.gather(leader, size, avoided);
+            if self.profile.leaders_alternate { self.profile.nodes.difference(self.leaders()) } else { NodeSet::EMPTY };
+        self.pick_group(leader, group_size, avoided);
         self.followers.insert(leader, self.group);
-        let has_holes = self.random.chance(self.style.holes);
+
+        let has_holes = self.random.chance(self.profile.holes);
         let hops = self.random.one_of(&[1, 1, 1, 2]);
         if has_holes && self.random.chance(50) {
-            let latest = self.cluster.ledger.clients.len();
-            self.delay_if(|flight| clients_in(&flight.packet.message).all(|client| client + 1 < latest));
-            return self.talk(hops, 0, Until::Quiet);
+            // Delay every message that doesn't contain the latest command.
+            let client_count = self.cluster.ledger.clients.len();
+            self.delay_if(|message| clients_in(&message.packet.message).all(|client| client + 1 < client_count));
+            return self.exchange(hops, 0, Until::Quiet);
         }
-        self.talk(hops, if has_holes { 50 } else { 0 }, Until::Quiet)
+        self.exchange(hops, if has_holes { 50 } else { 0 }, Until::Quiet)
     }
 
+    /// Lets the leader exchange messages with a majority, so that it can deliver commands.
     fn decide(&mut self) -> Result<(), Failure> {
         let Some(leader) = self.leader() else { return Ok(()) };
-        if self.returned.is_some() || self.turn == Turn::Decide && self.random.chance(50) {
-            let taken = if self.random.chance(self.style.other_voters) {
-                self.followers_of_others(leader)
+        if self.returning_leader.is_some() || self.turn == Turn::Decide && self.random.chance(50) {
+            let avoided = if self.random.chance(self.profile.different_voters) {
+                self.rival_groups(leader)
             } else {
                 NodeSet::EMPTY
             };
-            self.gather(leader, self.majority(), taken);
+            self.pick_group(leader, self.majority(), avoided);
         }
         let group = self.group;
         self.followers.insert(leader, group);
-        let is_long = self.style.burst.is_some();
-        let stops = self.turn == Turn::Decide && !(is_long && self.cluster.turn == 1) && self.random.chance(60);
-        let until = if stops { Until::Delivered(self.length) } else { Until::Quiet };
-        if let Some(last) =
-            self.cluster.fresh.last().map(Flight::kind).filter(|_| self.random.chance(self.style.one_kind_first))
+
+        let has_long_log = self.profile.burst_size.is_some();
+        let stops_at_delivery =
+            self.turn == Turn::Decide && !(has_long_log && self.cluster.turn == 1) && self.random.chance(60);
+        let until = if stops_at_delivery { Until::Delivered(self.initial_log_len) } else { Until::Quiet };
+        if let Some(last_kind) = self.cluster.pending.last().map(InFlight::kind)
+            && self.random.chance(self.profile.one_kind_first)
         {
-            self.delay_if(|flight| flight.kind() != last);
+            self.delay_if(|message| message.kind() != last_kind);
         }
-        // One follower after the other joins, so that a leader which needs too few votes delivers too early.
+
+        // Add the followers one at a time, so that a leader that waits for too few votes delivers too early.
         self.group = NodeSet::only(leader);
         for follower in group.without(leader) {
             self.group.insert(follower);
-            self.talk(HOPS, self.style.delayed, until)?;
+            self.exchange(MAX_HOPS, self.profile.delayed, until)?;
         }
-        // A design may need several timeouts to repair the log of a follower.
-        for _ in 0..if is_long { 24 } else { 3 } {
-            let length = self.cluster.ledger.length();
-            let is_done =
-                if is_long && !stops { self.cluster.ledger.clients.len() <= length } else { self.length < length };
+
+        // A design may need several timeouts to repair a follower's log.
+        for _ in 0..if has_long_log { 24 } else { 3 } {
+            let log_len = self.cluster.ledger.log_len();
+            let is_done = if has_long_log && !stops_at_delivery {
+                log_len >= self.cluster.ledger.clients.len()
+            } else {
+                log_len > self.initial_log_len
+            };
             if is_done || !self.cluster.leaders.contains(&leader) {
                 break;
             }
-            self.cluster.wake(leader)?;
-            self.talk(HOPS, 0, until)?;
+            self.cluster.fire_timers(leader)?;
+            self.exchange(MAX_HOPS, 0, until)?;
         }
         Ok(())
     }
 
-    /// The oldest leader is first, because a later one would make the nodes ignore it.
-    fn beat(&mut self) -> Result<(), Failure> {
-        let group = self.group;
+    /// Gives each leader a chance to send heartbeats. The oldest leader goes first, because the nodes would ignore it
+    /// after hearing from a newer one.
+    fn maybe_send_heartbeats(&mut self) -> Result<(), Failure> {
+        let saved_group = self.group;
         for leader in self.cluster.leaders.clone() {
             let is_scattering = self.turn == Turn::Scatter && self.leader() == Some(leader);
-            let beats = self.random.chance(self.style.heartbeats_of(is_scattering));
-            if beats && self.cluster.leaders.contains(&leader) {
+            let sends_heartbeat = self.random.chance(self.profile.heartbeat_chance(is_scattering));
+            if sends_heartbeat && self.cluster.leaders.contains(&leader) {
                 self.delay_all();
-                let own = self.followers.get(&leader).copied().unwrap_or(NodeSet::EMPTY).with(leader);
-                let free = self.style.nodes.difference(self.followers_of_others(leader));
-                self.group = if self.random.chance(85) { own.union(free) } else { self.style.nodes };
-                self.cluster.wake(leader)?;
-                let hops = self.random.one_of(&[1, 1, 1, 1, 1, HOPS]);
-                self.talk(hops, self.style.delayed, Until::Quiet)?;
+                let own_followers = self.followers.get(&leader).copied().unwrap_or(NodeSet::EMPTY).with(leader);
+                let unclaimed = self.profile.nodes.difference(self.rival_groups(leader));
+                self.group = if self.random.chance(85) { own_followers.union(unclaimed) } else { self.profile.nodes };
+
+                self.cluster.fire_timers(leader)?;
+                let hops = self.random.one_of(&[1, 1, 1, 1, 1, MAX_HOPS]);
+                self.exchange(hops, self.profile.delayed, Until::Quiet)?;
             }
         }
-        self.group = group;
+        self.group = saved_group;
         Ok(())
     }
 
-    /// The other leaders, and the nodes with which they have talked.
-    fn followers_of_others(&self, leader: NodeId) -> NodeSet {
-        let others = self.leaders().without(leader);
-        others.iter().filter_map(|other| self.followers.get(&other)).fold(others, |all, group| all.union(*group))
+    /// Returns the leaders other than `leader`, together with the groups that they reached.
+    fn rival_groups(&self, leader: NodeId) -> NodeSet {
+        let rivals = self.leaders().without(leader);
+        rivals.iter().filter_map(|rival| self.followers.get(&rival)).fold(rivals, |nodes, group| nodes.union(*group))
     }
 
-    /// Draws the group: this node and others, if possible none of `avoided`.
-    fn gather(&mut self, node: NodeId, size: usize, avoided: NodeSet) {
+    /// Picks a new group of `size` nodes that includes `node` and, if possible, none of `avoided`.
+    fn pick_group(&mut self, node: NodeId, size: usize, avoided: NodeSet) {
         self.group = NodeSet::only(node);
         for _ in 1..size {
-            let rest = self.style.nodes.difference(self.group);
-            let next = self.random.node(rest.difference(avoided)).or(self.random.node(rest));
-            self.group = next.map_or(self.group, |next| self.group.with(next));
+            let remaining = self.profile.nodes.difference(self.group);
+            let next = self.random.node(remaining.difference(avoided)).or(self.random.node(remaining));
+            if let Some(member) = next {
+                self.group.insert(member);
+            }
         }
     }
 
-    /// The leader of this turn.
+    /// Returns this turn's leader.
     fn leader(&self) -> Option<NodeId> {
-        self.returned.or(self.cluster.leaders.last().copied())
+        self.returning_leader.or(self.cluster.leaders.last().copied())
     }
 
     fn leaders(&self) -> NodeSet {
@@ -356,12 +401,13 @@ impl Walk<'_> {
     }
 
     const fn majority(&self) -> usize {
-        self.style.nodes.len() / 2 + 1
+        self.profile.nodes.len() / 2 + 1
     }
 }
 
-/// The longest chain of messages and answers after one event.
-const HOPS: u64 = 6;
-/// A node gives up an election after this many attempts, or after two that have taken this many milliseconds.
-const ATTEMPTS: u64 = 50;
-const PATIENCE: u64 = 600;
+/// The longest chain of messages and replies that one event can trigger.
+const MAX_HOPS: u64 = 6;
+/// A node gives up on an election after this many attempts.
+const MAX_CAMPAIGN_ATTEMPTS: u64 = 50;
+/// A node also gives up once it has made at least two attempts that took this long in total.
+const CAMPAIGN_TIMEOUT_MS: u64 = 600;

@@ -1,66 +1,69 @@
-//! The turns of a searched run, and their moves.
+//! The kinds of turn in a search run, the moves that make up a turn, and their encoding as a plan's step numbers.
 
 use std::ops::Range;
 
-/// What the leader of a turn may reach.
+/// A kind of turn, which determines how far its leader gets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Turn {
-    /// Only some of its proposals arrive, and no answer does. So the logs differ afterwards.
+    /// Only some of the leader's proposals arrive, and it gets no replies, so the logs diverge.
     Scatter,
-    /// It talks with the smallest majority, until it delivers.
+    /// The leader exchanges messages with a bare majority until it delivers.
     Decide,
-    /// The same, with a majority that shares few nodes with the last one, and with a new command. If the last delivery
-    /// was wrong, this leader is the one that contradicts it.
+    /// Like `Decide`, but with a new command and a majority that overlaps little with the previous one. If the previous
+    /// delivery was unsafe, this is the leader that contradicts it.
     Probe,
 }
 
 impl Turn {
     const ALL: [Self; 3] = [Self::Scatter, Self::Decide, Self::Probe];
 
-    /// The steps of such a turn. `number` is its position in the run.
+    /// Returns the step numbers for a turn of this kind. `number` is the turn's position in the run.
     pub(super) const fn steps(self, number: u64) -> Range<u64> {
-        let first = (number * Self::ALL.len() as u64 + self as u64) * MOVES;
-        first..first + MOVES
+        let first = (number * Self::ALL.len() as u64 + self as u64) * MOVES_PER_TURN;
+        first..first + MOVES_PER_TURN
     }
 
-    pub(super) const fn of(step: u64) -> Self {
-        Self::ALL[(step / MOVES % Self::ALL.len() as u64) as usize]
+    pub(super) const fn from_step(step: u64) -> Self {
+        Self::ALL[(step / MOVES_PER_TURN % Self::ALL.len() as u64) as usize]
     }
 }
 
+/// One action within a turn.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Move {
-    /// Disks may stop syncing for the rest of this turn.
-    Disk,
-    /// The timers of a node fire, and it talks with a group until one of them is elected. Or an old leader goes on.
+    /// Some disks may stop syncing for the rest of the turn.
+    StallDisks,
+    /// A node's timers fire, and it exchanges messages with a group until one of them is elected. Alternatively, an old
+    /// leader continues.
     Elect,
-    /// The leader gets commands.
-    Ask,
-    /// The leader talks with a group.
-    Talk,
-    /// The timers of the leaders may fire.
-    Beat,
-    /// Old messages may reach the leader, while it waits for votes.
-    Echo,
-    /// Old messages may reach any nodes.
-    Late,
+    /// The leader receives commands.
+    Submit,
+    /// The leader exchanges messages with a group.
+    Replicate,
+    /// The leaders' timers may fire.
+    Heartbeat,
+    /// Late messages may reach the leader while it waits for votes.
+    LateToLeader,
+    /// Late messages may reach any node.
+    LateToAny,
     /// Nodes may crash and restart.
     Crash,
 }
 
 impl Move {
-    pub(super) const fn of(step: u64) -> Self {
-        TURN[Self::position(step) as usize]
+    pub(super) const fn from_step(step: u64) -> Self {
+        TURN_MOVES[Self::position(step) as usize]
     }
 
-    /// The position of a step in its turn.
+    /// Returns a step's position within its turn.
     pub(super) const fn position(step: u64) -> u64 {
-        step % MOVES
+        step % MOVES_PER_TURN
     }
 }
 
-const TURN: [Move; 10] = {
-    use Move::{Ask, Beat, Crash, Disk, Echo, Elect, Late, Talk};
-    [Disk, Elect, Disk, Ask, Echo, Talk, Crash, Beat, Late, Beat]
+/// The moves of every turn, in order.
+const TURN_MOVES: [Move; 10] = {
+    use Move::{Crash, Elect, Heartbeat, LateToAny, LateToLeader, Replicate, StallDisks, Submit};
+    [StallDisks, Elect, StallDisks, Submit, LateToLeader, Replicate, Crash, Heartbeat, LateToAny, Heartbeat]
 };
-const MOVES: u64 = TURN.len() as u64;
+const MOVES_PER_TURN: u64 = TURN_MOVES.len() as u64;

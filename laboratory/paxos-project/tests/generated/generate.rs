@@ -1,6 +1,7 @@
-//! Puts all mutants of a node into one copy of its source. Each is behind a switch, so one build is enough for all.
+//! Generates the mutants of a node. They all go into one copy of its source code, each behind a numbered run-time
+//! switch, so that a single build covers them all.
 //!
-//! No rule here knows a protocol. `program.rs` has the functions that the copy calls.
+//! The mutation rules know nothing about any protocol. `program.rs` defines the functions that the mutated code calls.
 
 use std::ops::Range;
 
@@ -10,71 +11,81 @@ use syn::{
     visit::{self, Visit},
 };
 
-/// Returns the changed source, and the name of each mutant. The position of a name is the number of its switch.
+/// Returns the mutated source code and the mutants' names. A name's index is the number of its switch.
 pub fn mutate(source: &str) -> (String, Vec<String>) {
     let mut mutator = Mutator { source, function: String::new(), names: Vec::new(), edits: Vec::new() };
     mutator.visit_file(&syn::parse_file(source).expect("the node is Rust"));
-    // The sort is stable, so an outer expression opens before an inner one, and closes after it.
-    mutator.edits.sort_by_key(|(place, _)| place.start);
-    let mut changed = String::new();
-    let mut copied = 0;
-    for (place, text) in &mutator.edits {
-        changed += &source[copied..place.start];
-        changed += text;
-        copied = place.end;
+
+    // The sort is stable, so an outer expression opens before an inner one and closes after it.
+    mutator.edits.sort_by_key(|(range, _)| range.start);
+
+    let mut mutated = String::new();
+    let mut copied_up_to = 0;
+    for (range, text) in &mutator.edits {
+        mutated += &source[copied_up_to..range.start];
+        mutated += text;
+        copied_up_to = range.end;
     }
-    (changed + &source[copied..], mutator.names)
+    (mutated + &source[copied_up_to..], mutator.names)
 }
 
 struct Mutator<'a> {
     source: &'a str,
+    /// The name of the function that is being visited.
     function: String,
     names: Vec<String>,
-    /// Each text replaces its place in the source.
+    /// The byte ranges to replace in the source code, with their replacements.
     edits: Vec<(Range<usize>, String)>,
 }
 
 impl Mutator<'_> {
-    /// Adds a mutant for each change of this code, and returns the number of the first one.
-    fn add(&mut self, code: &impl Spanned, changes: &[&str]) -> usize {
-        let first = self.names.len();
+    /// Registers one mutant for each of the `changes` to `code`, and returns the first one's switch.
+    fn add_mutants(&mut self, code: &impl Spanned, changes: &[&str]) -> usize {
+        let first_switch = self.names.len();
         let words: Vec<&str> = self.source[code.span().byte_range()].split_whitespace().collect();
-        let code: String = words.join(" ").chars().take(60).collect();
+        let excerpt: String = words.join(" ").chars().take(60).collect();
+
         for change in changes {
-            let name = format!("{}: `{code}` {change}", self.function);
-            let earlier = self.names.iter().filter(|known| known.starts_with(&name)).count();
-            self.names.push(if earlier == 0 { name } else { format!("{name} ({})", earlier + 1) });
+            let name = format!("{}: `{excerpt}` {change}", self.function);
+            let duplicates = self.names.iter().filter(|existing| existing.starts_with(&name)).count();
+            self.names.push(if duplicates == 0 { name } else { format!("{name} ({})", duplicates + 1) });
         }
-        first
+        first_switch
     }
 
-    fn wrap(&mut self, code: &impl Spanned, [before, after]: [&str; 2], inside: impl FnOnce(&mut Self)) {
+    /// Inserts text before and after `code`, and calls `visit_inner` to make the edits in between.
+    fn wrap(&mut self, code: &impl Spanned, [before, after]: [&str; 2], visit_inner: impl FnOnce(&mut Self)) {
         let Range { start, end } = code.span().byte_range();
         self.edits.push((start..start, before.to_owned()));
-        inside(self);
+        visit_inner(self);
         self.edits.push((end..end, after.to_owned()));
     }
 
-    /// A condition is always true, or always false. A comparison and a combination have their own mutants.
-    fn condition(&mut self, condition: &Expr) {
+    /// Adds the mutants in which a condition is always true or always false. Binary expressions have their own mutants
+    /// instead.
+    fn mutate_condition(&mut self, condition: &Expr) {
         if matches!(condition, Expr::Let(_) | Expr::Binary(_)) {
             return self.visit_expr(condition);
         }
-        let first = self.add(condition, &["is always true", "is always false"]);
-        self.wrap(condition, [&format!("crate::force({first}, "), ")"], |own| own.visit_expr(condition));
+        let first_switch = self.add_mutants(condition, &["is always true", "is always false"]);
+        self.wrap(condition, [&format!("crate::force({first_switch}, "), ")"], |mutator| mutator.visit_expr(condition));
     }
 
-    /// A comparison has the opposite result in one of its three cases, or is always true, or always false.
-    fn comparison(&mut self, binary: &ExprBinary, results: [bool; 3]) {
+    /// Adds the mutants in which a comparison is inverted in one of its three cases, is always true or is always false.
+    /// `results` holds its original results for less, equal and greater.
+    fn mutate_comparison(&mut self, binary: &ExprBinary, results: [bool; 3]) {
         let flipped = [0, 1, 2].map(|case| std::array::from_fn(|other| results[other] != (other == case)));
         let constants = [[false; 3], [true; 3]].into_iter().filter(|constant| !flipped.contains(constant));
         let tables: Vec<[bool; 3]> = flipped.into_iter().chain(constants).collect();
-        let name = |table: &[bool; 3]| OPERATORS[table.iter().fold(0, |sum, result| 2 * sum + usize::from(*result))];
-        let first = self.add(binary, &tables.iter().map(name).collect::<Vec<_>>());
-        self.wrap(binary, [&format!("crate::compare({first}, {results:?}, &{tables:?}, &("), "))"], |own| {
-            own.visit_expr(&binary.left);
-            own.edits.push((binary.op.span().byte_range(), "), &(".to_owned()));
-            own.visit_expr(&binary.right);
+
+        let describe = |table: &[bool; 3]| {
+            COMPARISON_DESCRIPTIONS[table.iter().fold(0, |bits, result| 2 * bits + usize::from(*result))]
+        };
+        let first_switch = self.add_mutants(binary, &tables.iter().map(describe).collect::<Vec<_>>());
+        self.wrap(binary, [&format!("crate::compare({first_switch}, {results:?}, &{tables:?}, &("), "))"], |mutator| {
+            mutator.visit_expr(&binary.left);
+            mutator.edits.push((binary.op.span().byte_range(), "), &(".to_owned()));
+            mutator.visit_expr(&binary.right);
         });
     }
 }
@@ -84,39 +95,43 @@ impl Visit<'_> for Mutator<'_> {
         self.function = signature.ident.to_string();
     }
 
-    /// Each statement can be left out, unless it declares a name.
+    /// Adds a mutant that skips the statement, unless it is a declaration, a `return` or a block's final expression.
     fn visit_stmt(&mut self, statement: &Stmt) {
         match statement {
             Stmt::Expr(Expr::Return(_), _) => visit::visit_stmt(self, statement),
             Stmt::Expr(_, Some(_)) => {
-                let number = self.add(statement, &["is left out"]);
-                let before = format!("if !crate::is_on({number}) {{ ");
-                self.wrap(statement, [&before, " }"], |own| visit::visit_stmt(own, statement));
+                let switch = self.add_mutants(statement, &["is left out"]);
+                let before = format!("if !crate::is_on({switch}) {{ ");
+                self.wrap(statement, [&before, " }"], |mutator| visit::visit_stmt(mutator, statement));
             }
             _ => visit::visit_stmt(self, statement),
         }
     }
 
-    fn visit_expr_if(&mut self, choice: &syn::ExprIf) {
-        self.condition(&choice.cond);
-        self.visit_block(&choice.then_branch);
-        choice.else_branch.iter().for_each(|(_, other)| self.visit_expr(other));
+    fn visit_expr_if(&mut self, if_expr: &syn::ExprIf) {
+        self.mutate_condition(&if_expr.cond);
+        self.visit_block(&if_expr.then_branch);
+        if let Some((_, else_branch)) = &if_expr.else_branch {
+            self.visit_expr(else_branch);
+        }
     }
 
     fn visit_arm(&mut self, arm: &syn::Arm) {
-        arm.guard.iter().for_each(|(_, guard)| self.condition(guard));
+        if let Some((_, guard)) = &arm.guard {
+            self.mutate_condition(guard);
+        }
         self.visit_expr(&arm.body);
     }
 
     fn visit_expr_binary(&mut self, binary: &ExprBinary) {
         match binary.op {
-            BinOp::Lt(_) => self.comparison(binary, [true, false, false]),
-            BinOp::Le(_) => self.comparison(binary, [true, true, false]),
-            BinOp::Eq(_) => self.comparison(binary, [false, true, false]),
-            BinOp::Ne(_) => self.comparison(binary, [true, false, true]),
+            BinOp::Lt(_) => self.mutate_comparison(binary, [true, false, false]),
+            BinOp::Le(_) => self.mutate_comparison(binary, [true, true, false]),
+            BinOp::Eq(_) => self.mutate_comparison(binary, [false, true, false]),
+            BinOp::Ne(_) => self.mutate_comparison(binary, [true, false, true]),
             BinOp::And(_) | BinOp::Or(_) => {
-                self.condition(&binary.left);
-                self.condition(&binary.right);
+                self.mutate_condition(&binary.left);
+                self.mutate_condition(&binary.right);
             }
             _ => visit::visit_expr_binary(self, binary),
         }
@@ -126,32 +141,37 @@ impl Visit<'_> for Mutator<'_> {
         let Lit::Int(number) = &literal.lit else { return };
         let value: u64 = number.base10_parse().expect("a number");
         let changes = ["is one more", "is one less"];
-        let first = self.add(literal, &changes[..if value == 0 { 1 } else { 2 }]);
-        let less = value.checked_sub(1).map(|less| format!("else if crate::is_on({}) {{ {less} }}", first + 1));
-        let text =
-            format!("(if crate::is_on({first}) {{ {value} + 1 }} {} else {{ {value} }})", less.unwrap_or_default());
+        let first_switch = self.add_mutants(literal, &changes[..if value == 0 { 1 } else { 2 }]);
+
+        let decrement_branch =
+            value.checked_sub(1).map(|smaller| format!("else if crate::is_on({}) {{ {smaller} }}", first_switch + 1));
+        let decrement_branch = decrement_branch.unwrap_or_default();
+        let text = format!("(if crate::is_on({first_switch}) {{ {value} + 1 }} {decrement_branch} else {{ {value} }})");
         self.edits.push((literal.span().byte_range(), text));
     }
 
     fn visit_expr_method_call(&mut self, call: &ExprMethodCall) {
         let method = call.method.to_string();
         let changes: &[&str] = match method.as_str() {
-            // The lengths of timers are no rules.
+            // Timer durations aren't part of the protocol's rules.
             "set_timer" => return,
             "send_after_sync" => &["does not wait for the sync"],
             "min" | "max" => &["is its first value", "is its second value"],
             _ => return visit::visit_expr_method_call(self, call),
         };
-        let first = self.add(call, changes);
+
+        let first_switch = self.add_mutants(call, changes);
         self.visit_expr(&call.receiver);
-        let place = call.method.span().byte_range().start..call.paren_token.span.open().byte_range().end;
-        self.edits.push((place, format!("mutant_{method}({first}, ")));
-        call.args.iter().for_each(|argument| self.visit_expr(argument));
+        let range = call.method.span().byte_range().start..call.paren_token.span.open().byte_range().end;
+        self.edits.push((range, format!("mutant_{method}({first_switch}, ")));
+        for argument in &call.args {
+            self.visit_expr(argument);
+        }
     }
 
     fn visit_item_const(&mut self, _: &syn::ItemConst) {}
 }
 
-/// The comparison for each table of results: for less, equal and greater, as the bits of a number.
-const OPERATORS: [&str; 8] =
+/// Describes each mutated comparison. The index's three bits are its results for less, equal and greater.
+const COMPARISON_DESCRIPTIONS: [&str; 8] =
     ["is always false", "has >", "has ==", "has >=", "has <", "has !=", "has <=", "is always true"];

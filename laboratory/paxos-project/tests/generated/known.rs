@@ -1,58 +1,61 @@
-//! Mistakes that students make, and that no small change of one expression gives.
+//! Bugs that students are known to write but that no mutation of a single expression produces. Each is a textual patch
+//! to one of the nodes in `tests/nodes`.
 
 use paxos_project::Stage::{self, BadNetwork, Restart};
 
-pub struct Known {
+pub struct KnownBug {
     pub name: &'static str,
-    /// The first stage that fails.
+    /// The first stage that the buggy node fails.
     pub stage: Stage,
-    /// Each first text of the node becomes the second one. There, `@` is the first text, and `ON` the switch.
+    /// Pairs of a text in the node's source code and its replacement. In the replacement, `@` stands for the original
+    /// text and `ON` for a check of the bug's switch.
     pub edits: &'static [[&'static str; 2]],
 }
 
-/// The node with all its mistakes. The position of a mistake is the number of its switch.
-pub fn with_switches(source: &str, all: &[Known]) -> String {
+/// Returns the node's source code with all `bugs` patched in. A bug's index is the number of its switch.
+pub fn apply_patches(source: &str, bugs: &[KnownBug]) -> String {
     let mut source = source.to_owned();
-    for (switch, known) in all.iter().enumerate() {
-        for [old, new] in known.edits {
-            assert_eq!(source.matches(old).count(), 1, "{}: {old}", known.name);
+    for (switch, bug) in bugs.iter().enumerate() {
+        for [old, new] in bug.edits {
+            assert_eq!(source.matches(old).count(), 1, "{}: {old}", bug.name);
             source = source.replace(old, &new.replace("ON", &format!("crate::is_on({switch})")).replace('@', old));
         }
     }
     source
 }
 
-const REPORTED: &str = "first <= *slot";
-const HIGHER: &str = "known.ballot < vote.ballot";
-const VOTED: &str = "out.persist(Record::Voted(slot, vote));";
+// Source text that the patches below replace.
+const IS_REPORTED_SLOT: &str = "first <= *slot";
+const IS_HIGHER_VOTE: &str = "known.ballot < vote.ballot";
+const PERSIST_VOTE: &str = "out.persist(Record::Voted(slot, vote));";
 
-pub const MULTI_PAXOS: &[Known] = &[
-    Known {
+pub const MULTI_PAXOS: &[KnownBug] = &[
+    KnownBug {
         name: "a promise omits no-ops",
         stage: BadNetwork,
         edits: &[["let mut votes = self.votes.clone();", "@ votes.retain(|_, vote| !ON || vote.value != Value::Noop);"]],
     },
-    Known {
+    KnownBug {
         name: "a promise has at most 200 votes",
         stage: BadNetwork,
-        edits: &[[REPORTED, "@ && (!ON || *slot < first + 200)"]],
+        edits: &[[IS_REPORTED_SLOT, "@ && (!ON || *slot < first + 200)"]],
     },
-    Known {
+    KnownBug {
         name: "a candidate compares only rounds",
         stage: BadNetwork,
-        edits: &[[HIGHER, "if ON { known.ballot.round < vote.ballot.round } else { @ }"]],
+        edits: &[[IS_HIGHER_VOTE, "if ON { known.ballot.round < vote.ballot.round } else { @ }"]],
     },
-    Known {
+    KnownBug {
         name: "a candidate prefers a command to a later no-op",
         stage: BadNetwork,
-        edits: &[[HIGHER, "@ && (!ON || vote.value != Value::Noop)"]],
+        edits: &[[IS_HIGHER_VOTE, "@ && (!ON || vote.value != Value::Noop)"]],
     },
-    Known {
+    KnownBug {
         name: "a follower compares only rounds",
         stage: BadNetwork,
         edits: &[["vote.ballot == ballot", "@ || ON && vote.ballot.round == ballot.round"]],
     },
-    Known {
+    KnownBug {
         name: "a vote for an equal value keeps its old ballot",
         stage: BadNetwork,
         edits: &[[
@@ -60,12 +63,12 @@ pub const MULTI_PAXOS: &[Known] = &[
             "if !ON || self.votes.get(&slot).is_none_or(|old| old.value != vote.value) { @ }",
         ]],
     },
-    Known {
+    KnownBug {
         name: "a no-op needs no votes",
         stage: BadNetwork,
         edits: &[["first.get().voters.len()", "@ || ON && first.get().value == Value::Noop"]],
     },
-    Known {
+    KnownBug {
         name: "a value that two nodes report counts as chosen",
         stage: BadNetwork,
         edits: &[
@@ -80,12 +83,12 @@ pub const MULTI_PAXOS: &[Known] = &[
             ],
         ],
     },
-    Known {
+    KnownBug {
         name: "a vote for a no-op is not stored",
         stage: Restart,
-        edits: &[[VOTED, "if !ON || vote.value != Value::Noop { @ }"]],
+        edits: &[[PERSIST_VOTE, "if !ON || vote.value != Value::Noop { @ }"]],
     },
-    Known {
+    KnownBug {
         name: "a vote raises the promise, but not on the disk",
         stage: Restart,
         edits: &[[
@@ -93,7 +96,7 @@ pub const MULTI_PAXOS: &[Known] = &[
             "@ if ON && self.promised < ballot { self.promised = ballot; self.role = Role::Follower; }",
         ]],
     },
-    Known {
+    KnownBug {
         name: "a repeated Prepare is answered before the sync",
         stage: Restart,
         edits: &[[
@@ -105,8 +108,8 @@ pub const MULTI_PAXOS: &[Known] = &[
     },
 ];
 
-pub const RAFT: &[Known] = &[
-    Known {
+pub const RAFT: &[KnownBug] = &[
+    KnownBug {
         name: "a leader without a no-op counts the copies of an old entry (figure 8)",
         stage: BadNetwork,
         edits: &[
@@ -119,17 +122,17 @@ pub const RAFT: &[Known] = &[
             ],
         ],
     },
-    Known {
+    KnownBug {
         name: "a voter compares only the lengths of the logs",
         stage: BadNetwork,
         edits: &[["if is_up_to_date &&", "let is_up_to_date = if ON { own.length <= end.length } else { is_up_to_date }; @"]],
     },
-    Known {
+    KnownBug {
         name: "a voter also demands a log that is as long as its own",
         stage: BadNetwork,
         edits: &[["let own = self.end(self.log.len());", "@ if ON && end.length < own.length { return; }"]],
     },
-    Known {
+    KnownBug {
         name: "a follower cuts its log after each message",
         stage: BadNetwork,
         edits: &[[
@@ -137,22 +140,22 @@ pub const RAFT: &[Known] = &[
             "if ON { self.log.truncate(length); out.persist(Record::Truncated(length)); } @",
         ]],
     },
-    Known {
+    KnownBug {
         name: "a node stores a vote only for itself",
         stage: Restart,
         edits: &[["out.persist(Record::VotedFor(from));", "if !ON || from == self.id { @ }"]],
     },
-    Known {
+    KnownBug {
         name: "a leader counts an answer of an earlier term",
         stage: BadNetwork,
         edits: &[["Message::Stored { length, .. } if is_current", "@ || ON"]],
     },
-    Known {
+    KnownBug {
         name: "an Append clears the vote of its term",
         stage: BadNetwork,
         edits: &[["if self.log.len() < after.length ||", "if ON { self.voted_for = None; } @"]],
     },
-    Known {
+    KnownBug {
         name: "a candidate keeps the votes of its last campaign",
         stage: BadNetwork,
         edits: &[
@@ -163,7 +166,7 @@ pub const RAFT: &[Known] = &[
             ["voters: NodeSet::EMPTY }", "voters: kept }"],
         ],
     },
-    Known {
+    KnownBug {
         name: "a leader keeps what the followers had stored in its last term",
         stage: BadNetwork,
         edits: &[

@@ -1,9 +1,9 @@
 //! Evaluates the grader on bugs that it wasn't designed for, using generated mutants of the two nodes in `tests/nodes`.
 //!
 //! `cargo test -p paxos-project --test generated -- --ignored --nocapture` grades them all and prints the rates. Each
-//! mutant must either fail a stage or be listed in `harmless.txt` with a reason. The mutants are split into two halves
-//! by name. Tune the search only on the first half, so that the second remains an independent measure. Set `HALF=1` or
-//! `HALF=2` to run one half.
+//! mutant must either fail a stage or be listed in `harmless_mutants.txt` with a reason. The mutants are split into two
+//! halves by name. Tune the search only on the first half, so that the second remains an independent measure. Set
+//! `HALF=1` or `HALF=2` to run one half.
 
 #![allow(unreachable_pub, reason = "a test has no interface")]
 
@@ -18,17 +18,18 @@ use std::{
     sync::LazyLock,
 };
 
-use known::Known;
+use known::KnownBug;
 
-struct Subject {
+/// A correct node from which mutants are made.
+struct BaseNode {
     module: &'static str,
     source: &'static str,
-    known: &'static [Known],
+    known_bugs: &'static [KnownBug],
 }
 
-const SUBJECTS: [Subject; 2] = [
-    Subject { module: "multi_paxos", source: include_str!("../nodes/multi_paxos.rs"), known: known::MULTI_PAXOS },
-    Subject { module: "raft", source: include_str!("../nodes/raft.rs"), known: known::RAFT },
+const BASE_NODES: [BaseNode; 2] = [
+    BaseNode { module: "multi_paxos", source: include_str!("../nodes/multi_paxos.rs"), known_bugs: known::MULTI_PAXOS },
+    BaseNode { module: "raft", source: include_str!("../nodes/raft.rs"), known_bugs: known::RAFT },
 ];
 
 struct Mutant {
@@ -39,121 +40,132 @@ struct Mutant {
 
 #[test]
 #[ignore = "long"]
-fn each_mutant_fails_or_is_harmless() {
+fn every_mutant_fails_or_is_listed_as_harmless() {
     let mut surprises = Vec::new();
-    for half in [1, 2].into_iter().filter(|half| env::var("HALF").map_or(true, |only| only == half.to_string())) {
-        let (mut all, mut failed, mut searched) = (0, 0, 0);
-        for mutant in mutants().iter().filter(|mutant| mutant.half() == half) {
+    for half in [1, 2].into_iter().filter(|half| env::var("HALF").map_or(true, |selected| selected == half.to_string()))
+    {
+        let mut total = 0;
+        let mut failed = 0;
+        let mut found_by_search = 0;
+        for mutant in all_mutants().iter().filter(|mutant| mutant.half() == half) {
             let failure = first_failure(mutant.module, mutant.switch, 0, "12345");
             println!("{} => {}", mutant.name, failure.as_deref().unwrap_or("passes"));
-            all += 1;
+
+            total += 1;
             failed += usize::from(failure.is_some());
-            searched += usize::from(failure.as_ref().is_some_and(|failure| failure.contains(" search: ")));
-            if failure.is_some() == harmless().contains(mutant.name.as_str()) {
+            found_by_search += usize::from(failure.as_ref().is_some_and(|failure| failure.contains(" search: ")));
+            if failure.is_some() == harmless_mutants().contains(mutant.name.as_str()) {
                 surprises.push(mutant.name.clone());
             }
         }
-        println!("half {half}: {failed} of {all} mutants fail, {searched} of them in the search");
+
+        println!("half {half}: {failed} of {total} mutants fail, {found_by_search} of them in the search");
     }
+
     assert!(surprises.is_empty(), "these pass and are not listed, or fail and are listed:\n{}", surprises.join("\n"));
 }
 
-/// The stages 1, 2 and 5 have the same runs with each seed, and stage 4 counts only after stage 3.
+/// Stages 1, 2 and 5 have the same runs for every seed, so the other seeds try only stages 3 and 4. Stage 4 counts only
+/// if stage 3 passes.
 #[test]
 #[ignore = "long"]
-fn each_known_mistake_fails_in_the_same_stage_with_ten_seeds() {
-    for subject in &SUBJECTS {
-        let module = format!("known_{}", subject.module);
-        for (switch, known) in subject.known.iter().enumerate() {
+fn known_bugs_fail_the_same_stage_with_ten_seeds() {
+    for node in &BASE_NODES {
+        let module = format!("known_{}", node.module);
+        for (switch, bug) in node.known_bugs.iter().enumerate() {
             for seed in 0..10 {
                 let failure = first_failure(&module, switch, seed, if seed == 0 { "1234" } else { "34" });
                 let failure = failure.unwrap_or_default();
-                println!("{}, seed {seed} => {failure}", known.name);
-                assert!(
-                    failure.starts_with(&(known.stage as u8).to_string()),
-                    "{}, seed {seed}: {failure}",
-                    known.name
-                );
+                println!("{}, seed {seed} => {failure}", bug.name);
+                assert!(failure.starts_with(&(bug.stage as u8).to_string()), "{}, seed {seed}: {failure}", bug.name);
             }
         }
     }
 }
 
-/// The first test shows that the other mutants fail.
+/// Counts only the mutants listed as harmless. The first test shows that all the others fail.
 #[test]
-fn the_page_for_teachers_states_the_rate_of_the_second_half() {
-    let half: Vec<Mutant> = mutants().into_iter().filter(|mutant| mutant.half() == 2).collect();
-    let passing = half.iter().filter(|mutant| harmless().contains(mutant.name.as_str())).count();
+fn teaching_page_states_the_detection_rate_of_the_second_half() {
+    let second_half: Vec<Mutant> = all_mutants().into_iter().filter(|mutant| mutant.half() == 2).collect();
+    let passing = second_half.iter().filter(|mutant| harmless_mutants().contains(mutant.name.as_str())).count();
+
     let page = include_str!("../../../../docs/src/teaching.md").replace('\n', " ");
-    let all = format!("Of {} generated mutants", half.len());
-    let rate = format!("{} fail, {} are harmless, and one is in doubt", half.len() - passing, passing - 1);
-    assert!(page.contains(&all) && page.contains(&rate), "{all}: {rate}");
+    let total_text = format!("Of {} generated mutants", second_half.len());
+    let rate_text = format!("{} fail, {} are harmless, and one is in doubt", second_half.len() - passing, passing - 1);
+    assert!(page.contains(&total_text) && page.contains(&rate_text), "{total_text}: {rate_text}");
 }
 
 #[test]
-fn the_lists_fit_the_nodes() {
-    let names: BTreeSet<String> = mutants().into_iter().map(|mutant| mutant.name).collect();
-    assert_eq!(harmless().into_iter().find(|name| !names.contains(*name)), None);
-    for subject in &SUBJECTS {
-        syn::parse_file(&known::with_switches(subject.source, subject.known)).expect("the edits give Rust");
+fn harmless_list_and_patches_match_the_nodes() {
+    let names: BTreeSet<String> = all_mutants().into_iter().map(|mutant| mutant.name).collect();
+    assert_eq!(harmless_mutants().into_iter().find(|name| !names.contains(*name)), None);
+
+    for node in &BASE_NODES {
+        syn::parse_file(&known::apply_patches(node.source, node.known_bugs)).expect("the edits give Rust");
     }
 }
 
 impl Mutant {
+    /// Assigns the mutant to half 1 or 2 by hashing its name.
     fn half(&self) -> u32 {
         let hash = self.name.bytes().fold(0u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x9e37_79b1));
         1 + (hash >> 31)
     }
 }
 
-fn mutants() -> Vec<Mutant> {
-    let mut all = Vec::new();
-    for Subject { module, source, .. } in SUBJECTS {
+fn all_mutants() -> Vec<Mutant> {
+    let mut mutants = Vec::new();
+    for BaseNode { module, source, .. } in BASE_NODES {
         let names = generate::mutate(source).1.into_iter().enumerate();
-        all.extend(names.map(|(switch, name)| Mutant { module, switch, name: format!("{module} {name}") }));
+        mutants.extend(names.map(|(switch, name)| Mutant { module, switch, name: format!("{module} {name}") }));
     }
-    all
+    mutants
 }
 
-/// A line that begins with `#` is the reason for the mutants below it.
-fn harmless() -> BTreeSet<&'static str> {
+/// Returns the names in `harmless.txt`, in which a line starting with `#` gives the reason for the mutants below it.
+fn harmless_mutants() -> BTreeSet<&'static str> {
     include_str!("harmless.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect()
 }
 
-/// The number of the first of these stages that fails, and its mistake. A mutant can loop, so each has its own process.
+/// Grades a mutant on `stages`, a string of stage numbers, and returns the number of the first failing stage followed
+/// by its failure. Each mutant runs in its own process, because it may loop forever.
 fn first_failure(module: &str, switch: usize, seed: u64, stages: &str) -> Option<String> {
-    static PROGRAM: LazyLock<PathBuf> = LazyLock::new(build);
+    static PROGRAM: LazyLock<PathBuf> = LazyLock::new(build_program);
     let mut program = Command::new(&*PROGRAM);
     let output = program.args([module, &switch.to_string(), &seed.to_string(), stages]).stderr(Stdio::null()).output();
     let output = output.expect("the program starts");
+
     assert!(output.status.success(), "{module} {switch}: {}", output.status);
     Some(String::from_utf8_lossy(&output.stdout).trim().to_owned()).filter(|failure| !failure.is_empty())
 }
 
-fn build() -> PathBuf {
-    let here = Path::new(env!("CARGO_MANIFEST_DIR"));
+/// Generates and compiles a package that contains all the mutants, and returns the path of its program.
+fn build_program() -> PathBuf {
+    let crate_dir = Path::new(env!("CARGO_MANIFEST_DIR"));
     let package = Path::new(env!("CARGO_TARGET_TMPDIR")).join("project-mutants");
     fs::create_dir_all(package.join("src")).expect("a folder");
     let write = |file: &str, text: &str| {
-        // Cargo builds again what depends on a new file.
+        // Leave an unchanged file alone, or Cargo would rebuild everything that depends on it.
         if fs::read_to_string(package.join(file)).ok().as_deref() != Some(text) {
             fs::write(package.join(file), text).expect("the file can be written");
         }
     };
-    write("Cargo.toml", &format!("{MANIFEST}paxos-project = {{ path = {here:?} }}\n"));
+
+    write("Cargo.toml", &format!("{MANIFEST}paxos-project = {{ path = {crate_dir:?} }}\n"));
     write("Cargo.lock", include_str!("../../../../Cargo.lock"));
     write("src/main.rs", include_str!("program.rs"));
-    for Subject { module, source, known } in SUBJECTS {
+    for BaseNode { module, source, known_bugs } in BASE_NODES {
         write(&format!("src/{module}.rs"), &(generate::mutate(source).0 + "use crate::{Pick, Wait};\n"));
-        write(&format!("src/known_{module}.rs"), &known::with_switches(source, known));
+        write(&format!("src/known_{module}.rs"), &known::apply_patches(source, known_bugs));
     }
+
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args(["build", "--release", "--offline", "--quiet", "--target-dir", "target"]).current_dir(&package);
     assert!(cargo.status().expect("cargo starts").success(), "the mutants do not compile");
     package.join("target/release/mutants").with_extension(env::consts::EXE_EXTENSION)
 }
 
-/// The answers of students have overflow checks too.
+/// The package's manifest. It enables overflow checks, as the build of a student's answer does.
 const MANIFEST: &str = r#"[package]
 name = "mutants"
 version = "0.0.0"

@@ -1,9 +1,9 @@
-//! The program that judges one changed node. `main.rs` builds it, together with the modules below.
+//! The program that grades one mutant. `main.rs` generates the modules below and builds them together with this file.
 //!
-//! Its arguments are the module, the number of the switch, a seed, and the stages. It prints the first stage that
+//! Its arguments are the module, the mutant's switch, a seed and the stages to run. It prints the first stage that
 //! fails.
 
-// The generated mutants have unreachable code and needless parentheses.
+// The generated mutants contain unreachable code and redundant parentheses.
 #![allow(warnings)]
 
 mod known_multi_paxos;
@@ -20,6 +20,7 @@ use std::{
 
 use paxos_project::{Design, Judge, Node, NodeSet, Out, Stage};
 
+/// The number of the one mutation that is active.
 static SWITCH: AtomicUsize = AtomicUsize::new(0);
 
 fn main() {
@@ -32,6 +33,7 @@ fn main() {
         "raft" => Design::of::<raft::Replica>(),
         _ => panic!("there is no module {module}"),
     };
+
     SWITCH.store(switch.parse().expect("a switch"), Relaxed);
     let judge = Judge::new(design, seed.parse().expect("a seed"));
     for stage in Stage::ALL.into_iter().filter(|stage| stages.contains(&(*stage as u8).to_string())) {
@@ -46,27 +48,44 @@ fn is_on(switch: usize) -> bool {
     SWITCH.load(Relaxed) == switch
 }
 
+/// Returns `condition`, unless switch `first` forces it to true or the next switch forces it to false.
 fn force(first: usize, condition: bool) -> bool {
     is_on(first) || condition && !is_on(first + 1)
 }
 
+/// Compares two values using a table of results for less, equal and greater. The switches from `first` on each replace
+/// the `right` table with one of the `wrong` ones.
 fn compare<T: PartialOrd>(first: usize, right: [bool; 3], wrong: &[[bool; 3]], one: &T, other: &T) -> bool {
     let table = wrong.get(SWITCH.load(Relaxed).wrapping_sub(first)).unwrap_or(&right);
     table[(one.partial_cmp(other).unwrap_or(Ordering::Less) as isize + 1) as usize]
 }
 
+/// Versions of `min` and `max` with two switches, which always return the first or the second value.
 trait Pick: Ord + Copy {
     fn mutant_min(self, first: usize, other: Self) -> Self {
-        if is_on(first) { self } else if is_on(first + 1) { other } else { self.min(other) }
+        if is_on(first) {
+            self
+        } else if is_on(first + 1) {
+            other
+        } else {
+            self.min(other)
+        }
     }
 
     fn mutant_max(self, first: usize, other: Self) -> Self {
-        if is_on(first) { self } else if is_on(first + 1) { other } else { self.max(other) }
+        if is_on(first) {
+            self
+        } else if is_on(first + 1) {
+            other
+        } else {
+            self.max(other)
+        }
     }
 }
 
 impl Pick for usize {}
 
+/// A version of `send_after_sync` with a switch that skips waiting for the sync.
 trait Wait<N: Node> {
     fn mutant_send_after_sync(&mut self, switch: usize, to: NodeSet, message: N::Message);
 }

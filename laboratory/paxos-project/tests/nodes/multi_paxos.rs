@@ -1,4 +1,7 @@
-//! Multi-Paxos in one file, as a student could write it for lab 13.
+//! Multi-Paxos in one file, as a student might write it for lab 13.
+//!
+//! `tests/generated` patches this code and names its mutants by their source text, so a change to the code may require
+//! updating them.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +11,16 @@ use serde::{Deserialize, Serialize};
 pub struct Replica {
     id: NodeId,
     nodes: NodeSet,
+    /// The highest ballot that this node has promised.
     promised: Ballot,
+    /// This node's latest vote in each slot.
     votes: BTreeMap<usize, Vote>,
     /// The values that this node has learned.
     log: Vec<Value>,
     role: Role,
 }
 
-/// The ballot of a candidate or a leader is `promised`.
+/// A candidate or leader always uses the ballot in `promised`.
 enum Role {
     Follower,
     Candidate { supporters: NodeSet, highest: BTreeMap<usize, Vote> },
@@ -114,12 +119,14 @@ impl Replica {
         if self.leads() {
             return;
         }
+
         let ballot = Ballot { round: self.promised.round + 1, node: self.id };
         self.raise(ballot, out);
         self.role = Role::Candidate { supporters: NodeSet::EMPTY, highest: BTreeMap::new() };
         out.send_after_sync(self.nodes, Message::Prepare { ballot, first: self.log.len() });
     }
 
+    /// Promises `ballot` and becomes a follower, if it is higher than the current promise.
     fn raise(&mut self, ballot: Ballot, out: &mut Out<Self>) {
         if self.promised < ballot {
             self.promised = ballot;
@@ -128,7 +135,8 @@ impl Replica {
         }
     }
 
-    /// Whether the ballot is high enough. If not, its owner learns of the higher one.
+    /// Returns true and restarts the election timer if `ballot` is at least the promised one. Otherwise, notifies the
+    /// sender of the higher ballot.
     fn admits(&mut self, from: NodeId, ballot: Ballot, out: &mut Out<Self>) -> bool {
         if ballot < self.promised {
             out.send(NodeSet::only(from), Message::Outdated { ballot: self.promised });
@@ -142,6 +150,7 @@ impl Replica {
         if !self.admits(from, ballot, out) {
             return;
         }
+
         self.raise(ballot, out);
         let mut votes = self.votes.clone();
         votes.retain(|slot, _| first <= *slot);
@@ -153,21 +162,26 @@ impl Replica {
         if ballot != self.promised {
             return;
         }
+
         supporters.insert(from);
         for (slot, vote) in votes {
             if highest.get(&slot).is_none_or(|known| known.ballot < vote.ballot) {
                 highest.insert(slot, vote);
             }
         }
+
         if self.nodes.len() / 2 < supporters.len() {
             let highest = std::mem::take(highest);
             self.take_over(highest, out);
         }
     }
 
+    /// Becomes the leader and proposes the value of the highest reported vote in each open slot, or a no-op if there is
+    /// none.
     fn take_over(&mut self, mut highest: BTreeMap<usize, Vote>, out: &mut Out<Self>) {
         self.role = Role::Leader { proposals: BTreeMap::new(), next: self.log.len() };
         self.beat(out);
+
         let end = highest.last_key_value().map_or(0, |(last, _)| last + 1);
         for slot in self.log.len()..end {
             let value = highest.remove(&slot).map_or(Value::Noop, |vote| vote.value);
@@ -187,6 +201,7 @@ impl Replica {
         if !self.admits(from, ballot, out) {
             return;
         }
+
         self.raise(ballot, out);
         self.votes.insert(slot, vote.clone());
         out.persist(Record::Voted(slot, vote));
@@ -199,16 +214,19 @@ impl Replica {
         if ballot == self.promised {
             proposal.voters.insert(from);
         }
+
         while let Some(first) = proposals.first_entry().filter(|first| self.nodes.len() / 2 < first.get().voters.len())
         {
             learn(&mut self.log, first.remove().value, out);
         }
     }
 
+    /// Sends a heartbeat and retransmits each open proposal to the nodes that haven't voted for it.
     fn beat(&self, out: &mut Out<Self>) {
         let Role::Leader { proposals, .. } = &self.role else { return };
         let ballot = self.promised;
         out.send(self.nodes.without(self.id), Message::Heartbeat { ballot, learned: self.log.len() });
+
         for (slot, proposal) in proposals {
             let vote = Vote { ballot, value: proposal.value.clone() };
             out.send(self.nodes.difference(proposal.voters), Message::Accept { slot: *slot, vote });
@@ -216,10 +234,12 @@ impl Replica {
         out.set_timer(Timer::Heartbeat, 40..=40);
     }
 
+    /// Learns the slots below `learned` from this node's own votes in the leader's ballot, and fetches the rest.
     fn on_heartbeat(&mut self, from: NodeId, ballot: Ballot, learned: usize, out: &mut Out<Self>) {
         if !self.admits(from, ballot, out) {
             return;
         }
+
         self.raise(ballot, out);
         for slot in self.log.len()..learned {
             let Some(vote) = self.votes.get(&slot).filter(|vote| vote.ballot == ballot) else {
@@ -234,11 +254,13 @@ impl Replica {
         out.send(NodeSet::only(from), Message::Values { first, values });
     }
 
-    /// The heartbeats of a leader say that its own proposals are chosen. So it must not learn from other nodes.
+    /// Learns fetched values. A leader must ignore them, because its heartbeats claim that its own proposals were
+    /// chosen.
     fn on_values(&mut self, first: usize, values: Vec<Value>, out: &mut Out<Self>) {
         if self.leads() {
             return;
         }
+
         for (slot, value) in (first..).zip(values) {
             if slot == self.log.len() {
                 learn(&mut self.log, value, out);

@@ -1,4 +1,7 @@
-//! Raft in one file, as a student could write it for lab 13. A position in the log is the number of entries before it.
+//! Raft in one file, as a student might write it for lab 13. An entry's position is the number of entries before it.
+//!
+//! `tests/generated` patches this code and names its mutants by their source text, so a change to the code may require
+//! updating them.
 
 use std::collections::BTreeMap;
 
@@ -11,6 +14,7 @@ pub struct Replica {
     term: u64,
     voted_for: Option<NodeId>,
     log: Vec<Entry>,
+    /// The number of committed entries.
     committed: usize,
     role: Role,
 }
@@ -21,19 +25,23 @@ enum Role {
     Leader { progress: BTreeMap<NodeId, Progress> },
 }
 
+/// What the leader knows about one node's log.
 #[derive(Clone, Copy)]
 struct Progress {
+    /// The position of the next entry to send.
     next: usize,
+    /// The number of entries that the node has confirmed as durable.
     stored: usize,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Entry {
     term: u64,
+    /// `None` for the no-op that a new leader appends.
     command: Option<Command>,
 }
 
-/// The end of a log, or of its first entries.
+/// The last term and the length of a log, or of a prefix of it.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct End {
     term: u64,
@@ -115,6 +123,7 @@ impl Replica {
         if self.term < term {
             self.enter(term, out);
         }
+
         let is_current = term == self.term;
         match message {
             Message::RequestVote { end, .. } if is_current => self.on_request_vote(from, end, out),
@@ -129,6 +138,7 @@ impl Replica {
         }
     }
 
+    /// Moves to a new term as a follower.
     fn enter(&mut self, term: u64, out: &mut Out<Self>) {
         self.term = term;
         self.voted_for = None;
@@ -141,6 +151,7 @@ impl Replica {
         if self.leads() {
             return;
         }
+
         self.enter(self.term + 1, out);
         self.role = Role::Candidate { voters: NodeSet::EMPTY };
         self.on_request_vote(self.id, self.end(self.log.len()), out);
@@ -182,6 +193,7 @@ impl Replica {
         self.log.push(entry);
     }
 
+    /// Sends each follower its next entries. The message also serves as a heartbeat.
     fn replicate(&self, out: &mut Out<Self>) {
         let Role::Leader { progress } = &self.role else { return };
         for node in self.nodes.without(self.id) {
@@ -199,6 +211,7 @@ impl Replica {
         if self.log.len() < after.length || self.end(after.length).term != after.term {
             return self.reject(from, out);
         }
+
         let length = after.length + entries.len();
         for (position, entry) in (after.length..).zip(entries) {
             if self.log.get(position).is_some_and(|own| own.term != entry.term) {
@@ -209,6 +222,7 @@ impl Replica {
                 self.append(entry, out);
             }
         }
+
         self.commit(committed.min(length), out);
         out.send_after_sync(NodeSet::only(from), Message::Stored { term: self.term, length });
     }
@@ -228,12 +242,14 @@ impl Replica {
         let Some(follower) = progress.get_mut(&from) else { return };
         follower.stored = follower.stored.max(length);
         follower.next = follower.stored;
+
         let copies = progress.values().filter(|node| length <= node.stored).count();
         if self.nodes.len() / 2 < copies && self.end(length).term == self.term {
             self.commit(length, out);
         }
     }
 
+    /// Commits the first `length` entries and delivers the commands that are new among them.
     fn commit(&mut self, length: usize, out: &mut Out<Self>) {
         for entry in self.log.iter().take(length).skip(self.committed) {
             if let Some(command) = &entry.command {
@@ -243,10 +259,11 @@ impl Replica {
         self.committed = self.committed.max(length);
     }
 
+    /// Returns the end of the first `length` entries.
     fn end(&self, length: usize) -> End {
         End { term: self.log[..length].last().map_or(0, |entry| entry.term), length }
     }
 }
 
-/// The most entries in a message.
+/// The maximum number of entries in one message.
 const BATCH: usize = 64;

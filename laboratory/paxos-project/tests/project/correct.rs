@@ -1,4 +1,5 @@
-//! Correct designs that behave unlike the solution.
+//! Checks that the grader passes correct designs that behave differently from the solution. This file also defines
+//! `Modified`, from which the other tests build their variants of the book's log.
 
 use std::collections::BTreeMap;
 
@@ -11,60 +12,62 @@ use paxos_small::{
 };
 
 use crate::{
-    passes,
+    assert_passes,
     solution::{self, carry_out, for_log},
 };
 
 #[test]
-fn the_solution_passes() {
-    passes::<solution::Replica>(&Stage::ALL);
+fn solution_passes() {
+    assert_passes::<solution::Replica>(&Stage::ALL);
 }
 
 #[test]
-fn votes_to_all_nodes_pass() {
-    passes::<Wrapped<VotesToAll>>(&Stage::ALL);
+fn broadcasting_votes_passes() {
+    assert_passes::<Modified<BroadcastVotes>>(&Stage::ALL);
 }
 
 #[test]
-fn a_timer_for_each_slot_passes() {
-    passes::<Wrapped<SlotTimers>>(&Stage::ALL);
+fn one_timer_per_slot_passes() {
+    assert_passes::<Modified<SlotTimers>>(&Stage::ALL);
 }
 
 #[test]
-fn batches_with_fixed_long_timeouts_pass() {
-    passes::<Wrapped<Patient>>(&Stage::ALL);
+fn batching_with_long_fixed_timeouts_passes() {
+    assert_passes::<Modified<Batching>>(&Stage::ALL);
 }
 
 #[test]
-fn a_tick_of_10_ms_passes() {
-    passes::<Wrapped<Ticking<10>>>(&Stage::ALL);
+fn ticking_every_10_ms_passes() {
+    assert_passes::<Modified<Ticking<10>>>(&Stage::ALL);
 }
 
 #[test]
 fn raft_passes() {
-    passes::<Raft>(&Stage::ALL);
+    assert_passes::<Raft>(&Stage::ALL);
 }
 
 #[test]
-fn the_nodes_of_the_mutants_pass() {
-    passes::<crate::multi_paxos::Replica>(&Stage::ALL);
-    passes::<crate::raft::Replica>(&Stage::ALL);
+fn unmutated_base_nodes_pass() {
+    assert_passes::<crate::multi_paxos::Replica>(&Stage::ALL);
+    assert_passes::<crate::raft::Replica>(&Stage::ALL);
 }
 
-/// The book's log, with a change of its events or its effects.
-pub struct Wrapped<C> {
+/// The book's log (`paxos-small`), with a [`Change`] applied to its events or effects.
+pub struct Modified<C> {
     pub log: Log,
     change: C,
 }
 
+/// The unmodified log.
 pub struct Log {
     pub id: NodeId,
     pub nodes: NodeSet,
     pub replica: Replica<Command>,
 }
 
+/// A modification that intercepts each step of the log.
 pub trait Change: Default + Send + 'static {
-    fn step(&mut self, log: &mut Log, event: Input, out: &mut Out<Wrapped<Self>>) -> Effects<Command>;
+    fn step(&mut self, log: &mut Log, event: Input, out: &mut Out<Modified<Self>>) -> Effects<Command>;
 
     fn leads(log: &Log) -> bool {
         log.replica.leads().is_some()
@@ -76,7 +79,8 @@ pub type Input = Event<Message<Command>, Timer, Command>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     Log(multi::Timer),
-    Own(Slot),
+    /// A timer that the change has added.
+    Extra(Slot),
 }
 
 impl From<multi::Timer> for Timer {
@@ -88,13 +92,14 @@ impl From<multi::Timer> for Timer {
 impl Log {
     pub fn step(&mut self, event: Input) -> Effects<Command> {
         let mut effects = Effects::new();
-        self.add(event, &mut effects);
+        self.step_into(event, &mut effects);
         effects
     }
 
-    pub fn add(&mut self, event: Input, effects: &mut Effects<Command>) {
+    /// Handles an event and appends its effects to `effects`.
+    pub fn step_into(&mut self, event: Input, effects: &mut Effects<Command>) {
         let event = match event {
-            Event::Timeout(Timer::Own(_)) => return,
+            Event::Timeout(Timer::Extra(_)) => return,
             Event::Timeout(Timer::Log(timer)) => Event::Timeout(timer),
             Event::Start => Event::Start,
             Event::Request(command) => Event::Request(command),
@@ -104,7 +109,7 @@ impl Log {
     }
 }
 
-impl<C: Change> Node for Wrapped<C> {
+impl<C: Change> Node for Modified<C> {
     type Message = Message<Command>;
     type Record = Record<Command>;
     type Timer = Timer;
@@ -127,26 +132,28 @@ impl<C: Change> Node for Wrapped<C> {
     }
 }
 
-/// Each node counts the votes, so a follower can deliver before the leader.
+/// Sends each vote to all nodes. Every node counts the votes, so a follower can deliver before the leader.
 #[derive(Default)]
-struct VotesToAll {
+struct BroadcastVotes {
     values: BTreeMap<(Ballot, Slot), Entry<Command>>,
     voters: BTreeMap<(Ballot, Slot), NodeSet>,
 }
 
-impl Change for VotesToAll {
-    fn step(&mut self, log: &mut Log, event: Input, _: &mut Out<Wrapped<Self>>) -> Effects<Command> {
+impl Change for BroadcastVotes {
+    fn step(&mut self, log: &mut Log, event: Input, _: &mut Out<Modified<Self>>) -> Effects<Command> {
         let mut effects = log.step(event.clone());
         match event {
             Event::Receive { message: Message::Accept { ballot, slot, value }, .. } => {
                 self.values.insert((ballot, slot), value);
-                effects.sends_after_sync.iter_mut().for_each(|vote| vote.to = log.nodes);
+                for vote in &mut effects.sends_after_sync {
+                    vote.to = log.nodes;
+                }
             }
             Event::Receive { from, message: Message::Accepted { ballot, slot } } => {
                 let voters = self.voters.entry((ballot, slot)).or_default();
                 voters.insert(from);
-                if let Some(value) = self.values.get(&(ballot, slot)).filter(|_| log.nodes.len() / 2 < voters.len()) {
-                    log.add(
+                if let Some(value) = self.values.get(&(ballot, slot)).filter(|_| voters.len() > log.nodes.len() / 2) {
+                    log.step_into(
                         Event::Receive { from, message: Message::Learn { slot, value: value.clone() } },
                         &mut effects,
                     );
@@ -158,85 +165,99 @@ impl Change for VotesToAll {
     }
 }
 
-/// A timer for each slot repeats its proposal, and heartbeats repeat nothing.
+/// Retransmits each proposal on its own timer instead of with the heartbeats.
 #[derive(Default)]
 struct SlotTimers(BTreeMap<Slot, Message<Command>>);
 
 impl Change for SlotTimers {
-    fn step(&mut self, log: &mut Log, event: Input, out: &mut Out<Wrapped<Self>>) -> Effects<Command> {
+    fn step(&mut self, log: &mut Log, event: Input, out: &mut Out<Modified<Self>>) -> Effects<Command> {
         let mut effects = log.step(event.clone());
         match event {
             Event::Timeout(Timer::Log(_)) => {
                 effects.sends.retain(|sent| !matches!(sent.message, Message::Accept { .. }));
             }
-            Event::Timeout(Timer::Own(slot)) if log.replica.leads().is_some() => {
-                self.0.get(&slot).inspect(|accept| effects.send(log.nodes, (*accept).clone()));
+            Event::Timeout(Timer::Extra(slot)) if log.replica.leads().is_some() => {
+                if let Some(accept) = self.0.get(&slot) {
+                    effects.send(log.nodes, accept.clone());
+                }
             }
             _ => {}
         }
+
         for sent in &effects.sends {
             if let Message::Accept { slot, .. } = sent.message {
                 self.0.insert(slot, sent.message.clone());
-                out.set_timer(Timer::Own(slot), 15..=25);
+                out.set_timer(Timer::Extra(slot), 15..=25);
             }
         }
         for record in &effects.records {
             if let Record::Learned(slot, _) = record {
-                out.cancel_timer(Timer::Own(*slot));
+                out.cancel_timer(Timer::Extra(*slot));
             }
         }
         effects
     }
 }
 
-/// The leader collects commands for 20 ms. All nodes have the same election timeout of one second.
+/// Batches commands for 20 ms, and gives all nodes the same election timeout of one second.
 #[derive(Default)]
-struct Patient(Vec<Command>);
+struct Batching(Vec<Command>);
 
-impl Change for Patient {
-    fn step(&mut self, log: &mut Log, event: Input, out: &mut Out<Wrapped<Self>>) -> Effects<Command> {
+impl Change for Batching {
+    fn step(&mut self, log: &mut Log, event: Input, out: &mut Out<Modified<Self>>) -> Effects<Command> {
         let mut effects = Effects::new();
         match event {
             Event::Request(command) => {
                 self.0.push(command);
                 if self.0.len() == 1 {
-                    out.set_timer(Timer::Own(Slot(0)), 20..=20);
+                    out.set_timer(Timer::Extra(Slot(0)), 20..=20);
                 }
             }
-            Event::Timeout(Timer::Own(_)) => self.0.drain(..).for_each(|it| log.add(Event::Request(it), &mut effects)),
-            event => log.add(event, &mut effects),
+            Event::Timeout(Timer::Extra(_)) => {
+                for command in self.0.drain(..) {
+                    log.step_into(Event::Request(command), &mut effects);
+                }
+            }
+            event => log.step_into(event, &mut effects),
         }
-        elect_after(1_000, &mut effects, out);
+
+        override_election_timeout(1_000, &mut effects, out);
         effects
     }
 }
 
-/// Each node has a timer of `TICK` ms, and the leader sends its heartbeats as often.
+/// Runs a timer every `TICK` ms on each node, and sends heartbeats at the same interval.
 #[derive(Default)]
 pub struct Ticking<const TICK: u64>;
 
 impl<const TICK: u64> Change for Ticking<TICK> {
-    fn step(&mut self, log: &mut Log, event: Input, out: &mut Out<Wrapped<Self>>) -> Effects<Command> {
-        if matches!(event, Event::Start | Event::Timeout(Timer::Own(_))) {
-            out.set_timer(Timer::Own(Slot(0)), TICK..=TICK);
+    fn step(&mut self, log: &mut Log, event: Input, out: &mut Out<Modified<Self>>) -> Effects<Command> {
+        if matches!(event, Event::Start | Event::Timeout(Timer::Extra(_))) {
+            out.set_timer(Timer::Extra(Slot(0)), TICK..=TICK);
         }
-        let (mut effects, heartbeat) = (log.step(event), multi::Timer::Heartbeat);
-        if 0 < effects.timers.extract_if(.., |timer| *timer == TimerOp::Set(heartbeat)).count() {
+
+        let mut effects = log.step(event);
+        let heartbeat = multi::Timer::Heartbeat;
+        if effects.timers.extract_if(.., |timer| *timer == TimerOp::Set(heartbeat)).count() > 0 {
             out.set_timer(heartbeat.into(), TICK..=TICK);
         }
         effects
     }
 }
 
-/// Gives the election timer this length, if the step sets it.
-pub fn elect_after<C: Change>(time: u64, effects: &mut Effects<Command>, out: &mut Out<Wrapped<C>>) {
+/// If the step sets the election timer, replaces its duration with `timeout_ms`.
+pub fn override_election_timeout<C: Change>(
+    timeout_ms: u64,
+    effects: &mut Effects<Command>,
+    out: &mut Out<Modified<C>>,
+) {
     let election = TimerOp::Set(multi::Timer::Election);
-    if 0 < effects.timers.extract_if(.., |timer| *timer == election).count() {
-        out.set_timer(multi::Timer::Election.into(), time..=time);
+    if effects.timers.extract_if(.., |timer| *timer == election).count() > 0 {
+        out.set_timer(multi::Timer::Election.into(), timeout_ms..=timeout_ms);
     }
 }
 
-/// It has pre-votes and a no-op for each term, and a leader without a majority steps down.
+/// The workspace's Raft. It uses pre-votes and a no-op in each term, and a leader without a majority steps down.
 struct Raft(paxos_raft::Replica<Command>);
 
 impl Node for Raft {

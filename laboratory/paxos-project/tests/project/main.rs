@@ -5,6 +5,7 @@
 
 #![allow(unreachable_pub, reason = "students write `pub`")]
 
+mod buggy;
 mod correct;
 mod misbehaving;
 #[path = "../nodes/multi_paxos.rs"]
@@ -16,21 +17,20 @@ mod saved;
 mod solution;
 #[path = "../../labs/13-project/starter.rs"]
 mod starter;
-mod wrong;
 
 use std::{env, fs, ops::Range, time::Duration};
 
 use paxos_project::{Design, Failed, Judge, Node, Stage, bounds};
 
 #[test]
-fn the_starter_fails_the_first_stage() {
-    golden("starter", &verdict::<starter::Replica>(Stage::Agree));
+fn starter_fails_the_first_stage() {
+    assert_golden_verdict("starter", &checked_verdict::<starter::Replica>(Stage::Agree));
 }
 
 #[test]
-fn the_page_states_each_bound() {
+fn project_page_states_every_limit() {
     let page = include_str!("../../../../docs/src/project.md").replace(',', "").replace('\n', " ");
-    let stated = [
+    let phrases = [
         format!("1 to {} ms", bounds::DELAY),
         format!("a sync {} ms", bounds::SYNC),
         format!("again after {} ms", bounds::RETRY),
@@ -46,15 +46,16 @@ fn the_page_states_each_bound() {
         format!("at most {} ms {} messages and {} bytes", bounds::LATENCY, bounds::MESSAGES, bounds::BYTES),
         format!("at most {} times", bounds::GROWTH),
     ];
-    assert_eq!(stated.iter().find(|bound| !page.contains(*bound)), None);
+
+    assert_eq!(phrases.iter().find(|phrase| !page.contains(*phrase)), None);
 }
 
-/// The seeds of teachers. Students have the seed 0.
+/// Returns the seeds to test. Students get seed 0, and teachers may choose others.
 fn seeds() -> Range<u64> {
     0..env::var("SEEDS").map_or(1, |seeds| seeds.parse().expect("a number"))
 }
 
-fn passes<N: Node>(stages: &[Stage]) {
+fn assert_passes<N: Node>(stages: &[Stage]) {
     for (seed, stage) in seeds().flat_map(|seed| stages.iter().map(move |stage| (seed, *stage))) {
         if let Err(failed) = Judge::new(Design::of::<N>(), seed).stage(stage, true, Duration::MAX) {
             panic!("seed {seed}, {stage}: {}\n{}", failed.mistake, failed.story);
@@ -62,10 +63,13 @@ fn passes<N: Node>(stages: &[Stage]) {
     }
 }
 
-/// The verdict that a student gets. It fits on a screen, besides its quorums, and its saved run fails in the same way.
-fn verdict<N: Node>(stage: Stage) -> Failed {
+/// Returns the verdict that a student gets for a failing stage. Checks that it fits on a screen (apart from its
+/// quorums), that its drawing is consistent, and that its saved run fails in the same way.
+fn checked_verdict<N: Node>(stage: Stage) -> Failed {
     let judge = Judge::new(Design::of::<N>(), 0);
     let failed = judge.stage(stage, true, Duration::MAX).expect_err("the stage fails");
+
+    // A disagreement involves two deliveries, and a delivery without a majority involves one.
     let deliveries =
         2 * usize::from(failed.mistake.contains("instead of")) + usize::from(failed.mistake.contains("when only"));
     assert!(
@@ -73,42 +77,55 @@ fn verdict<N: Node>(stage: Stage) -> Failed {
         "{}",
         failed.story
     );
-    let marked: Vec<&str> =
+
+    let conflict_labels: Vec<&str> =
         failed.drawing.lines().filter(|line| line.starts_with("<text class=\"conflict\"")).collect();
-    assert!(marked.len() == deliveries && marked.iter().all(|text| text.contains(" delivers ")), "{marked:?}");
+    assert!(
+        conflict_labels.len() == deliveries && conflict_labels.iter().all(|text| text.contains(" delivers ")),
+        "{conflict_labels:?}"
+    );
     assert_eq!(failed.drawing.matches("<circle").count(), deliveries);
-    texts_are_beside_the_arrows(&failed.drawing);
-    every_event_is_told_or_counted(&failed);
+
+    assert_text_is_right_of_the_arrows(&failed.drawing);
+    assert_every_event_is_shown_or_counted(&failed);
     assert_eq!(judge.repeat(&failed.saved, |_| {}), Ok(Some(failed.mistake.clone())));
     failed
 }
 
-fn texts_are_beside_the_arrows(drawing: &str) {
-    let after = |start: &'static str| drawing.split(start).skip(1);
-    let number = |text: &str| text.split([',', '"']).next().unwrap().parse::<usize>().unwrap();
-    let rightmost = after(" d=\"M").map(number).max().expect("the lines of the nodes");
-    let texts: Vec<&str> = after("<text class=\"").filter(|text| !text.starts_with("mark")).collect();
-    assert!(texts.iter().all(|text| rightmost < number(text.split_once("x=\"").unwrap().1)), "{drawing}");
+fn assert_text_is_right_of_the_arrows(drawing: &str) {
+    let segments_after = |marker: &'static str| drawing.split(marker).skip(1);
+    let leading_number = |text: &str| text.split([',', '"']).next().unwrap().parse::<usize>().unwrap();
+    let rightmost_x = segments_after(" d=\"M").map(leading_number).max().expect("the lines of the nodes");
+    let texts: Vec<&str> = segments_after("<text class=\"").filter(|text| !text.starts_with("mark")).collect();
+
+    assert!(texts.iter().all(|text| rightmost_x < leading_number(text.split_once("x=\"").unwrap().1)), "{drawing}");
     assert!(texts.iter().any(|text| text.starts_with("bad") && text.contains("✗ ")), "{drawing}");
 }
 
-/// A row tells one event at each of its nodes, and its mark counts the events before it.
-fn every_event_is_told_or_counted(failed: &Failed) {
+/// Checks that the summary accounts for every event. A row shows one event for each of its nodes, and its gap marker
+/// counts the omitted events before it.
+fn assert_every_event_is_shown_or_counted(failed: &Failed) {
     let rows = || failed.story.lines().skip_while(|line| !line.ends_with("when they arrive:")).skip(1);
-    let counted =
+    let omitted =
         rows().filter_map(|row| row.strip_prefix('…')?.split(' ').next()?.parse::<usize>().ok()).sum::<usize>();
     let events: Vec<&str> = failed.saved.rsplit("\n\n").next().unwrap().lines().collect();
-    let is_whole = !events.contains(&"     …");
-    let told = rows().count() - 1..=5 * rows().count();
-    assert!(!is_whole || told.contains(&(events.len() - counted)), "{} events: {}", events.len(), failed.story);
+
+    let is_complete = !events.contains(&"     …");
+    let shown_range = rows().count() - 1..=5 * rows().count();
+    assert!(
+        !is_complete || shown_range.contains(&(events.len() - omitted)),
+        "{} events: {}",
+        events.len(),
+        failed.story
+    );
 }
 
-/// Compares a verdict with its stored text. `UPDATE_GOLDEN=1` writes this text again.
-fn golden(name: &str, failed: &Failed) {
-    golden_file(&format!("verdicts/{name}.txt"), &format!("{}.\n{}", failed.mistake, failed.story));
+/// Compares a verdict with its golden file. Set `UPDATE_GOLDEN=1` to rewrite the file.
+fn assert_golden_verdict(name: &str, failed: &Failed) {
+    assert_golden_file(&format!("verdicts/{name}.txt"), &format!("{}.\n{}", failed.mistake, failed.story));
 }
 
-fn golden_file(name: &str, text: &str) {
+fn assert_golden_file(name: &str, text: &str) {
     let file = format!("{}/tests/{name}", env!("CARGO_MANIFEST_DIR"));
     if env::var_os("UPDATE_GOLDEN").is_some() {
         fs::write(&file, text).expect("the file can be written");

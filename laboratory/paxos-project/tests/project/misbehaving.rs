@@ -1,4 +1,4 @@
-//! Nodes that could stop the judge itself.
+//! Checks that a node that panics, hangs or floods gets a helpful verdict instead of bringing down the grader.
 
 use std::{
     fmt,
@@ -13,66 +13,87 @@ use paxos_small::Effects;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    correct::{Change, Input, Log, Ticking, Wrapped},
-    verdict,
+    checked_verdict,
+    correct::{Change, Input, Log, Modified, Ticking},
 };
 
 #[test]
-fn each_gets_a_verdict() {
-    let check = |mistake: String, expected: &str| assert!(mistake.contains(expected), "{mistake}");
-    check(verdict::<Bad<'p'>>(Stage::Agree).mistake, "n1 panicked: `no plan`");
-    check(verdict::<Bad<'z'>>(Stage::Agree).mistake, "cannot set timer 0 to 0..=0: expected a non-empty range");
-    check(verdict::<Bad<'l'>>(Stage::Agree).mistake, "a single step produced more than a million effects");
-    check(verdict::<Bad<'m'>>(Stage::Agree).mistake, "more than 10000 messages and timers are pending");
-    check(verdict::<Bad<'t'>>(Stage::Agree).mistake, "more than 10000 messages and timers are pending");
-    check(verdict::<Bad<'s'>>(Stage::Agree).mistake, "more than 100000 messages, records and timers in one second");
-    check(verdict::<Bad<'i'>>(Stage::Agree).mistake, "which no client has sent");
-    check(
-        verdict::<Bad<'n'>>(Stage::Economy).mistake,
+fn every_kind_of_misbehaviour_gets_a_verdict() {
+    let assert_contains = |failure: String, expected: &str| assert!(failure.contains(expected), "{failure}");
+
+    assert_contains(checked_verdict::<Misbehaving<PANICS>>(Stage::Agree).mistake, "n1 panicked: `no plan`");
+    assert_contains(
+        checked_verdict::<Misbehaving<SETS_ZERO_TIMER>>(Stage::Agree).mistake,
+        "cannot set timer 0 to 0..=0: expected a non-empty range",
+    );
+    assert_contains(
+        checked_verdict::<Misbehaving<SENDS_IN_A_LOOP>>(Stage::Agree).mistake,
+        "a single step produced more than a million effects",
+    );
+    assert_contains(
+        checked_verdict::<Misbehaving<MULTIPLIES_MESSAGES>>(Stage::Agree).mistake,
+        "more than 10000 messages and timers are pending",
+    );
+    assert_contains(
+        checked_verdict::<Misbehaving<MULTIPLIES_TIMERS>>(Stage::Agree).mistake,
+        "more than 10000 messages and timers are pending",
+    );
+    assert_contains(
+        checked_verdict::<Misbehaving<FLOODS_ONE_NODE>>(Stage::Agree).mistake,
+        "more than 100000 messages, records and timers in one second",
+    );
+    assert_contains(checked_verdict::<Misbehaving<INVENTS_COMMAND>>(Stage::Agree).mistake, "which no client has sent");
+    assert_contains(
+        checked_verdict::<Misbehaving<DOES_NOTHING>>(Stage::Economy).mistake,
         "has no response after 10000 ms without faults, and there is no leader",
     );
 }
 
 #[test]
-fn an_endless_step_gets_a_verdict() {
-    let failed =
-        Judge::new(Design::of::<Bad<'e'>>(), 0).stage(Stage::Agree, true, Duration::from_millis(10)).unwrap_err();
+fn hung_step_gets_a_verdict() {
+    let judge = Judge::new(Design::of::<Misbehaving<HANGS>>(), 0);
+    let failed = judge.stage(Stage::Agree, true, Duration::from_millis(10)).unwrap_err();
     assert_eq!(failed.mistake, "a step of your node never finishes");
     assert!(failed.saved.starts_with("stage=1 "), "{}", failed.saved);
 }
 
 #[test]
-fn too_few_runs_do_not_pass() {
-    let judge = Judge::new(Design::of::<Wrapped<Ticking<1>>>(), 0);
+fn stage_fails_if_too_few_runs_complete() {
+    let judge = Judge::new(Design::of::<Modified<Ticking<1>>>(), 0);
     let failed = judge.stage(Stage::BadNetwork, true, Duration::MAX).unwrap_err();
     assert!(failed.mistake.contains("too many messages and timers") && failed.story.contains("10 ms"), "{failed:?}");
 }
 
 #[test]
-fn a_message_that_cannot_be_decoded_is_explained() {
-    for failed in [verdict::<Sends<Untagged>>(Stage::Agree), verdict::<Sends<Skipping>>(Stage::Agree)] {
+fn undecodable_message_is_explained() {
+    for failed in [checked_verdict::<Sender<Untagged>>(Stage::Agree), checked_verdict::<Sender<Skipping>>(Stage::Agree)]
+    {
         assert!(failed.mistake.contains("cannot be serialised and then deserialised"), "{}", failed.mistake);
         assert!(failed.story.contains("`untagged` or `skip_serializing_if`"), "{}", failed.story);
     }
 }
 
 #[test]
-fn a_panic_outside_of_a_step_is_named() {
-    let failed = verdict::<Sends<Unprintable>>(Stage::Agree);
+fn panic_in_debug_or_drop_is_reported() {
+    let failed = checked_verdict::<Sender<Unprintable>>(Stage::Agree);
     assert!(failed.mistake.contains("has no response") && failed.story.contains("`Debug` panicked"), "{failed:?}");
-    let failed = Judge::new(Design::of::<Bad<'d'>>(), 0).stage(Stage::Agree, true, Duration::MAX).unwrap_err();
+
+    let failed = Judge::new(Design::of::<Misbehaving<PANICS_ON_DROP>>(), 0)
+        .stage(Stage::Agree, true, Duration::MAX)
+        .unwrap_err();
     assert_eq!(failed.mistake, "your code panicked outside of a step: `no end`");
 }
 
 #[test]
-fn a_run_that_cannot_be_repeated_is_explained() {
-    let failed = Judge::new(Design::of::<Wrapped<Once>>(), 0).stage(Stage::Agree, true, Duration::MAX).unwrap_err();
+fn nondeterministic_run_is_explained() {
+    let failed =
+        Judge::new(Design::of::<Modified<PanicsOnce>>(), 0).stage(Stage::Agree, true, Duration::MAX).unwrap_err();
     assert!(failed.story.contains("HashMap"), "{failed:?}");
 }
 
 #[test]
-fn only_a_saved_run_is_repeated() {
-    let judge = Judge::new(Design::of::<Bad<'n'>>(), 0);
+fn replay_rejects_invalid_plans() {
+    let judge = Judge::new(Design::of::<Misbehaving<DOES_NOTHING>>(), 0);
     for text in ["", "stage=0 seed=1 steps= noisy=", "stage=6 seed=1 steps= noisy=", "stage=1 seed=1 steps=a noisy=all"]
     {
         assert!(judge.repeat(text, |_| {}).is_err(), "{text}");
@@ -80,9 +101,22 @@ fn only_a_saved_run_is_repeated() {
     assert!(judge.repeat("stage=1 seed=1 steps=99999 noisy=", |_| {}).is_ok());
 }
 
-struct Bad<const HOW: char>(NodeSet);
+// The ways in which a node can misbehave. These are characters because a const parameter can't be an enum.
+const PANICS: char = 'p';
+const PANICS_ON_DROP: char = 'd';
+const HANGS: char = 'e';
+const SETS_ZERO_TIMER: char = 'z';
+const SENDS_IN_A_LOOP: char = 'l';
+const MULTIPLIES_MESSAGES: char = 'm';
+const MULTIPLIES_TIMERS: char = 't';
+const FLOODS_ONE_NODE: char = 's';
+const INVENTS_COMMAND: char = 'i';
+const DOES_NOTHING: char = 'n';
 
-impl<const HOW: char> Node for Bad<HOW> {
+/// A node that misbehaves in the way that `MODE` selects.
+struct Misbehaving<const MODE: char>(NodeSet);
+
+impl<const MODE: char> Node for Misbehaving<MODE> {
     type Message = ();
     type Record = ();
     type Timer = u64;
@@ -95,17 +129,21 @@ impl<const HOW: char> Node for Bad<HOW> {
 
     fn step(&mut self, event: Event<(), u64, Command>, out: &mut Out<Self>) {
         let timer = if let Event::Timeout(timer) = event { timer } else { 0 };
-        match HOW {
-            'p' => panic!("no plan"),
-            'z' => out.set_timer(0, 0..=0),
-            'l' => loop {
+        match MODE {
+            PANICS => panic!("no plan"),
+            SETS_ZERO_TIMER => out.set_timer(0, 0..=0),
+            SENDS_IN_A_LOOP => loop {
                 out.send(self.0, ());
             },
-            'm' => out.send(self.0, ()),
-            's' => out.send(NodeSet::only(NodeId(1)), ()),
-            't' => (1..3).for_each(|next| out.set_timer(2 * timer + next, 1..=1)),
-            'i' => out.deliver(paxos_project::Adapter::command(b"own".to_vec())),
-            'e' => loop {
+            MULTIPLIES_MESSAGES => out.send(self.0, ()),
+            FLOODS_ONE_NODE => out.send(NodeSet::only(NodeId(1)), ()),
+            MULTIPLIES_TIMERS => {
+                for child in 1..3 {
+                    out.set_timer(2 * timer + child, 1..=1);
+                }
+            }
+            INVENTS_COMMAND => out.deliver(paxos_project::Adapter::command(b"own".to_vec())),
+            HANGS => loop {
                 thread::park();
             },
             _ => {}
@@ -117,16 +155,16 @@ impl<const HOW: char> Node for Bad<HOW> {
     }
 }
 
-impl<const HOW: char> Drop for Bad<HOW> {
+impl<const MODE: char> Drop for Misbehaving<MODE> {
     fn drop(&mut self) {
-        assert!(HOW != 'd' || thread::panicking(), "no end");
+        assert!(MODE != PANICS_ON_DROP || thread::panicking(), "no end");
     }
 }
 
-/// At its start, it writes an `M` and sends it to all nodes.
-struct Sends<M>(NodeSet, PhantomData<M>);
+/// A node that writes an `M` to disk and sends it to all nodes when it starts.
+struct Sender<M>(NodeSet, PhantomData<M>);
 
-impl<M: Data + Default + Send + 'static> Node for Sends<M> {
+impl<M: Data + Default + Send + 'static> Node for Sender<M> {
     type Message = M;
     type Record = M;
     type Timer = Unprintable;
@@ -172,12 +210,12 @@ impl fmt::Debug for Unprintable {
     }
 }
 
-/// The book's log, but the first step of the whole test panics.
+/// Makes the book's log nondeterministic: only the very first step in the test process panics.
 #[derive(Default)]
-struct Once;
+struct PanicsOnce;
 
-impl Change for Once {
-    fn step(&mut self, log: &mut Log, event: Input, _: &mut Out<Wrapped<Self>>) -> Effects<Command> {
+impl Change for PanicsOnce {
+    fn step(&mut self, log: &mut Log, event: Input, _: &mut Out<Modified<Self>>) -> Effects<Command> {
         static HAS_PANICKED: AtomicBool = AtomicBool::new(false);
         assert!(HAS_PANICKED.swap(true, Relaxed));
         log.step(event)

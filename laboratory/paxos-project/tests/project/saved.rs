@@ -1,21 +1,23 @@
-//! A saved run must have the same events in later versions.
+//! Checks that saved runs replay with the same events in later versions of the grader.
 
 use std::cell::RefCell;
 
 use paxos_project::{Design, Judge};
 
-use crate::{golden_file, multi_paxos};
+use crate::{assert_golden_file, multi_paxos};
 
 thread_local! {
     static EVENTS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Version 0.5.0 has the same events for the plans with `steps`.
+/// Compares a hash of each run's events with a golden file. For the plans with `steps`, version 0.5.0 produces the same
+/// events.
 #[test]
 fn saved_runs_replay_unchanged() {
     let judge = Judge::new(Design::of::<multi_paxos::Replica>(), 0);
     let mut summary = String::new();
-    for (stage, field, count) in [
+
+    for (stage, field, step_count) in [
         (2, "steps", 12),
         (3, "steps", 30),
         (4, "steps", 30),
@@ -29,14 +31,17 @@ fn saved_runs_replay_unchanged() {
         (4, "timeout-moves", 90),
     ] {
         for seed in 1..=8 {
-            let steps: Vec<String> = (0..count).map(|step: u64| step.to_string()).collect();
+            let steps: Vec<String> = (0..step_count).map(|step: u64| step.to_string()).collect();
             let plan = format!("stage={stage} seed={seed} {field}={} noisy=all", steps.join(","));
             let print = |line: &str| EVENTS.with_borrow_mut(|events| events.push(line.to_owned()));
             assert_eq!(judge.repeat(&plan, print), Ok(None));
+
             let events = EVENTS.take();
             let hash = events.concat().bytes().fold(0u32, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte.into()));
-            summary += &format!("stage {stage}, seed {seed}, {count} {field}: {} events, hash {hash}\n", events.len());
+            summary +=
+                &format!("stage {stage}, seed {seed}, {step_count} {field}: {} events, hash {hash}\n", events.len());
         }
     }
-    golden_file("saved/events.txt", &summary);
+
+    assert_golden_file("saved/events.txt", &summary);
 }

@@ -1,58 +1,65 @@
-//! The messages of a searched run: which of them arrive now, twice, or in a later turn.
+//! The network of a search run, which decides whether each message arrives now, twice or in a later turn.
 
 use paxos_process::{NodeId, NodeSet};
 
-use super::Walk;
-use crate::{ledger::Failure, search::cluster::Flight};
+use super::SearchRun;
+use crate::{ledger::Failure, search::cluster::InFlight};
 
-/// When a group stops talking.
+/// When a group stops exchanging messages.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Until {
+    /// Only when it runs out of messages or hops.
     Quiet,
-    /// More than this many elections are won.
-    Elected {
-        elections: u64,
-        candidate: NodeId,
-    },
-    /// The log is longer than this.
+    /// When the number of elections won exceeds `elections`.
+    Elected { elections: u64, candidate: NodeId },
+    /// When the delivered log grows beyond this length.
     Delivered(usize),
 }
 
-impl Walk<'_> {
-    /// The fresh messages within the group arrive, then the answers to them, and so on for this many `hops`. Of a
-    /// hundred messages, `delayed` stay in flight.
-    pub(super) fn talk(&mut self, hops: u64, delayed: u64, until: Until) -> Result<(), Failure> {
+impl SearchRun<'_> {
+    /// Delivers the pending messages within the group, then the replies to them, and so on for up to `hops` rounds.
+    /// Each message has a chance of `delay_percent` of being delayed instead.
+    pub(super) fn exchange(&mut self, hops: u64, delay_percent: u64, until: Until) -> Result<(), Failure> {
         let group = self.group;
-        let is_inside = |flight: &mut Flight| group.contains(flight.packet.from) && group.contains(flight.packet.to);
+        let is_within_group =
+            |message: &mut InFlight| group.contains(message.packet.from) && group.contains(message.packet.to);
+
         for _ in 0..hops {
             if self.has_reached(until) {
                 break;
             }
-            let mut flights: Vec<Flight> = self.cluster.fresh.extract_if(.., is_inside).collect();
-            if flights.is_empty() {
+            let mut messages: Vec<InFlight> = self.cluster.pending.extract_if(.., is_within_group).collect();
+            if messages.is_empty() {
                 break;
             }
+
             if let Until::Elected { candidate, .. } = until {
-                // Otherwise a node outside of the group would always get the campaign before the proposals.
+                // Delay the messages that leave the group. Otherwise, a node outside it would always receive the
+                // campaign's messages before the proposals.
                 self.delay_all();
-                self.late(NodeSet::only(candidate), self.style.late_during_elections())?;
+                self.deliver_late(NodeSet::only(candidate), self.profile.late_during_elections())?;
             }
-            if self.random.chance(self.style.reordered) {
-                self.random.shuffle(&mut flights);
+
+            if self.random.chance(self.profile.reordered) {
+                self.random.shuffle(&mut messages);
             }
-            for flight in flights {
-                if self.is_hit(delayed) || self.has_reached(until) { self.delay(flight) } else { self.arrive(flight)? }
+            for message in messages {
+                if self.roll_fault(delay_percent) || self.has_reached(until) {
+                    self.delay(message)
+                } else {
+                    self.deliver_message(message)?
+                }
             }
         }
         Ok(())
     }
 
     pub(super) const fn has_reached(&self, until: Until) -> bool {
-        self.cluster.is_spent()
+        self.cluster.is_out_of_budget()
             || match until {
                 Until::Quiet => false,
-                Until::Elected { elections, .. } => elections < self.cluster.elections,
-                Until::Delivered(length) => length < self.cluster.ledger.length(),
+                Until::Elected { elections, .. } => self.cluster.elections_won > elections,
+                Until::Delivered(log_len) => self.cluster.ledger.log_len() > log_len,
             }
     }
 
@@ -60,69 +67,81 @@ impl Walk<'_> {
         self.delay_if(|_| true);
     }
 
-    /// Keeps these fresh messages for a later turn.
-    pub(super) fn delay_if(&mut self, is_delayed: impl Fn(&Flight) -> bool) {
-        let delayed = self.cluster.fresh.extract_if(.., |flight| is_delayed(flight));
-        self.old.extend(delayed);
-        self.old.truncate(ROOM);
+    /// Moves the matching pending messages to the backlog, for a later turn.
+    pub(super) fn delay_if(&mut self, is_delayed: impl Fn(&InFlight) -> bool) {
+        let delayed = self.cluster.pending.extract_if(.., |message| is_delayed(message));
+        self.backlog.extend(delayed);
+        self.backlog.truncate(MAX_BACKLOG_MESSAGES);
     }
 
-    fn arrive(&mut self, flight: Flight) -> Result<(), Failure> {
-        let is_at_once = self.random.chance(40);
-        if !self.is_hit(self.style.repeated) {
-            return self.cluster.arrive(flight, false);
+    /// Delivers a message, and sometimes a duplicate of it, either immediately or in a later turn.
+    fn deliver_message(&mut self, message: InFlight) -> Result<(), Failure> {
+        let duplicates_immediately = self.random.chance(40);
+        if !self.roll_fault(self.profile.duplicated) {
+            return self.cluster.deliver_message(message, false);
         }
-        let mut copy = flight.clone();
-        copy.is_copy = true;
-        self.cluster.arrive(flight, false)?;
-        if is_at_once {
-            return self.cluster.arrive(copy, false);
+
+        let mut duplicate = message.clone();
+        duplicate.is_duplicate = true;
+        self.cluster.deliver_message(message, false)?;
+        if duplicates_immediately {
+            return self.cluster.deliver_message(duplicate, false);
         }
-        self.delay(copy);
+        self.delay(duplicate);
         Ok(())
     }
 
-    /// With this chance, old messages reach these nodes, and answers to them arrive too. One old message can undo the
-    /// harm of another, so only some kinds of them arrive.
-    pub(super) fn late(&mut self, receivers: NodeSet, percent: u64) -> Result<(), Failure> {
+    /// With a chance of `percent`, delivers messages from the backlog to `recipients`, followed by replies to them. One
+    /// late message can undo the harm done by another, so only a random subset of the message kinds arrives.
+    pub(super) fn deliver_late(&mut self, recipients: NodeSet, percent: u64) -> Result<(), Failure> {
         if !self.random.chance(percent) {
             return Ok(());
         }
-        let kinds = self.random.below(u64::MAX);
-        let before = self.cluster.turn + u64::from(self.random.chance(30));
-        let is_drawn = |it: &Flight| receivers.contains(it.packet.to) && it.turn < before && it.is_among(kinds);
-        let mut drawn: Vec<usize> = (0..self.old.len()).filter(|position| is_drawn(&self.old[*position])).collect();
-        if self.random.chance(self.style.reordered) {
-            self.random.shuffle(&mut drawn);
+
+        let kind_mask = self.random.below(u64::MAX);
+        let cutoff_turn = self.cluster.turn + u64::from(self.random.chance(30));
+        let is_selected = |message: &InFlight| {
+            recipients.contains(message.packet.to) && message.turn < cutoff_turn && message.matches_kinds(kind_mask)
+        };
+        let mut selected: Vec<usize> =
+            (0..self.backlog.len()).filter(|position| is_selected(&self.backlog[*position])).collect();
+        if self.random.chance(self.profile.reordered) {
+            self.random.shuffle(&mut selected);
         }
-        let earlier = self.cluster.fresh.len();
-        for position in drawn {
-            if self.is_hit(100) {
-                self.cluster.arrive(self.old[position].clone(), true)?;
-                self.old[position].is_copy = true;
+
+        let first_reply = self.cluster.pending.len();
+        for position in selected {
+            if self.roll_fault(100) {
+                self.cluster.deliver_message(self.backlog[position].clone(), true)?;
+                self.backlog[position].is_duplicate = true;
             }
         }
-        let kinds = self.random.below(u64::MAX);
-        let answers: Vec<Flight> = self.cluster.fresh.extract_if(earlier.., |it| it.is_among(kinds)).collect();
-        answers.into_iter().try_for_each(|flight| self.arrive(flight))
+
+        let reply_kind_mask = self.random.below(u64::MAX);
+        let replies: Vec<InFlight> =
+            self.cluster.pending.extract_if(first_reply.., |reply| reply.matches_kinds(reply_kind_mask)).collect();
+        replies.into_iter().try_for_each(|reply| self.deliver_message(reply))
     }
 
-    /// Keeps a message for a later turn. If too many wait, it is lost.
-    fn delay(&mut self, flight: Flight) {
-        if self.old.len() < ROOM {
-            self.old.push(flight);
+    /// Keeps a message for a later turn, or drops it if the backlog is full.
+    fn delay(&mut self, message: InFlight) {
+        if self.backlog.len() < MAX_BACKLOG_MESSAGES {
+            self.backlog.push(message);
         }
     }
 
-    /// Draws a fault of one message. A shortened plan allows only some of them.
-    fn is_hit(&mut self, percent: u64) -> bool {
-        self.fault = self.fault.wrapping_add(1);
-        let is_drawn = self.random.chance(percent);
-        let is_hit = is_drawn && self.plan.noisy.as_ref().is_none_or(|noisy| noisy.contains(&self.fault));
-        self.hit.extend(is_hit.then_some(self.fault));
-        is_hit
+    /// Decides at random whether to inject a fault into one message, and records it if so. A shrunk plan allows only
+    /// some of the faults.
+    fn roll_fault(&mut self, percent: u64) -> bool {
+        self.fault_id = self.fault_id.wrapping_add(1);
+        let is_picked = self.random.chance(percent);
+        let is_injected =
+            is_picked && self.plan.allowed_faults.as_ref().is_none_or(|allowed| allowed.contains(&self.fault_id));
+        if is_injected {
+            self.message_faults.push(self.fault_id);
+        }
+        is_injected
     }
 }
 
-/// The number of old messages.
-const ROOM: usize = 400;
+const MAX_BACKLOG_MESSAGES: usize = 400;

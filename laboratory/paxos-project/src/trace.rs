@@ -1,0 +1,415 @@
+//! Records the events of a run as lines of text, and selects the few that explain its failure.
+//!
+//! The grader doesn't know what a message means, but it does know which event caused it. It follows these causes
+//! backwards from the unsafe delivery, from the delivery that it contradicts, and from the latest elections.
+//! `quorum.rs` adds the remaining messages of each quorum.
+
+use std::{cmp::Reverse, collections::BTreeSet};
+
+use paxos_messages::Bytes;
+use paxos_process::{NodeId, NodeSet};
+use paxos_sim::Packet;
+
+use crate::{
+    Command, Design,
+    bounds::DELAY,
+    clock::Clock,
+    ledger::{Failure, FailureKind, clients_in, command_of},
+};
+
+/// The events of a run, in order. A line is identified by its position in `lines`.
+pub(crate) struct Trace {
+    /// Formats the student's messages and records. `None` if tracing is disabled.
+    design: Option<Design>,
+    /// Receives each line as it is added.
+    print: Option<fn(&str)>,
+    pub(crate) clock: Clock,
+    pub(crate) lines: Vec<Line>,
+}
+
+pub(crate) struct Line {
+    pub(crate) time: u64,
+    pub(crate) node: NodeId,
+    /// The position of the line that caused this one.
+    pub(crate) cause: Option<usize>,
+    pub(crate) event: TraceEvent,
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum TraceEvent {
+    /// The node started. The flag is true for a restart after a crash.
+    Started(bool),
+    Requested(Command),
+    TimerFired(String),
+    /// A message arrived, possibly with the note `late` or `again`.
+    Arrived(Packet<Bytes>, Option<&'static str>),
+    /// A message was lost. The flag is true if the loss is a fault in itself, and false if it follows from a cut link
+    /// or a crash.
+    Lost(Packet<Bytes>, bool),
+    Wrote(Bytes),
+    Synced,
+    Delivered(Command),
+    /// The node started (true) or stopped (false) leading.
+    Leads(bool),
+    /// The node crashed and lost this many unsynced records.
+    Crashed(usize),
+    Fault(String),
+}
+
+impl Trace {
+    pub(crate) const fn disabled() -> Self {
+        Self { design: None, print: None, clock: Clock::Milliseconds, lines: Vec::new() }
+    }
+
+    pub(crate) const fn enabled(design: Design, clock: Clock, print: Option<fn(&str)>) -> Self {
+        Self { design: Some(design), print, clock, lines: Vec::new() }
+    }
+
+    pub(crate) const fn is_enabled(&self) -> bool {
+        self.design.is_some()
+    }
+
+    /// Adds a line and returns its position, or returns `None` if tracing is disabled.
+    pub(crate) fn add(
+        &mut self,
+        time: u64,
+        node: NodeId,
+        cause: Option<usize>,
+        event: impl FnOnce() -> TraceEvent,
+    ) -> Option<usize> {
+        self.design?;
+
+        self.lines.push(Line { time, node, cause, event: event() });
+        let position = self.lines.len() - 1;
+        if let Some(print) = self.print {
+            print(&self.format_line(position, NodeSet::only(node)));
+        }
+        Some(position)
+    }
+
+    /// Formats all lines, or only the start and the end of a long run.
+    pub(crate) fn full_text(&self) -> String {
+        let omitted = MAX_LINES_PER_END..self.lines.len().saturating_sub(MAX_LINES_PER_END);
+        let format_row = |(position, line): (usize, &Line)| match omitted.contains(&position) {
+            true => (position == MAX_LINES_PER_END).then(|| "     …\n".to_owned()),
+            false => Some(truncate(&self.format_line(position, NodeSet::only(line.node)), 400) + "\n"),
+        };
+        self.lines.iter().enumerate().filter_map(format_row).collect()
+    }
+
+    /// Formats the lines that explain the failure. The arrivals of a broadcast share one row, and a [`gap_marker`]
+    /// shows where lines are omitted.
+    pub(crate) fn summary(&self, failure: &Failure) -> String {
+        let mut rows = Vec::<(usize, NodeSet)>::new();
+        let mut included = BTreeSet::new();
+        // Only a stalled run can continue after its last row, so reserve a row for that gap.
+        let mut row_limit = SUMMARY_ROWS - usize::from(failure.kind == FailureKind::Stalled);
+        let decisive = self.decisive_lines(failure);
+
+        for position in self.lines_by_importance(failure) {
+            if decisive.contains(&position) {
+                row_limit = row_limit.max(rows.len() + 1 + MAX_EXTRA_ROWS);
+            }
+            let line = &self.lines[position];
+            if let Some((row, nodes)) = rows.iter_mut().find(|(row, _)| self.is_same_row(*row, position)) {
+                nodes.insert(line.node);
+                *row = position.min(*row);
+            } else if rows.len() < row_limit {
+                rows.push((position, NodeSet::only(line.node)));
+            } else {
+                continue;
+            }
+            included.insert(position);
+        }
+        rows.sort_by_key(|(position, _)| *position);
+
+        let mut text = String::new();
+        let mut previous = 0;
+        let gap_between = |start, end| gap_marker((start..end).filter(|position| !included.contains(position)).count());
+        for (position, nodes) in rows {
+            text += &(truncate(&(gap_between(previous, position) + &self.format_line(position, nodes)), MAX_ROW_CHARS)
+                + "\n");
+            previous = position;
+        }
+        text.extend(gap_between(previous, self.lines.len()).split_whitespace().flat_map(|gap| [gap, "\n"]));
+        text
+    }
+
+    /// Returns the positions of the unsafe delivery and of the delivery that it contradicts, if any. Returns an empty
+    /// list for other kinds of failure.
+    pub(crate) fn conflicting_deliveries(&self, failure: &Failure) -> Vec<usize> {
+        if !matches!(failure.kind, FailureKind::Disagreement | FailureKind::NoMajority) {
+            return Vec::new();
+        }
+        self.lines.len().checked_sub(1).into_iter().chain(failure.expectation_line).collect()
+    }
+
+    /// Returns the conflicting deliveries and their quorums. A summary never omits any of these lines.
+    pub(crate) fn decisive_lines(&self, failure: &Failure) -> Vec<usize> {
+        distinct(
+            self.conflicting_deliveries(failure).into_iter().flat_map(|delivery| self.supporting_lines(delivery)),
+            |position| position,
+        )
+    }
+
+    /// Returns the positions of the lines that may explain the failure, most important first and without duplicates.
+    pub(crate) fn lines_by_importance(&self, failure: &Failure) -> Vec<usize> {
+        let newest_first = |is_wanted: fn(&TraceEvent) -> bool| {
+            (0..self.lines.len()).rev().filter(move |position| is_wanted(&self.lines[*position].event))
+        };
+        let causal_chain =
+            |last: usize| std::iter::successors(Some(last), |line| self.lines[*line].cause).take(MAX_CHAIN_LINES);
+        let failing_line = self.lines.len().checked_sub(1).filter(|_| failure.kind != FailureKind::Stalled);
+        let mut ranked: Vec<usize> = failing_line.into_iter().chain(failure.expectation_line).collect();
+
+        if failure.kind == FailureKind::TooCostly {
+            // The last command is representative of them all. Show its largest messages and records first.
+            ranked.extend(failing_line.into_iter().flat_map(causal_chain));
+            let last_request = newest_first(|event| matches!(event, TraceEvent::Requested(_))).next().unwrap_or(0);
+            let size_of_line = |position: &usize| match &self.lines[*position].event {
+                TraceEvent::Arrived(packet, _) => packet.message.len(),
+                TraceEvent::Wrote(record) => record.len(),
+                _ => 0,
+            };
+            let mut costly_lines: Vec<usize> =
+                (last_request..self.lines.len()).filter(|position| size_of_line(position) > 0).collect();
+            costly_lines.sort_by_key(|position| Reverse(size_of_line(position)));
+            ranked.extend(costly_lines);
+            return distinct(ranked, |position| position);
+        }
+
+        if failure.kind == FailureKind::Disagreement {
+            // Show where each of the two commands was first proposed.
+            let delivered = ranked.iter().filter_map(|position| match &self.lines[*position].event {
+                TraceEvent::Delivered(command) => clients_in(&command.0).next(),
+                _ => None,
+            });
+            ranked.extend(delivered.filter_map(|client| self.path_of_command(client).nth(1)).collect::<Vec<_>>());
+        }
+        if let Some(client) = failure.client.filter(|_| failure.kind == FailureKind::Stalled) {
+            ranked.extend(self.lines.iter().rposition(|line| line.event == TraceEvent::Requested(command_of(client))));
+        }
+
+        ranked.extend(newest_first(TraceEvent::is_fault).take(SUMMARY_ROWS - 4));
+        if failure.kind == FailureKind::Disagreement {
+            ranked.extend(newest_first(|event| *event == TraceEvent::Leads(true)).take(MAX_ELECTION_ROWS));
+            ranked.extend(
+                self.conflicting_deliveries(failure).into_iter().flat_map(|delivery| self.first_proposals(delivery)),
+            );
+        }
+        ranked.extend(failing_line.into_iter().chain(failure.expectation_line).flat_map(causal_chain));
+        let elections: Vec<usize> = newest_first(|event| *event == TraceEvent::Leads(true)).take(2).collect();
+        ranked.extend(&elections);
+        ranked.extend(failure.client.into_iter().flat_map(|client| self.path_of_command(client)));
+
+        // Add the last loss of each kind before the faults ended, because a node may still be waiting for one of these
+        // messages.
+        let faults_end = newest_first(TraceEvent::is_fault).next().map_or(0, |last| self.lines[last].time + DELAY);
+        let lost = newest_first(|event| matches!(event, TraceEvent::Lost(..)))
+            .filter(|position| self.lines[*position].time <= faults_end);
+        ranked.extend(
+            distinct(lost.filter(|_| failure.kind == FailureKind::Stalled), |position| self.kind(position))
+                .into_iter()
+                .take(3),
+        );
+        ranked.extend(elections.first().into_iter().flat_map(|last| causal_chain(*last).take(2)));
+
+        // Add the last occurrence of each kind of message and timer, to show what the nodes keep doing while they are
+        // stuck.
+        let steps = newest_first(|event| matches!(event, TraceEvent::Arrived(..) | TraceEvent::TimerFired(_)));
+        let is_stuck = matches!(failure.kind, FailureKind::Stalled | FailureKind::Flood);
+        ranked.extend(distinct(steps.filter(|_| is_stuck), |position| self.kind(position)));
+        ranked.extend(elections.into_iter().flat_map(causal_chain));
+
+        ranked.splice(0..0, self.decisive_lines(failure));
+
+        // Add the other recipients of the selected messages.
+        let sending_line =
+            |position: &usize| self.lines[*position].cause.filter(|_| self.lines[*position].packet().is_some());
+        let causes: BTreeSet<usize> = ranked.iter().filter_map(sending_line).collect();
+        let selected = ranked.clone();
+        let has_selected_cause = |index: &usize| sending_line(index).is_some_and(|sender| causes.contains(&sender));
+        let shares_row = |index: &usize| selected.iter().any(|line| self.is_same_row(*line, *index));
+        ranked.extend((0..self.lines.len()).filter(has_selected_cause).filter(shares_row));
+
+        distinct(ranked, |position| position)
+    }
+
+    /// Returns the lines that show how a client's command spread: the request that led to the first message containing
+    /// it, and the first arrival and the first loss of such a message.
+    fn path_of_command(&self, client: usize) -> impl Iterator<Item = usize> {
+        let carries_command = |packet: &Packet<Bytes>| {
+            packet.from != packet.to && clients_in(&packet.message).any(|other| other == client)
+        };
+        let first_arrival = self
+            .lines
+            .iter()
+            .position(|line| matches!(&line.event, TraceEvent::Arrived(packet, _) if carries_command(packet)));
+        let first_loss = self
+            .lines
+            .iter()
+            .position(|line| matches!(&line.event, TraceEvent::Lost(packet, _) if carries_command(packet)));
+
+        let earlier_lines =
+            &self.lines[..first_arrival.into_iter().chain(first_loss).min().unwrap_or(self.lines.len())];
+        let request = earlier_lines.iter().rposition(|line| line.event == TraceEvent::Requested(command_of(client)));
+        [request, first_arrival, first_loss].into_iter().flatten()
+    }
+
+    /// Formats a message with the student's `Debug` implementation.
+    fn format_message(&self, packet: &Packet<Bytes>) -> String {
+        self.design.map(|design| abbreviate(&(design.show_message)(&packet.message))).unwrap_or_default()
+    }
+
+    /// Returns the kind of message or timer on a line, which is the first word of its `Debug` text. Other events have
+    /// an empty kind.
+    pub(crate) fn kind(&self, position: usize) -> String {
+        match &self.lines[position].event {
+            TraceEvent::Arrived(packet, _) | TraceEvent::Lost(packet, _) => {
+                self.format_message(packet).split([' ', '(']).next().unwrap_or_default().to_owned()
+            }
+            TraceEvent::TimerFired(timer) => format!("timer {}", timer.split([' ', '(']).next().unwrap_or_default()),
+            _ => String::new(),
+        }
+    }
+
+    /// Returns true if two lines differ only in their node, so that they can share a row.
+    fn is_same_row(&self, first: usize, second: usize) -> bool {
+        let one = &self.lines[first];
+        let other = &self.lines[second];
+        let is_same_message = |first: &Packet<Bytes>, second: &Packet<Bytes>| {
+            one.cause == other.cause && first.message == second.message && first.from == second.from
+        };
+
+        match (&one.event, &other.event) {
+            (TraceEvent::Arrived(first, note), TraceEvent::Arrived(second, other_note)) => {
+                is_same_message(first, second) && note == other_note
+            }
+            (TraceEvent::Lost(first, _), TraceEvent::Lost(second, _)) => is_same_message(first, second),
+            (TraceEvent::Crashed(_) | TraceEvent::Started(_), _) => {
+                let has_same_disk = || self.records_before(first).last() == self.records_before(second).last();
+                one.event == other.event
+                    && one.time == other.time
+                    && (one.event == TraceEvent::Crashed(0) || has_same_disk())
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns the records on the disk of a line's node just before that line.
+    fn records_before(&self, position: usize) -> Vec<&Bytes> {
+        let mut records = Vec::new();
+        for line in self.lines[..position].iter().filter(|line| line.node == self.lines[position].node) {
+            match &line.event {
+                TraceEvent::Wrote(record) => records.push(record),
+                TraceEvent::Crashed(lost) => records.truncate(records.len() - lost),
+                _ => {}
+            }
+        }
+        records
+    }
+
+    /// Formats a line as if its event happened at all of `nodes`. A fault is marked with `!`.
+    pub(crate) fn format_line(&self, position: usize, nodes: NodeSet) -> String {
+        let Line { time, cause, event, .. } = &self.lines[position];
+        let nodes = nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>().join(" ");
+        let format_record =
+            |record: &Bytes| self.design.map(|design| abbreviate(&(design.show_record)(record))).unwrap_or_default();
+        let last_record = || self.records_before(position).pop().map_or_else(|| "none".to_owned(), format_record);
+
+        let text = match event {
+            TraceEvent::Started(false) => format!("{nodes}: start"),
+            TraceEvent::Started(true) => format!("{nodes}: restart, last record on the disk: {}", last_record()),
+            TraceEvent::Requested(command) => format!("client → {nodes}: {command:?}"),
+            TraceEvent::TimerFired(timer) => format!("{nodes}: timer {}", abbreviate(timer)),
+            TraceEvent::Arrived(packet, note) => {
+                let min_age = if self.clock == Clock::Turns { 0 } else { OLD_MESSAGE_THRESHOLD_MS };
+                let sent_at = cause.map(|cause| self.lines[cause].time).filter(|sent_at| sent_at + min_age < *time);
+                let origin = sent_at.map(|sent_at| format!("from {}", self.clock.format_time(sent_at)));
+                let remarks = note.map(str::to_owned).into_iter().chain(origin);
+                let suffix: String = remarks.map(|remark| format!(", {remark}")).collect();
+                format!("{} → {nodes}{suffix}: {}", packet.from, self.format_message(packet))
+            }
+            TraceEvent::Lost(packet, _) => format!("{} → {nodes}, lost: {}", packet.from, self.format_message(packet)),
+            TraceEvent::Wrote(record) => format!("{nodes} writes {}", format_record(record)),
+            TraceEvent::Synced => format!("{nodes} syncs"),
+            TraceEvent::Delivered(command) => format!("{nodes} delivers {command:?}"),
+            TraceEvent::Leads(leads) => format!("{nodes} {}", if *leads { "leads" } else { "no longer leads" }),
+            TraceEvent::Crashed(0) => format!("{nodes}: crash"),
+            TraceEvent::Crashed(lost) => {
+                format!("{nodes}: crash, unsynced records lost: {lost}, the last one: {}", last_record())
+            }
+            TraceEvent::Fault(fault) => fault.clone(),
+        };
+
+        format!("{time:>6} {} {text}", if event.is_fault() { '!' } else { ' ' })
+    }
+}
+
+impl Line {
+    const fn packet(&self) -> Option<&Packet<Bytes>> {
+        if let TraceEvent::Arrived(packet, _) | TraceEvent::Lost(packet, _) = &self.event { Some(packet) } else { None }
+    }
+}
+
+impl TraceEvent {
+    pub(crate) const fn is_fault(&self) -> bool {
+        matches!(
+            self,
+            Self::Fault(_) | Self::Crashed(_) | Self::Started(true) | Self::Lost(_, true) | Self::Arrived(_, Some(_))
+        )
+    }
+}
+
+/// Keeps only the first position with each key, preserving their order.
+fn distinct<K: Ord>(positions: impl IntoIterator<Item = usize>, key: impl Fn(usize) -> K) -> Vec<usize> {
+    let mut seen = BTreeSet::new();
+    positions.into_iter().filter(|position| seen.insert(key(*position))).collect()
+}
+
+/// Abbreviates nodes, slots and ballots to the book's notation: `n1`, `s0` and `b1.2`.
+fn abbreviate(text: &str) -> String {
+    let mut text = text.to_owned();
+    // Each form has the text before and after a number, the letter that replaces the former, and a separator for a
+    // ballot's second number.
+    let forms = [("NodeId(", ")", "n", ""), ("Slot(", ")", "s", ""), ("Ballot { round: ", ", node: n", "b", ".")];
+
+    for (prefix, suffix, letter, separator) in forms {
+        let mut parts = text.split(prefix);
+        let first = parts.next().unwrap_or_default().to_owned();
+        text = parts.fold(first, |text, part| {
+            let rest = part.trim_start_matches(|character: char| character.is_ascii_digit());
+            let digits = &part[..part.len() - rest.len()];
+            match rest.strip_prefix(suffix).filter(|_| rest != part && !text.ends_with(char::is_alphanumeric)) {
+                Some(end) if separator.is_empty() => format!("{text}{letter}{digits}{end}"),
+                Some(end) => format!("{text}{letter}{digits}{separator}{}", end.replacen(" }", "", 1)),
+                None => format!("{text}{prefix}{part}"),
+            }
+        });
+    }
+    text
+}
+
+/// Returns the prefix of a row that follows this many omitted lines, such as `…7`.
+pub(crate) fn gap_marker(omitted: usize) -> String {
+    format!("{:<6}", if omitted == 0 { String::new() } else { format!("…{omitted}") })
+}
+
+/// Shortens `text` to at most `width` characters, ending it with `…` if anything was removed.
+pub(crate) fn truncate(text: &str, width: usize) -> String {
+    if text.chars().count() <= width { text.to_owned() } else { text.chars().take(width - 1).chain(['…']).collect() }
+}
+
+/// The number of rows in a summary, unless its quorums need more.
+const SUMMARY_ROWS: usize = 20;
+const MAX_ROW_CHARS: usize = 120;
+/// The number of rows that a summary may have in addition to its quorums.
+const MAX_EXTRA_ROWS: usize = 12;
+/// How many of these extra rows may show elections.
+const MAX_ELECTION_ROWS: usize = 5;
+/// How many lines of a causal chain to follow backwards. Two round trips put five lines before the delivery.
+const MAX_CHAIN_LINES: usize = 6;
+/// A message that arrives more than this long after its cause also shows the time of that cause.
+const OLD_MESSAGE_THRESHOLD_MS: u64 = 30;
+/// How many lines a saved run lists from its start, and how many from its end.
+const MAX_LINES_PER_END: usize = 2_000;
