@@ -2,7 +2,7 @@
 //! the mutant must behave identically in the run that the grader saves.
 
 use paxos_labs::{LABS, Lab, judge};
-use paxos_mutants::{Make, Mutant, Subject, Visitor, enter_wrong};
+use paxos_mutants::{Make, Mutant, Subject, Visitor, visit_wrong_replica};
 use paxos_sim::{Script, World};
 
 /// Replays a script on whichever protocol it visits, and returns the annotated script.
@@ -35,7 +35,10 @@ fn mutant_reproduces_the_saved_run_of_each_wrong_version() {
         );
 
         assert!(shown.playable.contains(&format!("mutant {mutant}\n")), "{}", shown.playable);
-        assert_eq!(enter_wrong::<char, _>("basic", Some(mutant), ScriptReplayer(&shown.playable)), shown.playable);
+        assert_eq!(
+            visit_wrong_replica::<char, _>("basic", Some(mutant), ScriptReplayer(&shown.playable)),
+            shown.playable
+        );
         assert_eq!(shown.plays.contains("It shows this run"), version.is_same, "{mutant}: {}", shown.plays);
     }
 }

@@ -1,58 +1,75 @@
-//! Counts how many seeds of the tests kill each mutant, in the layers with random runs.
+//! Counts how many of the tests' seeds kill each mutant in the randomised layers.
 //!
 //! ```text
 //! cargo run --release -p paxos-mutants --example how_often
 //! cargo run --release -p paxos-mutants --example how_often -- L5 M15
 //! ```
 //!
-//! If only one seed in a thousand kills a mutant, this result is not reliable. After a change of any message, the same
-//! seed gives another run, and the mutant may survive. If ten of the seeds kill the mutant, an unrelated change hardly
-//! matters: the chance that none of the new runs kills it is e⁻¹⁰. So the exit code is 1 if a layer must kill a mutant,
-//! but fewer than [`ENOUGH`] of its seeds do.
+//! A kill that only one seed in a thousand achieves is unreliable. After a change to any message, the same seed
+//! produces a different run, and the mutant may survive. If ten seeds kill the mutant, an unrelated change hardly
+//! matters, because the chance that none of the new runs kills it is e⁻¹⁰. The exit code is therefore 1 if a layer must
+//! kill a mutant but fewer than [`MIN_KILLING_SEEDS`] of its seeds do.
 
 use std::{env, panic, process::ExitCode, sync::atomic::AtomicBool, thread, time::Instant};
 
-use paxos_mutants::{Effort, Layer, Mutant, deaths, in_order};
+use paxos_mutants::{Layer, Mutant, SeedBudget, killing_seeds, map_in_parallel};
 
-/// The number of seeds that should kill a mutant if the layer must kill it.
-const ENOUGH: usize = 10;
+/// How many seeds should kill a mutant in a layer that must kill it.
+const MIN_KILLING_SEEDS: usize = 10;
 
-/// The search for a mutant stops after this number of seeds that kill it.
-const MANY: usize = 100;
+/// Counting stops once this many seeds have killed the mutant.
+const MAX_KILLING_SEEDS: usize = 100;
 
 fn main() -> ExitCode {
-    panic::set_hook(Box::new(|_| {})); // a node that stops counts as a kill, so its panic message is not printed
-    let named: Vec<String> = env::args().skip(1).collect();
-    let asked = |mutant: &Mutant| named.is_empty() || named.iter().any(|name| name == mutant.name());
+    panic::set_hook(Box::new(|_| {})); // a panic counts as a kill, so don't print its message
+
+    let selected_names: Vec<String> = env::args().skip(1).collect();
+    let is_selected =
+        |mutant: &Mutant| selected_names.is_empty() || selected_names.iter().any(|name| name == mutant.name());
     let layers = [Layer::Simulation, Layer::Linearizability];
-    let pairs = Mutant::all().filter(asked).flat_map(|mutant| layers.map(|layer| (mutant, layer)));
+    let pairs = Mutant::all().filter(is_selected).flat_map(|mutant| layers.map(|layer| (mutant, layer)));
     let pairs: Vec<_> = pairs.filter(|(mutant, layer)| layer.blind_to(*mutant).is_none()).collect();
-    let (never, mut rare) = (AtomicBool::new(false), 0);
+
+    let stop = AtomicBool::new(false);
+    let mut rare_rows = 0;
     println!("{:<5} {:<16} {:>14} {:<9} {:>8}  first seeds and last failure", "", "layer", "failing seeds", "", "time");
-    let print = |(line, is_rare): (String, bool)| {
+    let print_row = |(line, is_rare): (String, bool)| {
         println!("{line}");
-        rare += usize::from(is_rare);
+        rare_rows += usize::from(is_rare);
     };
-    thread::scope(|scope| in_order(scope, &pairs, &never, |(mutant, layer)| count(*mutant, *layer), print));
+    thread::scope(|scope| {
+        map_in_parallel(scope, &pairs, &stop, |(mutant, layer)| count_killing_seeds(*mutant, *layer), print_row)
+    });
+
     println!(
-        "{rare} of {} rows are RARE: the layer must catch the mutant, but fewer than {ENOUGH} seeds do",
+        "{rare_rows} of {} rows are RARE: the layer must catch the mutant, but fewer than {MIN_KILLING_SEEDS} seeds do",
         pairs.len()
     );
-    ExitCode::from(u8::from(0 < rare))
+    ExitCode::from(u8::from(rare_rows > 0))
 }
 
-/// Returns the line about a mutant and a layer, and whether too few seeds kill the mutant.
-fn count(mutant: Mutant, layer: Layer) -> (String, bool) {
+/// Returns the table row for `mutant` and `layer`, and whether too few seeds kill the mutant.
+fn count_killing_seeds(mutant: Mutant, layer: Layer) -> (String, bool) {
     let start = Instant::now();
-    // The seeds that kill the mutant, and the way in which each of them kills it.
-    let (seeds, mut ways): (Vec<u64>, Vec<String>) = deaths(mutant, layer, Effort::QUICK).take(MANY).unzip();
-    let (seconds, how) = (start.elapsed().as_secs_f64(), ways.pop().unwrap_or_default());
-    let (must, is_rare) = match mutant.must_die_by(layer) {
-        true if seeds.len() < ENOUGH => ("RARE", true),
+    let (seeds, mut failures): (Vec<u64>, Vec<String>) =
+        killing_seeds(mutant, layer, SeedBudget::QUICK).take(MAX_KILLING_SEEDS).unzip();
+    let seconds = start.elapsed().as_secs_f64();
+    let last_failure = failures.pop().unwrap_or_default();
+
+    let (remark, is_rare) = match mutant.must_be_killed_by(layer) {
+        true if seeds.len() < MIN_KILLING_SEEDS => ("RARE", true),
         true => ("", false),
         false => ("may miss", false),
     };
-    let first = seeds.iter().take(5).map(u64::to_string).collect::<Vec<_>>().join(" ");
-    let many = if seeds.len() == MANY { format!("{MANY} by {}", seeds[MANY - 1]) } else { seeds.len().to_string() };
-    (format!("{mutant:<5} {layer:<16} {many:>14} {must:<9} {seconds:>6.1} s  {first}  {how}"), is_rare)
+
+    let first_seeds = seeds.iter().take(5).map(u64::to_string).collect::<Vec<_>>().join(" ");
+    let count = if seeds.len() == MAX_KILLING_SEEDS {
+        format!("{MAX_KILLING_SEEDS} by {}", seeds[MAX_KILLING_SEEDS - 1])
+    } else {
+        seeds.len().to_string()
+    };
+    (
+        format!("{mutant:<5} {layer:<16} {count:>14} {remark:<9} {seconds:>6.1} s  {first_seeds}  {last_failure}"),
+        is_rare,
+    )
 }

@@ -1,7 +1,8 @@
-//! Tests mutants only by the answers that clients receive. `paxos-judge` checks these answers.
+//! The linearizability layer, which tests mutants using only the responses that clients receive. `paxos-judge` checks
+//! these responses.
 //!
-//! A client sees no ballots and no slots. It notices a wrong rule only if it gets a wrong answer. So this layer finds
-//! the fewest mutants, but it is the only one that checks what users depend on.
+//! Clients can't see ballots or slots, so they notice a broken rule only when it causes an incorrect response. This
+//! layer detects the fewest mutants, but it is the only one that checks what users depend on.
 
 mod decision;
 mod store;
@@ -10,33 +11,33 @@ use std::ops::Range;
 
 use paxos_judge::{Call, Explanation, Verdict, judge};
 
-use crate::stopped::unless_stopped;
+use crate::panics::catch_panic;
 
-pub(crate) use decision::decide;
+pub(crate) use decision::check_decision_histories;
 pub use store::{History, store_world};
-pub(crate) use store::{differ, serve};
+pub(crate) use store::{check_store_histories, find_diverging_states};
 
-/// The first of `seeds` whose history is not linearizable, or in which a node stops at an assertion, with the number of
-/// calls or the panic message. A history is linearizable if a single store that executes one operation at a time could
-/// give the same answers.
-fn first(mut seeds: Range<u64>, history: impl Fn(u64) -> Vec<Call>) -> Option<(u64, String)> {
+/// Finds the first of `seeds` whose history isn't linearizable or whose run panics. Returns the seed, and either the
+/// number of calls or the panic message. A history is linearizable if a single store that executes one operation at a
+/// time could have given the same responses.
+fn first_failing_seed(mut seeds: Range<u64>, run_seed: impl Fn(u64) -> Vec<Call>) -> Option<(u64, String)> {
     seeds.find_map(|seed| {
-        let wronged = match unless_stopped(|| history(seed)) {
-            Ok(history) => wrong(&history).map(|_| format!("{} calls", history.len())),
-            Err(words) => Some(words),
+        let failure = match catch_panic(|| run_seed(seed)) {
+            Ok(history) => linearizability_violation(&history).map(|_| format!("{} calls", history.len())),
+            Err(panic_message) => Some(panic_message),
         };
-        Some((seed, wronged?))
+        failure.map(|description| (seed, description))
     })
 }
 
-/// The reason why a history is not linearizable. `None` if it is linearizable.
+/// Explains why `history` isn't linearizable, or returns `None` if it is.
 ///
 /// # Panics
 ///
-/// If a client has two operations at the same time, or if the history is too long for a complete check.
-pub(crate) fn wrong(history: &[Call]) -> Option<Explanation> {
+/// If a client has two operations in progress at once, or if the history is too long to check completely.
+pub(crate) fn linearizability_violation(history: &[Call]) -> Option<Explanation> {
     match judge(history).expect("each client has one operation at a time") {
-        Verdict::NotLinearizable(why) => Some(why),
+        Verdict::NotLinearizable(explanation) => Some(explanation),
         Verdict::Linearizable { .. } => None,
         Verdict::Undecided { .. } => unreachable!("a history of a few calls is always decided"),
     }

@@ -17,11 +17,11 @@
 //! The real roles have no options that enable wrong behaviour, so each group of mutants changes a rule in its own way:
 //!
 //! - **Basic Paxos.** [`Wrong`] is a second, compact implementation of the protocol, with all its rules in one file,
-//!   `wrong/rules.rs`.
+//!   `wrong_basic/rules.rs`.
 //! - **Fast Paxos, CASPaxos, Egalitarian Paxos, Multi-Paxos and Raft.** [`WrongReplica`] wraps the real replica and
 //!   alters its inputs and outputs.
 //! - **The key-value store.** [`WrongService`] wraps the real service in the same way.
-//! - **Disks.** [`WrongStore`] is a single node with a simulated disk, and the bugs are in the code that writes to that
+//! - **Disks.** [`WrongDisk`] is a single node with a simulated disk, and the bugs are in the code that writes to that
 //!   disk.
 //!
 //! Each group keeps its changes in its own `rules.rs`. With no wrong rule enabled, a mutant must behave exactly like
@@ -112,46 +112,51 @@
 //! steps down when it doesn't hear from a quorum. It does make reads incorrect, however. A follower that has promised a
 //! higher ballot still confirms the old leader's leadership, so the old leader can serve stale reads.
 
+mod checker;
 mod clients;
-mod kill;
+mod golden_scripts;
 mod matrix;
 mod mutant;
+mod panics;
 mod parallel;
-mod pushed;
+mod protocols;
+mod replay;
 mod scenario;
 mod simulation;
-mod stopped;
-mod story;
-mod tale;
-mod time;
+mod targeted_events;
+mod timed;
 mod unit;
-mod worlds;
-mod wrong;
+mod wrong_basic;
 mod wrong_cas;
+mod wrong_disk;
 mod wrong_epaxos;
 mod wrong_fast;
 mod wrong_log;
 mod wrong_raft;
 mod wrong_replica;
 mod wrong_service;
-mod wrong_store;
 
+pub use checker::{
+    CheckerResult, Counterexample, ReferenceResult, ScenarioResult, Search, model_check_mutant, model_check_references,
+    shortest_run,
+};
 pub use clients::{History, store_world};
-pub use kill::{Found, Kill, Search, Shown, Spared, kill, shortest_run, spare};
-pub use matrix::{Effort, Layer, Outcome, death_by, deaths, put, put_references};
-pub use mutant::{Home, Mutant};
-pub use parallel::in_order;
+pub use golden_scripts::{GoldenResults, replay_golden_scripts};
+pub use matrix::{Layer, Outcome, SeedBudget, failure_with_seed, killing_seeds, test_references, test_with_layer};
+pub use mutant::{Exposure, Mutant};
+pub use parallel::map_in_parallel;
+pub use protocols::{Make, Options, Subject, Visitor, Word, rust_imports_and_type, visit, visit_wrong_replica};
+pub use replay::{ScriptResult, replay_with_mutant};
 pub use scenario::{Crash, Scenario};
-pub use story::{Stories, stories};
-pub use tale::{Tale, tell};
-pub use unit::unit;
-pub use worlds::{Make, Options, Subject, Visitor, Word, enter_wrong, in_rust, visit};
-pub use wrong::Wrong;
+pub use unit::failing_unit_tests;
+pub use wrong_basic::Wrong;
 pub use wrong_cas::WrongCas;
+pub use wrong_disk::{
+    DiskEvent, DiskScriptResult, WrongDisk, format_disk_script, run_disk_commands, search_disk_runs, split_disk_script,
+};
 pub use wrong_epaxos::WrongEpaxos;
 pub use wrong_fast::WrongFast;
 pub use wrong_log::WrongLog;
 pub use wrong_raft::WrongRaft;
 pub use wrong_replica::{Rules, WrongReplica};
-pub use wrong_service::{Asked, Keeper, WrongService};
-pub use wrong_store::{Happens, Stored, WrongStore, play, search_store, store_script, store_texts};
+pub use wrong_service::{LogReplica, ScriptRequest, WrongService};

@@ -1,35 +1,36 @@
-//! The kill matrix: the result of every layer of tests for every mutant.
+//! The kill matrix, which gives the result of every test layer for every mutant.
 //!
-//! Some layers cannot see certain mutants at all. Such a layer is *blind* to the mutant, and the matrix gives the
-//! reason. If a layer can see a mutant, but does not find it within its bounds, the mutant *survives*. This file
-//! defines which layers must kill which mutants. If a layer misses one of them, a test fails, and so does the command
-//! `cargo paxos mutants`.
+//! A layer *kills* a mutant if it detects the bug. A layer that can't observe the bug at all is *blind* to the mutant,
+//! and the matrix gives the reason. If a layer could observe the bug but doesn't find it within its bounds, the mutant
+//! *survives*. This file defines which layers must kill which mutants. If a layer misses one of them, both a test and
+//! `cargo paxos mutants` fail.
 
 use std::{collections::BTreeSet, fmt, iter, ops::Range};
 
 use crate::{
-    Home, Mutant, Shown, Stories, Tale, clients, search_store, shortest_run, simulation::simulate,
-    stopped::unless_stopped, stories, tale, tell, time::late, unit, wrong_store::simulate_store,
+    Counterexample, Exposure, GoldenResults, Mutant, ScriptResult, clients, panics::catch_panic, replay,
+    replay_golden_scripts, replay_with_mutant, search_disk_runs, shortest_run, simulation::simulate,
+    timed::simulate_timed, unit, wrong_disk::simulate_disk,
 };
 
-/// A layer of tests. The first layer tests one node, and the last one checks the answers to clients.
+/// A layer of tests. The layers range from testing a single node to checking the responses that clients receive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Layer {
-    /// One node, a few messages and one rule.
+    /// Unit tests, each of which checks one rule by sending a few messages to one node.
     Unit,
-    /// A stored run, which replays the same choices each time.
+    /// A stored run, which makes the same choices every time.
     Script,
-    /// All runs of a small cluster.
+    /// The model checker, which searches all runs of a small cluster.
     Checker,
-    /// Random runs. A run fails if it violates an invariant, if a node stops at an assertion, if the nodes' states
-    /// differ, or if it misses its deadline.
+    /// Random runs, which fail if an invariant is violated, a node panics, the nodes' states differ or a deadline is
+    /// missed.
     Simulation,
-    /// Random runs. A run fails if clients get wrong answers, or if a node stops at an assertion.
+    /// Random runs, which fail if clients receive incorrect responses or a node panics.
     Linearizability,
 }
 
 impl Layer {
-    /// All layers, in this order.
+    /// All layers, in order.
     pub const ALL: [Self; 5] = [Self::Unit, Self::Script, Self::Checker, Self::Simulation, Self::Linearizability];
 
     /// The name of the layer.
@@ -44,21 +45,23 @@ impl Layer {
         }
     }
 
-    /// The reason why this layer cannot see `mutant`, as `paxos mutants --json` reports it. `None` if it can.
+    /// The reason why this layer can't observe `mutant`'s bug, as `paxos mutants --json` reports it, or `None` if it
+    /// can.
     #[must_use]
     pub fn blind_to(self, mutant: Mutant) -> Option<&'static str> {
-        self.blindness(mutant).map(|[json, _]| json)
+        self.blindness_reasons(mutant).map(|[json_reason, _]| json_reason)
     }
 
-    /// The same reason, worded for a reader.
+    /// Like [`blind_to`](Self::blind_to), but worded for human readers.
     #[must_use]
     pub fn why_blind(self, mutant: Mutant) -> Option<&'static str> {
-        self.blindness(mutant).map(|[_, shown]| shown)
+        self.blindness_reasons(mutant).map(|[_, readable_reason]| readable_reason)
     }
 
-    fn blindness(self, mutant: Mutant) -> Option<[&'static str; 2]> {
-        let why = match (self, mutant.home()) {
-            (Self::Checker, Home::Story(..)) => [
+    /// Returns both wordings of the reason: first for JSON, then for human readers.
+    fn blindness_reasons(self, mutant: Mutant) -> Option<[&'static str; 2]> {
+        let reasons = match (self, mutant.exposure()) {
+            (Self::Checker, Exposure::StoredRun(..)) => [
                 "its shortest run is too long: there are too many runs of this length",
                 "exposing it takes a long run, and there are too many runs of that length to search",
             ],
@@ -66,30 +69,30 @@ impl Layer {
                 "the members of this store do not change",
                 "it only appears during a membership change, and these runs don't have any",
             ],
-            (Self::Simulation, Home::Clients) if mutant == Mutant::S2 => return None, // the states of its nodes differ
-            (Self::Checker | Self::Simulation, Home::Clients) => [
+            (Self::Simulation, Exposure::Clients) if mutant == Mutant::S2 => return None, // the nodes' states diverge
+            (Self::Checker | Self::Simulation, Exposure::Clients) => [
                 "the invariants do not check the answers to clients",
                 "the invariants don't cover the responses to clients",
             ],
-            (Self::Checker | Self::Linearizability, Home::Clocks(_)) => [
+            (Self::Checker | Self::Linearizability, Exposure::Leases(_)) => [
                 "a lease needs clocks, and these runs have none",
                 "leases depend on clocks, which these runs don't model",
             ],
-            (Self::Checker, Home::Time(_)) => [
+            (Self::Checker, Exposure::Liveness(_)) => [
                 "no message is wrong, and an endless run has no last state",
                 "it only prevents progress, so no reachable state violates an invariant",
             ],
-            (Self::Linearizability, Home::Disk) => [
+            (Self::Linearizability, Exposure::Disk) => [
                 "one node and its disk have no clients; L1 shows the effect on clients",
                 "these runs have one node and its disk but no clients (mutant L1 shows the effect on clients)",
             ],
-            (Self::Linearizability, Home::Time(_)) => [
+            (Self::Linearizability, Exposure::Liveness(_)) => [
                 "a client that waits has not received a wrong answer",
                 "it only prevents progress, so clients wait but never get a wrong response",
             ],
             _ => return None,
         };
-        Some(why)
+        Some(reasons)
     }
 }
 
@@ -99,216 +102,235 @@ impl fmt::Display for Layer {
     }
 }
 
-/// The result of a layer for one mutant. `paxos mutants --json` prints these texts, so their wording is fixed.
-/// `mutants/words.rs` in `paxos-play` rewords them for the tables.
+/// One layer's result for one mutant. `paxos mutants --json` prints the strings, so their wording must not change.
+/// `paxos-play` rewords them for its tables.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// The layer kills the mutant in this way.
+    /// The layer killed the mutant. The string describes the failure.
     Dies(String),
-    /// The layer can see the mutant, but does not find it within this bound.
+    /// The layer can observe the bug but didn't find it. The string describes what the layer tried.
     Survives(String),
-    /// The layer cannot see the mutant, for this reason.
+    /// The layer can't observe the bug. The string gives the reason.
     Blind(&'static str),
 }
 
 impl Outcome {
-    /// The result of the checker. `found` is the run that kills the mutant, if there is one.
+    /// The model checker's outcome, given the counterexample that it found, if any.
     #[must_use]
-    pub fn of_search(found: Option<&Shown>) -> Self {
-        match found {
-            Some(shown) => Self::Dies(format!("{} choices", shown.choices)),
+    pub fn from_counterexample(counterexample: Option<&Counterexample>) -> Self {
+        match counterexample {
+            Some(run) => Self::Dies(format!("{} choices", run.choices)),
             None => Self::Survives("all runs".to_owned()),
         }
     }
 
-    /// Whether the layer kills the mutant.
+    /// Whether the layer killed the mutant.
     #[must_use]
-    pub const fn is_dead(&self) -> bool {
+    pub const fn is_killed(&self) -> bool {
         matches!(self, Self::Dies(_))
     }
 }
 
-/// The number of seeds that a layer tries before a mutant counts as a survivor.
+/// How many seeds a randomised layer tries before the mutant counts as a survivor, for each kind of run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Effort {
-    /// For a cluster that decides one value.
+pub struct SeedBudget {
+    /// Seeds for a single-decree protocol.
     pub decisions: u64,
-    /// For a simulated log, or a simulated register.
+    /// Seeds for a simulated log or register.
     pub logs: u64,
-    /// For a store with clients.
+    /// Seeds for a store with clients.
     pub stores: u64,
-    /// For very short runs: a node with its disk, or a situation with a deadline.
+    /// Seeds for very short runs: a node with its disk, or a timed scenario with a deadline.
     pub others: u64,
 }
 
-impl Effort {
-    /// For `cargo paxos mutants --quick`, and for the seeds that the tests use. All mutants together take seconds.
+impl SeedBudget {
+    /// The budget for `cargo paxos mutants --quick` and for the seeds that the tests use. Testing all mutants takes
+    /// seconds.
     pub const QUICK: Self = Self { decisions: 10_000, logs: 1_500, stores: 3_000, others: 2_000 };
-    /// For `cargo paxos mutants`. All mutants together take minutes.
+    /// The budget for `cargo paxos mutants`. Testing all mutants takes minutes.
     pub const FULL: Self = Self { decisions: 50_000, logs: 10_000, stores: 15_000, others: 10_000 };
 
     /// The number of seeds that a randomised `layer` tries for `mutant`, which depends on the length of its runs.
     #[must_use]
     pub fn seeds(self, mutant: Mutant, layer: Layer) -> u64 {
-        match (mutant.home(), layer) {
-            (Home::World(scenario, _) | Home::Story(scenario, _), _) if !scenario.is_log => self.decisions,
-            (Home::World(..) | Home::Story(..), Layer::Simulation) => self.logs,
-            (Home::World(..) | Home::Story(..) | Home::Clients, _) => self.stores,
-            (Home::Disk | Home::Clocks(_) | Home::Time(_), _) => self.others,
+        match (mutant.exposure(), layer) {
+            (Exposure::Search(scenario, _) | Exposure::StoredRun(scenario, _), _) if !scenario.is_log => self.decisions,
+            (Exposure::Search(..) | Exposure::StoredRun(..), Layer::Simulation) => self.logs,
+            (Exposure::Search(..) | Exposure::StoredRun(..) | Exposure::Clients, _) => self.stores,
+            (Exposure::Disk | Exposure::Leases(_) | Exposure::Liveness(_), _) => self.others,
         }
     }
 }
 
 /// Tests `mutant` with `layer`.
 #[must_use]
-pub fn put(mutant: Mutant, layer: Layer, effort: Effort) -> Outcome {
-    if let Some(why) = layer.blind_to(mutant) {
-        return Outcome::Blind(why);
+pub fn test_with_layer(mutant: Mutant, layer: Layer, budget: SeedBudget) -> Outcome {
+    if let Some(reason) = layer.blind_to(mutant) {
+        return Outcome::Blind(reason);
     }
-    let outcome = unless_stopped(|| match layer {
-        Layer::Unit => match unit(Some(mutant)).first() {
+
+    let outcome = catch_panic(|| match layer {
+        Layer::Unit => match failing_unit_tests(Some(mutant)).first() {
             Some(name) => Outcome::Dies((*name).to_owned()),
             None => Outcome::Survives("all unit tests".to_owned()),
         },
-        Layer::Script => script(mutant),
-        Layer::Checker => checker(mutant),
-        Layer::Simulation | Layer::Linearizability => match deaths(mutant, layer, effort).next() {
-            Some((seed, how)) => Outcome::Dies(format!("seed {seed}: {how}")),
-            None => Outcome::Survives(format!("{} seeds", effort.seeds(mutant, layer))),
+        Layer::Script => test_with_scripts(mutant),
+        Layer::Checker => test_with_checker(mutant),
+        Layer::Simulation | Layer::Linearizability => match killing_seeds(mutant, layer, budget).next() {
+            Some((seed, failure)) => Outcome::Dies(format!("seed {seed}: {failure}")),
+            None => Outcome::Survives(format!("{} seeds", budget.seeds(mutant, layer))),
         },
     });
     outcome.unwrap_or_else(Outcome::Dies)
 }
 
-/// Replays the script of `mutant`, which must show the mistake. The mutant also replays the scripts that were written
-/// for the correct replica, because some of them may detect the mistake too.
-fn script(mutant: Mutant) -> Outcome {
-    match tell(mutant, mutant.script(), true) {
-        Ok(Tale { shows: Some(shows), .. }) => match stories(mutant) {
-            Stories { told: 0, .. } => Outcome::Dies(shows),
-            Stories { told, differ } => Outcome::Dies(format!("{shows}; {differ} of {told} stories")),
+/// Replays `mutant`'s script, which must expose the bug. Also replays the correct replica's golden scripts with the
+/// mutant, because some of them may detect the bug too.
+fn test_with_scripts(mutant: Mutant) -> Outcome {
+    match replay_with_mutant(mutant, mutant.script(), true) {
+        Ok(ScriptResult { failure: Some(failure), .. }) => match replay_golden_scripts(mutant) {
+            GoldenResults { replayed: 0, .. } => Outcome::Dies(failure),
+            GoldenResults { replayed, changed } => Outcome::Dies(format!("{failure}; {changed} of {replayed} stories")),
         },
-        Ok(Tale { shows: None, .. }) => Outcome::Survives("its script".to_owned()),
+        Ok(ScriptResult { failure: None, .. }) => Outcome::Survives("its script".to_owned()),
         Err(error) => Outcome::Survives(error.to_string()),
     }
 }
 
-fn checker(mutant: Mutant) -> Outcome {
-    if mutant.home() == Home::Disk {
-        return match search_store(Some(mutant), DEPTH) {
+fn test_with_checker(mutant: Mutant) -> Outcome {
+    if mutant.exposure() == Exposure::Disk {
+        return match search_disk_runs(Some(mutant), MAX_DISK_SEARCH_DEPTH) {
             (Some(path), _) => Outcome::Dies(format!("{} choices", path.len())),
-            (None, _) => Outcome::Survives(format!("{DEPTH} choices")),
+            (None, _) => Outcome::Survives(format!("{MAX_DISK_SEARCH_DEPTH} choices")),
         };
     }
-    Outcome::of_search(shortest_run(mutant).and_then(|(shown, _)| shown).as_ref())
+    Outcome::from_counterexample(shortest_run(mutant).and_then(|(counterexample, _)| counterexample).as_ref())
 }
 
-/// The seeds that kill `mutant` in a layer with random runs. Each comes with the way in which it kills the mutant.
-/// `effort` limits the seeds. The search for a seed starts when the caller asks for the next item.
-pub fn deaths(mutant: Mutant, layer: Layer, effort: Effort) -> impl Iterator<Item = (u64, String)> {
-    let mut left = 0..effort.seeds(mutant, layer);
+/// Returns the seeds that kill `mutant` in a randomised layer, each with a description of the failure. `budget` limits
+/// the number of seeds to try. The iterator is lazy, and searches for the next seed only when it is advanced.
+pub fn killing_seeds(mutant: Mutant, layer: Layer, budget: SeedBudget) -> impl Iterator<Item = (u64, String)> {
+    let mut remaining_seeds = 0..budget.seeds(mutant, layer);
     iter::from_fn(move || {
-        let death = death(mutant, true, layer, left.clone())?;
-        left.start = death.0 + 1;
-        Some(death)
+        let (seed, failure) = find_killing_seed(mutant, true, layer, remaining_seeds.clone())?;
+        remaining_seeds.start = seed + 1;
+        Some((seed, failure))
     })
 }
 
-/// The way in which `seed` kills `mutant` in a layer with random runs. `None` if the mutant survives. If `is_wrong` is
-/// false, the correct replica takes the place of the mutant.
+/// Runs one seed of a randomised layer and describes the failure, or returns `None` if `mutant` survives. If
+/// `inject_bug` is false, the correct replica runs in place of the mutant.
 #[must_use]
-pub fn death_by(seed: u64, mutant: Mutant, is_wrong: bool, layer: Layer) -> Option<String> {
-    unless_stopped(|| death(mutant, is_wrong, layer, seed..seed + 1).map(|(_, how)| how)).unwrap_or_else(Some)
+pub fn failure_with_seed(seed: u64, mutant: Mutant, inject_bug: bool, layer: Layer) -> Option<String> {
+    catch_panic(|| find_killing_seed(mutant, inject_bug, layer, seed..seed + 1).map(|(_, failure)| failure))
+        .unwrap_or_else(Some)
 }
 
-/// The first of `seeds` that kills `mutant`. If `is_wrong` is false, the correct replica takes the place of the mutant.
-fn death(mutant: Mutant, is_wrong: bool, layer: Layer, seeds: Range<u64>) -> Option<(u64, String)> {
-    let wrong = is_wrong.then_some(mutant);
-    match (layer, mutant.home()) {
-        (Layer::Simulation, Home::World(scenario, _) | Home::Story(scenario, _)) => simulate(scenario, wrong, seeds),
-        (Layer::Simulation, Home::Clients) => {
-            clients::differ(wrong, seeds).map(|seed| (seed, "states differ".to_owned()))
+/// Finds the first of `seeds` that kills `mutant`, and describes the failure. If `inject_bug` is false, the correct
+/// replica runs in place of the mutant.
+fn find_killing_seed(mutant: Mutant, inject_bug: bool, layer: Layer, seeds: Range<u64>) -> Option<(u64, String)> {
+    let bug = inject_bug.then_some(mutant);
+    match (layer, mutant.exposure()) {
+        (Layer::Simulation, Exposure::Search(scenario, _) | Exposure::StoredRun(scenario, _)) => {
+            simulate(scenario, bug, seeds)
         }
-        (Layer::Simulation, Home::Disk) => {
-            simulate_store(wrong, seeds).map(|seed| (seed, "DurableBeforeVote".to_owned()))
+        (Layer::Simulation, Exposure::Clients) => {
+            clients::find_diverging_states(bug, seeds).map(|seed| (seed, "states differ".to_owned()))
         }
-        (Layer::Simulation, Home::Time(_) | Home::Clocks(_)) => late(mutant, is_wrong, seeds),
-        (Layer::Linearizability, Home::World(scenario, _) | Home::Story(scenario, _)) if !scenario.is_log => {
-            clients::decide(scenario, wrong, seeds)
+        (Layer::Simulation, Exposure::Disk) => {
+            simulate_disk(bug, seeds).map(|seed| (seed, "DurableBeforeVote".to_owned()))
         }
-        (Layer::Linearizability, Home::World(..) | Home::Story(..) | Home::Clients) => {
-            clients::serve(mutant.protocol(), wrong, seeds)
+        (Layer::Simulation, Exposure::Liveness(_) | Exposure::Leases(_)) => simulate_timed(mutant, inject_bug, seeds),
+        (Layer::Linearizability, Exposure::Search(scenario, _) | Exposure::StoredRun(scenario, _))
+            if !scenario.is_log =>
+        {
+            clients::check_decision_histories(scenario, bug, seeds)
         }
-        (Layer::Linearizability, Home::Disk | Home::Clocks(_) | Home::Time(_))
+        (Layer::Linearizability, Exposure::Search(..) | Exposure::StoredRun(..) | Exposure::Clients) => {
+            clients::check_store_histories(mutant.protocol(), bug, seeds)
+        }
+        (Layer::Linearizability, Exposure::Disk | Exposure::Leases(_) | Exposure::Liveness(_))
         | (Layer::Unit | Layer::Script | Layer::Checker, _) => None,
     }
 }
 
-/// The maximum length of the runs in a search of a node and its disk.
-const DEPTH: usize = 7;
+/// The maximum number of choices per run when searching a node and its disk.
+const MAX_DISK_SEARCH_DEPTH: usize = 7;
 
-/// Tests the correct replicas with `layer`. Returns a line for each failure, so the result must be empty.
+/// Tests the *references* (the correct replicas) with `layer`. Returns one line per failure, so the result should be
+/// empty.
 #[must_use]
-pub fn put_references(layer: Layer, effort: Effort) -> Vec<String> {
-    unless_stopped(|| references(layer, effort)).unwrap_or_else(|words| vec![format!("a node panics: {words}")])
+pub fn test_references(layer: Layer, budget: SeedBudget) -> Vec<String> {
+    catch_panic(|| reference_failures(layer, budget))
+        .unwrap_or_else(|message| vec![format!("a node panics: {message}")])
 }
 
-fn references(layer: Layer, effort: Effort) -> Vec<String> {
-    let mut dead = Vec::new();
+fn reference_failures(layer: Layer, budget: SeedBudget) -> Vec<String> {
+    let mut failures = Vec::new();
     match layer {
-        Layer::Unit => dead.extend(unit(None).into_iter().map(str::to_owned)),
+        Layer::Unit => failures.extend(failing_unit_tests(None).into_iter().map(str::to_owned)),
         Layer::Script => {
-            let shows = |mutant| tale::of_the_reference(mutant).map(|shows| format!("{mutant}: {shows}"));
-            dead.extend(Mutant::all().filter_map(shows));
+            for mutant in Mutant::all() {
+                if let Some(failure) = replay::reference_failure(mutant) {
+                    failures.push(format!("{mutant}: {failure}"));
+                }
+            }
         }
-        // The scenarios of the mutants are not searched here. The function `spare` does this, because it needs the
+        // The mutants' scenarios are searched by `model_check_references` instead, because those searches need the
         // lengths of the counterexamples.
-        Layer::Checker => dead.extend(search_store(None, DEPTH).0.map(|path| {
+        Layer::Checker => failures.extend(search_disk_runs(None, MAX_DISK_SEARCH_DEPTH).0.map(|path| {
             let steps: Vec<String> = path.iter().map(ToString::to_string).collect();
             format!("a node loses data from its disk after these steps: {}", steps.join(", "))
         })),
-        // Mutants with the same cluster have the same correct replica, which is tested once. The mutants of the store
-        // are skipped in the layer with clients: there, the mutants of Multi-Paxos already use the same store.
+        // Mutants with the same cluster share a correct replica, so we test each cluster only once. The linearizability
+        // layer skips the store's mutants, because the Multi-Paxos mutants already cover the same store.
         Layer::Simulation | Layer::Linearizability => {
-            let mut clusters = BTreeSet::new();
+            let mut tested_clusters = BTreeSet::new();
             for mutant in Mutant::all().filter(|mutant| layer.blind_to(*mutant).is_none()) {
-                let situation = matches!(mutant.home(), Home::Clocks(_) | Home::Time(_)).then_some(mutant);
-                let situation = situation.or(Some(mutant).filter(|mutant| mutant.changes_members()));
+                let has_own_scenario = matches!(mutant.exposure(), Exposure::Leases(_) | Exposure::Liveness(_))
+                    || mutant.changes_members();
                 let nodes = mutant.scenario().map(|scenario| scenario.nodes);
-                let cluster = (mutant.protocol(), nodes, mutant.tuning(), situation);
-                let is_tested = layer == Layer::Linearizability && mutant.home() == Home::Clients;
-                if !is_tested && clusters.insert(cluster) {
-                    let death = death(mutant, false, layer, 0..effort.seeds(mutant, layer));
-                    dead.extend(death.map(|(seed, how)| format!("in place of {mutant}, seed {seed}: {how}")));
+                let cluster = (mutant.protocol(), nodes, mutant.tuning(), has_own_scenario.then_some(mutant));
+
+                let is_already_covered = layer == Layer::Linearizability && mutant.exposure() == Exposure::Clients;
+                if !is_already_covered && tested_clusters.insert(cluster) {
+                    let killing_seed = find_killing_seed(mutant, false, layer, 0..budget.seeds(mutant, layer));
+                    failures.extend(
+                        killing_seed.map(|(seed, failure)| format!("in place of {mutant}, seed {seed}: {failure}")),
+                    );
                 }
             }
         }
     }
-    dead
+    failures
 }
 
 impl Mutant {
-    /// Whether `layer` must kill this mutant with [`Effort::QUICK`] or more. It must, unless the layer is blind to the
-    /// mutant or the mutant is in one of the lists of survivors below.
+    /// Whether `layer` must kill this mutant, given at least [`SeedBudget::QUICK`]. This is true unless the layer is
+    /// blind to the mutant, or the mutant is one of the known survivors listed below.
     #[must_use]
-    pub fn must_die_by(self, layer: Layer) -> bool {
-        let survives = match layer {
+    pub fn must_be_killed_by(self, layer: Layer) -> bool {
+        let may_survive = match layer {
             Layer::Unit | Layer::Script | Layer::Checker => false,
-            Layer::Simulation => SURVIVE_SIMULATION.contains(&self),
-            Layer::Linearizability => SURVIVE_CLIENTS.contains(&self),
+            Layer::Simulation => SIMULATION_SURVIVORS.contains(&self),
+            Layer::Linearizability => LINEARIZABILITY_SURVIVORS.contains(&self),
         };
-        layer.blind_to(self).is_none() && !survives
+        layer.blind_to(self).is_none() && !may_survive
     }
 }
 
-/// Runs that show these mistakes are too rare for the number of seeds in the tests. (A few of the seeds kill L9, L12,
-/// L13, E3, E7 and E9. These are too few to rely on. A test of `sweep` finds L12 and L13.)
-const SURVIVE_SIMULATION: &[Mutant] = {
+/// Mutants that the simulation may miss, because the runs that expose them are too rare for the number of seeds in the
+/// tests. A few seeds do kill L9, L12, L13, E3, E7 and E9, but too few to rely on. A test of `sweep` detects L12 and
+/// L13.
+const SIMULATION_SURVIVORS: &[Mutant] = {
     use Mutant::{E1, E3, E4, E7, E9, E12, G9, L7, L8, L9, L12, L13, M19, R1};
     &[M19, L7, L8, L9, L12, L13, G9, R1, E1, E3, E4, E7, E9, E12]
 };
-/// These mutants break a rule, but hardly any seed of the tests gives a client a wrong answer.
-const SURVIVE_CLIENTS: &[Mutant] = {
+
+/// Mutants that the linearizability layer may miss, because hardly any of the tests' seeds leads to an incorrect
+/// response.
+const LINEARIZABILITY_SURVIVORS: &[Mutant] = {
     use Mutant::{B2, E1, E3, E4, E5, E6, E7, L7, L8, L12, L13, M2, M2b, M6b, M8, M19, R1, R3, R5, R9};
     &[B2, L7, L8, L12, L13, M2, M2b, M6b, M8, M19, R1, R3, R5, R9, E1, E3, E4, E5, E6, E7]
 };

@@ -1,5 +1,5 @@
-//! The catalogue of the mutants. Each entry contains the place where the mistake can be seen. `paxos-mistakes` has the
-//! explanation of the mistake, and a script that shows it.
+//! The catalogue of mutants, which records how each mutant's bug can be exposed. `paxos-mistakes` provides each bug's
+//! explanation and a script that demonstrates it.
 
 mod entries;
 
@@ -12,39 +12,38 @@ use paxos_sim::{Header, Invariant, Setting};
 pub use entries::Mutant;
 
 use self::entries::ENTRIES;
-use crate::{Scenario, scenario::FIRST};
+use crate::{Scenario, scenario::INITIAL_MEMBER_COUNT};
 
-/// Where the mistake of a mutant can be seen. This decides which layers of tests can find it.
+/// How a mutant's bug can be exposed. This determines which test layers can detect it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Home {
-    /// In a small simulated cluster. The checker finds a shortest run that violates the invariant.
-    World(Scenario, Invariant),
-    /// In a simulated cluster with too many runs for a search. A stored run violates the invariant.
-    Story(Scenario, Invariant),
-    /// In a store, where clients get wrong answers.
+pub enum Exposure {
+    /// The model checker searches a small simulated cluster and finds a shortest run that violates the invariant.
+    Search(Scenario, Invariant),
+    /// A stored run violates the invariant. The simulated cluster has too many runs to search.
+    StoredRun(Scenario, Invariant),
+    /// The clients of a store receive incorrect responses.
     Clients,
-    /// On the disk of a node. After a restart, the node has lost a promise or a vote that it had sent.
+    /// A node restarts from its disk and has lost a promise or a vote that it had sent.
     Disk,
-    /// In a cluster whose leaders have leases, which need clocks. The string is the name of the protocol.
-    Clocks(&'static str),
-    /// In the time that a decision takes. No message is wrong, but there is no progress. The string is the name of the
-    /// protocol.
-    Time(&'static str),
+    /// The bug affects leader leases, so exposing it requires clocks. The string is the protocol's name.
+    Leases(&'static str),
+    /// Every message is correct, but the cluster doesn't make progress in time. The string is the protocol's name.
+    Liveness(&'static str),
 }
 
-/// An entry of the catalogue.
+/// A mutant's entry in the catalogue.
 struct Entry {
     mutant: Mutant,
     mistake: Mistake,
-    home: Home,
+    exposure: Exposure,
 }
 
-/// The rule and the explanation of each mutant.
-static TEXTS: LazyLock<BTreeMap<Mutant, (String, String)>> =
+/// Each mutant's broken rule and its explanation.
+static RULES_AND_EXPLANATIONS: LazyLock<BTreeMap<Mutant, (String, String)>> =
     LazyLock::new(|| ENTRIES.iter().map(|entry| (entry.mutant, entry.mistake.explanation())).collect());
 
 impl Mutant {
-    /// All mutants. Those of one protocol follow each other.
+    /// Returns all mutants, in the order of the catalogue.
     pub fn all() -> impl Iterator<Item = Self> {
         ENTRIES.iter().map(|entry| entry.mutant)
     }
@@ -55,81 +54,83 @@ impl Mutant {
         self.entry().mistake.name
     }
 
-    /// The wrong rule, as the mutant follows it.
+    /// The incorrect rule that the mutant follows.
     #[must_use]
     pub fn rule(self) -> &'static str {
-        &TEXTS[&self].0
+        &RULES_AND_EXPLANATIONS[&self].0
     }
 
     /// An explanation of what goes wrong, and why.
     #[must_use]
-    pub fn story(self) -> &'static str {
-        &TEXTS[&self].1
+    pub fn explanation(self) -> &'static str {
+        &RULES_AND_EXPLANATIONS[&self].1
     }
 
-    /// The comment at the beginning of the mutant's script: the name with the rule, the explanation, and further facts.
+    /// The comment at the top of the mutant's script, which contains its name and rule, the explanation and further
+    /// details.
     #[must_use]
-    pub fn about(self) -> String {
+    pub fn description(self) -> String {
         self.entry().mistake.about()
     }
 
-    /// The invariant that the stored script violates. `None` for the mutants of the store, of disks and of progress.
+    /// The invariant that the stored script violates. `None` for bugs in the store, disk bugs and liveness bugs.
     #[must_use]
-    pub fn breaks(self) -> Option<Invariant> {
-        match self.home() {
-            Home::World(_, breaks) | Home::Story(_, breaks) => Some(breaks),
-            Home::Clocks(_) => Some(Invariant::FreshReads),
-            Home::Clients | Home::Disk | Home::Time(_) => None,
+    pub fn violated_invariant(self) -> Option<Invariant> {
+        match self.exposure() {
+            Exposure::Search(_, invariant) | Exposure::StoredRun(_, invariant) => Some(invariant),
+            Exposure::Leases(_) => Some(Invariant::FreshReads),
+            Exposure::Clients | Exposure::Disk | Exposure::Liveness(_) => None,
         }
     }
 
-    /// The stored script: a run that shows the mistake. If the mutant has a `Home::World`, the checker has found this
-    /// run, and there is no shorter one.
+    /// The stored script, which is a run that exposes the bug. For a mutant with [`Exposure::Search`], the model
+    /// checker found this run, and no shorter one exists.
     #[must_use]
     pub fn script(self) -> &'static str {
         self.entry().mistake.script
     }
 
-    /// Where the mistake can be seen.
+    /// How the bug can be exposed.
     #[must_use]
-    pub fn home(self) -> Home {
-        self.entry().home
+    pub fn exposure(self) -> Exposure {
+        self.entry().exposure
     }
 
-    /// Whether the mistake is about leases. Then the nodes have leases, also the correct ones in place of the mutant.
+    /// Whether the bug affects leases. If so, leases are enabled both in the mutant and in the correct replica that it
+    /// is compared with.
     pub(crate) fn has_leases(self) -> bool {
-        matches!(self.home(), Home::Clocks(_))
+        matches!(self.exposure(), Exposure::Leases(_))
     }
 
-    /// The switches that the mistake needs. The correct replicas in place of the mutant have them too.
+    /// The tuning options that the bug needs. The correct replica that the mutant is compared with uses them too.
     #[must_use]
     pub fn tuning(self) -> Tuning {
         self.scenario().map_or(Tuning::NONE, |scenario| scenario.tuning)
     }
 
-    /// Whether the mistake is about a change of members.
+    /// Whether the bug affects membership changes.
     #[must_use]
     pub fn changes_members(self) -> bool {
-        self.scenario().is_some_and(|scenario| scenario.changes().next().is_some())
+        self.scenario().is_some_and(|scenario| scenario.membership_changes().next().is_some())
     }
 
-    /// The scenario in which the mistake can be seen, if the mutant has one.
+    /// The scenario that exposes the bug, if the mutant has one.
     #[must_use]
     pub fn scenario(self) -> Option<Scenario> {
-        match self.home() {
-            Home::World(scenario, _) | Home::Story(scenario, _) => Some(scenario),
-            Home::Clients | Home::Disk | Home::Clocks(_) | Home::Time(_) => None,
+        match self.exposure() {
+            Exposure::Search(scenario, _) | Exposure::StoredRun(scenario, _) => Some(scenario),
+            Exposure::Clients | Exposure::Disk | Exposure::Leases(_) | Exposure::Liveness(_) => None,
         }
     }
 
-    /// The protocol of the mutant, as the header of a script names it.
+    /// The name of the mutant's protocol, as it appears in a script's header.
     #[must_use]
     pub fn protocol(self) -> &'static str {
-        match self.home() {
-            Home::World(scenario, _) | Home::Story(scenario, _) => scenario.protocol,
-            Home::Clients => "kv",
-            Home::Disk => "store",
-            Home::Clocks(protocol) | Home::Time(protocol) => protocol,
+        match self.exposure() {
+            Exposure::Search(scenario, _) | Exposure::StoredRun(scenario, _) => scenario.protocol,
+            Exposure::Clients => "kv",
+            Exposure::Disk => "store",
+            Exposure::Leases(protocol) | Exposure::Liveness(protocol) => protocol,
         }
     }
 
@@ -162,15 +163,17 @@ impl FromStr for Mutant {
 }
 
 impl Scenario {
-    /// The header of a script for this cluster. It names the mutant, and the invariant that this mutant violates.
+    /// The header of a script for this scenario, including the mutant's name and the invariant that it violates.
     #[must_use]
     pub fn header(&self, mutant: Option<Mutant>) -> Header {
         let Setting { quorums, disk, loopback } = self.setting();
-        let options = self.window().into_iter().flat_map(|window| [("members", FIRST.into()), ("window", window)]);
+        let options =
+            self.window().into_iter().flat_map(|window| [("members", INITIAL_MEMBER_COUNT.into()), ("window", window)]);
         let options = options.map(|(name, value)| (name.to_owned(), value));
         let options = options.chain(options_for(self.protocol, self.tuning)).collect();
+
         let protocol = self.protocol.to_owned();
-        let expect = mutant.and_then(Mutant::breaks);
+        let expect = mutant.and_then(Mutant::violated_invariant);
         let mutant = mutant.map(|mutant| mutant.name().to_owned());
         Header { protocol, quorums, disk, loopback, mutant, options, expect }
     }

@@ -1,4 +1,4 @@
-//! Work on all cores, with the results in a fixed order.
+//! Runs work on all CPU cores and delivers the results in a fixed order.
 
 use std::{
     collections::BTreeMap,
@@ -11,41 +11,49 @@ use std::{
     time::Duration,
 };
 
-/// Calls `work` for all items on all cores, and passes the results to `tell` in the order of the items. If `stop` is
-/// set, this function returns soon. Work that is still running then continues, but its results are lost.
-pub fn in_order<'scope, T: Sync, R: Send + 'scope>(
+/// Calls `work` for every item, using all CPU cores, and passes the results to `on_result` in the order of `items`.
+/// Setting `stop` makes this function return early. Calls that are still running then continue, but their results are
+/// discarded.
+pub fn map_in_parallel<'scope, T: Sync, R: Send + 'scope>(
     scope: &'scope Scope<'scope, '_>,
     items: &'scope [T],
     stop: &'scope AtomicBool,
     work: impl Fn(&T) -> R + Send + Sync + 'scope,
-    mut tell: impl FnMut(R),
+    mut on_result: impl FnMut(R),
 ) {
-    let (shared, (done, results)) = (Arc::new((AtomicUsize::new(0), work)), mpsc::channel());
+    let shared = Arc::new((AtomicUsize::new(0), work));
+    let (sender, receiver) = mpsc::channel();
     for _ in 0..thread::available_parallelism().map_or(1, Into::into).min(items.len()) {
-        let (shared, done) = (Arc::clone(&shared), done.clone());
+        let shared = Arc::clone(&shared);
+        let sender = sender.clone();
         scope.spawn(move || {
-            let (next, work) = &*shared;
+            let (next_index, work) = &*shared;
             while !stop.load(Ordering::Relaxed) {
-                let place = next.fetch_add(1, Ordering::Relaxed);
-                let Some(item) = items.get(place) else { return };
-                if done.send((place, work(item))).is_err() {
-                    return; // the receiver has ended
+                let index = next_index.fetch_add(1, Ordering::Relaxed);
+                let Some(item) = items.get(index) else { return };
+                if sender.send((index, work(item))).is_err() {
+                    return; // the receiver has been dropped
                 }
             }
         });
     }
-    drop(done);
-    let (mut waiting, mut count) = (BTreeMap::new(), 0);
+    drop(sender);
+
+    let mut out_of_order = BTreeMap::new();
+    let mut next_to_deliver = 0;
     loop {
-        match results.recv_timeout(Duration::from_millis(100)) {
-            Ok((place, result)) => _ = waiting.insert(place, result),
+        match receiver.recv_timeout(Duration::from_millis(100)) {
+            Ok((index, result)) => _ = out_of_order.insert(index, result),
             Err(RecvTimeoutError::Timeout) if !stop.load(Ordering::Relaxed) => {}
             Err(_) => break,
         }
-        while let Some(result) = waiting.remove(&count) {
-            tell(result);
-            count += 1;
+        while let Some(result) = out_of_order.remove(&next_to_deliver) {
+            on_result(result);
+            next_to_deliver += 1;
         }
     }
-    waiting.into_values().for_each(tell);
+
+    for result in out_of_order.into_values() {
+        on_result(result);
+    }
 }

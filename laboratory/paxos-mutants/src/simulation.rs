@@ -1,7 +1,7 @@
-//! Random simulation of mutants: tries seeds until one shows the mistake.
+//! The simulation layer, which tries random runs of a mutant until one exposes its bug.
 //!
-//! The checker searches all runs of a small cluster, but a simulation only tries random runs. The kill matrix shows
-//! which mutants a simulation finds, and the first seed that finds each of them.
+//! Unlike the model checker, which searches all runs of a small cluster, a simulation only samples runs. The kill
+//! matrix shows which mutants it detects, and the first seed that detects each one.
 
 use std::ops::Range;
 
@@ -11,32 +11,33 @@ use paxos_process::NodeId;
 use paxos_sim::{Bounds, Choice, Invariant, Random, World};
 
 use crate::{
-    Make, Mutant, Options, Scenario, Subject, Visitor, pushed,
+    Make, Mutant, Options, Scenario, Subject, Visitor,
+    panics::catch_panic,
+    protocols::{OnlyMutantProtocols, visit_reconfigurable},
     scenario::parse_request,
-    stopped::unless_stopped,
-    visit,
-    worlds::{OfMutants, visit_changeable},
+    targeted_events, visit,
 };
 
-/// The first of `seeds` in which the mutant `wrong` violates an invariant or stops at an assertion, with the name of
-/// the invariant or the panic message. The cluster has the size of `scenario`. If `wrong` is `None`, the nodes are the
-/// real replicas, without any code for mutants.
-pub(crate) fn simulate(scenario: Scenario, wrong: Option<Mutant>, seeds: Range<u64>) -> Option<(u64, String)> {
-    if scenario.changes().next().is_some() {
+/// Finds the first of `seeds` in which the mutant violates an invariant or panics. Returns the seed, and either the
+/// invariant's name or the panic message. `scenario` gives the size of the cluster. If `bug` is `None`, the nodes are
+/// the real replicas, without any mutant code.
+pub(crate) fn simulate(scenario: Scenario, bug: Option<Mutant>, seeds: Range<u64>) -> Option<(u64, String)> {
+    if scenario.membership_changes().next().is_some() {
         let window = scenario.window().unwrap_or(Options::default().log.window);
-        return visit_changeable(
+        return visit_reconfigurable(
             scenario.protocol,
-            wrong,
+            bug,
             paxos_multi::Options { window, retain: 0 },
-            Simulate(scenario, seeds),
+            Simulation(scenario, seeds),
         );
     }
-    visit(scenario.protocol, wrong, &Options::default(), OfMutants(Simulate(scenario, seeds)))
+    visit(scenario.protocol, bug, &Options::default(), OnlyMutantProtocols(Simulation(scenario, seeds)))
 }
 
-struct Simulate(Scenario, Range<u64>);
+/// A visitor that simulates each seed in the range until one fails.
+struct Simulation(Scenario, Range<u64>);
 
-impl Visitor<char> for Simulate {
+impl Visitor<char> for Simulation {
     type Output = Option<(u64, String)>;
 
     fn tuning(&self) -> Tuning {
@@ -47,82 +48,106 @@ impl Visitor<char> for Simulate {
         let Self(scenario, mut seeds) = self;
         seeds.find_map(|seed| {
             let mut world = scenario.random_world(make);
-            let violated = unless_stopped(|| match scenario.protocol {
-                "cas" => one_register(seed, &mut world),
-                "epaxos" => one_graph(seed, &mut world),
-                _ if scenario.is_log => one_log(seed, &scenario, &mut world),
-                _ => pushed::decision(seed, &mut world, (&Invariant::ALL, true), &mut ()),
+            let result = catch_panic(|| match scenario.protocol {
+                "cas" => run_register(seed, &mut world),
+                "epaxos" => run_epaxos(seed, &mut world),
+                _ if scenario.is_log => run_log(seed, &scenario, &mut world),
+                _ => targeted_events::run_decision(seed, &mut world, (&Invariant::ALL, true), &mut ()),
             });
-            let broken = violated.map_or_else(Some, |violated| violated.map(|invariant| invariant.to_string()));
-            Some((seed, broken?))
+
+            match result {
+                Ok(None) => None,
+                Ok(Some(invariant)) => Some((seed, invariant.to_string())),
+                Err(panic_message) => Some((seed, panic_message)),
+            }
         })
     }
 }
 
-/// Runs one register. In each of four rounds, one node writes, deletes and removes the register, and the next node
-/// appends to it. Timers, duplicates, lost messages, crashes and cut links are possible.
-fn one_register<P: Subject>(seed: u64, world: &mut World<P>) -> Option<Invariant> {
+/// Simulates one CASPaxos register, with timeouts, duplicates, lost messages, crashes and cut links. In each of four
+/// rounds, one node writes, deletes and removes the register, and the next node appends to it.
+fn run_register<P: Subject>(seed: u64, world: &mut World<P>) -> Option<Invariant> {
     let members = world.setting().quorums.members();
-    let round = |turn: u64| {
-        let [here, next] = [0, 1].map(|step| NodeId(((seed + turn + step) % members.len() as u64 + 1) as u8));
-        let put = format!("x put {turn}");
-        [(here, put.as_str()), (here, "x delete"), (here, "collect x"), (next, "x append a")]
+    let round_requests = |round: u64| {
+        let [writer, appender] =
+            [0, 1].map(|offset| NodeId(((seed + round + offset) % members.len() as u64 + 1) as u8));
+        let put = format!("x put {round}");
+        [(writer, put.as_str()), (writer, "x delete"), (writer, "collect x"), (appender, "x append a")]
             .map(|(id, text)| (id, parse_request(text)))
     };
-    let (fires, duplicates, drops, crashes, cuts) = (20, 20, 20, 2, 10);
-    let all = Bounds::requests((0..4).flat_map(round).collect());
-    let bounds = Bounds { ahead: 1, fires, duplicates, drops, crashes, cuts, may_crash: members, ..all };
+
+    let bounds = Bounds {
+        ahead: 1,
+        fires: 20,
+        duplicates: 20,
+        drops: 20,
+        crashes: 2,
+        cuts: 10,
+        may_crash: members,
+        ..Bounds::requests((0..4).flat_map(round_requests).collect())
+    };
     Random::new(seed).run(world, &bounds, &Invariant::ALL, 800, &mut Vec::new(), &mut ()).violated
 }
 
-/// Runs eight commands of Egalitarian Paxos, with recoveries and all faults.
-fn one_graph<P: Subject>(seed: u64, world: &mut World<P>) -> Option<Invariant> {
+/// Simulates eight Egalitarian Paxos commands, with recoveries and all kinds of faults.
+fn run_epaxos<P: Subject>(seed: u64, world: &mut World<P>) -> Option<Invariant> {
     let Bounds { requests, ahead, fires, duplicates, drops, crashes, cuts, may_crash, .. } =
         graph_bounds(world.setting().quorums.members().len() as u8, 8);
-    let all = Bounds::requests(requests.iter().map(|(id, request)| (*id, parse_request(request))).collect());
-    let bounds = Bounds { ahead, fires, duplicates, drops, crashes, cuts, may_crash, ..all };
+    let request_bounds = Bounds::requests(requests.iter().map(|(id, request)| (*id, parse_request(request))).collect());
+    let bounds = Bounds { ahead, fires, duplicates, drops, crashes, cuts, may_crash, ..request_bounds };
     Random::new(seed).run(world, &bounds, &Invariant::ALL, 800, &mut Vec::new(), &mut ()).violated
 }
 
-/// Runs a log. Every leader receives commands and reads, turn after turn. All faults are possible, and in some seeds a
-/// node can also lose its disk. If the scenario changes the members, the leaders also receive these changes, and make
-/// snapshots.
-fn one_log<P: Subject>(seed: u64, scenario: &Scenario, world: &mut World<P>) -> Option<Invariant> {
+/// Simulates a replicated log under all kinds of faults, which for some seeds include losing a disk. Every leader
+/// receives commands and reads, turn after turn. If the scenario has membership changes, the leaders also receive those
+/// and take snapshots.
+fn run_log<P: Subject>(seed: u64, scenario: &Scenario, world: &mut World<P>) -> Option<Invariant> {
     let members = world.setting().quorums.members();
-    let none = Bounds::requests(Vec::new());
-    let (fires, duplicates, drops, crashes, cuts) = (10_000, 100, 100, 10, 60);
     // Only a protocol with a recovery rule survives the loss of a disk.
-    let recovers = world.process(NodeId(1)).without_memory(1).is_some();
-    let losses = u16::from(recovers && seed.is_multiple_of(4));
-    let bounds = Bounds { fires, duplicates, drops, crashes, losses, cuts, may_crash: members, ..none };
-    let leaders = |world: &World<P>| -> Vec<NodeId> {
+    let can_recover = world.process(NodeId(1)).without_memory(1).is_some();
+    let losses = u16::from(can_recover && seed.is_multiple_of(4));
+    let bounds = Bounds {
+        fires: 10_000,
+        duplicates: 100,
+        drops: 100,
+        crashes: 10,
+        losses,
+        cuts: 60,
+        may_crash: members,
+        ..Bounds::requests(Vec::new())
+    };
+    let current_leaders = |world: &World<P>| -> Vec<NodeId> {
         members.iter().filter(|id| world.is_up(*id) && world.process(*id).leads().is_some()).collect()
     };
+
     let mut random = Random::new(seed).ticking();
     for turn in 0..60_u32 {
         let violated = random.run(world, &bounds, &Invariant::ALL, 10, &mut Vec::new(), &mut ()).violated;
         if violated.is_some() {
             return violated;
         }
-        for leader in leaders(world) {
+
+        for leader in current_leaders(world) {
             let value = char::from_u32(u32::from('A') + turn).expect("60 turns should stay within ASCII");
-            // If the seed is odd, reads are rare. In every third seed, there are periods without proposals.
+            // Odd seeds rarely read, and every third seed has periods without proposals.
             let read = (seed.is_multiple_of(2) || turn % 5 == 4).then(|| parse_request(format_args!("read {turn}")));
-            let proposed = (!seed.is_multiple_of(3) || turn % 9 < 4).then(|| P::wants(value));
-            let changes = scenario.changes().filter(|_| seed % 20 <= turn.into()).map(parse_request);
-            let learned = scenario.changes().next().map(|_| world.process(leader).memory().from);
+            let proposal = (!seed.is_multiple_of(3) || turn % 9 < 4).then(|| P::wants(value));
+            let changes = scenario.membership_changes().filter(|_| u64::from(turn) >= seed % 20).map(parse_request);
+            let learned = scenario.membership_changes().next().map(|_| world.process(leader).memory().from);
             let compact = learned.map(|learned| parse_request(format_args!("compact {learned} state")));
-            for request in changes.chain(read).chain(proposed).chain(compact) {
+            for request in changes.chain(read).chain(proposal).chain(compact) {
                 world.apply(&Choice::Request(leader, request), &mut ());
             }
         }
-        // Depending on the seed, targeted events come in every turn, or only in every third or sixth. Some events need
-        // more than one turn to have an effect.
-        let every = [1, 3, 6][(seed / 5 % 3) as usize];
-        if turn % every == 0 {
-            let leader = leaders(world).first().copied();
-            pushed::log((seed, (turn / every) as usize), world, leader, &mut ());
+
+        // Depending on the seed, targeted events happen in every turn, every third turn or every sixth, because some
+        // events need more than one turn to take effect.
+        let turns_per_event = [1, 3, 6][(seed / 5 % 3) as usize];
+        if turn % turns_per_event == 0 {
+            let leader = current_leaders(world).first().copied();
+            targeted_events::inject_log_events((seed, (turn / turns_per_event) as usize), world, leader, &mut ());
         }
+
         let violated = world.newly_violated(&Invariant::ALL);
         if violated.is_some() {
             return violated;

@@ -1,4 +1,4 @@
-//! A replica of CASPaxos in a wrapper that makes one mistake. `rules.rs` contains the possible mistakes.
+//! The CASPaxos mutants, which wrap the real replica and inject one bug. The bugs are in `rules.rs`.
 
 mod rules;
 
@@ -8,20 +8,20 @@ use paxos_cas::{Edit, Replica};
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
 
-use self::rules::Notes;
+use self::rules::BugState;
 use crate::{Mutant, WrongReplica};
 
-/// Registers that keep a list of their changes. This list looks like a log, so the invariants for logs also work for
-/// registers.
+/// A replica whose registers keep a list of their changes. This list resembles a log, so the invariants for logs also
+/// apply to registers.
 pub(crate) type Registers = Replica<char, Edit, Vec<Edit>>;
 
-/// A replica of CASPaxos in a wrapper that makes at most one mistake.
-pub type WrongCas = WrongReplica<Registers, Notes>;
+/// A CASPaxos replica with at most one injected bug.
+pub type WrongCas = WrongReplica<Registers, BugState>;
 
 impl WrongCas {
-    /// Creates node `id` of a cluster. `wrong` selects the wrong rule. With `None`, all rules are correct.
+    /// Creates node `id` of a cluster. `bug` selects the rule to break, and `None` keeps all rules correct.
     #[must_use]
-    pub const fn new(wrong: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
-        Self { wrong, quorums, replica: Registers::new(id, quorums), notes: Notes { collecting: BTreeMap::new() } }
+    pub const fn new(bug: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
+        Self { bug, quorums, replica: Registers::new(id, quorums), bug_state: BugState { collecting: BTreeMap::new() } }
     }
 }

@@ -1,4 +1,4 @@
-//! A replica of Egalitarian Paxos in a wrapper that makes one mistake. `rules.rs` contains the possible mistakes.
+//! The Egalitarian Paxos mutants, which wrap the real replica and inject one bug. The bugs are in `rules.rs`.
 
 mod rules;
 
@@ -6,18 +6,18 @@ use paxos_epaxos::{Note, Replica};
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
 
-use self::rules::Notes;
+use self::rules::BugState;
 use crate::{Mutant, WrongReplica};
 
 pub(crate) type Epaxos = Replica<Note>;
 
-/// A replica of Egalitarian Paxos in a wrapper that makes at most one mistake.
-pub type WrongEpaxos = WrongReplica<Epaxos, Notes>;
+/// An Egalitarian Paxos replica with at most one injected bug.
+pub type WrongEpaxos = WrongReplica<Epaxos, BugState>;
 
 impl WrongEpaxos {
-    /// Creates node `id` of a cluster. `wrong` selects the wrong rule. With `None`, all rules are correct.
+    /// Creates node `id` of a cluster. `bug` selects the rule to break, and `None` keeps all rules correct.
     #[must_use]
-    pub fn new(wrong: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
-        Self { wrong, quorums, replica: Epaxos::new(id, quorums), notes: Notes::default() }
+    pub fn new(bug: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
+        Self { bug, quorums, replica: Epaxos::new(id, quorums), bug_state: BugState::default() }
     }
 }

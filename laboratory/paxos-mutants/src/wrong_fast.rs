@@ -1,4 +1,4 @@
-//! A replica of Fast Paxos in a wrapper that makes one mistake. `rules.rs` contains the possible mistakes.
+//! The Fast Paxos mutants, which wrap the real replica and inject one bug. The bugs are in `rules.rs`.
 
 mod rules;
 
@@ -6,16 +6,16 @@ use paxos_fast::Replica;
 use paxos_process::{NodeId, Value};
 use paxos_quorums::Quorums;
 
-use self::rules::Notes;
+use self::rules::BugState;
 use crate::{Mutant, WrongReplica};
 
-/// A replica of Fast Paxos in a wrapper that makes at most one mistake.
-pub type WrongFast<V> = WrongReplica<Replica<V>, Notes<V>>;
+/// A Fast Paxos replica with at most one injected bug.
+pub type WrongFast<V> = WrongReplica<Replica<V>, BugState<V>>;
 
 impl<V: Value> WrongFast<V> {
-    /// Creates node `id` of a cluster. `wrong` selects the wrong rule. With `None`, all rules are correct.
+    /// Creates node `id` of a cluster. `bug` selects the rule to break, and `None` keeps all rules correct.
     #[must_use]
-    pub const fn new(wrong: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
-        Self { wrong, quorums, replica: Replica::new(id, quorums), notes: Notes::new() }
+    pub const fn new(bug: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
+        Self { bug, quorums, replica: Replica::new(id, quorums), bug_state: BugState::new() }
     }
 }

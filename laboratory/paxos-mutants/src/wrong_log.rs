@@ -1,5 +1,5 @@
-//! A replica of Multi-Paxos in a wrapper that makes one mistake. `rules.rs` and `members.rs` contain the possible
-//! mistakes.
+//! The Multi-Paxos mutants, which wrap the real replica and inject one bug. The bugs are in `rules.rs`, `members.rs`
+//! and `snapshot.rs`.
 
 mod members;
 mod rules;
@@ -9,23 +9,24 @@ use paxos_multi::{Options, Replica, Tunable, Tuning};
 use paxos_process::{NodeId, Value};
 use paxos_quorums::Quorums;
 
-use self::rules::Notes;
+use self::rules::BugState;
 use crate::{Mutant, WrongReplica};
 
-/// A replica of Multi-Paxos in a wrapper that makes at most one mistake.
-pub type WrongLog<V> = WrongReplica<Replica<V>, Notes<V>>;
+/// A Multi-Paxos replica with at most one injected bug.
+pub type WrongLog<V> = WrongReplica<Replica<V>, BugState<V>>;
 
 impl<V: Value> WrongLog<V> {
-    /// Creates node `id` of a cluster. `wrong` selects the wrong rule. With `None`, all rules are correct.
+    /// Creates node `id` of a cluster. `bug` selects the rule to break, and `None` keeps all rules correct.
     #[must_use]
-    pub fn new(wrong: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
-        Self::with_options(wrong, id, quorums, Options::default())
+    pub fn new(bug: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
+        Self::with_options(bug, id, quorums, Options::default())
     }
 
-    /// The same as [`new`](Self::new), with these options.
+    /// Like [`new`](Self::new), but with the given options.
     #[must_use]
-    pub fn with_options(wrong: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
-        let replica = Replica::new(id, quorums, options).leased(wrong.is_some_and(Mutant::has_leases));
-        Self { wrong, quorums, replica, notes: Notes::new(options) }.tuned(wrong.map_or(Tuning::NONE, Mutant::tuning))
+    pub fn with_options(bug: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
+        let replica = Replica::new(id, quorums, options).leased(bug.is_some_and(Mutant::has_leases));
+        Self { bug, quorums, replica, bug_state: BugState::new(options) }
+            .tuned(bug.map_or(Tuning::NONE, Mutant::tuning))
     }
 }

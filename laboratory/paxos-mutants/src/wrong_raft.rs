@@ -1,4 +1,4 @@
-//! A replica of Raft in a wrapper that makes one mistake. `rules.rs` and `members.rs` contain the possible mistakes.
+//! The Raft mutants, which wrap the real replica and inject one bug. The bugs are in `rules.rs` and `members.rs`.
 
 mod members;
 mod rules;
@@ -7,21 +7,21 @@ use paxos_process::{NodeId, Value};
 use paxos_quorums::Quorums;
 use paxos_raft::{Options, Replica, Tunable, Tuning};
 
-use self::rules::Notes;
+use self::rules::BugState;
 use crate::{Mutant, WrongReplica};
 
-/// A replica of Raft in a wrapper that makes at most one mistake.
-pub type WrongRaft<V> = WrongReplica<Replica<V>, Notes>;
+/// A Raft replica with at most one injected bug.
+pub type WrongRaft<V> = WrongReplica<Replica<V>, BugState>;
 
 impl<V: Value> WrongRaft<V> {
-    /// Creates node `id` of a cluster. `wrong` selects the wrong rule. With `None`, all rules are correct.
+    /// Creates node `id` of a cluster. `bug` selects the rule to break, and `None` keeps all rules correct.
     #[must_use]
-    pub fn new(wrong: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
-        Self::with_options(wrong, id, quorums, Options::default())
+    pub fn new(bug: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
+        Self::with_options(bug, id, quorums, Options::default())
     }
 
-    pub(crate) fn with_options(wrong: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
-        Self { wrong, quorums, replica: Replica::new(id, quorums, options), notes: Notes::new() }
-            .tuned(wrong.map_or(Tuning::NONE, Mutant::tuning))
+    pub(crate) fn with_options(bug: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
+        Self { bug, quorums, replica: Replica::new(id, quorums, options), bug_state: BugState::new() }
+            .tuned(bug.map_or(Tuning::NONE, Mutant::tuning))
     }
 }

@@ -1,11 +1,10 @@
-//! A wrapper around the correct replica of any protocol. It makes one mistake in what goes into the replica or comes
-//! out of it.
+//! A wrapper that injects one bug into any protocol's correct replica by altering its inputs or outputs.
 //!
-//! Basic Paxos is small enough for a second implementation with all rules in one file. For a log, a second
-//! implementation would be as long as the first one, and could contain other mistakes. So the mutant contains the real
-//! replica in a wrapper. The wrapper changes only what one rule is about: the messages that the node receives or sends,
-//! its outputs to the application, or the records that it finds on its disk. The file `rules.rs` of each protocol
-//! contains these changes. If no rule is wrong, the wrapper changes nothing, and a test checks this for every step.
+//! Basic Paxos is small enough to implement a second time, with all its rules in one file. A second implementation of a
+//! log would be as long as the first and could contain unintended bugs, so these mutants wrap the real replica instead.
+//! The wrapper changes only what the broken rule affects: the messages that the node receives or sends, its outputs to
+//! the application, or the records that it reads from its disk. Each protocol keeps these changes in its `rules.rs`. If
+//! no rule is broken, the wrapper changes nothing, and a test checks this at every step.
 
 use std::{borrow::Borrow, collections::VecDeque, hash::Hash};
 
@@ -15,41 +14,41 @@ use paxos_quorums::Quorums;
 
 use crate::Mutant;
 
-/// A replica in a wrapper that makes at most one mistake. `N` is the state that the wrong rules need.
+/// A replica `R` with at most one injected bug. `N` is the extra state that the broken rules need.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct WrongReplica<R, N> {
-    pub(crate) wrong: Option<Mutant>,
+    pub(crate) bug: Option<Mutant>,
     pub(crate) quorums: Quorums,
     pub(crate) replica: R,
-    pub(crate) notes: N,
+    pub(crate) bug_state: N,
 }
 
-/// The mistakes that the mutants of a protocol can make. The default methods change nothing.
+/// The hooks through which a protocol's mutants inject their bugs. The default methods change nothing.
 pub trait Rules<R: Process>: Sized {
-    /// A request to the node, which contains a request to the replica. Usually, both are the same.
+    /// The node's request type, which contains a request for the replica. The two are usually the same type.
     type Request: Value + Borrow<R::Request> + Into<R::Request>;
 
-    /// The events that the replica receives when `event` happens.
-    fn hears(&mut self, event: EventOf<R>, _out: &mut EffectsOf<R>) -> Vec<EventOf<R>> {
+    /// Returns the events to give the replica in place of `event`.
+    fn alter_event(&mut self, event: EventOf<R>, _out: &mut EffectsOf<R>) -> Vec<EventOf<R>> {
         vec![event]
     }
 
-    /// Events that the wrapper invents after a step. The replica receives them as if other nodes had caused them.
-    fn believes(&self, _out: &mut EffectsOf<R>) -> Vec<EventOf<R>> {
+    /// Returns events to forge after a step. The replica receives them as if they came from other nodes.
+    fn forge_events(&self, _out: &mut EffectsOf<R>) -> Vec<EventOf<R>> {
         Vec::new()
     }
 
     /// Changes the effects in `out` before they leave the node.
-    fn says(&mut self, _out: &mut EffectsOf<R>) {}
+    fn alter_effects(&mut self, _out: &mut EffectsOf<R>) {}
 
-    /// The part of a record that is still on the disk after a crash.
-    fn finds(&self, record: R::Record) -> Option<R::Record> {
+    /// Returns the part of `record` that the node restores after a crash, or `None` if it restores nothing.
+    fn alter_record(&self, record: R::Record) -> Option<R::Record> {
         Some(record)
     }
 
-    /// The node that restarts after the disk was lost. `None` if the protocol has no recovery rule, because such a node
-    /// must not restart.
-    fn without_disk(&self, _life: u64) -> Option<Self> {
+    /// Returns the node that restarts after losing its disk. Returns `None` if the protocol has no recovery rule,
+    /// because such a node must not restart.
+    fn after_disk_loss(&self, _incarnation: u64) -> Option<Self> {
         None
     }
 }
@@ -85,22 +84,24 @@ where
             Event::Timeout(timer) => Event::Timeout(timer),
             Event::Request(request) => Event::Request(request.into()),
         };
-        let mut own = Effects::new();
-        let mut events = VecDeque::from(self.hears(event, &mut own));
+
+        let mut effects = Effects::new();
+        let mut events = VecDeque::from(self.alter_event(event, &mut effects));
         while let Some(event) = events.pop_front() {
-            self.replica.step(event, &mut own);
-            events.extend(self.believes(&mut own));
+            self.replica.step(event, &mut effects);
+            events.extend(self.forge_events(&mut effects));
         }
-        self.says(&mut own);
-        out.sends.append(&mut own.sends);
-        out.sends_after_sync.append(&mut own.sends_after_sync);
-        out.records.append(&mut own.records);
-        out.timers.append(&mut own.timers);
-        out.outputs.append(&mut own.outputs);
+        self.alter_effects(&mut effects);
+
+        out.sends.append(&mut effects.sends);
+        out.sends_after_sync.append(&mut effects.sends_after_sync);
+        out.records.append(&mut effects.records);
+        out.timers.append(&mut effects.timers);
+        out.outputs.append(&mut effects.outputs);
     }
 
     fn replay(&mut self, record: R::Record) {
-        if let Some(record) = self.finds(record) {
+        if let Some(record) = self.alter_record(record) {
             self.replica.replay(record);
         }
     }
@@ -156,8 +157,8 @@ where
         self.replica.change_of_members(value)
     }
 
-    fn without_memory(&self, life: u64) -> Option<Self> {
-        self.without_disk(life)
+    fn without_memory(&self, incarnation: u64) -> Option<Self> {
+        self.after_disk_loss(incarnation)
     }
 
     fn memory(&self) -> Memory<R::Decree> {

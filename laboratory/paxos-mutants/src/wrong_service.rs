@@ -1,12 +1,11 @@
-//! A node of the key-value store with one wrong rule, either in its service or in the log below it.
+//! The mutants of the key-value store. The broken rule is either in the service or in the log underneath it.
 //!
-//! The mutant contains the real `paxos_kv::Service` in a wrapper. The wrapper changes the answers to its clients.
-//! `rules.rs` contains these changes. The log below can also be a mutant, of Multi-Paxos or of Raft. Then a test shows
-//! how a mistake in the log affects clients. S2 is such a mistake too: it changes the snapshots that the service sends
-//! to its log.
+//! The mutant wraps the real `paxos_kv::Service` and alters its responses to clients. These changes are in `rules.rs`.
+//! The log can itself be a Multi-Paxos or Raft mutant, which lets tests show how a bug in the log affects clients. S2
+//! is also implemented in the log's wrapper, where it alters the snapshots that the service passes down.
 
-mod asked;
 mod rules;
+mod script_request;
 
 use std::hash::Hash;
 
@@ -18,13 +17,13 @@ use paxos_messages::{
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
 
-pub use asked::Asked;
+pub use script_request::ScriptRequest;
 
-use self::rules::Notes;
+use self::rules::BugState;
 use crate::{Mutant, WrongLog, WrongRaft, WrongReplica};
 
-/// A replica that can keep the log of a store, and can have a wrong rule.
-pub trait Keeper:
+/// A replica that can replicate a store's log and can have a broken rule.
+pub trait LogReplica:
     Observed<
         Message: Heartbeat,
         Timer = Timer,
@@ -35,43 +34,43 @@ pub trait Keeper:
     + Eq
     + Hash
 {
-    /// Creates node `id` of a cluster. `wrong` selects the wrong rule.
-    fn keep(wrong: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self;
+    /// Creates node `id` of a cluster. `bug` selects the rule to break.
+    fn for_store(bug: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self;
 }
 
-/// The options of the log. The window is small, and a node keeps no slots that a snapshot covers. So even short runs
+/// The log's options. The window is small and nodes don't retain slots that a snapshot covers, so that even short runs
 /// reach these limits.
-const OPTIONS: paxos_multi::Options = paxos_multi::Options { window: 4, retain: 0 };
+const LOG_OPTIONS: paxos_multi::Options = paxos_multi::Options { window: 4, retain: 0 };
 
-impl Keeper for WrongLog<Batch> {
-    fn keep(wrong: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
-        Self::with_options(wrong, id, quorums, OPTIONS)
+impl LogReplica for WrongLog<Batch> {
+    fn for_store(bug: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
+        Self::with_options(bug, id, quorums, LOG_OPTIONS)
     }
 }
 
-impl Keeper for WrongRaft<Batch> {
-    fn keep(wrong: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
-        Self::with_options(wrong, id, quorums, OPTIONS)
+impl LogReplica for WrongRaft<Batch> {
+    fn for_store(bug: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
+        Self::with_options(bug, id, quorums, LOG_OPTIONS)
     }
 }
 
-/// A node of the store with at most one wrong rule, in the service or in the log below it.
-pub type WrongService<L = WrongLog<Batch>> = WrongReplica<Service<L>, Notes>;
+/// A key-value store node with at most one broken rule, either in the service or in its log.
+pub type WrongService<L = WrongLog<Batch>> = WrongReplica<Service<L>, BugState>;
 
 impl WrongService {
-    /// Creates node `id` of a cluster. `wrong` selects the wrong rule. With `None`, all rules are correct.
+    /// Creates node `id` of a cluster. `bug` selects the rule to break, and `None` keeps all rules correct.
     #[must_use]
-    pub fn new(wrong: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
-        Self::on(wrong, id, quorums, options)
+    pub fn new(bug: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
+        Self::with_log(bug, id, quorums, options)
     }
 }
 
-impl<L: Keeper> WrongService<L> {
-    /// Creates a node like `new`, but with `L` as the replica that keeps the log.
+impl<L: LogReplica> WrongService<L> {
+    /// Like `new`, but uses `L` to replicate the log.
     #[must_use]
-    pub fn on(wrong: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
-        let replica = Service::new(L::keep(wrong, id, quorums), options);
-        Self { wrong, quorums, replica, notes: Notes::default() }
+    pub fn with_log(bug: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
+        let replica = Service::new(L::for_store(bug, id, quorums), options);
+        Self { bug, quorums, replica, bug_state: BugState::default() }
     }
 
     /// The service inside the wrapper.

@@ -1,23 +1,22 @@
-//! The tables and the catalogue in the documentation must agree with the code.
+//! Checks that the documentation's tables and its catalogue of bugs agree with the code.
 //!
-//! `UPDATE_GOLDEN=1 cargo test -p paxos-mutants --test catalogue` writes the catalogue, `docs/src/mistakes.md`, from
-//! the comments of the scripts. Only the text before its first group is not generated.
+//! `UPDATE_GOLDEN=1 cargo test -p paxos-mutants --test catalogue` regenerates the catalogue, `docs/src/mistakes.md`,
+//! from the comments in the scripts. Only the text before the first section is written by hand.
 
 use std::{collections::BTreeSet, env, fs, path::PathBuf};
 
-use paxos_mutants::{Home, Layer, Mutant, stories};
+use paxos_mutants::{Exposure, Layer, Mutant, replay_golden_scripts};
 
-/// A file of this workspace.
-fn path(file: &str) -> PathBuf {
+fn workspace_path(file: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../..").join(file)
 }
 
-fn read(file: &str) -> String {
-    fs::read_to_string(path(file)).expect("a file of this workspace")
+fn read_workspace_file(file: &str) -> String {
+    fs::read_to_string(workspace_path(file)).expect("a file of this workspace")
 }
 
-/// The groups of the catalogue: the protocol in the header of the scripts, and a heading.
-const GROUPS: [(&str, &str); 8] = [
+/// The catalogue's sections, as the protocol name in the scripts' headers and the section's heading.
+const SECTIONS: [(&str, &str); 8] = [
     ("basic", "Basic Paxos"),
     ("fast", "Fast Paxos"),
     ("cas", "CASPaxos"),
@@ -29,45 +28,55 @@ const GROUPS: [(&str, &str); 8] = [
 ];
 
 #[test]
-fn the_book_explains_every_mistake() {
+fn book_explains_every_bug() {
     let file = "docs/src/mistakes.md";
-    let stored = read(file);
-    let mut page = stored.split("\n## ").next().unwrap_or_default().to_owned();
-    for (protocol, heading) in GROUPS {
+    let stored_page = read_workspace_file(file);
+    let mut page = stored_page.split("\n## ").next().unwrap_or_default().to_owned();
+
+    for (protocol, heading) in SECTIONS {
         page += &format!("\n## {heading}\n");
         for mutant in Mutant::all().filter(|mutant| mutant.protocol() == protocol) {
-            let about = mutant.about();
-            page += &entry(mutant, &about);
-            let named = about.split('`').filter(|word| ["crates/", "docs/"].iter().any(|root| word.starts_with(root)));
-            named.for_each(|file| assert!(path(file).exists(), "{mutant}: there is no {file}"));
+            let description = mutant.description();
+            page += &catalogue_entry(mutant, &description);
+
+            let cited_files =
+                description.split('`').filter(|word| ["crates/", "docs/"].iter().any(|root| word.starts_with(root)));
+            for cited_file in cited_files {
+                assert!(workspace_path(cited_file).exists(), "{mutant}: there is no {cited_file}");
+            }
         }
     }
+
     if env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(path(file), page).expect("the page can be written");
+        fs::write(workspace_path(file), page).expect("the page can be written");
     } else {
-        assert!(stored == page, "{file} differs from the comments of the scripts: UPDATE_GOLDEN=1 writes it again");
+        assert!(
+            stored_page == page,
+            "{file} differs from the comments of the scripts: UPDATE_GOLDEN=1 writes it again"
+        );
     }
 }
 
-/// The part of the catalogue about one mutant. `about` is the comment of its script.
-fn entry(mutant: Mutant, about: &str) -> String {
-    let (rule, story) = about.split_once("\n\n").expect("a rule and its explanation");
+/// Formats a mutant's entry in the catalogue. `description` is the comment at the top of its script.
+fn catalogue_entry(mutant: Mutant, description: &str) -> String {
+    let (rule, explanation) = description.split_once("\n\n").expect("a rule and its explanation");
     let rule = rule.split_once(": ").expect("a name, a colon and a rule").1;
-    let (first, rest) = rule.split_at(1);
-    let mut text = format!("\n### {mutant}\n\n**{}{rest}**\n{story}\n", first.to_uppercase());
-    if let Home::World(_, invariant) = mutant.home() {
+    let (first_letter, rest) = rule.split_at(1);
+    let mut text = format!("\n### {mutant}\n\n**{}{rest}**\n{explanation}\n", first_letter.to_uppercase());
+
+    if let Exposure::Search(_, invariant) = mutant.exposure() {
         let (_, commands) = mutant.script().split_once("\n\n").expect("a header and commands");
         let choices = commands.lines().filter(|line| !line.starts_with(' ')).count();
         text += &format!("\nThe run violates `{invariant}` after {choices} choices.\n");
     }
-    if path(&format!("docs/src/figures/runs/{mutant}.svg")).exists() {
-        text += &RUN.replace("NAME", mutant.name());
+    if workspace_path(&format!("docs/src/figures/runs/{mutant}.svg")).exists() {
+        text += &DIAGRAMS_TEMPLATE.replace("NAME", mutant.name());
     }
     text
 }
 
-/// The drawings of a run. A test of `paxos-cli` makes them.
-const RUN: &str = "
+/// The template that shows a run's diagrams. A test in `paxos-cli` generates the images.
+const DIAGRAMS_TEMPLATE: &str = "
 <details><summary>Diagrams of the run without and with the correct rule</summary>
 <div class=\"side-by-side\"><div>
 
@@ -84,14 +93,15 @@ const RUN: &str = "
 </div></div></details>
 ";
 
-/// The cells of each row of the tables in `text`.
-fn rows(text: &str) -> Vec<Vec<String>> {
+/// Splits each row of the Markdown tables in `text` into its cells.
+fn table_rows(text: &str) -> Vec<Vec<String>> {
     let cells = |line: &str| line.split('|').map(|cell| cell.trim().to_owned()).collect();
     text.lines().filter(|line| line.trim_start_matches("//! ").starts_with('|')).map(cells).collect()
 }
 
-/// The words of a cell that look like the name of a mutant: a capital letter, digits, and perhaps a small letter.
-fn names(cell: &str) -> impl Iterator<Item = &str> {
+/// Returns the words in `cell` that look like a mutant's name: a capital letter, digits and an optional lowercase
+/// letter.
+fn mutant_names(cell: &str) -> impl Iterator<Item = &str> {
     let is_name = |word: &&str| {
         let digits = word.get(1..).map(|rest| rest.trim_end_matches(['b', 'c', 'd']));
         word.starts_with(['A', 'B', 'C', 'D', 'E', 'F', 'G', 'J', 'L', 'M', 'R', 'S', 'V'])
@@ -101,49 +111,58 @@ fn names(cell: &str) -> impl Iterator<Item = &str> {
 }
 
 #[test]
-fn the_catalogue_has_every_mistake_and_every_mutant() {
-    let text = read("laboratory/paxos-mutants/src/lib.rs");
-    let table = rows(&text);
-    let named: BTreeSet<&str> = table.iter().flat_map(|row| names(&row[2])).collect();
-    let all: BTreeSet<&str> = Mutant::all().map(Mutant::name).collect();
-    assert_eq!(named, all);
+fn crate_docs_list_every_bug_and_mutant() {
+    let text = read_workspace_file("laboratory/paxos-mutants/src/lib.rs");
+    let table = table_rows(&text);
+
+    let listed_names: BTreeSet<&str> = table.iter().flat_map(|row| mutant_names(&row[2])).collect();
+    let all_names: BTreeSet<&str> = Mutant::all().map(Mutant::name).collect();
+    assert_eq!(listed_names, all_names);
+
     let words = table.iter().flat_map(|row| row[1].split([' ', ',']));
     let numbers: Vec<u32> = words.filter_map(|word| word.parse().ok()).collect();
     assert_eq!(numbers, (1..=25).collect::<Vec<_>>(), "each number of the catalogue, once and in order");
-    let spared = table.iter().filter(|row| row[2].starts_with("none: ")).count();
-    assert_eq!(spared, 1, "a mistake without a mutant has a reason");
+
+    let bugs_without_mutant = table.iter().filter(|row| row[2].starts_with("none: ")).count();
+    assert_eq!(bugs_without_mutant, 1, "a mistake without a mutant has a reason");
 }
 
-/// The chapter "What tests cannot show" must contain the right numbers for each layer: how many mutants it kills, how
-/// many survive, and to how many it is blind.
+/// The chapter "Limits of testing" must give the right numbers for each layer: how many mutants it kills, how many
+/// survive it, and how many it is blind to.
 #[test]
-fn the_book_has_the_numbers_of_the_matrix() {
-    let chapter = read("docs/src/what-tests-cannot-show.md");
-    let table = rows(&chapter);
+fn book_matches_the_kill_matrix() {
+    let chapter = read_workspace_file("docs/src/what-tests-cannot-show.md");
+    let table = table_rows(&chapter);
+
     for layer in Layer::ALL {
         let name = if layer == Layer::Unit { "unit test" } else { layer.name() };
         let row = table.iter().find(|row| row[1] == name).unwrap_or_else(|| panic!("no row is about {layer}"));
-        let count = |cell: &str| cell.split([':', ' ']).next().and_then(|count| count.parse::<usize>().ok());
-        let must = Mutant::all().filter(|mutant| mutant.must_die_by(layer)).count();
+        let leading_number =
+            |cell: &str| cell.split([':', ' ']).next().and_then(|leading_number| leading_number.parse::<usize>().ok());
+
+        let killed = Mutant::all().filter(|mutant| mutant.must_be_killed_by(layer)).count();
         let blind = Mutant::all().filter(|mutant| layer.blind_to(*mutant).is_some()).count();
-        let counted = [must, Mutant::all().count() - must - blind, blind];
-        let shown = [4, 5, 6].map(|column| count(&row[column]).unwrap_or(0));
-        assert_eq!(shown, counted, "{layer}: the mutants that it kills, spares, and is blind to");
+        let expected = [killed, Mutant::all().count() - killed - blind, blind];
+        let documented = [4, 5, 6].map(|column| leading_number(&row[column]).unwrap_or(0));
+        assert_eq!(documented, expected, "{layer}: the mutants that it kills, spares, and is blind to");
     }
-    assert!(read("README.md").contains(&format!("{} wrong versions", Mutant::all().count())));
+
+    assert!(read_workspace_file("README.md").contains(&format!("{} wrong versions", Mutant::all().count())));
 }
 
-/// If no rule is wrong, the mutants' replicas must replay every golden script without options, except two. In these
-/// two, a client asks for the chosen value, and `Wrong` does not answer this request.
+/// With no rule broken, the mutants' replicas must replay every golden script that has no options, except for two. In
+/// those two, a client asks for the chosen value, and `Wrong` ignores that request.
 #[test]
-fn without_a_wrong_rule_all_but_two_stories_are_replayed() {
+fn all_but_two_golden_scripts_replay_with_no_rule_broken() {
     for (protocol, skipped) in [("basic", 2), ("fast", 0), ("cas", 0), ("epaxos", 0), ("multi", 0), ("raft", 0)] {
-        let folder = format!("crates/paxos-{protocol}/tests/scripts");
-        let files = fs::read_dir(path(&folder)).expect("a folder").map(|entry| entry.expect("an entry").path());
-        let texts = files.map(|file| fs::read_to_string(file).expect("a script"));
-        let plain = texts.filter(|text| !text.contains("\noption ")).count();
-        let of_it = |mutant: &Mutant| mutant.protocol() == protocol && mutant.scenario().is_some();
-        let mutant = Mutant::all().find(of_it).expect("a mutant of each protocol");
-        assert_eq!(stories(mutant).told, plain - skipped, "{protocol}");
+        let directory = format!("crates/paxos-{protocol}/tests/scripts");
+        let files =
+            fs::read_dir(workspace_path(&directory)).expect("a folder").map(|entry| entry.expect("an entry").path());
+        let scripts = files.map(|file| fs::read_to_string(file).expect("a script"));
+        let without_options = scripts.filter(|text| !text.contains("\noption ")).count();
+
+        let is_candidate = |mutant: &Mutant| mutant.protocol() == protocol && mutant.scenario().is_some();
+        let mutant = Mutant::all().find(is_candidate).expect("a mutant of each protocol");
+        assert_eq!(replay_golden_scripts(mutant).replayed, without_options - skipped, "{protocol}");
     }
 }

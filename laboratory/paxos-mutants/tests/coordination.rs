@@ -1,7 +1,8 @@
-//! The mutants of the coordination service. Each one is a wrapper around the real `Store` or the real `Member`.
+//! The mutants of the coordination service. Each one wraps the real `Store` or the real `Member`.
 //!
-//! The search of `claims::late_expiry` kills the first, a written run the second, and the simulation the others. The
-//! real service passes the same search, run and seeds. With `--nocapture`, the tests print how each mutant fails.
+//! A model checker search of `claims::late_expiry` kills the first mutant, a handwritten run kills the second, and
+//! simulations kill the rest. The real service must pass the same search, run and seeds. Run the tests with
+//! `--nocapture` to see how each mutant fails.
 
 use std::ops::Range;
 
@@ -29,10 +30,11 @@ use paxos_sim::{
 };
 
 #[test]
-fn an_expire_without_a_check_of_its_ballot_is_killed() {
+fn detects_expiry_that_ignores_its_ballot() {
     let claim = claims::coordination().remove(0);
-    let real = claim.check(None, &Limits::default(), &mut |_| {}).expect("no file");
-    assert_eq!(claim.is_kept(&real), Some(true), "{real:?}");
+    let reference_report = claim.check(None, &Limits::default(), &mut |_| {}).expect("no file");
+    assert_eq!(claim.is_kept(&reference_report), Some(true), "{reference_report:?}");
+
     let Protocol::LateExpiry(bounds) = &claim.protocol else { panic!("another claim") };
     let limits = Limits { invariants: vec![Invariant::LogsArePrefixes], ..Limits::default() };
     let report = check(&claims::late_expiry::<WrongStore<ANY_BALLOT>>(), bounds, &limits, |_| {});
@@ -40,140 +42,156 @@ fn an_expire_without_a_check_of_its_ballot_is_killed() {
     println!("{} choices", path.len());
 }
 
-/// Random runs hardly show this mistake, because a leader stops leading soon after it has lost its quorum.
+/// Random runs rarely expose this bug, because a leader steps down soon after losing its quorum.
 #[test]
-fn a_renewal_without_confirmation_is_killed() {
-    let (setting, [n1, n2, n3]) = (claims::coordination()[0].setting, [1, 2, 3].map(NodeId));
-    let ask = |id, call| Choice::Request(n1, paxos_kv::Request::client(id, Request::new(id, call).ask()));
+fn detects_unconfirmed_lease_renewal() {
+    let setting = claims::coordination()[0].setting;
+    let [n1, n2, n3] = [1, 2, 3].map(NodeId);
+    let request = |id, call| Choice::Request(n1, paxos_kv::Request::client(id, Request::new(id, call).ask()));
     let ticks = |count| vec![Choice::Fire(n2, Timer::Own(TICK)); count];
-    let run = [
-        vec![Choice::Request(n1, Campaign), ask(1, Call::Grant(LeaseGrantRequest { ttl: 2, id: 7 }))],
+
+    let choices = [
+        vec![Choice::Request(n1, Campaign), request(1, Call::Grant(LeaseGrantRequest { ttl: 2, id: 7 }))],
         vec![Choice::Cut(n1, n2), Choice::Cut(n1, n3), Choice::Cut(n2, n1), Choice::Request(n2, Campaign)],
         ticks(10),
-        vec![ask(2, Call::KeepAlive(Id { id: 7 }))],
+        vec![request(2, Call::KeepAlive(Id { id: 7 }))],
         ticks(11), // much less than the two seconds of a renewal
     ];
-    for mistake in [Mistake::None, Mistake::UnconfirmedRenewal] {
+
+    for bug in [Bug::None, Bug::UnconfirmedRenewal] {
         let member = |id| Member::new(Replica::new(id, setting.quorums, OPTIONS), STORE, false);
-        let (mut world, mut successes) = (World::new(setting, |id| Changed(member(id), mistake)), 0);
-        let watch: &mut dyn paxos_sim::Watch<_> = &mut |happening: Happening<'_, Changed<Member, Mistake>>| {
+        let mut world = World::new(setting, |id| Changed(member(id), bug));
+        let mut successes = 0;
+        let watch: &mut dyn paxos_sim::Watch<_> = &mut |happening: Happening<'_, Changed<Member, Bug>>| {
             if let Happening::Told(_, Output::Answer { reply, .. }) = happening {
                 successes += u8::from(decode::<LeaseResponse>(reply).is_ok_and(|lease| lease.ttl == 2));
             }
         };
-        for choice in run.iter().flatten() {
+
+        for choice in choices.iter().flatten() {
             world.apply(choice, watch);
             world.stabilize(watch);
         }
+
         assert_eq!(world.process(n2).0.store().lease(7), None);
-        assert_eq!(successes, if mistake == Mistake::None { 1 } else { 2 }, "only the grant may succeed");
+        assert_eq!(successes, if bug == Bug::None { 1 } else { 2 }, "only the grant may succeed");
     }
 }
 
 #[test]
-fn a_leader_that_keeps_old_deadlines_is_killed() {
-    kill(&coordination(3, |member: Member<WrongStore<OLD_DEADLINES>>| member), "lease");
+fn detects_leader_that_keeps_old_lease_deadlines() {
+    assert_killed(&coordination(3, |member: Member<WrongStore<OLD_DEADLINES>>| member), "lease");
 }
 
 #[test]
-fn progress_before_events_is_killed() {
-    kill(&coordination(3, around(Mistake::EarlyProgress(None))), "bookmarkable");
+fn detects_progress_report_that_overtakes_events() {
+    assert_killed(&coordination(3, with_bug(Bug::EarlyProgress(None))), "bookmarkable");
 }
 
 #[test]
-fn a_deletion_that_is_lost_at_the_compaction_is_killed() {
-    kill(&coordination(3, around(Mistake::LostDeletion)), "reliable");
+fn detects_deletion_lost_in_compaction() {
+    assert_killed(&coordination(3, with_bug(Bug::LostDeletion)), "reliable");
 }
 
 #[test]
-fn a_read_before_the_confirmed_slot_is_killed() {
-    kill(&coordination(3, around(Mistake::EarlyRead)), "real time");
+fn detects_read_before_the_confirmed_slot_is_applied() {
+    assert_killed(&coordination(3, with_bug(Bug::EarlyRead)), "real time");
 }
 
-/// Finds the first seed in which the mutant breaks this rule. The real service must pass with this seed.
-fn kill(mutant: &impl System, rule: &str) {
-    let problem = |seed| match simulate(mutant, seed, &mut ()).violation {
+/// Asserts that `mutant` violates `rule` for some seed, and that the real service passes with the first such seed.
+fn assert_killed(mutant: &impl System, rule: &str) {
+    let find_problem = |seed| match simulate(mutant, seed, &mut ()).violation {
         Some(Violation::Complaint(problem)) if problem.starts_with(rule) => Some((seed, problem)),
         _ => None,
     };
-    let (seed, problem) = (0..100).find_map(problem).expect("the mutant survives");
+    let (seed, problem) = (0..100).find_map(find_problem).expect("the mutant survives");
     println!("seed {seed}: {problem}");
-    assert_eq!(simulate(&coordination(3, around(Mistake::None)), seed, &mut ()).violation, None);
+
+    assert_eq!(simulate(&coordination(3, with_bug(Bug::None)), seed, &mut ()).violation, None);
 }
 
-fn around(mistake: Mistake) -> impl Fn(Member) -> Changed<Member, Mistake> {
-    move |member| Changed(member, mistake)
+fn with_bug(bug: Bug) -> impl Fn(Member) -> Changed<Member, Bug> {
+    move |member| Changed(member, bug)
 }
 
-/// A mistake in the answers of a member.
+/// A bug in how a member responds to its clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Mistake {
+enum Bug {
     None,
-    /// A leader answers a renewal at once, although another node may lead by now.
+    /// A leader responds to a renewal immediately, although another node may be leading by now.
     UnconfirmedRenewal,
-    /// The report of progress comes before the waiting events. The number is a stream that has asked for it.
+    /// A progress report overtakes the pending events. The number identifies a stream that has requested a report.
     EarlyProgress(Option<u64>),
     /// A compaction also removes the deletions *at* its revision.
     LostDeletion,
-    /// A follower answers a read as soon as the leader has confirmed it.
+    /// A follower serves a read as soon as the leader has confirmed it.
     EarlyRead,
 }
 
-impl Change<Member> for Mistake {
+impl Change<Member> for Bug {
     fn step(&mut self, member: &mut Member, mut event: EventOf<Member>, out: &mut EffectsOf<Member>) {
-        let (store, is_lost) = (member.store(), *self == Self::LostDeletion);
-        match (&mut *self, call(&event), &mut event) {
+        let store = member.store();
+        let loses_deletions = *self == Self::LostDeletion;
+
+        match (&mut *self, client_call(&event), &mut event) {
             (Self::UnconfirmedRenewal, Some((token, Call::KeepAlive(lease))), _) => {
                 if let Some(ttl) = member.service().part().clone().renew(lease.id, store) {
-                    let reply = reply(&LeaseResponse { header: store.header(), id: lease.id, ttl });
-                    out.emit(Output::Answer { token, reply }); // the client ignores the later answer
+                    let reply = encode_reply(&LeaseResponse { header: store.header(), id: lease.id, ttl });
+                    out.emit(Output::Answer { token, reply }); // the client ignores the later response
                 }
             }
-            (Self::EarlyProgress(asked), Some((_, Call::Watch(watch))), _) => {
+            (Self::EarlyProgress(requesting_stream), Some((_, Call::Watch(watch))), _) => {
                 if let Some(WatchRequest { request: Some(Watch::Progress(_)) }) = watch.request {
-                    *asked = Some(watch.stream);
+                    *requesting_stream = Some(watch.stream);
                 }
             }
-            (Self::EarlyProgress(asked), Some((token, Call::Poll(poll))), _) if *asked == Some(poll.stream) => {
+            (Self::EarlyProgress(requesting_stream), Some((token, Call::Poll(poll))), _)
+                if *requesting_stream == Some(poll.stream) =>
+            {
                 let responses = vec![WatchResponse { header: store.header(), watch_id: -1, ..Default::default() }];
-                *asked = None;
-                return out.emit(Output::Answer { token, reply: reply(&Events { responses }) });
+                *requesting_stream = None;
+                return out.emit(Output::Answer { token, reply: encode_reply(&Events { responses }) });
             }
             (Self::EarlyRead, _, Event::Receive { message: Message::Reply(.., slot), .. }) => *slot = Slot(0),
             _ => {}
         }
-        let is_poll = matches!(call(&event), Some((_, Call::Poll(_))));
+
+        let is_poll = matches!(client_call(&event), Some((_, Call::Poll(_))));
         member.step(event, out);
-        if let Some(Output::Answer { reply: answer, .. }) = out.outputs.last_mut().filter(|_| is_lost && is_poll)
-            && let Ok(mut events) = decode::<Events>(answer)
+
+        if let Some(Output::Answer { reply: poll_reply, .. }) =
+            out.outputs.last_mut().filter(|_| loses_deletions && is_poll)
+            && let Ok(mut events) = decode::<Events>(poll_reply)
         {
             let is_compacted = |kv: &KeyValue| kv.mod_revision == member.store().compacted();
             for response in &mut events.responses {
-                response.events.retain(|it| it.kind != event::DELETE || !it.kv.as_ref().is_some_and(is_compacted));
+                response
+                    .events
+                    .retain(|change| change.kind != event::DELETE || !change.kv.as_ref().is_some_and(is_compacted));
             }
-            *answer = reply(&events);
+            *poll_reply = encode_reply(&events);
         }
     }
 }
 
-/// The token and the call, if this event is the request of a client.
-fn call(event: &EventOf<Member>) -> Option<(u64, Call)> {
-    let Event::Request(paxos_kv::Request::Client { token, ask }) = event else { return None };
-    let Ask::ReadStale(Query::Custom { query }) = ask else { return None };
+/// Returns the token and the call if `event` is a client request.
+fn client_call(event: &EventOf<Member>) -> Option<(u64, Call)> {
+    let Event::Request(paxos_kv::Request::Client { token, ask: body }) = event else { return None };
+    let Ask::ReadStale(Query::Custom { query }) = body else { return None };
     Some((*token, Request::decode(query.as_slice()).ok()?.call?))
 }
 
-fn reply(response: &impl Encoded) -> Reply {
+fn encode_reply(response: &impl Encoded) -> Reply {
     Reply::Found(Found::Value(Some([vec![0], response.encode_to_vec()].concat().into())))
 }
 
-/// A store with the wrong rule [`ANY_BALLOT`] or [`OLD_DEADLINES`].
+/// A store with the bug [`ANY_BALLOT`] or [`OLD_DEADLINES`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct WrongStore<const RULE: u8>(Store);
 
-/// An `Expire` counts also if its leader was replaced.
+/// An `Expire` takes effect even if the leader that proposed it has been replaced.
 const ANY_BALLOT: u8 = 0;
-/// A node that leads again continues with its old deadlines, although other leaders may have renewed the leases.
+/// A node that becomes leader again keeps its old deadlines, although other leaders may have renewed the leases.
 const OLD_DEADLINES: u8 = 1;
 
 impl<const RULE: u8> Hosted for WrongStore<RULE> {
@@ -193,19 +211,20 @@ impl<const RULE: u8> State for WrongStore<RULE> {
         if let (ANY_BALLOT, Some(Call::Expire(Expire { leader, .. }))) = (RULE, &mut request.call) {
             *leader = Some(self.0.leader().clone());
         }
-        let old = clerk.deadlines.clone().filter(|_| RULE == OLD_DEADLINES);
+
+        let old_deadlines = clerk.deadlines.clone().filter(|_| RULE == OLD_DEADLINES);
         let outcome = self.0.run_on_node(&Operation::Custom { command: &request.encode_to_vec() }, clerk, out);
-        clerk.deadlines = clerk.deadlines.take().or(old);
+        clerk.deadlines = clerk.deadlines.take().or(old_deadlines);
         outcome
     }
 
     fn leads(&self, ballot: Option<Ballot>, clerk: &mut Clerk, out: &mut Actions<Timer>) {
-        let old = clerk.deadlines.take().filter(|_| RULE == OLD_DEADLINES);
+        let old_deadlines = clerk.deadlines.take().filter(|_| RULE == OLD_DEADLINES);
         self.0.leads(ballot, clerk, out);
-        clerk.deadlines = old;
+        clerk.deadlines = old_deadlines;
     }
 
-    // The rest is correct.
+    // The remaining methods have no bugs.
 
     fn check(operation: &Operation<&[u8]>) -> Result<(), Failure> {
         Store::check(operation)

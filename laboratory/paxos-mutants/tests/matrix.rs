@@ -1,7 +1,7 @@
-//! Each layer must kill the mutants that `matrix.rs` in `src` assigns to it, and the correct replicas must survive all
-//! layers.
+//! Checks that each layer kills the mutants that `src/matrix.rs` assigns to it, and that the *references* (the correct
+//! replicas) survive every layer.
 //!
-//! `UPDATE_GOLDEN=1 cargo test -p paxos-mutants` writes the scripts and the seeds again. Check the changes in these
+//! `UPDATE_GOLDEN=1 cargo test -p paxos-mutants` regenerates the scripts and the seeds. Review the changes to these
 //! files before you commit them.
 
 use std::{collections::BTreeMap, env, fs, path::PathBuf, sync::atomic::AtomicBool, thread};
@@ -13,8 +13,9 @@ use paxos_models::{
     claims::{self, Apart, Protocol},
 };
 use paxos_mutants::{
-    Effort, Home, Kill, Layer, Mutant, WrongEpaxos, WrongLog, WrongRaft, death_by, deaths, in_order, put,
-    put_references, shortest_run, spare, tell,
+    CheckerResult, Exposure, Layer, Mutant, SeedBudget, WrongEpaxos, WrongLog, WrongRaft, failure_with_seed,
+    killing_seeds, map_in_parallel, model_check_references, replay_with_mutant, shortest_run, test_references,
+    test_with_layer,
 };
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
@@ -23,163 +24,188 @@ use paxos_sim::{Bounds, Invariant, Script, World};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// The checker must find the stored script of each mutant. With `PAXOS_FULL=1`, the correct replicas must also survive
-/// in the same scenarios, up to the length of the counterexamples. Without it, the longest searches are skipped, but
-/// `stored_scripts_show_their_mistakes` still replays their scripts.
+/// The model checker must find each mutant's stored script. With `PAXOS_FULL=1`, the correct replicas must also survive
+/// the same scenarios up to the length of the counterexamples. Without it, the slowest searches are skipped, but
+/// `stored_scripts_expose_their_bugs` still replays their scripts.
 #[test]
-fn the_checker_finds_each_shortest_run() {
-    let mut worlds: Vec<Mutant> = Mutant::all().filter(|mutant| matches!(mutant.home(), Home::World(..))).collect();
-    let all = is_full() || env::var_os("UPDATE_GOLDEN").is_some();
-    worlds.retain(|mutant| all || !LONG.contains(mutant));
-    let mut kills = on_all_cores(&worlds, |mutant| {
-        let (shown, progress) = shortest_run(*mutant).expect("a mutant of a world");
-        Kill { mutant: *mutant, sign: None, shown, progress }
+fn checker_finds_each_stored_counterexample() {
+    let mut mutants: Vec<Mutant> =
+        Mutant::all().filter(|mutant| matches!(mutant.exposure(), Exposure::Search(..))).collect();
+    let include_slow = is_full_run() || env::var_os("UPDATE_GOLDEN").is_some();
+    mutants.retain(|mutant| include_slow || !SLOW_SEARCHES.contains(mutant));
+
+    let mut results = on_all_cores(&mutants, |mutant| {
+        let (counterexample, progress) = shortest_run(*mutant).expect("a mutant of a world");
+        CheckerResult { mutant: *mutant, first_violation: None, counterexample, progress }
     });
-    for Kill { mutant, shown, .. } in &kills {
-        let run = shown.as_ref().unwrap_or_else(|| panic!("{mutant} survived its scenario"));
+    for CheckerResult { mutant, counterexample, .. } in &results {
+        let run = counterexample.as_ref().unwrap_or_else(|| panic!("{mutant} survived its scenario"));
         println!("{mutant:<6} {:>8} choices", run.choices);
-        keep(*mutant, &tell(*mutant, &run.script, true).expect("the run that was found can be replayed").text);
+        assert_matches_stored_script(
+            *mutant,
+            &replay_with_mutant(*mutant, &run.script, true).expect("the run that was found can be replayed").text,
+        );
     }
-    if is_full() {
-        kills.sort_by_key(|kill| kill.mutant.scenario());
-        let by_world = kills.chunk_by(|one, next| one.mutant.scenario() == next.mutant.scenario());
-        for spared in on_all_cores(&by_world.collect::<Vec<_>>(), |kills| spare(kills)).concat() {
-            assert!(spared.survived(), "{spared:?}");
+
+    if is_full_run() {
+        results.sort_by_key(|result| result.mutant.scenario());
+        let by_scenario = results.chunk_by(|one, next| one.mutant.scenario() == next.mutant.scenario());
+        for reference in on_all_cores(&by_scenario.collect::<Vec<_>>(), |group| model_check_references(group)).concat()
+        {
+            assert!(reference.survived(), "{reference:?}");
         }
     }
 }
 
-/// The mutants with the longest searches, the longest one first. Each of the others takes a fraction of a second.
-const LONG: [Mutant; 9] =
+/// The mutants with the slowest searches, slowest first. Each of the others takes a fraction of a second.
+const SLOW_SEARCHES: [Mutant; 9] =
     [Mutant::G7, Mutant::G5, Mutant::G4, Mutant::B2, Mutant::L7, Mutant::B1, Mutant::R4, Mutant::M1, Mutant::M19];
 
-/// The correct replicas must survive random runs, with `PAXOS_FULL=1` hundreds of them. `the_kill_matrix` uses only one
-/// seed for each mutant.
+/// The correct replicas must survive random runs, and hundreds of them with `PAXOS_FULL=1`. In contrast,
+/// `the_kill_matrix` uses only one seed per mutant.
 #[test]
-fn the_references_survive_random_runs() {
-    let seeds = if is_full() { SEEDS } else { Effort { decisions: 50, logs: 25, stores: 20, others: 25 } };
-    let dead = on_all_cores(&[Layer::Linearizability, Layer::Simulation], |layer| put_references(*layer, seeds));
-    assert_eq!(dead.concat(), Vec::<String>::new(), "a correct replica fails");
+fn correct_replicas_survive_random_runs() {
+    let budget =
+        if is_full_run() { FULL_RUN_BUDGET } else { SeedBudget { decisions: 50, logs: 25, stores: 20, others: 25 } };
+    let failures = on_all_cores(&[Layer::Linearizability, Layer::Simulation], |layer| test_references(*layer, budget));
+    assert_eq!(failures.concat(), Vec::<String>::new(), "a correct replica fails");
 }
 
-/// Much smaller numbers of seeds than in `cargo paxos mutants`. Every mutant that must die still does so within them,
-/// except C2: see `seeds.txt`.
-const SEEDS: Effort = Effort { decisions: 1_000, logs: 500, stores: 400, others: 500 };
+/// The budget with `PAXOS_FULL=1`, which is much smaller than that of `cargo paxos mutants`. It is still enough for
+/// every required kill except C2 (see `seeds.txt`).
+const FULL_RUN_BUDGET: SeedBudget = SeedBudget { decisions: 1_000, logs: 500, stores: 400, others: 500 };
 
-/// The long checks run the tests with `PAXOS_FULL=1`.
-fn is_full() -> bool {
+/// Whether `PAXOS_FULL` is set, as it is in the long checks.
+fn is_full_run() -> bool {
     env::var_os("PAXOS_FULL").is_some()
 }
 
-/// Each layer must kill the mutants that `matrix.rs` in `src` assigns to it. For the layers with random runs,
-/// `seeds.txt` contains one seed for each mutant, and the correct replica must survive the same seed.
-/// `cargo paxos mutants` searches for such seeds among thousands, and `cargo paxos mutants NAME` reruns these ones.
+/// Each layer must kill the mutants that `src/matrix.rs` assigns to it. For the randomised layers, `seeds.txt` lists
+/// one killing seed per mutant, which the correct replica must survive. `cargo paxos mutants` searches thousands of
+/// seeds for such kills, and `cargo paxos mutants NAME` reruns the listed ones.
 #[test]
 fn the_kill_matrix() {
-    let seeds = seeds();
-    let cells = cells(&[Layer::Unit, Layer::Script, Layer::Simulation, Layer::Linearizability]);
-    let alive = on_all_cores(&cells, |&(mutant, layer)| Some((mutant, layer, survival(mutant, layer, &seeds)?)));
-    assert_eq!(alive.into_iter().flatten().collect::<Vec<_>>(), []);
-    let dead = on_all_cores(&[Layer::Unit, Layer::Script], |layer| put_references(*layer, Effort::QUICK));
-    assert_eq!(dead.concat(), Vec::<String>::new(), "a correct replica fails");
+    let seeds = load_seeds();
+    let cells = required_kills(&[Layer::Unit, Layer::Script, Layer::Simulation, Layer::Linearizability]);
+    let survivors =
+        on_all_cores(&cells, |&(mutant, layer)| Some((mutant, layer, survival_reason(mutant, layer, &seeds)?)));
+    assert_eq!(survivors.into_iter().flatten().collect::<Vec<_>>(), []);
+
+    let failures = on_all_cores(&[Layer::Unit, Layer::Script], |layer| test_references(*layer, SeedBudget::QUICK));
+    assert_eq!(failures.concat(), Vec::<String>::new(), "a correct replica fails");
 }
 
-/// The mutants that each of these layers must kill.
-fn cells(layers: &[Layer]) -> Vec<(Mutant, Layer)> {
+/// Returns the cells of the kill matrix in which one of `layers` must kill the mutant.
+fn required_kills(layers: &[Layer]) -> Vec<(Mutant, Layer)> {
     let cells = Mutant::all().flat_map(|mutant| layers.iter().map(move |layer| (mutant, *layer)));
-    cells.filter(|(mutant, layer)| mutant.must_die_by(*layer)).collect()
+    cells.filter(|(mutant, layer)| mutant.must_be_killed_by(*layer)).collect()
 }
 
-/// The reason why a mutant does not count as dead. `None` if it does.
-fn survival(mutant: Mutant, layer: Layer, seeds: &BTreeMap<String, u64>) -> Option<String> {
+/// Explains why `mutant` doesn't count as killed by `layer`, or returns `None` if it does.
+fn survival_reason(mutant: Mutant, layer: Layer, seeds: &BTreeMap<String, u64>) -> Option<String> {
     if matches!(layer, Layer::Unit | Layer::Script) {
-        let outcome = put(mutant, layer, Effort::QUICK);
-        return (!outcome.is_dead()).then(|| format!("{outcome:?}"));
+        let outcome = test_with_layer(mutant, layer, SeedBudget::QUICK);
+        return (!outcome.is_killed()).then(|| format!("{outcome:?}"));
     }
-    let Some(seed) = seeds.get(&format!("{mutant} {layer}")) else { return Some(OLD.to_owned()) };
-    match (death_by(*seed, mutant, true, layer), death_by(*seed, mutant, false, layer)) {
-        (None, _) => Some(format!("it survives seed {seed}; {OLD}")),
-        (_, Some(how)) => Some(format!("the reference dies, too, by seed {seed}: {how}")),
-        (Some(how), None) if !is_known(&how) => {
-            Some(format!("{how:?} comes from no checker and no role, but perhaps from the wrapper"))
+
+    let Some(seed) = seeds.get(&format!("{mutant} {layer}")) else { return Some(STALE_SEED_HELP.to_owned()) };
+    match (failure_with_seed(*seed, mutant, true, layer), failure_with_seed(*seed, mutant, false, layer)) {
+        (None, _) => Some(format!("it survives seed {seed}; {STALE_SEED_HELP}")),
+        (_, Some(failure)) => Some(format!("the reference dies, too, by seed {seed}: {failure}")),
+        (Some(failure), None) if !is_known_failure(&failure) => {
+            Some(format!("{failure:?} comes from no checker and no role, but perhaps from the wrapper"))
         }
         (Some(_), None) => None,
     }
 }
 
-const OLD: &str = "UPDATE_GOLDEN=1 looks for a seed that kills it";
+const STALE_SEED_HELP: &str = "UPDATE_GOLDEN=1 looks for a seed that kills it";
 
-/// The seeds in `seeds.txt`, one for each mutant and each layer with random runs that must kill it.
-fn seeds() -> BTreeMap<String, u64> {
+/// Loads `seeds.txt`, which has one seed for each mutant and each randomised layer that must kill it. With
+/// `UPDATE_GOLDEN=1`, regenerates the file first.
+fn load_seeds() -> BTreeMap<String, u64> {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/seeds.txt");
     if env::var_os("UPDATE_GOLDEN").is_some() {
-        let lines = on_all_cores(&cells(&[Layer::Simulation, Layer::Linearizability]), |(mutant, layer)| {
-            let found = deaths(*mutant, *layer, Effort::QUICK).next();
-            let (seed, _) = found.unwrap_or_else(|| panic!("{mutant} survives {layer}"));
+        let lines = on_all_cores(&required_kills(&[Layer::Simulation, Layer::Linearizability]), |(mutant, layer)| {
+            let first_kill = killing_seeds(*mutant, *layer, SeedBudget::QUICK).next();
+            let (seed, _) = first_kill.unwrap_or_else(|| panic!("{mutant} survives {layer}"));
             format!("{mutant} {layer} {seed}\n")
         });
         fs::write(file, lines.concat()).expect("the seeds can be written");
     }
+
     let text = fs::read_to_string(file).expect("the seeds are there");
     let cells = text.lines().map(|line| line.rsplit_once(' ').expect("a mutant, a layer and a seed"));
     cells.map(|(cell, seed)| (cell.to_owned(), seed.parse().expect("a seed"))).collect()
 }
 
-/// Whether the failure `how` comes from a check or from one of the two known assertions: one of the roles and one of
-/// the store. Any other panic may be a bug in the wrapper of the mutant.
-fn is_known(how: &str) -> bool {
-    let said = how.ends_with(" calls") || how.starts_with("late after ") || how == "states differ";
-    let asserted = how.starts_with("Agreement: ") || how.contains(" is applied, but the next slot is ");
-    said || asserted || how.parse::<Invariant>().is_ok()
+/// Whether `failure` comes from a check or from one of the two known assertions, one in the roles and one in the store.
+/// Any other panic may be a bug in the mutant's wrapper.
+fn is_known_failure(failure: &str) -> bool {
+    let is_failed_check =
+        failure.ends_with(" calls") || failure.starts_with("late after ") || failure == "states differ";
+    let is_known_assertion =
+        failure.starts_with("Agreement: ") || failure.contains(" is applied, but the next slot is ");
+    is_failed_check || is_known_assertion || failure.parse::<Invariant>().is_ok()
 }
 
 #[test]
-fn the_checker_finds_every_mistake_of_a_disk() {
-    for mutant in Mutant::all().filter(|mutant| mutant.home() == Home::Disk) {
-        assert!(put(mutant, Layer::Checker, Effort::QUICK).is_dead(), "{mutant}");
+fn checker_finds_every_disk_bug() {
+    for mutant in Mutant::all().filter(|mutant| mutant.exposure() == Exposure::Disk) {
+        assert!(test_with_layer(mutant, Layer::Checker, SeedBudget::QUICK).is_killed(), "{mutant}");
     }
-    assert_eq!(put_references(Layer::Checker, Effort::QUICK), Vec::<String>::new());
+    assert_eq!(test_references(Layer::Checker, SeedBudget::QUICK), Vec::<String>::new());
 }
 
 /// Runs `work` for all items on all cores. The results are in the order of `items`.
 fn on_all_cores<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Send + Sync) -> Vec<R> {
-    let (never, mut results) = (AtomicBool::new(false), Vec::new());
-    thread::scope(|scope| in_order(scope, items, &never, work, |result| results.push(result)));
+    let stop = AtomicBool::new(false);
+    let mut results = Vec::new();
+    thread::scope(|scope| map_in_parallel(scope, items, &stop, work, |result| results.push(result)));
     results
 }
 
-/// Checks that the stored script of the mutant is the script that was just found. With `UPDATE_GOLDEN=1`, stores the
-/// new script instead.
-fn keep(mutant: Mutant, found: &str) {
+/// Asserts that `script` is the mutant's stored script. With `UPDATE_GOLDEN=1`, stores it instead.
+fn assert_matches_stored_script(mutant: Mutant, script: &str) {
     if env::var_os("UPDATE_GOLDEN").is_some() {
         let name = format!("scripts/{mutant}.script");
-        fs::write(PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(name), found).expect("the script can be written");
+        fs::write(PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(name), script).expect("the script can be written");
     } else {
-        assert_eq!(found, mutant.script(), "{mutant}: UPDATE_GOLDEN=1 writes it again");
+        assert_eq!(script, mutant.script(), "{mutant}: UPDATE_GOLDEN=1 writes it again");
     }
 }
 
 #[test]
-fn stored_scripts_show_their_mistakes() {
+fn stored_scripts_expose_their_bugs() {
     for mutant in Mutant::all() {
-        let tale = tell(mutant, mutant.script(), true).unwrap_or_else(|error| panic!("{mutant}: {error}"));
-        let body = tale.text.find("\nprotocol ").map_or("", |head| &tale.text[head + 1..]);
-        let about = mutant.about();
-        assert!(about.starts_with(&format!("{mutant}: ")), "{about}");
-        let comment: String = about.lines().map(|line| format!("# {line}").trim_end().to_owned() + "\n").collect();
-        match mutant.home() {
-            Home::World(..) => assert_eq!(tale.text, mutant.script(), "{mutant}"),
-            _ => keep(mutant, &(comment + body)),
+        let result =
+            replay_with_mutant(mutant, mutant.script(), true).unwrap_or_else(|error| panic!("{mutant}: {error}"));
+
+        let body = result.text.find("\nprotocol ").map_or("", |header_start| &result.text[header_start + 1..]);
+        let description = mutant.description();
+        assert!(description.starts_with(&format!("{mutant}: ")), "{description}");
+        let comment: String =
+            description.lines().map(|line| format!("# {line}").trim_end().to_owned() + "\n").collect();
+        match mutant.exposure() {
+            Exposure::Search(..) => assert_eq!(result.text, mutant.script(), "{mutant}"),
+            _ => assert_matches_stored_script(mutant, &(comment + body)),
         }
-        assert!(tale.shows.is_some(), "{mutant}: its script shows no mistake");
+
+        assert!(result.failure.is_some(), "{mutant}: its script shows no mistake");
         if let Some(header) = mutant.header() {
-            let found = Script::parse(mutant.script()).expect("the script was just replayed").header;
-            assert_eq!((found.protocol, found.mutant, found.expect), (header.protocol, header.mutant, header.expect));
+            let stored = Script::parse(mutant.script()).expect("the script was just replayed").header;
+            assert_eq!(
+                (stored.protocol, stored.mutant, stored.expect),
+                (header.protocol, header.mutant, header.expect)
+            );
         }
-        // Now the correct replica replays the script. Most scripts stop before their end, because the correct replica
-        // does not send the message that the next command delivers. `the_kill_matrix` checks that it violates nothing
-        // until then.
-        if tell(mutant, mutant.script(), false).is_ok() && matches!(mutant.home(), Home::World(..)) {
+
+        // Replay the script with the correct replica. Most scripts stop early, because the correct replica doesn't send
+        // the message that the next command delivers. `the_kill_matrix` checks that nothing is violated up to that
+        // point.
+        if replay_with_mutant(mutant, mutant.script(), false).is_ok()
+            && matches!(mutant.exposure(), Exposure::Search(..))
+        {
             use Mutant::*;
             assert!(
                 [
@@ -194,58 +220,74 @@ fn stored_scripts_show_their_mistakes() {
     }
 }
 
-/// A claim whose bounds exclude every stale read would hold with any rule for reads.
+/// If a claim's bounds excluded every stale read, it would hold even with a broken rule for reads.
 #[test]
-fn the_claims_about_reads_find_stale_reads() {
-    fn finds<P: Checkable<Request = Request<char>>>(name: &str, make: impl Fn(NodeId, Quorums) -> P) -> bool {
-        let claim = claims::named(name).expect("a claim");
-        let (Protocol::Apart(bounds) | Protocol::RaftApart(bounds)) = &claim.protocol else { panic!("{name}") };
+fn claims_about_reads_detect_stale_reads() {
+    fn finds_stale_read<P: Checkable<Request = Request<char>>>(
+        claim_name: &str,
+        make: impl Fn(NodeId, Quorums) -> P,
+    ) -> bool {
+        let claim = claims::named(claim_name).expect("a claim");
+        let (Protocol::Apart(bounds) | Protocol::RaftApart(bounds)) = &claim.protocol else { panic!("{claim_name}") };
         let world = World::new(claim.setting, |id| Changed(make(id, claim.setting.quorums), Apart(id)));
         let verdict = check(&world, bounds, &Limits::default(), |_| {}).verdict;
         matches!(verdict, Verdict::Violated { invariant: Invariant::FreshReads, .. })
     }
+
     for mutant in [Mutant::L12, Mutant::L13] {
-        assert!(finds("shipped-read-short", |id, quorums| WrongLog::new(Some(mutant), id, quorums)), "{mutant}");
+        assert!(
+            finds_stale_read("shipped-read-short", |id, quorums| WrongLog::new(Some(mutant), id, quorums)),
+            "{mutant}"
+        );
     }
+
     let raft = |id, quorums| WrongRaft::new(Some(Mutant::R7), id, quorums).tuned(Tuning::SHIPPED);
-    assert!(finds("shipped-raft-read-short", raft));
+    assert!(finds_stale_read("shipped-raft-read-short", raft));
 }
 
-/// C3: n2 reports that its change is made, but n1 continues from the value before it. The invariants must detect the
-/// missing change at once, for reads and for writes, and also if a request changes nothing.
+/// In C3, n2 reports that its change succeeded, but n1 continues from the previous value. The invariants must detect
+/// the lost change at the very next read or write, even if that request doesn't change anything.
 #[test]
 fn reads_and_writes_reveal_a_lost_change() {
-    for next in ["get", "append c", "put a", "delete"] {
+    for next_operation in ["get", "append c", "put a", "delete"] {
         let script = format!(
             "protocol cas\nnodes 3\ndisk at-once\nloopback at-once\nmutant C3\n\nrequest n1 x put a\ndeliver n1 n2 Prepare\n\
              deliver n2 n1 Promise\ndeliver n1 n2 Accept\ndeliver n2 n1 Accepted\nrequest n2 x append b\nstabilize\n\
-             request n1 x {next}\nstabilize\n"
+             request n1 x {next_operation}\nstabilize\n"
         );
-        let tale = tell(Mutant::C3, &script, true).expect("the script can be replayed");
-        assert!(tale.text.contains("violates ChosenStaysChosen"), "{}", tale.text);
+        let result = replay_with_mutant(Mutant::C3, &script, true).expect("the script can be replayed");
+        assert!(result.text.contains("violates ChosenStaysChosen"), "{}", result.text);
     }
 }
 
-/// Five nodes have too many runs. So the checker begins where the script of each mutant makes its last requests, when
-/// the owners are cut off. It must find the mistake there, and no violation in any run of the correct replica.
+/// Five nodes have too many runs to search from the start, so the model checker starts where each mutant's script makes
+/// its last requests, once the owners have been cut off. From there it must find the bug, and must find no violation in
+/// any run of the correct replica.
 #[test]
-fn the_checker_continues_the_scripts_with_five_nodes() {
+fn checker_finds_bugs_from_script_prefixes_with_five_nodes() {
     for mutant in [Mutant::E3, Mutant::E4, Mutant::E6, Mutant::E7, Mutant::E12] {
         let lines: Vec<_> = mutant.script().lines().collect();
-        let end = lines.iter().rposition(|line| line.starts_with("cut ")).expect("a node is cut off") + 1;
-        let requests = lines[end..].iter().filter_map(|line| line.strip_prefix("request n")?.split_once(' '));
+        let prefix_len = lines.iter().rposition(|line| line.starts_with("cut ")).expect("a node is cut off") + 1;
+        let requests = lines[prefix_len..].iter().filter_map(|line| line.strip_prefix("request n")?.split_once(' '));
         let requests = requests.map(|(id, request)| (NodeId(id.parse().unwrap()), request.parse().unwrap())).collect();
         let bounds = Bounds { duplicates: (mutant == Mutant::E7).into(), ..Bounds::requests(requests) };
-        let wrong = Script::parse(mutant.script()).unwrap().before(end + 1);
-        let world = |rule| World::new(wrong.header.setting(), |id| WrongEpaxos::new(rule, id, wrong.header.quorums));
-        let search = |script: &Script, rule, invariants| {
-            let begun = script.replay(world(rule), &mut ()).unwrap().world.with_nothing_spent();
-            check(&begun, &bounds, &Limits { invariants, ..Limits::default() }, |_| {})
+
+        let prefix = Script::parse(mutant.script()).unwrap().before(prefix_len + 1);
+        let new_world =
+            |bug| World::new(prefix.header.setting(), |id| WrongEpaxos::new(bug, id, prefix.header.quorums));
+        let search = |script: &Script, bug, invariants| {
+            let start = script.replay(new_world(bug), &mut ()).unwrap().world.with_nothing_spent();
+            check(&start, &bounds, &Limits { invariants, ..Limits::default() }, |_| {})
         };
-        let found = search(&wrong, Some(mutant), Vec::from_iter(mutant.breaks()));
-        assert!(matches!(found.verdict, Verdict::Violated { .. }), "{mutant}");
-        let correct = search(&wrong.corrected(world(None)), None, Invariant::ALL.to_vec());
-        println!("{mutant}: found in {} states; {} states hold", found.progress.states, correct.progress.states);
-        assert_eq!(correct.verdict, Verdict::Holds, "{mutant}");
+
+        let mutant_report = search(&prefix, Some(mutant), Vec::from_iter(mutant.violated_invariant()));
+        assert!(matches!(mutant_report.verdict, Verdict::Violated { .. }), "{mutant}");
+
+        let reference_report = search(&prefix.corrected(new_world(None)), None, Invariant::ALL.to_vec());
+        println!(
+            "{mutant}: found in {} states; {} states hold",
+            mutant_report.progress.states, reference_report.progress.states
+        );
+        assert_eq!(reference_report.verdict, Verdict::Holds, "{mutant}");
     }
 }

@@ -1,5 +1,5 @@
-//! If no rule is wrong, the mutants' replicas must behave like the correct replicas. The tests run both side by side,
-//! in all runs up to a certain length, and compare the effects of each step.
+//! Checks that the mutants' replicas behave exactly like the correct replicas when no rule is broken. The tests run
+//! both side by side, in all runs up to a given length, and compare the effects of every step.
 
 use std::{
     fmt::{Debug, Display},
@@ -10,20 +10,22 @@ use std::{
 use paxos_cas::Edit;
 use paxos_check::{Checkable, Limits, Verdict, check};
 use paxos_messages::{Fact, Memory, Observed, Phase, Slot, Tunable};
-use paxos_mutants::{Home, Mutant, Subject as _, Wrong, WrongCas, WrongEpaxos, WrongFast, WrongLog, WrongRaft};
+use paxos_mutants::{Exposure, Mutant, Subject as _, Wrong, WrongCas, WrongEpaxos, WrongFast, WrongLog, WrongRaft};
 use paxos_process::{Effects, EffectsOf, EventOf, NodeId, Process};
 use paxos_quorums::Quorums;
 
-fn same<T: PartialEq + Debug>(one: T, other: T) -> T {
-    assert_eq!(one, other);
-    one
+/// Asserts that the two values are equal, and returns one of them.
+fn assert_same<T: PartialEq + Debug>(left: T, right: T) -> T {
+    assert_eq!(left, right);
+    left
 }
 
-/// Two replicas on one node. They receive the same events, and must have the same effects.
+/// Runs the correct replica `R` and the mutant `W` as one node. Both receive the same events and must produce the same
+/// effects.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Both<R, W>(R, W);
+struct Lockstep<R, W>(R, W);
 
-impl<R: Process, W> Process for Both<R, W>
+impl<R: Process, W> Process for Lockstep<R, W>
 where
     W: Process<Message = R::Message, Record = R::Record, Timer = R::Timer, Request = R::Request, Output = R::Output>,
 {
@@ -34,12 +36,14 @@ where
     type Output = R::Output;
 
     fn step(&mut self, event: EventOf<R>, out: &mut EffectsOf<R>) {
-        let (mut one, mut two) = (Effects::new(), Effects::new());
-        self.0.step(event.clone(), &mut one);
-        self.1.step(event.clone(), &mut two);
-        assert_eq!(one, two, "they differ on {event:?}");
+        let mut reference_effects = Effects::new();
+        let mut mutant_effects = Effects::new();
+        self.0.step(event.clone(), &mut reference_effects);
+        self.1.step(event.clone(), &mut mutant_effects);
+
+        assert_eq!(reference_effects, mutant_effects, "they differ on {event:?}");
         assert!(out.is_empty(), "each step begins without effects");
-        *out = one;
+        *out = reference_effects;
     }
 
     fn replay(&mut self, record: R::Record) {
@@ -48,11 +52,11 @@ where
     }
 
     fn checkpoint(&self) -> Vec<R::Record> {
-        same(self.0.checkpoint(), self.1.checkpoint())
+        assert_same(self.0.checkpoint(), self.1.checkpoint())
     }
 }
 
-impl<R: Observed, W> Observed for Both<R, W>
+impl<R: Observed, W> Observed for Lockstep<R, W>
 where
     W: Process<Message = R::Message, Record = R::Record, Timer = R::Timer, Request = R::Request, Output = R::Output>,
     W: Observed<Decree = R::Decree>,
@@ -64,90 +68,102 @@ where
     const HAS_OWNERS: bool = R::HAS_OWNERS;
 
     fn said(&self, message: &R::Message) -> Option<Fact<R::Decree>> {
-        same(self.0.said(message), self.1.said(message))
+        assert_same(self.0.said(message), self.1.said(message))
     }
+
     fn told(&self, output: &R::Output) -> Option<Fact<R::Decree>> {
-        same(self.0.told(output), self.1.told(output))
+        assert_same(self.0.told(output), self.1.told(output))
     }
+
     fn wanted(request: &R::Request) -> Option<R::Decree> {
-        same(R::wanted(request), W::wanted(request))
+        assert_same(R::wanted(request), W::wanted(request))
     }
+
     fn as_requested(value: &R::Decree) -> Option<R::Decree> {
-        same(R::as_requested(value), W::as_requested(value))
+        assert_same(R::as_requested(value), W::as_requested(value))
     }
+
     fn read(request: &R::Request) -> Option<u64> {
-        same(R::read(request), W::read(request))
+        assert_same(R::read(request), W::read(request))
     }
+
     fn unasked() -> Vec<R::Decree> {
-        same(R::unasked(), W::unasked())
+        assert_same(R::unasked(), W::unasked())
     }
+
     fn first_members(&self) -> Option<String> {
-        same(self.0.first_members(), self.1.first_members())
+        assert_same(self.0.first_members(), self.1.first_members())
     }
+
     fn change_of_members(&self, value: &R::Decree) -> Option<String> {
-        same(self.0.change_of_members(value), self.1.change_of_members(value))
+        assert_same(self.0.change_of_members(value), self.1.change_of_members(value))
     }
-    fn without_memory(&self, life: u64) -> Option<Self> {
-        Some(Self(self.0.without_memory(life)?, self.1.without_memory(life)?))
+
+    fn without_memory(&self, incarnation: u64) -> Option<Self> {
+        Some(Self(self.0.without_memory(incarnation)?, self.1.without_memory(incarnation)?))
     }
+
     fn memory(&self) -> Memory<R::Decree> {
-        same(self.0.memory(), self.1.memory())
+        assert_same(self.0.memory(), self.1.memory())
     }
+
     fn memory_of(&self, first: Slot, last: Slot) -> Memory<R::Decree> {
         self.0.memory_of(first, last)
     }
+
     fn is_searched(timer: R::Timer) -> bool {
         R::is_searched(timer)
     }
+
     fn phase(message: &R::Message) -> Phase {
         R::phase(message)
     }
 }
 
-/// Searches the scenario of `mutant` with the correct replica and the mutants' replica, in runs of at most `depth`
-/// choices. `wrong` selects the wrong rule. Returns whether the search covers every run.
-fn compare(mutant: Mutant, wrong: Option<Mutant>, depth: usize) -> bool {
+/// Searches `mutant`'s scenario up to `depth` choices, with both replicas in lockstep. `bug` selects the rule to break.
+/// Returns whether the search covered every run.
+fn compare_replicas(mutant: Mutant, bug: Option<Mutant>, depth: usize) -> bool {
     match mutant.protocol() {
         "basic" => search(mutant, depth, |id, quorums| {
-            Both(paxos_basic::Replica::<char>::new(id, quorums), Wrong::new(wrong, id, quorums))
+            Lockstep(paxos_basic::Replica::<char>::new(id, quorums), Wrong::new(bug, id, quorums))
         }),
         "fast" => search(mutant, depth, |id, quorums| {
-            Both(paxos_fast::Replica::<char>::new(id, quorums), WrongFast::new(wrong, id, quorums))
+            Lockstep(paxos_fast::Replica::<char>::new(id, quorums), WrongFast::new(bug, id, quorums))
         }),
         "cas" => search(mutant, depth, |id, quorums| {
-            Both(paxos_cas::Replica::<char, Edit, Vec<Edit>>::new(id, quorums), WrongCas::new(wrong, id, quorums))
+            Lockstep(paxos_cas::Replica::<char, Edit, Vec<Edit>>::new(id, quorums), WrongCas::new(bug, id, quorums))
         }),
         "epaxos" => search(mutant, depth, |id, quorums| {
-            Both(paxos_epaxos::Replica::new(id, quorums), WrongEpaxos::new(wrong, id, quorums))
+            Lockstep(paxos_epaxos::Replica::new(id, quorums), WrongEpaxos::new(bug, id, quorums))
         }),
         "multi" if mutant.changes_members() => search(mutant, depth, |id, quorums| {
             let window = mutant.scenario().and_then(|scenario| scenario.window()).expect("a window");
             let options = paxos_multi::Options { window, ..paxos_multi::Options::default() };
             let replica = paxos_multi::Replica::<String>::new(id, quorums, options);
-            Both(replica.with_changes(), WrongLog::with_options(wrong, id, quorums, options).with_changes())
+            Lockstep(replica.with_changes(), WrongLog::with_options(bug, id, quorums, options).with_changes())
         }),
         "multi" => search(mutant, depth, |id, quorums| {
             let replica = paxos_multi::Replica::<char>::new(id, quorums, paxos_multi::Options::default());
-            Both(replica.tuned(mutant.tuning()), WrongLog::new(wrong, id, quorums).tuned(mutant.tuning()))
+            Lockstep(replica.tuned(mutant.tuning()), WrongLog::new(bug, id, quorums).tuned(mutant.tuning()))
         }),
         _ if mutant.changes_members() => search(mutant, depth, |id, quorums| {
             let replica = paxos_raft::Replica::<String>::new(id, quorums, paxos_raft::Options::default());
-            Both(replica.with_changes(), WrongRaft::new(wrong, id, quorums).with_changes())
+            Lockstep(replica.with_changes(), WrongRaft::new(bug, id, quorums).with_changes())
         }),
         _ => search(mutant, depth, |id, quorums| {
             let replica = paxos_raft::Replica::<char>::new(id, quorums, paxos_raft::Options::default());
-            Both(replica.tuned(mutant.tuning()), WrongRaft::new(wrong, id, quorums).tuned(mutant.tuning()))
+            Lockstep(replica.tuned(mutant.tuning()), WrongRaft::new(bug, id, quorums).tuned(mutant.tuning()))
         }),
     }
 }
 
-fn search<P>(mutant: Mutant, depth: usize, both: impl Fn(NodeId, Quorums) -> P) -> bool
+fn search<P>(mutant: Mutant, depth: usize, make: impl Fn(NodeId, Quorums) -> P) -> bool
 where
     P: Checkable<Request: FromStr<Err: Display>>,
 {
     let scenario = mutant.scenario().expect("the mutant has a simulated cluster");
     let limits = Limits { depth, ..Limits::default() };
-    match check(&scenario.world(both), &scenario.bounds(), &limits, |_| {}).verdict {
+    match check(&scenario.world(make), &scenario.bounds(), &limits, |_| {}).verdict {
         Verdict::Holds => true,
         Verdict::NotExhaustive => false,
         Verdict::Violated { invariant, .. } => panic!("{mutant}: {invariant} fails"),
@@ -155,8 +171,8 @@ where
 }
 
 #[test]
-fn without_a_wrong_rule_one_decision_is_the_same() {
-    for (mutant, depth, what) in [
+fn single_decree_replicas_match_with_no_rule_broken() {
+    for (mutant, depth, description) in [
         (Mutant::M3b, usize::MAX, "two proposers"),
         (Mutant::M9, 14, "a message that arrives twice"),
         (Mutant::M2, 11, "a retry"),
@@ -164,31 +180,31 @@ fn without_a_wrong_rule_one_decision_is_the_same() {
         (Mutant::F1, usize::MAX, "Fast Paxos with one proposer"),
         (Mutant::F2, 9, "Fast Paxos with a collision"),
     ] {
-        assert_eq!(compare(mutant, None, depth), depth == usize::MAX, "{what}");
+        assert_eq!(compare_replicas(mutant, None, depth), depth == usize::MAX, "{description}");
     }
 }
 
 #[test]
-fn without_a_wrong_rule_logs_and_registers_are_the_same() {
-    for mutant in Mutant::all().filter(|mutant| matches!(mutant.home(), Home::World(..))) {
+fn logs_and_registers_match_with_no_rule_broken() {
+    for mutant in Mutant::all().filter(|mutant| matches!(mutant.exposure(), Exposure::Search(..))) {
         let depth = match mutant.protocol() {
             "cas" => 12,
             "multi" | "epaxos" => 9,
             "raft" => 10,
             _ => continue,
         };
-        assert!(!compare(mutant, None, depth), "the scenario of {mutant} has longer runs");
+        assert!(!compare_replicas(mutant, None, depth), "the scenario of {mutant} has longer runs");
     }
 }
 
-/// The comparison must notice a wrong rule of each protocol.
+/// Checks that the comparison itself works, by breaking a rule in several protocols.
 #[test]
-fn a_wrong_rule_is_noticed() {
+fn comparison_detects_a_broken_rule() {
     for (mutant, depth) in
         [(Mutant::M3b, usize::MAX), (Mutant::F2, 9), (Mutant::C3, 12), (Mutant::M13, 9), (Mutant::R8, 10)]
     {
-        let difference = panic::catch_unwind(|| compare(mutant, Some(mutant), depth)).expect_err("a difference");
-        let message = difference.downcast_ref::<String>().map_or("", String::as_str);
+        let payload = panic::catch_unwind(|| compare_replicas(mutant, Some(mutant), depth)).expect_err("a difference");
+        let message = payload.downcast_ref::<String>().map_or("", String::as_str);
         assert!(message.contains("they differ on"), "{mutant}: {message}");
     }
 }

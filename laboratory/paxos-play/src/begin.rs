@@ -6,7 +6,7 @@ use paxos_catalogue::{
 };
 use paxos_judge::Explanation;
 use paxos_lab_log::{PROTOCOL, WRONG, Wrong};
-use paxos_mutants::{History, Home, Mutant, WrongService, store_texts, store_world, visit};
+use paxos_mutants::{Exposure, History, Mutant, WrongService, split_disk_script, store_world, visit};
 use paxos_quorums::Quorums;
 use paxos_sim::{Happening, Header, Script, World};
 
@@ -15,7 +15,7 @@ use crate::{disk::OneDisk, lab, search::search};
 /// What the page of `paxos play` offers.
 pub const OFFER: Offer = Offer {
     board,
-    texts: store_texts,
+    texts: split_disk_script,
     protocols: || ENTRIES.iter().map(|entry| (entry.name, entry.about)).collect(),
     rules,
     search: |protocol, mutant, depth, is_wanted| {
@@ -30,7 +30,7 @@ pub const OFFER: Offer = Offer {
 ///
 /// If the head is not valid, or if the page cannot show such a cluster.
 pub fn board(head: &str) -> Result<Box<dyn Board>, String> {
-    if store_texts(head).is_some() {
+    if split_disk_script(head).is_some() {
         return Ok(Box::new(OneDisk::new(head)?));
     }
     let header = Script::parse(head).map_err(|error| error.to_string())?.header;
@@ -76,7 +76,7 @@ fn kind(entry: &'static Entry, is_store: bool, mutant: Option<Mutant>) -> Kind {
 /// The rules that a student can break.
 fn rules() -> Vec<Rule> {
     let rule = |mutant: Mutant| {
-        let is_stored = matches!(mutant.home(), Home::Clients | Home::Disk | Home::Clocks(_));
+        let is_stored = matches!(mutant.exposure(), Exposure::Clients | Exposure::Disk | Exposure::Leases(_));
         let head = Script::parse(mutant.script()).map_or_else(
             |_| Vec::new(), // the script of a disk
             |script| script.texts().0.into_iter().map(str::to_owned).collect(),
@@ -136,11 +136,11 @@ struct Judged(History);
 
 impl Clients<WrongService> for Judged {
     fn see(&mut self, happening: &Happening<'_, WrongService>) {
-        self.0.see(happening);
+        self.0.record(happening);
     }
 
     fn misfit(&self) -> Option<Explanation> {
-        self.0.misfit()
+        self.0.linearizability_violation()
     }
 
     fn copy(&self) -> Box<dyn Clients<WrongService>> {

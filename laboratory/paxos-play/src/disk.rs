@@ -1,14 +1,14 @@
 //! The board of one node and its disk. A script is about a disk if its protocol is `store`.
 
 use paxos_board::{Action, Board, Evidence, Guide, Light, Member, Record, Step, View, until_synced};
-use paxos_mutants::{Happens, Mutant, WrongStore, store_texts};
+use paxos_mutants::{DiskEvent, Mutant, WrongDisk, split_disk_script};
 use paxos_sim::Invariant;
 
 /// A node whose disk can fail.
 #[derive(Clone)]
 pub(crate) struct OneDisk {
     mutant: Option<Mutant>,
-    store: WrongStore,
+    store: WrongDisk,
     /// The number of commands.
     steps: usize,
     effects: Vec<String>,
@@ -21,13 +21,13 @@ pub(crate) struct OneDisk {
 impl OneDisk {
     /// Creates a node with an empty disk from the head of a script.
     pub(crate) fn new(head: &str) -> Result<Self, String> {
-        let (lines, _) = store_texts(head).unwrap_or_default();
+        let (lines, _) = split_disk_script(head).unwrap_or_default();
         let mutant = lines.iter().find_map(|line| line.strip_prefix("mutant "));
         let mutant = mutant.map(|name| name.trim().parse::<Mutant>()).transpose()?;
         if let Some(mutant) = mutant.filter(|mutant| mutant.protocol() != "store") {
             return Err(format!("{mutant} is a mutant of protocol {}, not store", mutant.protocol()));
         }
-        Ok(Self { mutant, store: WrongStore::new(mutant), steps: 0, effects: Vec::new(), sent: 0, broken_by: None })
+        Ok(Self { mutant, store: WrongDisk::new(mutant), steps: 0, effects: Vec::new(), sent: 0, broken_by: None })
     }
 
     fn member(&self) -> Member {
@@ -38,7 +38,7 @@ impl OneDisk {
         let promised = acceptor.and_then(|acceptor| acceptor.promised()).map(|ballot| ballot.to_string());
         let offered = COMMANDS.iter().filter(|command| (**command == "restart") == acceptor.is_none());
         let action = |command: &&str| {
-            let is_possible = command.parse().is_ok_and(|happens: Happens| self.store.may(happens));
+            let is_possible = command.parse().is_ok_and(|happens: DiskEvent| self.store.is_possible(happens));
             Action { command: (*command).to_owned(), why_not: (!is_possible).then(|| NOT_NOW.to_owned()) }
         };
         Member {
@@ -55,8 +55,8 @@ impl OneDisk {
 
 impl Board for OneDisk {
     fn apply(&mut self, command: &str) -> Result<(), String> {
-        let happens = command.parse::<Happens>()?;
-        if !self.store.may(happens) {
+        let happens = command.parse::<DiskEvent>()?;
+        if !self.store.is_possible(happens) {
             return Err(NOT_NOW.to_owned());
         }
         self.effects.clear();
@@ -69,7 +69,7 @@ impl Board for OneDisk {
         {
             self.sent = self.steps;
         }
-        if self.store.forgets() {
+        if self.store.has_lost_data() {
             self.broken_by.get_or_insert(self.steps);
         }
         Ok(())

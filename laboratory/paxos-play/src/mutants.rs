@@ -11,7 +11,10 @@ use std::{
 };
 
 use clap::ValueEnum;
-use paxos_mutants::{Effort, Kill, Layer, Mutant, Outcome, Spared, in_order, kill, put, put_references, spare};
+use paxos_mutants::{
+    CheckerResult, Layer, Mutant, Outcome, ReferenceResult, SeedBudget, checker, map_in_parallel,
+    model_check_references, test_references, test_with_layer,
+};
 use paxos_quick::{
     flags::{mutants::Mutants, names},
     output::{self, UNDECIDED, say},
@@ -29,32 +32,32 @@ struct Row {
     mutant: Mutant,
     outcomes: Vec<(Layer, Outcome)>,
     /// The result of the checker, if it was used.
-    kill: Option<Kill>,
+    kill: Option<CheckerResult>,
 }
 
 impl Row {
     /// Whether every layer that must kill the mutant has killed it.
     fn is_dead(&self) -> bool {
-        self.outcomes.iter().all(|(layer, outcome)| !self.mutant.must_die_by(*layer) || outcome.is_dead())
+        self.outcomes.iter().all(|(layer, outcome)| !self.mutant.must_be_killed_by(*layer) || outcome.is_killed())
     }
 
     fn json(&self) -> serde_json::Value {
         let (mutant, kill) = (self.mutant, self.kill.as_ref());
-        let shown = kill.and_then(|kill| kill.shown.as_ref());
-        let sign = kill.and_then(|kill| kill.sign);
+        let shown = kill.and_then(|kill| kill.counterexample.as_ref());
+        let sign = kill.and_then(|kill| kill.first_violation);
         let layer = |(layer, outcome): &(Layer, Outcome)| {
             let (verdict, why) = match outcome {
                 Outcome::Dies(how) => ("dies", how.as_str()),
                 Outcome::Survives(bound) => ("survives", bound.as_str()),
                 Outcome::Blind(why) => ("blind", *why),
             };
-            (layer.name().to_owned(), json!({"outcome": verdict, "by": why, "must": mutant.must_die_by(*layer)}))
+            (layer.name().to_owned(), json!({"outcome": verdict, "by": why, "must": mutant.must_be_killed_by(*layer)}))
         };
         json!({
-            "mutant": mutant.name(), "protocol": mutant.protocol(), "rule": mutant.rule(), "story": mutant.story(),
+            "mutant": mutant.name(), "protocol": mutant.protocol(), "rule": mutant.rule(), "story": mutant.explanation(),
             "killed": self.is_dead(),
             "layers": self.outcomes.iter().map(layer).collect::<serde_json::Map<_, _>>(),
-            "breaks": mutant.breaks().map(|invariant| invariant.name()),
+            "breaks": mutant.violated_invariant().map(|invariant| invariant.name()),
             "first_sign": sign.map(|(invariant, _)| invariant.name()),
             "first_sign_choices": sign.map(|(_, choices)| choices),
             "choices": shown.map(|shown| shown.choices),
@@ -86,8 +89,8 @@ fn layers(flags: &Mutants) -> Vec<Layer> {
     Layer::ALL.into_iter().filter(is_selected).collect()
 }
 
-const fn effort(flags: &Mutants) -> Effort {
-    if flags.quick { Effort::QUICK } else { Effort::FULL }
+const fn effort(flags: &Mutants) -> SeedBudget {
+    if flags.quick { SeedBudget::QUICK } else { SeedBudget::FULL }
 }
 
 /// Tests a mutant in the selected layers, for one row of the matrix.
@@ -95,11 +98,11 @@ fn row(flags: &Mutants, mutant: Mutant) -> Row {
     let mut row = Row { mutant, outcomes: Vec::new(), kill: None };
     for layer in layers(flags) {
         if layer == Layer::Checker {
-            row.kill = kill(mutant, &mut |_| {}); // with the complete result, and not only the outcome
+            row.kill = model_check_mutant(mutant, &mut |_| {}); // with the complete result, and not only the outcome
         }
         let outcome = match &row.kill {
-            Some(kill) if layer == Layer::Checker => Outcome::of_search(kill.shown.as_ref()),
-            _ => put(mutant, layer, effort(flags)),
+            Some(kill) if layer == Layer::Checker => Outcome::from_counterexample(kill.counterexample.as_ref()),
+            _ => test_with_layer(mutant, layer, effort(flags)),
         };
         row.outcomes.push((layer, outcome));
     }
@@ -125,11 +128,17 @@ fn all(flags: &Mutants) -> anyhow::Result<ExitCode> {
             }
             rows.push(row);
         };
-        in_order(scope, &mutants, &stop, |mutant| row(flags, *mutant), show);
+        map_in_parallel(scope, &mutants, &stop, |mutant| row(flags, *mutant), show);
         bar.finish_and_clear();
-        let kills: Vec<Kill> = rows.iter().filter_map(|row| row.kill.clone()).collect();
-        in_order(scope, &layers, &stop, |layer| put_references(*layer, effort(flags)), |found| dead.extend(found));
-        in_order(scope, &[()], &stop, move |()| spare(&kills), |found| spared = found);
+        let kills: Vec<CheckerResult> = rows.iter().filter_map(|row| row.kill.clone()).collect();
+        map_in_parallel(
+            scope,
+            &layers,
+            &stop,
+            |layer| test_references(*layer, effort(flags)),
+            |found| dead.extend(found),
+        );
+        map_in_parallel(scope, &[()], &stop, move |()| model_check_references(&kills), |found| spared = found);
         dead.extend(spared.iter().filter(|spared| !spared.survived()).map(|spared| spared.scenario.to_string()));
         let stopped = stop.load(Ordering::Relaxed);
         verdict(flags, &rows, stopped, &spared, &dead);
@@ -157,7 +166,7 @@ fn introduce(layers: &[Layer]) {
     say(format!("mutant {}", heads.join("  ")).trim_end());
 }
 
-fn verdict(flags: &Mutants, rows: &[Row], stopped: bool, spared: &[Spared], dead: &[String]) {
+fn verdict(flags: &Mutants, rows: &[Row], stopped: bool, spared: &[ReferenceResult], dead: &[String]) {
     let killed = rows.iter().filter(|row| row.is_dead()).count();
     if flags.json {
         let rows: Vec<_> = rows.iter().map(Row::json).collect();
@@ -167,7 +176,7 @@ fn verdict(flags: &Mutants, rows: &[Row], stopped: bool, spared: &[Spared], dead
             "reference_dies_by": dead,
         }));
     }
-    let searched: usize = spared.iter().map(|spared| spared.found.progress.states).sum();
+    let searched: usize = spared.iter().map(|spared| spared.result.progress.states).sum();
     say("");
     if 0 < searched {
         say(format_args!(

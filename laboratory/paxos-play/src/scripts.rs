@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::{Context as _, bail};
 use paxos_judge::{Verdict, judge};
 use paxos_lab_log::PROTOCOL;
-use paxos_mutants::{History, Home, Mutant, WrongService, play, store_world};
+use paxos_mutants::{Exposure, History, Mutant, WrongService, run_disk_commands, store_world};
 use paxos_quick::{
     output::{on_stderr, say},
     replay::{Replay, Run, is_disk_script},
@@ -32,7 +32,9 @@ pub fn replay(run: &Run, text: &str) -> anyhow::Result<ExitCode> {
     let script = Script::parse(text).with_context(|| format!("{name}"))?;
     // For a mutant of the store, the client history is checked too.
     let mutant = script.header.mutant.as_deref().and_then(|name| name.parse::<Mutant>().ok());
-    if let Some(mutant) = mutant.filter(|mutant| mutant.home() == Home::Clients && script.header.protocol != PROTOCOL) {
+    if let Some(mutant) =
+        mutant.filter(|mutant| mutant.exposure() == Exposure::Clients && script.header.protocol != PROTOCOL)
+    {
         return clients(run, &script, mutant);
     }
     match enter(&script.header, run.correct, Replay { command: run, script: &script }) {
@@ -47,11 +49,11 @@ fn clients(run: &Run, script: &Script, mutant: Mutant) -> anyhow::Result<ExitCod
     let world = store_world(Some(mutant).filter(|_| !run.correct), script.header.setting(), true);
     let corrected = run.correct.then(|| script.corrected(world.clone()));
     let script = corrected.as_ref().unwrap_or(script);
-    let mut watch = |happening: Happening<'_, WrongService>| history.see(&happening);
+    let mut watch = |happening: Happening<'_, WrongService>| history.record(&happening);
     // If the script cannot be replayed, `run.replay` reports this below, together with the run before the error.
     drop(script.replay(world.clone(), &mut watch));
     let code = run.replay(script, world, &Invariant::ALL)?;
-    match judge(&history.calls()).context("cannot check the script's client history")? {
+    match judge(&history.into_calls()).context("cannot check the script's client history")? {
         Verdict::NotLinearizable(why) => {
             on_stderr(format_args!("violated: linearizability\nnote: {why}"));
             Ok(ExitCode::from(1))
@@ -67,18 +69,18 @@ fn disk(run: &Run, text: &str) -> anyhow::Result<ExitCode> {
         let mut words = line.split_whitespace();
         (words.next() == Some("mutant")).then(|| words.next().unwrap_or_default().parse::<Mutant>())
     });
-    let played = match mutant.transpose().and_then(|mutant| play(text, mutant)) {
+    let played = match mutant.transpose().and_then(|mutant| run_disk_commands(text, mutant)) {
         Ok(played) => played,
         Err(error) => return Ok(usage(format!("{name}: {error}"))),
     };
     if run.json {
-        let violated: &[&str] = if played.forgot { &["DurableBeforeVote"] } else { &[] };
+        let violated: &[&str] = if played.lost_data { &["DurableBeforeVote"] } else { &[] };
         say(json!({"script": played.text, "violated": violated}));
     } else {
         say(&played.text);
     }
-    match played.stuck {
+    match played.stuck_at_line {
         Some(line) => bail!("{name}: line {line}: the current state of the node and its disk doesn't allow this step"),
-        None => Ok(ExitCode::from(u8::from(played.forgot))),
+        None => Ok(ExitCode::from(u8::from(played.lost_data))),
     }
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use paxos_board::LINEARIZABLE;
 use paxos_catalogue::find;
 use paxos_check::Limits;
-use paxos_mutants::{Found, Home, Layer, Mutant, Scenario, Search, search_store, store_script};
+use paxos_mutants::{Exposure, Layer, Mutant, Scenario, ScenarioResult, Search, format_disk_script, search_disk_runs};
 use paxos_sim::Invariant;
 use serde::Serialize;
 
@@ -60,13 +60,13 @@ pub fn search(
     if protocol == "store" {
         return Ok(search_disk(mutant, depth));
     }
-    let (scenario, invariants) = match mutant.map(Mutant::home) {
-        Some(Home::World(scenario, breaks)) => (scenario, vec![breaks]),
+    let (scenario, invariants) = match mutant.map(Mutant::exposure) {
+        Some(Exposure::Search(scenario, breaks)) => (scenario, vec![breaks]),
         None => (small(protocol).ok_or_else(|| format!("unknown protocol {protocol:?}"))?, Invariant::ALL.to_vec()),
         Some(home) => {
-            let broken = mutant.and_then(Mutant::breaks).map(Invariant::name);
+            let broken = mutant.and_then(Mutant::violated_invariant).map(Invariant::name);
             return Ok(Searched {
-                breaks: if home == Home::Clients { Some(LINEARIZABLE) } else { broken },
+                breaks: if home == Exposure::Clients { Some(LINEARIZABLE) } else { broken },
                 cluster: String::new(),
                 states: 0,
                 depth: 0,
@@ -79,14 +79,15 @@ pub fn search(
     let limits = Limits { invariants, depth, states: MOST_STATES, bytes: 1 << 30, ..Limits::default() };
     let stop = limits.stop.clone();
     let search = Search { scenario, mutant, limits };
-    let Found { violated, progress, exhausted } = search.run(&mut |_| stop.store(!is_wanted(), Relaxed));
+    let ScenarioResult { violation: violated, progress, is_exhaustive: exhausted } =
+        search.run(&mut |_| stop.store(!is_wanted(), Relaxed));
     let end = match violated {
         Some(_) => Some(End::Found),
         None if exhausted => Some(End::Complete),
         None => (MOST_STATES <= progress.states + 1).then_some(End::Limit),
     };
     Ok(Searched {
-        breaks: mutant.and_then(Mutant::breaks).map(Invariant::name),
+        breaks: mutant.and_then(Mutant::violated_invariant).map(Invariant::name),
         cluster: scenario.to_string(),
         states: progress.states,
         depth: progress.depth,
@@ -101,8 +102,8 @@ fn small(protocol: &str) -> Option<Scenario> {
     let (entry, _) = find(protocol)?;
     // The small log and the logs without a leader have no mutants, so they take the cluster of a related protocol.
     let known = if entry.name == "small" { "multi" } else { entry.name.trim_start_matches("log-") };
-    let scenario = Mutant::all().find_map(|mutant| match mutant.home() {
-        Home::World(scenario, _) if scenario.protocol == known => Some(scenario),
+    let scenario = Mutant::all().find_map(|mutant| match mutant.exposure() {
+        Exposure::Search(scenario, _) if scenario.protocol == known => Some(scenario),
         _ => None,
     });
     Some(Scenario { protocol: entry.name, ..scenario? })
@@ -111,8 +112,8 @@ fn small(protocol: &str) -> Option<Scenario> {
 /// Searches all runs of one node and its disk. A search of longer runs than [`LONGEST`] would take minutes.
 fn search_disk(mutant: Option<Mutant>, depth: usize) -> Searched {
     let depth = depth.min(LONGEST);
-    let (path, states) = search_store(mutant, depth);
-    let script = path.zip(mutant).map(|(path, mutant)| store_script("", mutant, &path));
+    let (path, states) = search_disk_runs(mutant, depth);
+    let script = path.zip(mutant).map(|(path, mutant)| format_disk_script("", mutant, &path));
     let end = if script.is_some() { Some(End::Found) } else { (depth == LONGEST).then_some(End::Limit) };
     let (breaks, cluster) = (Some(Invariant::DurableBeforeVote.name()), "one node and its disk".to_owned());
     Searched { breaks, cluster, states, depth, end, script, blind: None }

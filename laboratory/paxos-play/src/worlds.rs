@@ -49,10 +49,14 @@ pub fn enter<W: WorldTask>(header: &Header, correct: bool, what: W) -> Result<W:
         };
         return Ok(visit(protocol, wrong, &options, TaskRunner::new(header, what, quorums, kind)));
     }
-    if let Some((uses, process)) = paxos_mutants::in_rust(protocol) {
+    if let Some((uses, process)) = paxos_mutants::rust_imports_and_type(protocol) {
         let make = format!("{}::new({rule}, id, quorums)", process.trim_end_matches("<String>"));
         let kind = ProcessSpec::new(uses.to_vec(), process, make);
-        return Ok(paxos_mutants::enter_wrong(protocol, wrong, TaskRunner::new(header, what, setting.quorums, kind)));
+        return Ok(paxos_mutants::visit_wrong_replica(
+            protocol,
+            wrong,
+            TaskRunner::new(header, what, setting.quorums, kind),
+        ));
     }
     if protocol != "kv" {
         return Err(format!("cannot run {mutant} in a simulated cluster\nhelp: see `{} mutants {mutant}`", called()));

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use paxos_mutants::{Home, Layer, Mutant};
+use paxos_mutants::{Exposure, Layer, Mutant};
 use serde_json::Value;
 
 /// The most seeds that a layer may try for a single mutant.
@@ -69,14 +69,14 @@ fn a_shortened_search_says_how_to_run_the_full_one() {
 fn no_mutant_needs_a_long_search() {
     for mutant in Mutant::all() {
         let output = mutants(mutant.name());
-        if let Home::World(..) = mutant.home() {
+        if let Exposure::Search(..) = mutant.exposure() {
             let (_, details) = row(&output, Layer::Checker);
             assert!(details.contains("a counterexample saved"), "{mutant}: {details}");
         }
 
         for layer in [Layer::Simulation, Layer::Linearizability] {
             let (verdict, details) = row(&output, layer);
-            if mutant.must_die_by(layer) {
+            if mutant.must_be_killed_by(layer) {
                 assert!(
                     verdict == "caught" && details.contains("a seed saved"),
                     "{mutant} {layer}: {details}\nhelp: to update seeds.txt, run \

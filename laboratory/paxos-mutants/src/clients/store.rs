@@ -1,4 +1,4 @@
-//! A replicated store as its clients see it, while all kinds of faults happen.
+//! Runs a replicated key-value store under all kinds of faults, and records the history that its clients see.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -10,79 +10,81 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_sim::{Bounds, Choice, Happening, Random, Setting, World, timed};
 
-use super::first;
+use super::first_failing_seed;
 use crate::{
-    Asked, Keeper, Mutant, WrongCas, WrongEpaxos, WrongLog, WrongRaft, WrongService, pushed, scenario::parse_request,
+    LogReplica, Mutant, ScriptRequest, WrongCas, WrongEpaxos, WrongLog, WrongRaft, WrongService,
+    scenario::parse_request, targeted_events,
 };
 
-/// The first of `seeds` in which clients of a store get wrong answers, or in which a node stops at an assertion.
-/// `wrong` selects the wrong rule, either in the service or in the log that `protocol` keeps. If the protocol keeps no
+/// Finds the first of `seeds` in which a store's clients receive incorrect responses, or in which a node panics. `bug`
+/// selects the rule to break, either in the service or in the log that `protocol` implements. If the protocol has no
 /// log, the clients use registers.
-pub(crate) fn serve(protocol: &str, wrong: Option<Mutant>, seeds: Range<u64>) -> Option<(u64, String)> {
+pub(crate) fn check_store_histories(protocol: &str, bug: Option<Mutant>, seeds: Range<u64>) -> Option<(u64, String)> {
     match protocol {
         "cas" => {
-            // The clients of a store never remove a key from all nodes, but some mutants of CASPaxos make their mistake
-            // only then. So registers have their own clients, the same as in `cargo paxos sweep --protocol cas`. No
-            // invariant is checked, because it would end a run before a client gets a wrong answer. Short runs allow
-            // more seeds, and their histories are checked quickly.
-            let registers = simulated::cas(3, |id, quorums| WrongCas::new(wrong, id, quorums));
+            // Some CASPaxos bugs appear only when a key is removed from all nodes, which the store's clients never
+            // request. We therefore use the register clients from `cargo paxos sweep --protocol cas`. Invariants are
+            // disabled because they would end the run before a client received an incorrect response. Short runs let us
+            // try more seeds, and their histories are fast to check.
+            let registers = simulated::cas(3, |id, quorums| WrongCas::new(bug, id, quorums));
             let registers = registers.without_invariants(1_000);
-            first(seeds, |seed| timed::simulate(&registers, seed, &mut ()).load.history())
+            first_failing_seed(seeds, |seed| timed::simulate(&registers, seed, &mut ()).load.history())
         }
-        "epaxos" => first(seeds, |seed| {
-            let graph = simulated::graph(3 + 2 * (seed % 2) as u8, |id, quorums| WrongEpaxos::new(wrong, id, quorums));
-            timed::simulate(&graph.without_invariants(1_500), seed, &mut ()).load.history()
+        "epaxos" => first_failing_seed(seeds, |seed| {
+            let system = simulated::graph(3 + 2 * (seed % 2) as u8, |id, quorums| WrongEpaxos::new(bug, id, quorums));
+            timed::simulate(&system.without_invariants(1_500), seed, &mut ()).load.history()
         }),
-        "raft" => first(seeds, |seed| run::<WrongRaft<Batch>>(seed, wrong).1.calls()),
-        _ => first(seeds, |seed| run::<WrongLog<Batch>>(seed, wrong).1.calls()),
+        "raft" => first_failing_seed(seeds, |seed| run_store::<WrongRaft<Batch>>(seed, bug).1.into_calls()),
+        _ => first_failing_seed(seeds, |seed| run_store::<WrongLog<Batch>>(seed, bug).1.into_calls()),
     }
 }
 
-/// The first of `seeds` after which two nodes have applied the same slots, but have different states.
-pub(crate) fn differ(wrong: Option<Mutant>, mut seeds: Range<u64>) -> Option<u64> {
+/// Finds the first of `seeds` that leaves two nodes with different states although they have applied the same slots.
+pub(crate) fn find_diverging_states(bug: Option<Mutant>, mut seeds: Range<u64>) -> Option<u64> {
     seeds.find(|seed| {
-        let (world, _) = run::<WrongLog<Batch>>(*seed, wrong);
-        let mut states = BTreeMap::new();
-        nodes(*seed).iter().any(|id| {
+        let (world, _) = run_store::<WrongLog<Batch>>(*seed, bug);
+        let mut digest_by_applied_slot = BTreeMap::new();
+        cluster_nodes(*seed).iter().any(|id| {
             let machine = world.process(id).service().machine();
-            *states.entry(machine.applied()).or_insert(machine.digest()) != machine.digest()
+            *digest_by_applied_slot.entry(machine.applied()).or_insert(machine.digest()) != machine.digest()
         })
     })
 }
 
-/// The requests and answers of the clients, recorded from the events of the simulation.
+/// A client history: the requests and responses, recorded from the events of a simulation.
 #[derive(Clone, Debug, Default)]
 pub struct History {
+    /// A logical clock that counts the recorded events.
     time: u64,
-    /// The operations without an answer, each with its request and the time of the first attempt.
-    asked: BTreeMap<u64, (u64, Ask)>,
-    /// The operations with an answer. If a client sends one of them again, this is still the same operation, so the
-    /// history does not record it again.
-    over: BTreeMap<u64, Ask>,
+    /// The operations that are waiting for a response, each with the time of its first attempt and its request.
+    pending: BTreeMap<u64, (u64, Ask)>,
+    /// The operations that have received a response. A retry of one of these is still the same operation, so it isn't
+    /// recorded a second time.
+    completed: BTreeMap<u64, Ask>,
     calls: Vec<Call>,
 }
 
 impl History {
-    /// Records an event.
-    pub fn see<P: Observed<Request = Asked, Output = Output>>(&mut self, happening: &Happening<'_, P>) {
+    /// Records an event of the simulation. Only client requests and their responses become part of the history.
+    pub fn record<P: Observed<Request = ScriptRequest, Output = Output>>(&mut self, happening: &Happening<'_, P>) {
         self.time += 1;
         match happening {
-            Happening::Asked(_, Asked(Request::Client { token, ask }))
-                if self.over.get(&operation(*token)) != Some(ask) =>
+            Happening::Asked(_, ScriptRequest(Request::Client { token, ask: request }))
+                if self.completed.get(&operation_id(*token)) != Some(request) =>
             {
-                self.asked.entry(operation(*token)).or_insert((self.time, ask.clone()));
+                self.pending.entry(operation_id(*token)).or_insert((self.time, request.clone()));
             }
-            Happening::Told(_, Output::Answer { token, reply }) => self.answered(operation(*token), reply),
+            Happening::Told(_, Output::Answer { token, reply }) => self.record_response(operation_id(*token), reply),
             _ => {}
         }
     }
 
-    fn answered(&mut self, operation: u64, reply: &Reply) {
+    fn record_response(&mut self, operation: u64, reply: &Reply) {
         let end = match reply {
             Reply::Done(_) | Reply::Found(_) => End::Returned(self.time),
-            // The node reports that the command is not done and never will be. But a client may also have sent the
-            // command to other nodes. So this answer is final only for a client that has sent its command once.
-            Reply::NotLeader { .. } | Reply::Busy if ONCE <= operation => End::Failed(self.time),
+            // The node reports that the command hasn't been executed and never will be. This response is final only for
+            // a command that was sent once, because the others may also have been sent to other nodes.
+            Reply::NotLeader { .. } | Reply::Busy if operation >= FIRST_SINGLE_ATTEMPT_ID => End::Failed(self.time),
             Reply::NotLeader { .. }
             | Reply::Busy
             | Reply::Unknown
@@ -95,47 +97,49 @@ impl History {
             | Reply::Founding { .. }
             | Reply::Objection(_) => return,
         };
-        if let Some((invoke, ask)) = self.asked.remove(&operation) {
-            self.calls.extend(call(operation, &ask, Some(reply), invoke, end));
-            self.over.insert(operation, ask);
+
+        if let Some((invoked_at, request)) = self.pending.remove(&operation) {
+            self.calls.extend(to_call(operation, &request, Some(reply), invoked_at, end));
+            self.completed.insert(operation, request);
         }
     }
 
-    /// Why no single store could have given these answers. `None` if one could.
+    /// Explains why no single store could have given these responses, or returns `None` if the history is linearizable.
     #[must_use]
-    pub fn misfit(&self) -> Option<Explanation> {
-        match judge(&self.clone().calls()) {
-            Ok(Verdict::NotLinearizable(why)) => Some(why),
+    pub fn linearizability_violation(&self) -> Option<Explanation> {
+        match judge(&self.clone().into_calls()) {
+            Ok(Verdict::NotLinearizable(explanation)) => Some(explanation),
             _ => None,
         }
     }
 
-    /// All calls, including those without an answer.
+    /// Returns all calls, including those that haven't received a response.
     #[must_use]
-    pub fn calls(mut self) -> Vec<Call> {
-        for (operation, (invoke, ask)) in self.asked {
-            self.calls.extend(call(operation, &ask, None, invoke, End::Unknown));
+    pub fn into_calls(mut self) -> Vec<Call> {
+        for (operation, (invoked_at, request)) in self.pending {
+            self.calls.extend(to_call(operation, &request, None, invoked_at, End::Unknown));
         }
         self.calls
     }
 }
 
-/// Tokens that differ by a multiple of this number belong to the same operation, which was sent again.
-const AGAIN: u64 = 100;
-/// Commands from this number on are sent only once, to one node.
-const ONCE: u64 = 50;
+/// Tokens that differ by a multiple of this number are retries of the same operation.
+const RETRY_TOKEN_STEP: u64 = 100;
+/// Commands with this operation ID or a higher one are sent only once, to one node.
+const FIRST_SINGLE_ATTEMPT_ID: u64 = 50;
 
-/// A run consists of this many turns. After the random choices of each turn, a targeted event can happen.
+/// The number of turns in a run. A turn consists of random choices, which may be followed by a targeted event.
 const TURNS: usize = 12;
-/// The number of random choices in each turn.
-const STEPS: usize = 50;
+const CHOICES_PER_TURN: usize = 50;
 
-const fn operation(token: u64) -> u64 {
-    token % AGAIN
+const fn operation_id(token: u64) -> u64 {
+    token % RETRY_TOKEN_STEP
 }
 
-fn call(client: u64, ask: &Ask, reply: Option<&Reply>, invoke: u64, end: End) -> Option<Call> {
-    let (key, action) = match (ask, reply) {
+/// Converts an append or a completed read into a call for the linearizability checker. Returns `None` for anything
+/// else.
+fn to_call(client: u64, request: &Ask, reply: Option<&Reply>, invoked_at: u64, end: End) -> Option<Call> {
+    let (key, action) = match (request, reply) {
         (Ask::Execute(Command::Do { operation: Operation::Append { key, suffix }, .. }), reply) => {
             let existed = match reply {
                 Some(Reply::Done(Outcome::Wrote(Written::Appended { length }))) => Some(suffix.len() as u64 != *length),
@@ -148,82 +152,109 @@ fn call(client: u64, ask: &Ask, reply: Option<&Reply>, invoke: u64, end: End) ->
         }
         _ => return None,
     };
-    Some(Call { client, key: key.to_string(), action, invoke, end })
+    Some(Call { client, key: key.to_string(), action, invoke: invoked_at, end })
 }
 
-/// Three clients append and read, while all kinds of faults happen. Then all faults end, and a client reads.
-fn run<L: Keeper>(seed: u64, wrong: Option<Mutant>) -> (World<WrongService<L>>, History) {
-    let setting = Setting::new(Quorums::majority(nodes(seed)).expect("the cluster has nodes"));
-    let mut world = world_on(wrong, setting, !seed.is_multiple_of(4));
+/// Runs one seed. Three clients append and read under all kinds of faults. The faults then stop, and a client performs
+/// a final read.
+fn run_store<L: LogReplica>(seed: u64, bug: Option<Mutant>) -> (World<WrongService<L>>, History) {
+    let setting = Setting::new(Quorums::majority(cluster_nodes(seed)).expect("the cluster has nodes"));
+    let mut world = store_world_with_log(bug, setting, !seed.is_multiple_of(4));
     let mut history = History::default();
-    let mut watch = |happening: Happening<'_, WrongService<L>>| history.see(&happening);
+    let mut watch = |happening: Happening<'_, WrongService<L>>| history.record(&happening);
     let mut random = Random::new(seed).ticking();
+
     for request in ["campaign", "0 open", "1 open", "2 open"] {
         world.apply(&Choice::Request(NodeId(1), parse_request(request)), &mut ());
         world.stabilize(&mut ());
     }
-    let leader = |world: &World<WrongService<L>>| {
-        nodes(seed).iter().find(|id| world.is_up(*id) && world.process(*id).service().status().leads)
+
+    let find_leader = |world: &World<WrongService<L>>| {
+        cluster_nodes(seed).iter().find(|id| world.is_up(*id) && world.process(*id).service().status().leads)
     };
     // Only a protocol with a recovery rule survives the loss of a disk.
     let losses = world.process(NodeId(1)).without_memory(1).is_some().into();
-    let all = Bounds { losses, ..bounds(seed) };
+    let full_bounds = Bounds { losses, ..faults_and_requests(seed) };
+
     for turn in 1..=TURNS {
-        // The requests are spread over the whole run.
-        let requests = all.requests[..all.requests.len() * turn / TURNS].to_vec();
-        random.run(&mut world, &Bounds { requests, ..all }, &[], STEPS, &mut Vec::new(), &mut watch);
-        let leader = leader(&world);
-        pushed::log((seed, turn), &mut world, leader, &mut watch);
+        // Spread the requests over the whole run.
+        let requests = full_bounds.requests[..full_bounds.requests.len() * turn / TURNS].to_vec();
+        random.run(&mut world, &Bounds { requests, ..full_bounds }, &[], CHOICES_PER_TURN, &mut Vec::new(), &mut watch);
+        let leader = find_leader(&world);
+        targeted_events::inject_log_events((seed, turn), &mut world, leader, &mut watch);
     }
-    random.heal(&mut world, |world| leader(world).is_some(), &[], 2_000, &mut Vec::new(), &mut watch);
-    if let Some(id) = leader(&world) {
-        world.apply(&Choice::Request(id, parse_request(format_args!("{} get k", AGAIN - 1))), &mut watch);
-        let rests = |world: &World<WrongService<L>>| world.process(id).service().status().reads == 0;
-        random.heal(&mut world, rests, &[], 2_000, &mut Vec::new(), &mut watch);
+
+    random.heal(&mut world, |world| find_leader(world).is_some(), &[], 2_000, &mut Vec::new(), &mut watch);
+    if let Some(id) = find_leader(&world) {
+        world.apply(&Choice::Request(id, parse_request(format_args!("{} get k", RETRY_TOKEN_STEP - 1))), &mut watch);
+        let has_no_pending_reads = |world: &World<WrongService<L>>| world.process(id).service().status().reads == 0;
+        random.heal(&mut world, has_no_pending_reads, &[], 2_000, &mut Vec::new(), &mut watch);
     }
     (world, history)
 }
 
-/// Three nodes, but five in some seeds. With five nodes, the leader and a follower can be in the minority together.
-const fn nodes(seed: u64) -> NodeSet {
+/// Returns three nodes for most seeds and five for the rest. With five, the leader and a follower can be in the
+/// minority together.
+const fn cluster_nodes(seed: u64) -> NodeSet {
     NodeSet::first(if seed % 10 == 3 { 5 } else { 3 })
 }
 
-/// Creates a cluster of the store. `wrong` selects the wrong rule. If `snapshots` is true, the nodes make snapshots
-/// early, and otherwise never. Each batch contains one command.
+/// Creates a simulated cluster that runs the key-value store, with one command per batch. `bug` selects the rule to
+/// break. The nodes take snapshots early if `snapshots` is true, and never otherwise.
 #[must_use]
-pub fn store_world(wrong: Option<Mutant>, setting: Setting, snapshots: bool) -> World<WrongService> {
-    world_on(wrong, setting, snapshots)
+pub fn store_world(bug: Option<Mutant>, setting: Setting, snapshots: bool) -> World<WrongService> {
+    store_world_with_log(bug, setting, snapshots)
 }
 
-fn world_on<L: Keeper>(wrong: Option<Mutant>, setting: Setting, snapshots: bool) -> World<WrongService<L>> {
+fn store_world_with_log<L: LogReplica>(
+    bug: Option<Mutant>,
+    setting: Setting,
+    snapshots: bool,
+) -> World<WrongService<L>> {
     let compact_after = if snapshots { 60 } else { u64::MAX };
     let options = Options { pipeline: 2, batch_commands: 1, compact_after, ..Options::default() };
-    World::new(setting, |id| WrongService::on(wrong, id, setting.quorums, options))
+    World::new(setting, |id| WrongService::with_log(bug, id, setting.quorums, options))
 }
 
-/// The limits for the faults, and the requests:
+/// Returns the fault limits for a run, together with its requests:
 ///
 /// - elections
 /// - six commands that are each sent to three nodes
 /// - six commands that are each sent to one node
 /// - reads
 ///
-/// Clients never acknowledge an answer, because answers can be lost here.
-fn bounds(seed: u64) -> Bounds<Asked> {
-    let node = |number: u64| NodeId(((seed + number) % 3 + 1) as u8);
+/// Clients never acknowledge a response, because responses can be lost in these runs.
+fn faults_and_requests(seed: u64) -> Bounds<ScriptRequest> {
+    let pick_node = |number: u64| NodeId(((seed + number) % 3 + 1) as u8);
     let mut requests: Vec<_> = (1..=3).map(|node| (NodeId(node), parse_request("campaign"))).collect();
-    let mut request = |to, text: String| requests.push((node(to), parse_request(text)));
+    let mut add_request = |to, text: String| requests.push((pick_node(to), parse_request(text)));
+
     for number in 0..6 {
-        let (session, sequence, once, read) = (number % 3 + 1, number / 3, ONCE + number, 6 + 2 * number);
+        let session = number % 3 + 1;
+        let sequence = number / 3;
+        let single_attempt_token = FIRST_SINGLE_ATTEMPT_ID + number;
+        let first_read_token = 6 + 2 * number;
+
         for attempt in 0..3 {
-            let token = number + AGAIN * attempt;
-            request(number + attempt, format!("{token} append k {number}. as {session}.{sequence}"));
+            let token = number + RETRY_TOKEN_STEP * attempt;
+            add_request(number + attempt, format!("{token} append k {number}. as {session}.{sequence}"));
         }
-        request(number, format!("{once} append k {once}. as {session}.{}", 2 + sequence));
-        [read, read + 1].into_iter().for_each(|read| request(read, format!("{read} get k")));
+        add_request(
+            number,
+            format!("{single_attempt_token} append k {single_attempt_token}. as {session}.{}", 2 + sequence),
+        );
+        for token in [first_read_token, first_read_token + 1] {
+            add_request(token, format!("{token} get k"));
+        }
     }
-    let (fires, duplicates, drops, crashes, cuts) = (60, 10, 10, 3, 12);
-    let may_crash = nodes(seed);
-    Bounds { fires, duplicates, drops, crashes, may_crash, cuts, ..Bounds::requests(requests) }
+
+    Bounds {
+        fires: 60,
+        duplicates: 10,
+        drops: 10,
+        crashes: 3,
+        may_crash: cluster_nodes(seed),
+        cuts: 12,
+        ..Bounds::requests(requests)
+    }
 }

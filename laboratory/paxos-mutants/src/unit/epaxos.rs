@@ -1,4 +1,4 @@
-//! Checks of Egalitarian Paxos, on node 1.
+//! Unit checks for Egalitarian Paxos. They run on node 1.
 
 use paxos_epaxos::{CommandId, Content, Deps, Message, Note, Output, Report, Request};
 use paxos_messages::{Ballot, Vote};
@@ -7,11 +7,12 @@ use paxos_quorums::Quorums;
 
 use super::{
     Check,
-    bench::{Bench, Like},
+    harness::{Harness, SameInterfaceAs},
 };
 use crate::wrong_epaxos::Epaxos;
 
-const fn of(owner: u8) -> CommandId {
+/// The ID of `owner`'s first command.
+const fn first_id(owner: u8) -> CommandId {
     CommandId { owner: NodeId(owner), number: 1 }
 }
 
@@ -19,116 +20,160 @@ const fn ballot(round: u64, node: u8) -> Ballot {
     Ballot { round, node: NodeId(node) }
 }
 
-fn after(owners: &[u8]) -> Deps {
-    owners.iter().copied().map(of).collect()
+/// Dependencies on the first command of each of `owners`.
+fn depends_on(owners: &[u8]) -> Deps {
+    owners.iter().copied().map(first_id).collect()
 }
 
-/// The first command of `owner` appends its number to `x`.
-fn note(owner: u8) -> Note {
+/// The first command of `owner`, which appends the owner's number to `x`.
+fn append_command(owner: u8) -> Note {
     Note::Append('x', owner.to_string())
 }
 
 fn pre_accept(owner: u8) -> Message<Note> {
-    Message::PreAccept { id: of(owner), command: note(owner), deps: after(&[]) }
+    Message::PreAccept { id: first_id(owner), command: append_command(owner), deps: depends_on(&[]) }
 }
 
 fn commit(owner: u8, deps: &[u8]) -> Message<Note> {
-    Message::Commit { id: of(owner), content: Content::Command(note(owner), after(deps)) }
+    Message::Commit { id: first_id(owner), content: Content::Command(append_command(owner), depends_on(deps)) }
 }
 
 const fn proposes_no_op(message: &Message<Note>) -> bool {
     matches!(message, Message::Accept { content: Content::Noop, .. })
 }
 
-pub(super) fn checks<P: Like<Epaxos>>(make: impl Fn(NodeId, Quorums) -> P) -> Vec<Check> {
-    [recovery(&make), paths(&make), execution(&make)].concat()
+pub(super) fn checks<P: SameInterfaceAs<Epaxos>>(make: impl Fn(NodeId, Quorums) -> P) -> Vec<Check> {
+    [recovery_checks(&make), commit_path_checks(&make), execution_checks(&make)].concat()
 }
 
-fn recovery<P: Like<Epaxos>>(make: &impl Fn(NodeId, Quorums) -> P) -> Vec<Check> {
-    let (id, mine) = (of(5), ballot(1, 1));
-    let mut voted = Bench::new(make, 5);
-    voted.receive(5, Message::Accept { id, ballot: ballot(0, 5), content: Content::Command(note(5), after(&[])) });
-    voted.receive(2, Message::Recover { id, ballot: ballot(1, 2) }).request(Request::Recover(id));
+fn recovery_checks<P: SameInterfaceAs<Epaxos>>(make: &impl Fn(NodeId, Quorums) -> P) -> Vec<Check> {
+    let id = first_id(5);
+    let own_ballot = ballot(1, 1);
+
+    let mut voter = Harness::new(make, 5);
+    voter.receive(
+        5,
+        Message::Accept { id, ballot: ballot(0, 5), content: Content::Command(append_command(5), depends_on(&[])) },
+    );
+    voter.receive(2, Message::Recover { id, ballot: ballot(1, 2) }).request(Request::Recover(id));
     for (from, report) in
         [(2, Report::Voted(Vote { ballot: ballot(1, 2), value: Content::Noop })), (3, Report::Nothing)]
     {
-        voted.receive(from, Message::RecoverOk { id, ballot: ballot(2, 1), report });
+        voter.receive(from, Message::RecoverOk { id, ballot: ballot(2, 1), report });
     }
-    // Nodes 1 to 3 have pre-accepted the command. Node 3 knows of a conflicting command of node 4.
-    let validated = |is_refuted| {
-        let mut node = Bench::new(make, 5);
+
+    // Nodes 1 to 3 have pre-accepted the command, and node 3 knows of a conflicting command from node 4.
+    let after_validation = |is_refuted| {
+        let mut node = Harness::new(make, 5);
         node.receive(5, pre_accept(5)).request(Request::Recover(id));
         for from in [2, 3] {
-            node.receive(from, Message::RecoverOk { id, ballot: mine, report: Report::Matching(note(5), after(&[])) });
+            node.receive(
+                from,
+                Message::RecoverOk {
+                    id,
+                    ballot: own_ballot,
+                    report: Report::Matching(append_command(5), depends_on(&[])),
+                },
+            );
         }
-        node.receive(2, Message::ValidateOk { id, ballot: mine, is_refuted: false, doubts: Vec::new() });
-        node.receive(3, Message::ValidateOk { id, ballot: mine, is_refuted, doubts: vec![of(4)] });
+        node.receive(2, Message::ValidateOk { id, ballot: own_ballot, is_refuted: false, doubts: Vec::new() });
+        node.receive(3, Message::ValidateOk { id, ballot: own_ballot, is_refuted, doubts: vec![first_id(4)] });
         node
     };
-    let aborts = |matching| validated(false).receive(4, Message::Waiting { id: of(4), matching }).sends(proposes_no_op);
-    let mut late = Bench::new(make, 5);
-    late.receive(2, Message::Accept { id, ballot: ballot(1, 2), content: Content::Noop });
-    late.receive(2, Message::Validate { id, ballot: ballot(1, 2), command: note(5), deps: after(&[]) });
+    let aborts = |matching| {
+        after_validation(false).receive(4, Message::Waiting { id: first_id(4), matching }).has_sent(proposes_no_op)
+    };
+
+    // This node receives `Validate` after it has already voted for a no-op in the same ballot.
+    let mut late_validator = Harness::new(make, 5);
+    late_validator.receive(2, Message::Accept { id, ballot: ballot(1, 2), content: Content::Noop });
+    late_validator
+        .receive(2, Message::Validate { id, ballot: ballot(1, 2), command: append_command(5), deps: depends_on(&[]) });
     let reports_no_op = |message: &Message<Note>| {
         matches!(message, Message::RecoverOk { report: Report::Voted(Vote { value: Content::Noop, .. }), .. })
     };
+
     vec![
-        ("a_recovery_takes_the_vote_of_the_highest_ballot", voted.sends(proposes_no_op)),
-        ("a_refuted_command_becomes_a_no_op", validated(true).sends(proposes_no_op)),
+        ("a_recovery_takes_the_vote_of_the_highest_ballot", voter.has_sent(proposes_no_op)),
+        ("a_refuted_command_becomes_a_no_op", after_validation(true).has_sent(proposes_no_op)),
         ("only_enough_matching_nodes_end_a_wait", [aborts(1), aborts(2)] == [false, true]),
         (
             "a_late_validate_keeps_the_vote",
-            late.receive(3, Message::Recover { id, ballot: ballot(2, 3) }).sends(reports_no_op),
+            late_validator.receive(3, Message::Recover { id, ballot: ballot(2, 3) }).has_sent(reports_no_op),
         ),
     ]
 }
 
-fn paths<P: Like<Epaxos>>(make: &impl Fn(NodeId, Quorums) -> P) -> Vec<Check> {
-    let answered = |deps: &[u8]| {
-        let mut owner = Bench::new(make, 3);
-        owner.request(Request::Propose(note(1))).receive(2, Message::PreAcceptOk { id: of(1), deps: after(deps) });
+fn commit_path_checks<P: SameInterfaceAs<Epaxos>>(make: &impl Fn(NodeId, Quorums) -> P) -> Vec<Check> {
+    let owner_after_reply = |deps: &[u8]| {
+        let mut owner = Harness::new(make, 3);
+        owner
+            .request(Request::Propose(append_command(1)))
+            .receive(2, Message::PreAcceptOk { id: first_id(1), deps: depends_on(deps) });
         owner
     };
     let is_vote = |message: &Message<Note>| matches!(message, Message::AcceptOk { .. });
-    // The node has seen the command of node 2, and has executed this content and forgotten it.
-    let remembers = |decided| {
-        let mut node = Bench::new(make, 3);
-        node.receive(2, pre_accept(2)).receive(2, decided).request(Request::Compact).receive(3, pre_accept(3));
-        node.sends(|message| *message == Message::PreAcceptOk { id: of(3), deps: after(&[2]) })
+
+    // The node sees node 2's command, executes it as given by `commit_message`, and then discards it.
+    let keeps_dependency = |commit_message| {
+        let mut node = Harness::new(make, 3);
+        node.receive(2, pre_accept(2)).receive(2, commit_message).request(Request::Compact).receive(3, pre_accept(3));
+        node.has_sent(|message| *message == Message::PreAcceptOk { id: first_id(3), deps: depends_on(&[2]) })
     };
+
     vec![
         (
             "an_added_dependency_needs_the_slow_path",
-            answered(&[3]).sends(|message| matches!(message, Message::Accept { .. })),
+            owner_after_reply(&[3]).has_sent(|message| matches!(message, Message::Accept { .. })),
         ),
         (
             "the_vote_of_the_owner_waits_for_the_disk",
-            answered(&[]).out.sends_after_sync.iter().any(|sent| is_vote(&sent.message)),
+            owner_after_reply(&[]).out.sends_after_sync.iter().any(|sent| is_vote(&sent.message)),
         ),
         (
             "a_pre_accept_waits_for_the_disk",
-            Bench::new(make, 3).request(Request::Propose(note(1))).out.sends.is_empty(),
+            Harness::new(make, 3).request(Request::Propose(append_command(1))).out.sends.is_empty(),
         ),
-        ("a_forgotten_command_is_still_a_dependency", remembers(commit(2, &[]))),
-        ("a_forgotten_no_op_is_still_a_dependency", remembers(Message::Commit { id: of(2), content: Content::Noop })),
+        ("a_forgotten_command_is_still_a_dependency", keeps_dependency(commit(2, &[]))),
+        (
+            "a_forgotten_no_op_is_still_a_dependency",
+            keeps_dependency(Message::Commit { id: first_id(2), content: Content::Noop }),
+        ),
     ]
 }
 
-fn execution<P: Like<Epaxos>>(make: &impl Fn(NodeId, Quorums) -> P) -> Vec<Check> {
-    let gives = |text: &'static str| move |output: &Output<Note>| matches!(output, Output::Executed { answer, .. } if answer == text);
-    let mut merged = Bench::new(make, 3);
-    merged.receive(2, commit(2, &[])).receive(3, Message::Gone { id: of(3) });
-    let (keys, later, end) = (Vec::new(), Vec::new(), Some((after(&[3]), paxos_epaxos::Numbers::default())));
-    merged.receive(3, Message::Page(paxos_epaxos::Page { snapshot: 1, index: 0, keys, later, end }.into()));
-    let second =
-        Message::Commit { id: CommandId { number: 2, ..of(2) }, content: Content::Command(note(2), after(&[2])) };
-    let node = || Bench::new(make, 3);
+fn execution_checks<P: SameInterfaceAs<Epaxos>>(make: &impl Fn(NodeId, Quorums) -> P) -> Vec<Check> {
+    let executed_with_result = |text: &'static str| {
+        move |output: &Output<Note>| match output {
+            Output::Executed { answer, .. } => answer == text,
+            _ => false,
+        }
+    };
+
+    let mut snapshot_receiver = Harness::new(make, 3);
+    snapshot_receiver.receive(2, commit(2, &[])).receive(3, Message::Gone { id: first_id(3) });
+    let keys = Vec::new();
+    let later = Vec::new();
+    let end = Some((depends_on(&[3]), paxos_epaxos::Numbers::default()));
+    snapshot_receiver.receive(3, Message::Page(paxos_epaxos::Page { snapshot: 1, index: 0, keys, later, end }.into()));
+    let second_commit = Message::Commit {
+        id: CommandId { number: 2, ..first_id(2) },
+        content: Content::Command(append_command(2), depends_on(&[2])),
+    };
+
+    let new_node = || Harness::new(make, 3);
     vec![
-        ("a_snapshot_keeps_what_the_node_has_executed", merged.receive(2, second).outputs(gives("22"))),
+        (
+            "a_snapshot_keeps_what_the_node_has_executed",
+            snapshot_receiver.receive(2, second_commit).has_output(executed_with_result("22")),
+        ),
         (
             "a_cycle_is_executed_by_its_ids",
-            node().receive(2, commit(2, &[3])).receive(3, commit(3, &[2])).outputs(gives("23")),
+            new_node().receive(2, commit(2, &[3])).receive(3, commit(3, &[2])).has_output(executed_with_result("23")),
         ),
-        ("a_command_waits_for_an_unknown_dependency", !node().receive(2, commit(2, &[3])).outputs(gives("2"))),
+        (
+            "a_command_waits_for_an_unknown_dependency",
+            !new_node().receive(2, commit(2, &[3])).has_output(executed_with_result("2")),
+        ),
     ]
 }

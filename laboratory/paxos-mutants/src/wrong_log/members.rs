@@ -1,7 +1,7 @@
-//! The mistakes that a mutant of Multi-Paxos can make when its members change.
+//! The Multi-Paxos bugs that affect membership changes.
 //!
-//! Most of them count the answers of the wrong nodes. The real replica cannot do this. So when the wrong nodes have
-//! answered, the wrapper invents the messages that the replica still waits for.
+//! Most of them count replies from the wrong nodes, which the real replica never does. Once the wrong nodes have
+//! replied, the wrapper therefore forges the messages that the replica is still waiting for.
 
 use paxos_messages::{
     Ballot, Observed, Slot, Vote,
@@ -15,41 +15,54 @@ use super::WrongLog;
 use crate::Mutant;
 
 impl<V: Value> WrongLog<V> {
-    /// The events that the replica receives when `event` happens.
-    pub(super) fn during_a_change(&mut self, wrong: Mutant, event: Event<V>, out: &mut Effects<V>) -> Vec<Event<V>> {
-        let Some(now) = self.replica.configuration().cloned() else { return vec![event] };
+    /// Returns the events to give the replica in place of `event`, for a mutant with a membership bug.
+    pub(super) fn alter_event_during_change(
+        &mut self,
+        bug: Mutant,
+        event: Event<V>,
+        out: &mut Effects<V>,
+    ) -> Vec<Event<V>> {
+        let Some(configuration) = self.replica.configuration().cloned() else { return vec![event] };
         let (from, message) = match event {
             Event::Receive { from, message } => (from, message),
             Event::Request(Request::Propose(value)) => {
-                let Some((slot, ballot)) = self.forbidden_slot(wrong, &now) else {
+                let Some((slot, ballot)) = self.forbidden_slot(bug, &configuration) else {
                     return vec![Event::Request(Request::Propose(value))];
                 };
-                self.notes.votes.insert((slot, ballot), NodeSet::EMPTY);
-                let (value, chosen) = (Entry::Command(value), self.replica.learner().learned());
-                out.send(now.nodes(), Message::Accept { ballot, slot, value, chosen });
+
+                self.bug_state.votes.insert((slot, ballot), NodeSet::EMPTY);
+                let value = Entry::Command(value);
+                let chosen = self.replica.learner().learned();
+                out.send(configuration.nodes(), Message::Accept { ballot, slot, value, chosen });
                 return Vec::new();
             }
             other => return vec![other],
         };
-        let (id, learned) = (self.replica.id(), self.replica.learner().learned());
-        let (old, new) = (now.old.unwrap_or(now.members.quorums).members(), now.members.voters());
-        let (leaving, joining) = (old.difference(new).without(id), new.difference(old).without(id));
-        let invented = match (wrong, &message) {
+
+        let id = self.replica.id();
+        let learned = self.replica.learner().learned();
+        let old_voters = configuration.old.unwrap_or(configuration.members.quorums).members();
+        let new_voters = configuration.members.voters();
+        let leaving = old_voters.difference(new_voters).without(id);
+        let joining = new_voters.difference(old_voters).without(id);
+
+        // A message to forge, and the nodes that it will appear to come from.
+        let forged = match (bug, &message) {
             (_, Message::Accepted { ballot, slot }) => {
-                let value = self.count(wrong, &now, from, (*slot, *ballot));
+                let value = self.count_vote(bug, &configuration, from, (*slot, *ballot));
                 value.map(|value| (NodeSet::only(id), Message::Learn { slot: *slot, value }))
             }
-            // The candidate does not wait for some nodes, as if they had promised and reported no vote.
+            // The candidate doesn't wait for some nodes, and acts as if they had promised without reporting a vote.
             (Mutant::G3 | Mutant::G4, &Message::Promise { ballot, until: until @ Until::End, .. }) if from == id => {
                 let promise = Message::Promise { ballot, from: learned, until, chosen: Slot(0), accepted: None };
-                Some((if wrong == Mutant::G3 { joining } else { leaving }, promise))
+                Some((if bug == Mutant::G3 { joining } else { leaving }, promise))
             }
             (Mutant::G6, Message::SnapshotAndMembers(part, _)) => {
                 return vec![Event::Receive { from, message: Message::Snapshot(part.clone()) }];
             }
-            // The replica would not vote, so the wrapper gives it the record of a vote.
+            // The replica wouldn't vote here, so the wrapper replays a vote record into it.
             (Mutant::G8, &Message::Accept { ballot, slot, ref value, .. })
-                if matches!(self.change(value), Some(Change::Settle(first)) if learned < first)
+                if matches!(self.parse_change(value), Some(Change::Settle(first)) if learned < first)
                     && self.replica.acceptor().promised() <= Some(ballot)
                     && !self.replica.acceptor().is_recovering() =>
             {
@@ -59,59 +72,77 @@ impl<V: Value> WrongLog<V> {
                 out.send_after_sync(NodeSet::only(from), Message::Accepted { ballot, slot });
                 None
             }
-            // The answer of an old voter counts in place of that of a new one.
-            (Mutant::G9, &Message::Alive { ballot, round, .. }) if leaving.contains(from) => {
-                Some((new.without(id).iter().take(1).collect(), Message::Alive { ballot, round, learned: Slot(0) }))
-            }
+            // A reply from an old voter counts as a reply from a new one.
+            (Mutant::G9, &Message::Alive { ballot, round, .. }) if leaving.contains(from) => Some((
+                new_voters.without(id).iter().take(1).collect(),
+                Message::Alive { ballot, round, learned: Slot(0) },
+            )),
             _ => None,
         };
+
         let mut events = vec![Event::Receive { from, message }];
-        if let Some((senders, message)) = invented {
+        if let Some((senders, message)) = forged {
             events.extend(senders.iter().map(|from| Event::Receive { from, message: message.clone() }));
         }
         events
     }
 
-    /// The slot in which this leader proposes a command that the replica would refuse, and its ballot.
-    fn forbidden_slot(&self, wrong: Mutant, now: &Configuration) -> Option<(Slot, Ballot)> {
-        let (proposer, learned) = (self.replica.proposer(), self.replica.learner().learned());
-        let changes_voters = || self.voters_in(proposer.proposed(learned)?).filter(|new| *new != now.members.quorums);
-        let slot = match wrong {
-            Mutant::G2 if !proposer.has_room() && changes_voters().is_some() => proposer.known_voters(),
+    /// G2 and G5: returns the slot and ballot in which this leader proposes a command that the real replica would
+    /// reject.
+    fn forbidden_slot(&self, bug: Mutant, configuration: &Configuration) -> Option<(Slot, Ballot)> {
+        let proposer = self.replica.proposer();
+        let learned = self.replica.learner().learned();
+        let proposed_voters = || {
+            self.new_voters_in(proposer.proposed(learned)?).filter(|voters| *voters != configuration.members.quorums)
+        };
+
+        let slot = match bug {
+            Mutant::G2 if !proposer.has_room() && proposed_voters().is_some() => proposer.known_voters(),
             Mutant::G5 if !proposer.may_propose() && proposer.serves_from()? <= learned => learned,
             _ => return None,
         };
-        Some((slot, proposer.leads()?)).filter(|proposal| !self.notes.votes.contains_key(proposal))
+
+        let proposal = (slot, proposer.leads()?);
+        if self.bug_state.votes.contains_key(&proposal) { None } else { Some(proposal) }
     }
 
-    /// Counts the vote of `from` with the wrong rule. Returns the value if this rule takes it for chosen.
-    fn count(&mut self, wrong: Mutant, now: &Configuration, from: NodeId, at: (Slot, Ballot)) -> Option<Entry<V>> {
-        let (slot, ballot) = at;
+    /// Counts the vote from node `from` using the broken rule. Returns the value if that rule considers it chosen.
+    fn count_vote(
+        &mut self,
+        bug: Mutant,
+        configuration: &Configuration,
+        from: NodeId,
+        proposal: (Slot, Ballot),
+    ) -> Option<Entry<V>> {
+        let (slot, ballot) = proposal;
         let value = self.replica.acceptor().accepted(slot).filter(|vote| vote.ballot == ballot)?.value.clone();
-        let is_forbidden = self.notes.votes.contains_key(&at);
-        let quorums = match wrong {
-            Mutant::G1 => self.voters_in(&value)?,
-            Mutant::G2 if is_forbidden => now.old.unwrap_or(now.members.quorums),
-            Mutant::G5 if is_forbidden => now.members.quorums,
-            Mutant::G7 if now.switch()? <= slot => {
-                let mut later = (now.since.next().0..self.replica.learner().learned().0).rev().map(Slot);
-                later.find_map(|slot| self.voters_in(self.replica.learner().chosen(slot)?))?
+        let is_forbidden = self.bug_state.votes.contains_key(&proposal);
+
+        let quorums = match bug {
+            Mutant::G1 => self.new_voters_in(&value)?,
+            Mutant::G2 if is_forbidden => configuration.old.unwrap_or(configuration.members.quorums),
+            Mutant::G5 if is_forbidden => configuration.members.quorums,
+            Mutant::G7 if configuration.switch()? <= slot => {
+                let mut slots_since_change =
+                    (configuration.since.next().0..self.replica.learner().learned().0).rev().map(Slot);
+                slots_since_change.find_map(|slot| self.new_voters_in(self.replica.learner().chosen(slot)?))?
             }
             _ => return None,
         };
-        let votes = self.notes.votes.entry(at).or_insert(NodeSet::EMPTY);
-        votes.insert(from);
-        // With G5, the leader's own vote takes the place of a missing one.
-        let missing = quorums.members().difference(*votes).iter().take(usize::from(wrong == Mutant::G5));
-        quorums.is_phase2(votes.union(missing.collect())).then_some(value)
+
+        let voters = self.bug_state.votes.entry(proposal).or_insert(NodeSet::EMPTY);
+        voters.insert(from);
+        // In G5, the leader's own vote stands in for a missing one.
+        let stand_in = quorums.members().difference(*voters).iter().take(usize::from(bug == Mutant::G5));
+        quorums.is_phase2(voters.union(stand_in.collect())).then_some(value)
     }
 
-    fn change(&self, value: &Entry<V>) -> Option<Change> {
+    fn parse_change(&self, value: &Entry<V>) -> Option<Change> {
         self.replica.change_of_members(value)?.parse().ok()
     }
 
-    /// The voters that `value` names, if it is such a change.
-    fn voters_in(&self, value: &Entry<V>) -> Option<Quorums> {
-        if let Change::To(members) = self.change(value)? { Some(members.quorums) } else { None }
+    /// The new voters, if `value` is a membership change that specifies them.
+    fn new_voters_in(&self, value: &Entry<V>) -> Option<Quorums> {
+        if let Change::To(members) = self.parse_change(value)? { Some(members.quorums) } else { None }
     }
 }

@@ -1,5 +1,5 @@
-//! The mistakes of Raft in a change of members. The real replica always waits for the right quorums. So if the wrong
-//! rule is satisfied with fewer answers, the wrapper invents the missing ones.
+//! The Raft bugs that affect membership changes. The real replica always waits for the right quorums, so when a broken
+//! rule is satisfied with fewer replies, the wrapper forges the missing ones.
 
 use paxos_process::{NodeId, NodeSet, Process, Value};
 use paxos_quorums::Joint;
@@ -12,39 +12,53 @@ use super::WrongRaft;
 use crate::Mutant;
 
 impl<V: Value> WrongRaft<V> {
-    /// The answers that the wrapper invents when `message` arrives.
-    pub(super) fn invents(&mut self, from: NodeId, message: &Message<V>) -> Vec<Event<V>> {
+    /// J2 and J3: returns the replies to forge when `message` arrives.
+    pub(super) fn forge_replies(&mut self, from: NodeId, message: &Message<V>) -> Vec<Event<V>> {
         let Some(newest) = self.replica.configuration().cloned() else { return Vec::new() };
-        let counted = match (self.wrong, message) {
+
+        // The configuration in which the broken rule looks for a quorum.
+        let wrong_configuration = match (self.bug, message) {
             (Some(Mutant::J2), Message::Vote { .. }) => self.replica.report().map(|applied| applied.configuration),
             (Some(Mutant::J3), Message::Vote { .. } | Message::Appended { .. }) => {
                 Some(Configuration { old: None, ..newest.clone() })
             }
             _ => None,
         };
-        let is_current = message.term() == Some(self.replica.term());
-        let Some(counted) = counted.filter(|counted| is_current && *counted != newest) else { return Vec::new() };
-        let answered = match *message {
-            Message::Appended { term, matched, .. } => self.notes.having(from, term, matched),
-            _ => self.notes.voters(from, self.replica.term()),
+        let is_current_term = message.term() == Some(self.replica.term());
+        let Some(wrong_configuration) = wrong_configuration else { return Vec::new() };
+        if !is_current_term || wrong_configuration == newest {
+            return Vec::new();
+        }
+
+        let replied = match *message {
+            Message::Appended { term, matched, .. } => self.bug_state.record_match(from, term, matched),
+            _ => self.bug_state.record_vote(from, self.replica.term()),
         };
-        // In these runs, all quorums are majorities, so both phases have the same ones.
-        let is_enough = Joint { first: counted.members.quorums, next: counted.old }.is_phase2(answered);
-        let missing = if is_enough { newest.all_voters().difference(answered) } else { NodeSet::EMPTY };
+        // All quorums in these runs are majorities, so both phases have the same quorums.
+        let wrong_quorums = Joint { first: wrong_configuration.members.quorums, next: wrong_configuration.old };
+        let is_quorum = wrong_quorums.is_phase2(replied);
+        let missing = if is_quorum { newest.all_voters().difference(replied) } else { NodeSet::EMPTY };
         missing.iter().map(|from| Event::Receive { from, message: message.clone() }).collect()
     }
 
-    /// J1: a new leader with a joint entry appends the final entry at once. A copy of the replica creates this entry,
-    /// because it gets answers from all voters.
-    pub(super) fn ends_joint_phase(&mut self, out: &mut Effects<V>) {
-        let (id, term, end) = (self.replica.id(), self.replica.term(), self.replica.log().end());
-        let is_new = self.replica.leads().is_some() && !self.replica.serves();
-        let Some(joint) = self.replica.configuration().filter(|newest| is_new && newest.old.is_some()) else { return };
-        let (mut copy, mut effects) = (self.replica.clone(), Effects::new());
+    /// J1: a new leader that has a joint entry appends the final entry immediately. To create that entry, we give a
+    /// copy of the replica forged replies from all voters.
+    pub(super) fn end_joint_phase_early(&mut self, out: &mut Effects<V>) {
+        let id = self.replica.id();
+        let term = self.replica.term();
+        let end = self.replica.log().end();
+        let is_new_leader = self.replica.leads().is_some() && !self.replica.serves();
+        let Some(joint) = self.replica.configuration().filter(|newest| is_new_leader && newest.old.is_some()) else {
+            return;
+        };
+
+        let mut copy = self.replica.clone();
+        let mut effects = Effects::new();
         for from in joint.all_voters() {
             let message = Message::Appended { term, matched: end, round: 0 };
             copy.step(Event::Receive { from, message }, &mut effects);
         }
+
         for record in effects.records.into_iter().filter(|record| matches!(record, Record::Appended(..))) {
             out.persist(record.clone());
             self.replica.replay(record);

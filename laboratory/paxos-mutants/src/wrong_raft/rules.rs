@@ -1,5 +1,5 @@
-//! All mistakes that a mutant of Raft can make. In each `match`, the last arm is the correct rule, which changes
-//! nothing.
+//! The Raft bugs, apart from those in membership changes, which are in `members.rs`. The last arm of each `match` is
+//! the correct rule, which changes nothing.
 
 use std::collections::BTreeMap;
 
@@ -13,46 +13,50 @@ use paxos_raft::{Effects, Event, Message, Record, Replica, Term};
 use super::WrongRaft;
 use crate::{Mutant, Rules};
 
-/// State that only the wrong rules use.
+/// State that only the broken rules use.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Notes {
+pub struct BugState {
     /// This node treats all slots below this one as chosen.
     chosen: Slot,
     /// This node has delivered all slots below this one to its application.
     delivered: Slot,
-    /// A term in which this node leads, and a slot for each node that has answered in this term. Below this slot, the
-    /// log of the other node is the same as the log of this node.
+    /// A term in which this node leads, and a slot for each node that has replied in that term. The other node's log
+    /// matches this node's log below that slot.
     matched: (Term, BTreeMap<NodeId, Slot>),
     /// A term in which this node is a candidate, and the nodes that have voted for it.
     votes: (Term, NodeSet),
-    /// A term, and the slot after the entries that this node has taken from its leader. They may not be stable.
-    taken: (Term, Slot),
+    /// A term, and the slot after the last entry that this node has accepted from that term's leader. The entries may
+    /// not be durable yet.
+    appended: (Term, Slot),
 }
 
-impl Notes {
+impl BugState {
     pub(super) const fn new() -> Self {
         Self {
             chosen: Slot(0),
             delivered: Slot(0),
             matched: (Term(0), BTreeMap::new()),
             votes: (Term(0), NodeSet::EMPTY),
-            taken: (Term(0), Slot(0)),
+            appended: (Term(0), Slot(0)),
         }
     }
 
-    /// Notes an answer in `term`. Returns the nodes that have all slots below `matched`.
-    pub(super) fn having(&mut self, from: NodeId, term: Term, matched: Slot) -> NodeSet {
+    /// Records that `from`'s log matches this node's below `matched`, in `term`. Returns all nodes that have these
+    /// slots.
+    pub(super) fn record_match(&mut self, from: NodeId, term: Term, matched: Slot) -> NodeSet {
         if self.matched.0 != term {
             self.matched = (term, BTreeMap::new());
         }
+
         let end = self.matched.1.entry(from).or_insert(matched);
         *end = matched.max(*end);
-        self.matched.1.iter().filter(|(_, end)| matched <= **end).map(|(id, _)| *id).collect()
+        self.matched.1.iter().filter(|(_, end)| **end >= matched).map(|(id, _)| *id).collect()
     }
 
-    /// Notes a vote in `term`. Returns all nodes that have voted in it.
-    pub(super) fn voters(&mut self, from: NodeId, term: Term) -> NodeSet {
-        self.votes = (term, if self.votes.0 == term { self.votes.1 } else { NodeSet::EMPTY }.with(from));
+    /// Records a vote in `term`, and returns all nodes that have voted in that term.
+    pub(super) fn record_vote(&mut self, from: NodeId, term: Term) -> NodeSet {
+        let earlier_voters = if self.votes.0 == term { self.votes.1 } else { NodeSet::EMPTY };
+        self.votes = (term, earlier_voters.with(from));
         self.votes.1
     }
 }
@@ -60,20 +64,20 @@ impl Notes {
 impl<V: Value> Rules<Replica<V>> for WrongRaft<V> {
     type Request = Request<V>;
 
-    fn hears(&mut self, mut event: Event<V>, out: &mut Effects<V>) -> Vec<Event<V>> {
-        match (self.wrong, &mut event) {
-            (Some(_), Event::Receive { message, .. }) if self.would_stop(message) => return Vec::new(),
+    fn alter_event(&mut self, mut event: Event<V>, out: &mut Effects<V>) -> Vec<Event<V>> {
+        match (self.bug, &mut event) {
+            (Some(_), Event::Receive { message, .. }) if self.would_panic(message) => return Vec::new(),
             (Some(Mutant::J2 | Mutant::J3), Event::Receive { from, message }) => {
-                let invented = self.invents(*from, message);
-                return [vec![event], invented].concat();
+                let forged_replies = self.forge_replies(*from, message);
+                return [vec![event], forged_replies].concat();
             }
-            (Some(wrong), Event::Receive { from, message }) => self.receives(wrong, *from, message, out),
+            (Some(bug), Event::Receive { from, message }) => self.alter_message(bug, *from, message, out),
             (Some(Mutant::R7), Event::Request(Request::Read(read))) if self.replica.serves() => {
-                out.emit(Output::Readable(*read)); // without asking a quorum whether it still leads
+                out.emit(Output::Readable(*read)); // without checking with a quorum that it still leads
                 return Vec::new();
             }
             (Some(Mutant::R8), Event::Request(Request::Read(read))) if self.replica.leads().is_some() => {
-                out.emit(Output::Readable(*read)); // before an entry of its own term is chosen
+                out.emit(Output::Readable(*read)); // before an entry from its own term is committed
                 return Vec::new();
             }
             _ => {}
@@ -81,123 +85,131 @@ impl<V: Value> Rules<Replica<V>> for WrongRaft<V> {
         vec![event]
     }
 
-    fn says(&mut self, out: &mut Effects<V>) {
-        match self.wrong {
+    fn alter_effects(&mut self, out: &mut Effects<V>) {
+        match self.bug {
             Some(Mutant::R3 | Mutant::R6) => self.deliver_chosen(out),
-            Some(Mutant::R9) => self.claim_unsynced(out),
-            Some(Mutant::J1) => self.ends_joint_phase(out),
+            Some(Mutant::R9) => self.acknowledge_unsynced(out),
+            Some(Mutant::J1) => self.end_joint_phase_early(out),
             _ => {}
         }
     }
 
-    /// The part of `record` that the node finds on its disk after a crash.
-    fn finds(&self, record: Record<V>) -> Option<Record<V>> {
-        match (self.wrong, record) {
+    fn alter_record(&self, record: Record<V>) -> Option<Record<V>> {
+        match (self.bug, record) {
             // The term is on disk, but the vote in this term is not.
-            (Some(Mutant::R1), Record::Voted(term, _)) => (self.replica.term() < term).then_some(Record::Term(term)),
+            (Some(Mutant::R1), Record::Voted(term, _)) => (term > self.replica.term()).then_some(Record::Term(term)),
             (_, record) => Some(record),
         }
     }
 }
 
 impl<V: Value> WrongRaft<V> {
-    /// Whether the real replica would stop at an assertion when it receives this message. The message shows that
-    /// another node leads in the same term, or it would overwrite a chosen entry. Few other implementations have such
-    /// an assertion. So the mutant ignores the message and continues, and the run shows the effect of its mistake.
-    fn would_stop(&self, message: &Message<V>) -> bool {
-        let (log, own) = (self.replica.log(), self.replica.term());
-        let is_rival = |term: Term| own == term && self.replica.leads().is_some();
+    /// Whether `message` would make the real replica fail an assertion, because it shows that another node leads in the
+    /// same term or because it would overwrite a committed entry. Few other implementations have these assertions, so
+    /// the mutant ignores the message and lets the run show the bug's effect.
+    fn would_panic(&self, message: &Message<V>) -> bool {
+        let log = self.replica.log();
+        let own_term = self.replica.term();
+        let is_rival_leader = |term: Term| own_term == term && self.replica.leads().is_some();
         match message {
             Message::AppendEntries { term, before, entry, .. } => {
-                let differs = |of: Term| log.entry(before.end).is_some_and(|(had, _)| *had != of);
-                let overwrites =
-                    before.end < self.replica.chosen() && entry.as_ref().is_some_and(|(of, _)| differs(*of));
-                is_rival(*term) || own <= *term && overwrites
+                let conflicts =
+                    |entry_term: Term| log.entry(before.end).is_some_and(|(stored_term, _)| *stored_term != entry_term);
+                let overwrites_committed = before.end < self.replica.chosen()
+                    && entry.as_ref().is_some_and(|(entry_term, _)| conflicts(*entry_term));
+                is_rival_leader(*term) || (*term >= own_term && overwrites_committed)
             }
-            Message::InstallSnapshot { term, .. } => is_rival(*term),
+            Message::InstallSnapshot { term, .. } => is_rival_leader(*term),
             _ => false,
         }
     }
 
-    fn receives(&mut self, wrong: Mutant, from: NodeId, message: &mut Message<V>, out: &mut Effects<V>) {
+    fn alter_message(&mut self, bug: Mutant, from: NodeId, message: &mut Message<V>, out: &mut Effects<V>) {
         let log = self.replica.log();
-        match (wrong, message) {
+        match (bug, message) {
             (Mutant::R2, Message::RequestVote { last, .. } | Message::PreVote { last, .. }) => {
                 *last = log.last().max(*last); // the candidate's log never seems too old
             }
-            (Mutant::R3, Message::Appended { term, matched, .. }) => self.counts(from, *term, *matched),
-            (Mutant::R4, Message::AppendEntries { before, .. }) => {
-                *before = log.position(before.end).unwrap_or(*before); // the entry before may have any term
+            (Mutant::R3, Message::Appended { term, matched, .. }) => {
+                self.commit_entries_of_any_term(from, *term, *matched)
             }
-            (Mutant::R5, Message::AppendEntries { term, before, entry: Some((of, entry)), .. }) => {
-                let is_there = log.entry(before.end).is_some_and(|(had, _)| had == of);
-                if is_there && *term == self.replica.term() && self.replica.chosen() <= before.end {
-                    // The entry is written again, and all later entries are deleted.
-                    let record = Record::Appended(before.end, *of, entry.clone());
+            (Mutant::R4, Message::AppendEntries { before, .. }) => {
+                *before = log.position(before.end).unwrap_or(*before); // the previous entry may have any term
+            }
+            (Mutant::R5, Message::AppendEntries { term, before, entry: Some((entry_term, entry)), .. }) => {
+                let is_duplicate = log.entry(before.end).is_some_and(|(stored_term, _)| stored_term == entry_term);
+                if is_duplicate && *term == self.replica.term() && before.end >= self.replica.chosen() {
+                    // Writing the entry again deletes all later entries.
+                    let record = Record::Appended(before.end, *entry_term, entry.clone());
                     out.persist(record.clone());
                     self.replica.replay(record);
                 }
             }
-            (Mutant::R6, Message::AppendEntries { term, chosen, .. }) if self.replica.term() <= *term => {
-                self.notes.chosen = self.notes.chosen.max(*chosen); // even if its own entries differ
+            (Mutant::R6, Message::AppendEntries { term, chosen, .. }) if *term >= self.replica.term() => {
+                self.bug_state.chosen = self.bug_state.chosen.max(*chosen); // even if its own entries differ
             }
             _ => {}
         }
     }
 
-    /// R9: an answer that does not wait for the disk claims as much as the last one that does.
-    fn claim_unsynced(&mut self, out: &mut Effects<V>) {
+    /// R9: a reply that doesn't wait for the disk acknowledges as many entries as the last reply that does.
+    fn acknowledge_unsynced(&mut self, out: &mut Effects<V>) {
         for sent in &out.sends_after_sync {
             if let Message::Appended { term, matched, .. } = sent.message {
-                self.notes.taken = self.notes.taken.max((term, matched));
+                self.bug_state.appended = self.bug_state.appended.max((term, matched));
             }
         }
+
         for sent in &mut out.sends {
             if let Message::Appended { term, matched, .. } = &mut sent.message
-                && *term == self.notes.taken.0
+                && *term == self.bug_state.appended.0
             {
-                *matched = self.notes.taken.1;
+                *matched = self.bug_state.appended.1;
             }
         }
     }
 
-    /// R3: an entry that a quorum has is chosen, whatever its term.
-    fn counts(&mut self, from: NodeId, term: Term, matched: Slot) {
+    /// R3: an entry is committed as soon as a quorum has stored it, whatever its term.
+    fn commit_entries_of_any_term(&mut self, from: NodeId, term: Term, matched: Slot) {
         if self.replica.leads().is_none() || term != self.replica.term() {
             return;
         }
-        self.notes.having(from, term, matched);
-        let ends = &self.notes.matched.1;
-        let having = |slot: Slot| ends.iter().filter(|(_, end)| slot <= **end).map(|(id, _)| *id).collect::<NodeSet>();
-        let chosen = ends.values().copied().filter(|end| self.quorums.is_phase2(having(*end))).max();
-        self.notes.chosen = self.notes.chosen.max(chosen.unwrap_or(Slot(0)));
+
+        self.bug_state.record_match(from, term, matched);
+        let matched_ends = &self.bug_state.matched.1;
+        let nodes_matching =
+            |slot: Slot| matched_ends.iter().filter(|(_, end)| **end >= slot).map(|(id, _)| *id).collect::<NodeSet>();
+        let chosen = matched_ends.values().copied().filter(|end| self.quorums.is_phase2(nodes_matching(*end))).max();
+        self.bug_state.chosen = self.bug_state.chosen.max(chosen.unwrap_or(Slot(0)));
     }
 
-    /// R3 and R6: delivers every entry that this node takes for chosen to the application, but only once. Also reports
-    /// to the other nodes how far the log is chosen.
+    /// R3 and R6: delivers every entry that this node considers committed to the application, exactly once. Also
+    /// reports these entries to the other nodes as committed.
     fn deliver_chosen(&mut self, out: &mut Effects<V>) {
-        let notes = &mut self.notes;
+        let state = &mut self.bug_state;
         out.outputs.retain(|output| match output {
-            Output::Chosen { slot, .. } if *slot < notes.delivered => false,
+            Output::Chosen { slot, .. } if *slot < state.delivered => false,
             Output::Chosen { slot, .. } => {
-                notes.delivered = slot.next();
+                state.delivered = slot.next();
                 true
             }
             Output::Installed { upto, .. } => {
-                notes.delivered = *upto;
+                state.delivered = *upto;
                 true
             }
             _ => true,
         });
-        while notes.delivered < notes.chosen
-            && let Some((_, value)) = self.replica.log().entry(notes.delivered)
+
+        while state.delivered < state.chosen
+            && let Some((_, value)) = self.replica.log().entry(state.delivered)
         {
-            out.emit(Output::Chosen { slot: notes.delivered, value: value.clone() });
-            notes.delivered = notes.delivered.next();
+            out.emit(Output::Chosen { slot: state.delivered, value: value.clone() });
+            state.delivered = state.delivered.next();
         }
+
         for sent in &mut out.sends {
             if let Message::AppendEntries { chosen, .. } = &mut sent.message {
-                *chosen = notes.delivered.max(*chosen);
+                *chosen = state.delivered.max(*chosen);
             }
         }
     }

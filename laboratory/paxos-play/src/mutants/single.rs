@@ -12,7 +12,9 @@
 
 use std::{process::ExitCode, time::Duration};
 
-use paxos_mutants::{Effort, Home, Layer, Mutant, Outcome, death_by, kill, put, tell};
+use paxos_mutants::{
+    Exposure, Layer, Mutant, Outcome, SeedBudget, checker, failure_with_seed, replay_with_mutant, test_with_layer,
+};
 use paxos_quick::{
     flags::mutants::Mutants,
     output::{called, grouped, say},
@@ -27,7 +29,7 @@ const KNOWN_SEEDS: &str = include_str!("../../../paxos-mutants/seeds.txt");
 
 /// The number of seeds to try in a layer that is allowed to miss the mutant. Without optimisation, they take about a
 /// second.
-const SAMPLE: Effort = Effort { decisions: 500, logs: 25, stores: 15, others: 25 };
+const SAMPLE: SeedBudget = SeedBudget { decisions: 500, logs: 25, stores: 15, others: 25 };
 
 /// The model checker reports its progress only every few seconds, so its progress line also redraws itself.
 const REDRAW_INTERVAL: Duration = Duration::from_millis(500);
@@ -52,13 +54,13 @@ pub(super) fn run(flags: &Mutants, mutant: Mutant) -> ExitCode {
         let outcome = shortened.unwrap_or_else(|| search(&mut row, layer, effort(flags)));
 
         // The advice at the end uses an undecided layer as its example, if there is one.
-        if is_shortened && (suggested_layer.is_none() || !outcome.is_dead()) {
+        if is_shortened && (suggested_layer.is_none() || !outcome.is_killed()) {
             suggested_layer = Some(layer);
         }
         if !flags.json {
-            let verdict = if is_shortened && !outcome.is_dead() { "undecided" } else { words::verdict(&outcome) };
+            let verdict = if is_shortened && !outcome.is_killed() { "undecided" } else { words::verdict(&outcome) };
             let shortcut = match layer {
-                _ if !is_shortened || !mutant.must_die_by(layer) => "",
+                _ if !is_shortened || !mutant.must_be_killed_by(layer) => "",
                 Layer::Checker => " (a counterexample saved from an earlier search)",
                 _ => " (a seed saved from an earlier search)",
             };
@@ -85,20 +87,22 @@ pub(super) fn run(flags: &Mutants, mutant: Mutant) -> ExitCode {
 
 /// Replays a known run or tries a few seeds in place of a layer's search. Returns `None` if the layer has to run in
 /// full, either because it has no long search or because the known run no longer kills the mutant.
-fn shorten(mutant: Mutant, layer: Layer, effort: Effort) -> Option<Outcome> {
+fn shorten(mutant: Mutant, layer: Layer, effort: SeedBudget) -> Option<Outcome> {
     match layer {
         _ if layer.blind_to(mutant).is_some() => None,
         Layer::Unit | Layer::Script => None,
         Layer::Checker => replay_counterexample(mutant),
-        Layer::Simulation | Layer::Linearizability if mutant.must_die_by(layer) => rerun_known_seed(mutant, layer),
+        Layer::Simulation | Layer::Linearizability if mutant.must_be_killed_by(layer) => {
+            rerun_known_seed(mutant, layer)
+        }
         Layer::Simulation | Layer::Linearizability => Some(sample(mutant, layer, effort)),
     }
 }
 
 fn replay_counterexample(mutant: Mutant) -> Option<Outcome> {
     // The other mutants' scripts weren't found by the model checker.
-    let Home::World(..) = mutant.home() else { return None };
-    tell(mutant, mutant.script(), true).ok()?.shows?;
+    let Exposure::Search(..) = mutant.exposure() else { return None };
+    replay_with_mutant(mutant, mutant.script(), true).ok()?.failure?;
 
     let script = Script::parse(mutant.script()).ok()?;
     let (_, choices) = script.texts();
@@ -111,9 +115,9 @@ fn rerun_known_seed(mutant: Mutant, layer: Layer) -> Option<Outcome> {
     try_seed(seed, mutant, layer).map(Outcome::Dies)
 }
 
-fn sample(mutant: Mutant, layer: Layer, effort: Effort) -> Outcome {
-    let outcome = put(mutant, layer, SAMPLE);
-    if outcome.is_dead() {
+fn sample(mutant: Mutant, layer: Layer, effort: SeedBudget) -> Outcome {
+    let outcome = test_with_layer(mutant, layer, SAMPLE);
+    if outcome.is_killed() {
         return outcome;
     }
     let [tried, total] = [SAMPLE, effort].map(|effort| grouped(effort.seeds(mutant, layer) as usize));
@@ -121,15 +125,15 @@ fn sample(mutant: Mutant, layer: Layer, effort: Effort) -> Outcome {
 }
 
 /// Runs a layer in full, with a progress bar for a search. Stores the model checker's detailed result in `row`.
-fn search(row: &mut Row, layer: Layer, effort: Effort) -> Outcome {
+fn search(row: &mut Row, layer: Layer, effort: SeedBudget) -> Outcome {
     let mutant = row.mutant;
     match layer {
-        Layer::Checker if matches!(mutant.home(), Home::World(..)) => {
+        Layer::Checker if matches!(mutant.exposure(), Exposure::Search(..)) => {
             let bar = styled_bar("searching: {human_pos} states after {elapsed}", 0, false);
             bar.enable_steady_tick(REDRAW_INTERVAL);
-            row.kill = kill(mutant, &mut |progress| bar.set_position(progress.states as u64));
+            row.kill = model_check_mutant(mutant, &mut |progress| bar.set_position(progress.states as u64));
             bar.finish_and_clear();
-            Outcome::of_search(row.kill.as_ref().and_then(|kill| kill.shown.as_ref()))
+            Outcome::from_counterexample(row.kill.as_ref().and_then(|kill| kill.counterexample.as_ref()))
         }
         Layer::Simulation | Layer::Linearizability if layer.blind_to(mutant).is_none() => {
             let seeds = effort.seeds(mutant, layer);
@@ -138,11 +142,11 @@ fn search(row: &mut Row, layer: Layer, effort: Effort) -> Outcome {
             bar.finish_and_clear();
             death.map_or_else(|| Outcome::Survives(format!("{seeds} seeds")), Outcome::Dies)
         }
-        _ => put(mutant, layer, effort),
+        _ => test_with_layer(mutant, layer, effort),
     }
 }
 
 /// Describes how `seed` kills the mutant, or returns `None` if it doesn't.
 fn try_seed(seed: u64, mutant: Mutant, layer: Layer) -> Option<String> {
-    death_by(seed, mutant, true, layer).map(|how| format!("seed {seed}: {how}"))
+    failure_with_seed(seed, mutant, true, layer).map(|how| format!("seed {seed}: {how}"))
 }

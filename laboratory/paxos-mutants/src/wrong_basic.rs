@@ -1,8 +1,7 @@
-//! A compact second implementation of Basic Paxos, in which one rule can be wrong.
+//! A second, compact implementation of Basic Paxos, in which one rule can be broken.
 //!
-//! A node is a proposer, an acceptor and a learner, as in `paxos-basic`, and sends the same messages. `rules.rs`
-//! contains the rules that can be wrong. A node does not answer `Request::Learn`, because no test of a mutant needs
-//! this.
+//! As in `paxos-basic`, each node is a proposer, an acceptor and a learner, and it sends the same messages. The rules
+//! that can be broken are in `rules.rs`. Nodes ignore `Request::Learn`, because none of the mutants' tests needs it.
 
 mod rules;
 
@@ -15,52 +14,52 @@ use paxos_messages::{
 use paxos_process::{NodeId, NodeSet, Process, Value};
 use paxos_quorums::Quorums;
 
-use self::rules::{Barrier, Promises, Refused};
+use self::rules::{Barrier, Promises, RefusalReaction};
 use crate::Mutant;
 
-/// A replica of Basic Paxos in which at most one rule is wrong.
+/// A Basic Paxos replica with at most one broken rule.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Wrong<V> {
-    wrong: Option<Mutant>,
+    bug: Option<Mutant>,
     id: NodeId,
     quorums: Quorums,
     /// The last ballot that this node has opened.
     opened: Option<Ballot>,
-    /// The highest ballot that a refusal has named since the last ballot was opened.
-    refused_for: Option<Ballot>,
+    /// The highest ballot reported by a refusal since this node last opened a ballot.
+    outbid: Option<Ballot>,
     /// The value that this node wants to propose.
-    own: Option<V>,
-    proposer: Proposer<V>,
+    own_value: Option<V>,
+    stage: Stage<V>,
     promises: Promises,
     accepted: Option<Vote<V>>,
-    /// The nodes that have voted for each value, by ballot. The ballot is `None` for a mutant that counts the votes of
-    /// all ballots together. Empty as soon as a value is learned.
+    /// The nodes that have voted for each ballot and value. The ballot is `None` in the mutant that adds up the votes
+    /// from all ballots. Cleared once a value is learned.
     voters: BTreeMap<(Option<Ballot>, V), NodeSet>,
     learned: Option<V>,
 }
 
-/// What the proposer does in its last ballot.
+/// How far the proposer has got in its latest ballot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Proposer<V> {
+enum Stage<V> {
     Idle,
-    /// The nodes that have promised, and the votes that they have reported, in order of arrival.
+    /// Phase 1. Holds the nodes that have promised, and the votes that they reported in order of arrival.
     Electing(NodeSet, Vec<Vote<V>>),
-    /// The nodes whose promises have elected the proposer.
+    /// Phase 2. Holds the nodes whose promises elected the proposer.
     Proposing(NodeSet),
 }
 
 impl<V: Value> Wrong<V> {
-    /// Creates node `id` of a cluster. `wrong` selects the wrong rule. With `None`, all rules are correct.
+    /// Creates node `id` of a cluster. `bug` selects the rule to break, and `None` keeps all rules correct.
     #[must_use]
-    pub const fn new(wrong: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
+    pub const fn new(bug: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
         Self {
-            wrong,
+            bug,
             id,
             quorums,
             opened: None,
-            refused_for: None,
-            own: None,
-            proposer: Proposer::Idle,
+            outbid: None,
+            own_value: None,
+            stage: Stage::Idle,
             promises: Promises { prepared: None, promised: None },
             accepted: None,
             voters: BTreeMap::new(),
@@ -71,13 +70,13 @@ impl<V: Value> Wrong<V> {
     fn handle(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Start | Event::Request(Request::Learn) => {}
-            Event::Timeout(Timer::Retry) if self.proposer == Proposer::Idle => {}
+            Event::Timeout(Timer::Retry) if self.stage == Stage::Idle => {}
             Event::Timeout(Timer::Retry) => self.open(out),
             Event::Request(Request::Propose(value)) => match &self.learned {
                 Some(learned) => out.emit(Output::Learned(learned.clone())),
-                None if self.own.is_some() => {}
+                None if self.own_value.is_some() => {}
                 None => {
-                    self.own = Some(value);
+                    self.own_value = Some(value);
                     self.open(out);
                 }
             },
@@ -92,87 +91,94 @@ impl<V: Value> Wrong<V> {
         }
     }
 
-    /// The proposer opens a ballot.
+    /// Phase 1a: the proposer opens a new ballot.
     fn open(&mut self, out: &mut Effects<V>) {
-        let seen = self.opened.max(self.refused_for);
-        let Some(ballot) = rules::next_ballot(self.wrong, seen, self.id) else { return };
-        (self.opened, self.refused_for) = (Some(ballot), None);
-        self.proposer = Proposer::Electing(NodeSet::EMPTY, Vec::new());
-        if rules::ballots_are_recorded(self.wrong) {
+        let highest_seen = self.opened.max(self.outbid);
+        let Some(ballot) = rules::next_ballot(self.bug, highest_seen, self.id) else { return };
+
+        self.opened = Some(ballot);
+        self.outbid = None;
+        self.stage = Stage::Electing(NodeSet::EMPTY, Vec::new());
+
+        if rules::ballots_are_recorded(self.bug) {
             out.persist(Record::Round(ballot));
         }
         out.send_after_sync(self.quorums.members(), Message::Prepare { ballot });
         out.set_timer(Timer::Retry);
     }
 
-    /// The proposer receives a promise, which reports the vote `accepted`.
+    /// The proposer counts a promise that reports the vote `accepted`, and starts phase 2 once a quorum has promised.
     fn promise(&mut self, from: NodeId, promised: Ballot, accepted: Option<Vote<V>>, out: &mut Effects<V>) {
-        let (Some(ballot), Some(own)) = (self.opened, &self.own) else { return };
-        let Proposer::Electing(promised_by, reports) = &mut self.proposer else { return };
-        let counted = rules::count(self.wrong, Phase::Elect, *promised_by, from);
-        if !rules::promise_counts(self.wrong, promised, ballot) || counted == *promised_by {
+        let (Some(ballot), Some(own_value)) = (self.opened, &self.own_value) else { return };
+        let Stage::Electing(promised_by, reports) = &mut self.stage else { return };
+        let updated_promised_by = rules::count_reply(self.bug, Phase::Elect, *promised_by, from);
+        if !rules::promise_counts(self.bug, promised, ballot) || updated_promised_by == *promised_by {
             return;
         }
-        *promised_by = counted;
+
+        *promised_by = updated_promised_by;
         reports.extend(accepted);
-        if rules::enough(self.wrong, Phase::Elect, &self.quorums, counted) {
-            let value = rules::safe_value(self.wrong, reports, own);
-            self.proposer = Proposer::Proposing(counted);
+        if rules::is_quorum(self.bug, Phase::Elect, &self.quorums, updated_promised_by) {
+            let value = rules::safe_value(self.bug, reports, own_value);
+            self.stage = Stage::Proposing(updated_promised_by);
             out.send(self.quorums.members(), Message::Accept { ballot, value });
         }
     }
 
-    /// The proposer is refused, because a node has promised the ballot `promised`.
+    /// The proposer handles a refusal from an acceptor that has promised the higher ballot `promised`.
     fn refused(&mut self, ballot: Ballot, promised: Ballot, out: &mut Effects<V>) {
-        let is_current = self.proposer != Proposer::Idle && self.opened == Some(ballot);
-        if is_current && self.opened.max(self.refused_for) < Some(promised) {
-            self.refused_for = Some(promised);
-            match rules::after_refusal(self.wrong) {
-                Refused::GoesOn => {}
-                Refused::Forgets => self.refused_for = None,
-                Refused::GivesUp => self.proposer = Proposer::Proposing(NodeSet::EMPTY),
-                Refused::AtOnce => return self.open(out),
+        let is_current = self.stage != Stage::Idle && self.opened == Some(ballot);
+        if is_current && Some(promised) > self.opened.max(self.outbid) {
+            self.outbid = Some(promised);
+            match rules::after_refusal(self.bug) {
+                RefusalReaction::Continue => {}
+                RefusalReaction::ForgetBallot => self.outbid = None,
+                RefusalReaction::GiveUp => self.stage = Stage::Proposing(NodeSet::EMPTY),
+                RefusalReaction::RetryImmediately => return self.open(out),
             }
             out.set_timer(Timer::Retry);
         }
     }
 
-    /// The acceptor is asked for a promise.
+    /// Phase 1b: the acceptor handles a request for a promise.
     fn prepare(&mut self, from: NodeId, ballot: Ballot, out: &mut Effects<V>) {
-        let floor = rules::prepare_floor(self.wrong, self.promises);
+        let floor = rules::prepare_floor(self.bug, self.promises);
         if let Some(promised) = floor.filter(|floor| ballot < *floor) {
             return out.send(NodeSet::only(from), Message::Refused { ballot, promised, phase: Phase::Elect });
         }
+
         if floor != Some(ballot) {
-            self.record(Record::Promised(ballot), out);
+            self.apply_and_persist(Record::Promised(ballot), out);
         } else if self.accepted.as_ref().is_some_and(|vote| vote.ballot == ballot) {
             return;
         }
-        let accepted = self.accepted.as_ref().map(|vote| rules::reported(self.wrong, vote, ballot));
-        self.answer(from, Message::Promise { ballot, accepted }, out);
+
+        let accepted = self.accepted.as_ref().map(|vote| rules::reported_vote(self.bug, vote, ballot));
+        self.reply(from, Message::Promise { ballot, accepted }, out);
     }
 
-    /// The acceptor is asked for a vote.
+    /// Phase 2b: the acceptor handles a request for a vote.
     fn accept(&mut self, from: NodeId, vote: Vote<V>, out: &mut Effects<V>) {
         let ballot = vote.ballot;
-        if let Some(promised) = rules::accept_floor(self.wrong, self.promises).filter(|floor| ballot < *floor) {
+        if let Some(promised) = rules::accept_floor(self.bug, self.promises).filter(|floor| ballot < *floor) {
             return out.send(NodeSet::only(from), Message::Refused { ballot, promised, phase: Phase::Decide });
         }
+
         match &self.accepted {
-            Some(cast) if *cast == vote => {}
-            Some(cast) if cast.ballot == ballot => return,
-            Some(_) | None => self.record(Record::Accepted(vote.clone()), out),
+            Some(previous) if *previous == vote => {}
+            Some(previous) if previous.ballot == ballot => return,
+            Some(_) | None => self.apply_and_persist(Record::Accepted(vote.clone()), out),
         }
-        self.answer(from, Message::Accepted { ballot, value: vote.value }, out);
+        self.reply(from, Message::Accepted { ballot, value: vote.value }, out);
     }
 
-    fn record(&mut self, record: Record<V>, out: &mut Effects<V>) {
+    fn apply_and_persist(&mut self, record: Record<V>, out: &mut Effects<V>) {
         self.replay(record.clone());
         out.persist(record);
     }
 
-    fn answer(&self, to: NodeId, message: Message<V>, out: &mut Effects<V>) {
-        if rules::answers_wait(self.wrong) {
+    fn reply(&self, to: NodeId, message: Message<V>, out: &mut Effects<V>) {
+        if rules::replies_wait_for_sync(self.bug) {
             out.send_after_sync(NodeSet::only(to), message);
         } else {
             out.send(NodeSet::only(to), message);
@@ -184,10 +190,12 @@ impl<V: Value> Wrong<V> {
         if self.learned.is_some() {
             return;
         }
-        let voters = self.voters.entry(rules::tally(self.wrong, vote)).or_default();
-        *voters = rules::count(self.wrong, Phase::Decide, *voters, from);
-        let quorum = rules::enough(self.wrong, Phase::Decide, &self.quorums, *voters);
-        if rules::votes_suffice(self.wrong, quorum) {
+
+        let voters = self.voters.entry(rules::tally_key(self.bug, vote)).or_default();
+        *voters = rules::count_reply(self.bug, Phase::Decide, *voters, from);
+
+        let is_quorum = rules::is_quorum(self.bug, Phase::Decide, &self.quorums, *voters);
+        if rules::votes_suffice(self.bug, is_quorum) {
             let others = self.quorums.members().without(self.id);
             if !others.is_empty() {
                 out.send(others, Message::Learn { value: vote.value.clone() });
@@ -196,13 +204,16 @@ impl<V: Value> Wrong<V> {
         }
     }
 
-    /// Learns `value`, unless a value was learned before. A second, different value is ignored. The invariants detect
-    /// this mistake.
+    /// Learns `value`, unless a value has already been learned. A conflicting second value is ignored here and left for
+    /// the invariants to detect.
     fn learn(&mut self, value: V, out: &mut Effects<V>) {
-        if self.proposer != Proposer::Idle {
+        if self.stage != Stage::Idle {
             out.cancel_timer(Timer::Retry);
         }
-        (self.proposer, self.own, self.refused_for) = (Proposer::Idle, None, None);
+        self.stage = Stage::Idle;
+        self.own_value = None;
+        self.outbid = None;
+
         if self.learned.is_none() {
             self.voters.clear();
             self.learned = Some(value.clone());
@@ -219,17 +230,19 @@ impl<V: Value> Process for Wrong<V> {
     type Output = Output<V>;
 
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
-        let (records, waiting) = (out.records.len(), out.sends_after_sync.len());
+        let records_before = out.records.len();
+        let waiting_before = out.sends_after_sync.len();
         self.handle(event, out);
-        // The driver decides which records must be on disk before a promise or a vote is sent. To simulate a wrong
-        // driver, the message goes into the list of messages that do not wait.
-        let leaks = match rules::barrier(self.wrong) {
+
+        // The driver decides which records must be on disk before a promise or a vote is sent. To simulate a buggy
+        // driver, we move this step's messages to the list that doesn't wait for a sync.
+        let skips_sync = match rules::barrier(self.bug) {
             Barrier::EveryRecord => false,
-            Barrier::OwnRecord => out.records.len() == records,
+            Barrier::OwnRecord => out.records.len() == records_before,
             Barrier::Nothing => true,
         };
-        if leaks {
-            out.sends.extend(out.sends_after_sync.drain(waiting..));
+        if skips_sync {
+            out.sends.extend(out.sends_after_sync.drain(waiting_before..));
         }
     }
 
@@ -237,7 +250,7 @@ impl<V: Value> Process for Wrong<V> {
         match record {
             Record::Round(ballot) => self.opened = Some(ballot),
             Record::Promised(ballot) => {
-                let promised = rules::promise_after(self.wrong, self.promises.promised, ballot);
+                let promised = rules::promise_after(self.bug, self.promises.promised, ballot);
                 self.promises = Promises { prepared: Some(ballot), promised };
             }
             Record::Accepted(vote) => {
@@ -259,9 +272,9 @@ impl<V: Value> Observed for Wrong<V> {
     type Decree = V;
 
     fn said(&self, message: &Message<V>) -> Option<Fact<V>> {
-        message.fact(match &self.proposer {
-            Proposer::Idle => NodeSet::EMPTY,
-            Proposer::Electing(promised_by, _) | Proposer::Proposing(promised_by) => *promised_by,
+        message.fact(match &self.stage {
+            Stage::Idle => NodeSet::EMPTY,
+            Stage::Electing(promised_by, _) | Stage::Proposing(promised_by) => *promised_by,
         })
     }
 

@@ -1,10 +1,10 @@
-//! Requests to a node of the store, in the form in which scripts contain them.
+//! Parses and formats requests to a key-value store node in script syntax.
 
 use std::{borrow::Borrow, fmt, str::FromStr};
 
 use paxos_kv::{Ask, Command, Operation, Query, Request, SessionId};
 
-/// A request to a node of the store. These requests can be written in a script:
+/// A request to a key-value store node. Scripts can contain these requests:
 ///
 /// ```text
 /// campaign
@@ -13,30 +13,30 @@ use paxos_kv::{Ask, Command, Operation, Query, Request, SessionId};
 /// TOKEN get KEY
 /// ```
 ///
-/// `TOKEN` identifies the request, and `SESSION.SEQUENCE` identifies the operation. If a client repeats a request, the
-/// operation keeps this number. All other requests are displayed as the service displays them, and cannot be parsed.
+/// `TOKEN` identifies the request, and `SESSION.SEQUENCE` identifies the operation, so it stays the same when a client
+/// retries. All other requests are displayed in the service's own format and can't be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Asked(pub Request);
+pub struct ScriptRequest(pub Request);
 
-impl From<Request> for Asked {
+impl From<Request> for ScriptRequest {
     fn from(request: Request) -> Self {
         Self(request)
     }
 }
 
-impl From<Asked> for Request {
-    fn from(Asked(request): Asked) -> Self {
+impl From<ScriptRequest> for Request {
+    fn from(ScriptRequest(request): ScriptRequest) -> Self {
         request
     }
 }
 
-impl Borrow<Request> for Asked {
+impl Borrow<Request> for ScriptRequest {
     fn borrow(&self) -> &Request {
         &self.0
     }
 }
 
-impl fmt::Display for Asked {
+impl fmt::Display for ScriptRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
             Request::Client { token, ask: Ask::Execute(Command::Open { .. }) } => write!(f, "{token} open"),
@@ -50,22 +50,24 @@ impl fmt::Display for Asked {
     }
 }
 
-impl FromStr for Asked {
+impl FromStr for ScriptRequest {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         let words: Vec<&str> = text.split_whitespace().collect();
-        let number = |word: &str| word.parse::<u64>().map_err(|_| format!("invalid number {word:?}"));
-        let client = |token: &str, ask| Ok(Self(Request::client(number(token)?, ask)));
+        let parse_number = |word: &str| word.parse::<u64>().map_err(|_| format!("invalid number {word:?}"));
+        let client_request = |token: &str, body| Ok(Self(Request::client(parse_number(token)?, body)));
+
         match words.as_slice() {
             ["campaign"] => Ok(Self(Request::Campaign)),
-            [token, "open"] => client(token, Ask::Execute(Command::Open { nonce: number(token)? })),
-            [token, "get", key] => client(token, Ask::Read(Query::Get { key: key.as_bytes().into() })),
-            [token, "append", key, suffix, "as", operation] => {
-                let (session, sequence) = operation.split_once('.').ok_or("expected SESSION.SEQUENCE, such as 1.0")?;
+            [token, "open"] => client_request(token, Ask::Execute(Command::Open { nonce: parse_number(token)? })),
+            [token, "get", key] => client_request(token, Ask::Read(Query::Get { key: key.as_bytes().into() })),
+            [token, "append", key, suffix, "as", operation_id] => {
+                let (session, sequence) =
+                    operation_id.split_once('.').ok_or("expected SESSION.SEQUENCE, such as 1.0")?;
                 let operation = Operation::Append { key: key.as_bytes().into(), suffix: suffix.as_bytes().into() };
-                let (session, sequence) = (SessionId(number(session)?), number(sequence)?);
-                client(token, Ask::Execute(Command::Do { session, sequence, acknowledged: 0, operation }))
+                let (session, sequence) = (SessionId(parse_number(session)?), parse_number(sequence)?);
+                client_request(token, Ask::Execute(Command::Do { session, sequence, acknowledged: 0, operation }))
             }
             _ => Err(format!(
                 "invalid request {text:?}: expected `campaign`, `TOKEN open`, `TOKEN append KEY SUFFIX as \
