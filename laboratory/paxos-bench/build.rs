@@ -1,5 +1,5 @@
-//! Stores the version of the compiler for the reports. The machine that runs a program can have another compiler, or
-//! none.
+//! Records the compiler's version at build time so that reports can show it. The machine that runs the program may have
+//! a different compiler, or none at all.
 
 use std::{env, process::Command};
 

@@ -1,5 +1,7 @@
-//! The answer to lab 13, beside Multi-Paxos and Raft. `cargo paxos lab compare` builds this file without the path of
-//! the solution, beside the answer of a student.
+//! Benchmarks a node written for lab 13 against Multi-Paxos and Raft.
+//!
+//! As an example, this file uses the reference solution. `cargo paxos lab compare` builds it with a student's answer
+//! instead, by removing the `#[path]` attribute.
 
 #![forbid(unsafe_code)]
 #![allow(unreachable_pub, reason = "students write `pub`")]
@@ -22,16 +24,16 @@ use paxos_bench::{
 use paxos_codec::{decode_long, encode_long};
 use paxos_project::{Adapter, Design};
 
-static PROJECT: Contender = Contender::own::<Batches>("project", "Your node");
+static PROJECT: Contender = Contender::own::<BatchingNode>("project", "Your node");
 
 fn main() -> ExitCode {
     compare_with(&[&PROJECT], "cargo paxos lab compare")
 }
 
-/// Each batch of the store is one command of the node.
-struct Batches(Adapter);
+/// Adapts the lab's node to the benchmark's store by encoding each of the store's batches as one command.
+struct BatchingNode(Adapter);
 
-impl OwnLog for Batches {
+impl OwnLog for BatchingNode {
     fn new(id: NodeId, quorums: Quorums, _: Timing) -> Self {
         Self(Adapter::new(Design::of::<project::Replica>(), id, quorums.members()))
     }
@@ -41,7 +43,7 @@ impl OwnLog for Batches {
     }
 }
 
-impl Process for Batches {
+impl Process for BatchingNode {
     type Message = Bytes;
     type Record = Bytes;
     type Timer = Timer;
@@ -59,6 +61,7 @@ impl Process for Batches {
             Event::Request(Request::Campaign) => Event::Request(Request::Campaign),
             Event::Request(_) => return,
         };
+
         for output in out.inside(|out| self.0.step(event, out)) {
             match output {
                 Output::Chosen { slot, value: Entry::Command(command) } => {

@@ -1,13 +1,13 @@
-//! The results in the directory of a report.
+//! Saves benchmark results in a report's directory, so that later commands can add to them.
 //!
-//! There is one file for each scenario, and the report is written from these files. So several commands can add their
-//! runs to one report:
+//! Each scenario has one results file, and the report is generated from these files. This lets several commands
+//! contribute to one report:
 //!
-//! - A command measures only the missing runs, for example after the user has stopped an earlier command.
+//! - A command measures only the runs that are missing, for example because an earlier command was interrupted.
 //! - The results of other scenarios stay in the report.
 //!
-//! Results with other settings, or of another build of the program, cannot be in the same table as the new ones. So the
-//! earlier file is renamed and kept.
+//! Results from different settings or from another build of the program can't share a table with the new ones. In that
+//! case, the earlier file is kept under a new name.
 
 use std::{
     fs::{self, File},
@@ -18,54 +18,61 @@ use std::{
 
 use crate::{Experiment, Measured, Results, Run, Scenario, scenarios};
 
-/// The results in a directory.
+/// The results that are saved in a report's directory.
 #[derive(Clone, Debug)]
 pub struct Archive {
     directory: PathBuf,
 }
 
 impl Archive {
-    /// Opens or creates the results in the directory of a report. The directory may contain a report of a version that
-    /// stored no results. That report is then moved into a subdirectory, and the path of this subdirectory is returned.
+    /// Opens the archive in a report's directory, creating it if necessary. If the directory contains a report from a
+    /// version that didn't save its results, that report is moved to a subdirectory, whose path is returned.
     ///
     /// # Errors
     ///
-    /// When the directory cannot be written.
+    /// Fails if the directory can't be written.
     pub fn open(directory: &Path) -> io::Result<(Self, Option<PathBuf>)> {
-        let (archive, results) = (Self { directory: directory.to_owned() }, directory.join("results"));
-        let old = directory.join("report.json").exists() && !results.exists();
-        let aside = old.then(|| free(|number| directory.join(format!("earlier-{number}"))));
-        if let Some(aside) = &aside {
-            fs::create_dir_all(aside)?;
-            for name in FILES.iter().filter(|name| directory.join(name).exists()) {
-                fs::rename(directory.join(name), aside.join(name))?;
+        let archive = Self { directory: directory.to_owned() };
+        let results_directory = directory.join("results");
+
+        let has_legacy_report = directory.join("report.json").exists() && !results_directory.exists();
+        let backup = has_legacy_report.then(|| first_unused_path(|number| directory.join(format!("earlier-{number}"))));
+        if let Some(backup) = &backup {
+            fs::create_dir_all(backup)?;
+            for name in LEGACY_REPORT_FILES.iter().filter(|name| directory.join(name).exists()) {
+                fs::rename(directory.join(name), backup.join(name))?;
             }
         }
-        fs::create_dir_all(results)?;
-        Ok((archive, aside))
+
+        fs::create_dir_all(results_directory)?;
+        Ok((archive, backup))
     }
 
-    /// The results in this directory. `None` if there are none.
+    /// Opens the archive in `directory`, or returns `None` if there isn't one.
     pub fn existing(directory: &Path) -> Option<Self> {
         directory.join("results").is_dir().then(|| Self { directory: directory.to_owned() })
     }
 
-    /// Adds the runs and trial findings that earlier commands have saved for exactly these points. If the runs of real
-    /// nodes are complete, they are not used, because the user repeats the command to measure again.
+    /// Fills `results` with the runs and trial findings that earlier commands saved for exactly the same points. A
+    /// complete set of runs on real nodes isn't reused, because a user who repeats that command wants a fresh
+    /// measurement.
     pub fn resume(&self, scenario: &Scenario, results: &mut Results, seeds: &Range<u64>) {
-        let usable = |stored: &Results| stored.program == results.program && stored.backend == results.backend;
-        let Some(stored) = self.read(scenario).ok().flatten().filter(usable) else { return };
-        let earlier = |point: &Measured| stored.points.iter().find(|other| other.cell.is_same(&point.cell));
-        let has_all = |point: &Measured| {
+        let is_compatible = |stored: &Results| stored.program == results.program && stored.backend == results.backend;
+        let Some(stored) = self.read(scenario).ok().flatten().filter(is_compatible) else { return };
+
+        let saved_point =
+            |point: &Measured| stored.points.iter().find(|other| other.cell.is_equivalent_to(&point.cell));
+        let is_complete = |point: &Measured| {
             point.missing.is_some() || seeds.clone().all(|seed| point.runs.iter().any(|run| run.seed == seed))
         };
-        if results.backend.is_real() && results.points.iter().filter_map(earlier).all(has_all) {
+        if results.backend.is_real() && results.points.iter().filter_map(saved_point).all(is_complete) {
             return;
         }
-        // Which trials are run depends on the settings that the user has specified, even if the points are the same.
-        let has_same_trials = stored.changed() == results.changed();
+
+        // Which trials run depends on the settings that the user specified, even if the points are the same.
+        let has_same_trials = stored.overrides() == results.overrides();
         for point in &mut results.points {
-            let saved = earlier(point);
+            let saved = saved_point(point);
             point.runs = saved.map(|saved| saved.runs.clone()).unwrap_or_default();
             if let Some(saved) = saved.filter(|_| has_same_trials) {
                 point.gains.clone_from(&saved.gains);
@@ -75,62 +82,65 @@ impl Archive {
         }
     }
 
-    /// Stores the results of a scenario. If the file cannot be read, or has results that do not fit into one table with
-    /// the new ones, it is renamed, and its new path is returned.
+    /// Saves a scenario's results, merging them with any earlier ones. If the existing file is unreadable or its
+    /// results can't share a table with the new ones, it is renamed and its new path is returned.
     ///
     /// # Errors
     ///
-    /// When a file cannot be read or written.
+    /// Fails if a file can't be read or written.
     pub fn save(&self, experiment: &Experiment) -> io::Result<Option<PathBuf>> {
         let _lock = self.lock()?;
-        let (mut new, file) = (experiment.results.clone(), self.file(experiment.scenario));
-        let mut aside = None;
+        let mut results = experiment.results.clone();
+        let path = self.results_path(experiment.scenario);
+
+        let mut backup = None;
         match self.read(experiment.scenario) {
-            Ok(Some(earlier)) if new.continues(&earlier) => new.add(earlier),
+            Ok(Some(earlier)) if results.is_compatible_with(&earlier) => results.merge(earlier),
             Ok(None) => {}
             _ => {
-                let other = free(|number| file.with_extension(format!("earlier-{number}.json")));
-                fs::rename(&file, &other)?;
-                aside = Some(other);
+                let backup_path = first_unused_path(|number| path.with_extension(format!("earlier-{number}.json")));
+                fs::rename(&path, &backup_path)?;
+                backup = Some(backup_path);
             }
         }
-        let unfinished = file.with_extension("new");
-        serde_json::to_writer(io::BufWriter::new(File::create(&unfinished)?), &new)?;
-        fs::rename(unfinished, file)?;
-        Ok(aside)
+
+        let temporary_path = path.with_extension("new");
+        serde_json::to_writer(io::BufWriter::new(File::create(&temporary_path)?), &results)?;
+        fs::rename(temporary_path, path)?;
+        Ok(backup)
     }
 
-    /// Waits until no other command writes into the directory. Other commands then wait until the returned file is
-    /// dropped.
+    /// Locks the directory against other commands, waiting if one of them holds the lock. Dropping the returned file
+    /// releases the lock.
     ///
     /// # Errors
     ///
-    /// When the directory cannot be written.
+    /// Fails if the directory can't be written.
     pub fn lock(&self) -> io::Result<File> {
         let lock = File::create(self.directory.join("results/lock"))?;
         lock.lock()?;
         Ok(lock)
     }
 
-    /// All stored results, in the order of the scenarios. `skipped` is called for each file that cannot be read, for
-    /// example because another version has written it.
-    pub fn all(&self, mut skipped: impl FnMut(&Path, io::Error)) -> Vec<Experiment> {
-        let mut all = Vec::new();
+    /// Loads all saved results, in scenario order. Calls `on_unreadable` for each file that can't be read, for example
+    /// because another version wrote it.
+    pub fn all(&self, mut on_unreadable: impl FnMut(&Path, io::Error)) -> Vec<Experiment> {
+        let mut experiments = Vec::new();
         for scenario in scenarios() {
             match self.read(scenario) {
-                Ok(stored) => all.extend(stored.map(|stored| Experiment::new(scenario, stored))),
-                Err(error) => skipped(&self.file(scenario), error),
+                Ok(stored) => experiments.extend(stored.map(|stored| Experiment::new(scenario, stored))),
+                Err(error) => on_unreadable(&self.results_path(scenario), error),
             }
         }
-        all
+        experiments
     }
 
-    fn file(&self, scenario: &Scenario) -> PathBuf {
+    fn results_path(&self, scenario: &Scenario) -> PathBuf {
         self.directory.join("results").join(&scenario.name).with_extension("json")
     }
 
     fn read(&self, scenario: &Scenario) -> io::Result<Option<Results>> {
-        match fs::read(self.file(scenario)) {
+        match fs::read(self.results_path(scenario)) {
             Ok(bytes) => Ok(Some(serde_json::from_slice(&bytes)?)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),
@@ -139,70 +149,82 @@ impl Archive {
 }
 
 impl Results {
-    /// Whether these results fit into one table with earlier ones. Both must come from the same build, backend and
-    /// options. If the earlier results have points of a protocol, they must contain all new points of this protocol,
-    /// and runs of a point with the same seed must have the same latencies.
-    fn continues(&self, earlier: &Self) -> bool {
-        let is_same = |point: &Measured| {
-            let again = |run: &Run, other: &Run| other.seed != run.seed || other.latency == run.latency;
-            match earlier.points.iter().find(|other| other.cell.is_same(&point.cell)) {
-                Some(other) => point.runs.iter().all(|run| other.runs.iter().all(|other| again(run, other))),
-                None => !earlier.has(point),
-            }
-        };
+    /// Returns whether these results can share a table with `earlier`. Both must come from the same build, backend and
+    /// options. If `earlier` has any points for a protocol, it must have all of that protocol's new points, and a
+    /// point's runs with the same seed must have the same latencies.
+    fn is_compatible_with(&self, earlier: &Self) -> bool {
+        let runs_agree = |run: &Run, saved_run: &Run| saved_run.seed != run.seed || saved_run.latency == run.latency;
+        let is_consistent =
+            |point: &Measured| match earlier.points.iter().find(|other| other.cell.is_equivalent_to(&point.cell)) {
+                Some(saved) => {
+                    point.runs.iter().all(|run| saved.runs.iter().all(|saved_run| runs_agree(run, saved_run)))
+                }
+                None => !earlier.has_protocol_of(point),
+            };
+
         self.program == earlier.program
             && self.backend == earlier.backend
-            && conditions(&self.options) == conditions(&earlier.options)
-            && self.points.iter().all(is_same)
+            && without_selectors(&self.options) == without_selectors(&earlier.options)
+            && self.points.iter().all(is_consistent)
     }
 
-    /// Whether there are results for the protocol of this point.
-    fn has(&self, point: &Measured) -> bool {
+    fn has_protocol_of(&self, point: &Measured) -> bool {
         self.points.iter().any(|other| other.cell.contender.name == point.cell.contender.name)
     }
 
-    /// Adds the earlier runs with other seeds, and the earlier points of other protocols.
-    fn add(&mut self, earlier: Self) {
-        let before = self.runs().count();
-        let (same, others): (Vec<_>, Vec<_>) = earlier.points.into_iter().partition(|point| self.has(point));
-        for other in same {
-            let Some(point) = self.points.iter_mut().find(|point| point.cell.is_same(&other.cell)) else { continue };
+    /// Merges in the earlier runs that used other seeds, and the earlier points of other protocols.
+    fn merge(&mut self, earlier: Self) {
+        let runs_before = self.runs().count();
+        let (same_protocols, other_protocols): (Vec<_>, Vec<_>) =
+            earlier.points.into_iter().partition(|point| self.has_protocol_of(point));
+
+        for saved in same_protocols {
+            let Some(point) = self.points.iter_mut().find(|point| point.cell.is_equivalent_to(&saved.cell)) else {
+                continue;
+            };
             let seeds: Vec<u64> = point.runs.iter().map(|run| run.seed).collect();
-            point.runs.extend(other.runs.into_iter().filter(|run| !seeds.contains(&run.seed)));
+            point.runs.extend(saved.runs.into_iter().filter(|run| !seeds.contains(&run.seed)));
             point.runs.sort_by_key(|run| run.seed);
         }
-        self.points.extend(others);
-        let most = self.points.iter().map(|point| point.runs.len() as u64).max();
-        self.seeds = self.seeds.max(most.unwrap_or(0));
+        self.points.extend(other_protocols);
+
+        let max_runs = self.points.iter().map(|point| point.runs.len() as u64).max();
+        self.seeds = self.seeds.max(max_runs.unwrap_or(0));
         self.whole |= earlier.whole;
-        if before < self.runs().count() {
-            self.options = self.repeating();
+        if self.runs().count() > runs_before {
+            self.options = self.options_to_reproduce();
         }
     }
 
-    /// The options that repeat all runs.
-    fn repeating(&self) -> String {
-        let protocols: Vec<_> = self.distinct(|cell| cell.contender.name).map(|cell| cell.contender.name).collect();
+    /// Returns the command-line options that reproduce all these runs.
+    fn options_to_reproduce(&self) -> String {
+        let names: Vec<_> = self.distinct_by(|cell| cell.contender.name).map(|cell| cell.contender.name).collect();
         let seeds = || self.runs().map(|run| run.seed);
-        let (first, last) = (seeds().min().unwrap_or(0), seeds().max().unwrap_or(0));
-        let protocols = if self.whole { String::new() } else { format!(" --protocols {}", protocols.join(",")) };
-        let first_seed = if first == 0 { String::new() } else { format!(" --seed {first}") };
-        format!("{}{protocols} --runs {}{first_seed}", conditions(&self.options), last + 1 - first)
+        let min_seed = seeds().min().unwrap_or(0);
+        let max_seed = seeds().max().unwrap_or(0);
+
+        let protocols_option = if self.whole { String::new() } else { format!(" --protocols {}", names.join(",")) };
+        let seed_option = if min_seed == 0 { String::new() } else { format!(" --seed {min_seed}") };
+        format!(
+            "{}{protocols_option} --runs {}{seed_option}",
+            without_selectors(&self.options),
+            max_seed + 1 - min_seed
+        )
     }
 }
 
-/// The options that change what is measured, without those that select protocols and seeds.
-fn conditions(options: &str) -> String {
-    let selects = ["protocols ", "runs ", "seed "];
-    let parts = options.split(" --").filter(|part| !selects.iter().any(|name| part.starts_with(name)));
+/// Removes the options that select protocols and seeds, leaving those that change what is measured.
+fn without_selectors(options: &str) -> String {
+    let selectors = ["protocols ", "runs ", "seed "];
+    let parts = options.split(" --").filter(|part| !selectors.iter().any(|name| part.starts_with(name)));
     parts.collect::<Vec<_>>().join(" --")
 }
 
-/// The first path that does not exist yet.
-fn free(name: impl Fn(u32) -> PathBuf) -> PathBuf {
-    (1..).map(name).find(|path| !path.exists()).unwrap_or_default()
+/// Returns the first of `path_for(1)`, `path_for(2)`, … that doesn't exist yet.
+fn first_unused_path(path_for: impl Fn(u32) -> PathBuf) -> PathBuf {
+    (1..).map(path_for).find(|path| !path.exists()).unwrap_or_default()
 }
 
-/// The files and directories of a report of a version that stored no results.
-const FILES: [&str; 8] =
+/// The files and directories of a report from a version that didn't save its results.
+const LEGACY_REPORT_FILES: [&str; 8] =
     ["report.html", "report.json", "manifest.json", "runs.csv", "nodes.csv", "timeline.csv", "figures", "latency"];

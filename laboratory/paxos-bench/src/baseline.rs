@@ -1,48 +1,50 @@
-//! Compares results with those of an earlier report: the difference, its interval, and a verdict.
+//! Compares results with those of an earlier report, the *baseline*, to find out whether performance has changed.
+//!
+//! Each difference comes with a confidence interval and a verdict.
 
 use serde::Serialize;
 
 use crate::{Experiment, Measured, statistics::statistic};
 
-/// How a number differs from that of an earlier report.
+/// The difference between a statistic's current value and its value in an earlier report.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Difference {
-    /// The name of the number: `answered`, `p50` or `p99`.
+    /// The name of the statistic: `answered` (throughput), `p50` or `p99`.
     #[serde(skip)]
     pub name: &'static str,
     /// The earlier value.
     pub before: f64,
-    /// The value now.
+    /// The current value.
     pub now: f64,
-    /// The difference in percent of the earlier value.
+    /// The difference, as a percentage of the earlier value.
     pub percent: f64,
-    /// The lower end of its 95 % confidence interval. It is not finite if there is no interval.
+    /// The lower bound of the difference's 95% confidence interval. Not finite if there is no interval.
     pub low: f64,
-    /// The upper end of this interval.
+    /// The upper bound of that interval.
     pub high: f64,
-    /// Whether the number is better or worse than before.
+    /// Whether the value is better or worse than before.
     #[serde(rename = "verdict")]
     pub change: Change,
 }
 
-/// Whether a number has changed.
+/// The verdict on a [`Difference`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Change {
-    /// The new value is better, and the interval does not contain zero.
+    /// The new value is better, and the confidence interval excludes zero.
     Better,
-    /// The new value is worse, and the interval does not contain zero.
+    /// The new value is worse, and the confidence interval excludes zero.
     Worse,
-    /// The interval is narrow and contains zero, or the difference is below one percent.
+    /// The confidence interval is narrow and contains zero, or the difference is below 1%.
     #[serde(rename = "no-change")]
     None,
-    /// The reports do not show whether there is a change: there is only one run, a value is missing, or the interval is
-    /// wide and contains zero.
+    /// The comparison is inconclusive: there is only one run, a value is missing, or the confidence interval is wide
+    /// and contains zero.
     Unknown,
 }
 
 impl Change {
-    /// The name that is printed.
+    /// Returns the text to print for this verdict.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Better => "better",
@@ -53,68 +55,79 @@ impl Change {
     }
 }
 
-/// Compares a point with the point of an earlier report that has the same settings, or else the same name. If there is
-/// no such point, but the earlier report has only one point of this protocol, that point is used. The result is empty
-/// if there is nothing to compare.
+/// Compares a point with its counterpart in an earlier report.
+///
+/// The counterpart is the point with the same settings or, failing that, the same name. If neither exists but the
+/// earlier report has only one point for this protocol, that point is used. The result is empty if there is nothing to
+/// compare.
 pub fn changes(earlier: &Experiment, now: &Measured) -> Vec<Difference> {
-    let of_protocol = |other: &&Measured| other.holds() && other.cell.contender.name == now.cell.contender.name;
-    let all: Vec<&Measured> = earlier.results.points.iter().filter(of_protocol).collect();
-    let same = all.iter().find(|other| other.cell.setting == now.cell.setting);
-    let same = same.or_else(|| {
-        all.iter().find(|other| other.cell.name() == now.cell.name() && other.cell.label == now.cell.label)
-    });
-    let Some(before) = same.or_else(|| all.first().filter(|_| all.len() == 1)).filter(|_| now.holds()) else {
-        return Vec::new();
-    };
-    // If the user has chosen another load, a different throughput says nothing about the program.
-    let is_result = before.cell.setting.workload.arrivals == now.cell.setting.workload.arrivals;
-    let names = ["answered", "p50", "p99"].into_iter().filter(|name| is_result || *name != "answered");
-    names.map(|name| difference(name, before, now)).collect()
+    let is_candidate = |other: &&Measured| other.holds() && other.cell.contender.name == now.cell.contender.name;
+    let candidates: Vec<&Measured> = earlier.results.points.iter().filter(is_candidate).collect();
+    let has_same_name = |other: &Measured| other.cell.key() == now.cell.key() && other.cell.label == now.cell.label;
+    let counterpart = candidates
+        .iter()
+        .find(|other| other.cell.setting == now.cell.setting)
+        .or_else(|| candidates.iter().find(|other| has_same_name(other)))
+        .or_else(|| candidates.first().filter(|_| candidates.len() == 1));
+    let Some(baseline) = counterpart.filter(|_| now.holds()) else { return Vec::new() };
+
+    // If the user chose a different load, a change in throughput says nothing about the program.
+    let has_same_load = baseline.cell.setting.workload.arrivals == now.cell.setting.workload.arrivals;
+    let names = ["answered", "p50", "p99"].into_iter().filter(|name| has_same_load || *name != "answered");
+    names.map(|name| difference(name, baseline, now)).collect()
 }
 
+/// Compares the statistic called `name` between two points.
 fn difference(name: &'static str, earlier: &Measured, now: &Measured) -> Difference {
-    let (statistic, more_is_better) = (&*statistic(name), name == "answered");
-    let [before, after] = [earlier, now].map(|measured| measured.number(statistic));
-    let value = 100.0 * (after / before - 1.0);
-    let each = |measured: &Measured| measured.runs.iter().map(|run| statistic(&[run])).collect::<Vec<_>>();
-    let half = half_width(&each(earlier), &each(now)).map(|half| 100.0 * half / before);
-    let (low, high) = half.map_or((f64::NEG_INFINITY, f64::INFINITY), |half| (value - half, value + half));
-    let has_zero = low <= 0.0 && 0.0 <= high;
-    let change = match half.filter(|_| value.is_finite()) {
+    let statistic = &*statistic(name);
+    let higher_is_better = name == "answered";
+    let [before, after] = [earlier, now].map(|point| point.number(statistic));
+    let percent = 100.0 * (after / before - 1.0);
+
+    let per_run = |point: &Measured| point.runs.iter().map(|run| statistic(&[run])).collect::<Vec<_>>();
+    let margin = margin_of_error(&per_run(earlier), &per_run(now)).map(|margin| 100.0 * margin / before);
+    let (low, high) = margin.map_or((f64::NEG_INFINITY, f64::INFINITY), |margin| (percent - margin, percent + margin));
+
+    let contains_zero = low <= 0.0 && high >= 0.0;
+    let change = match margin.filter(|_| percent.is_finite()) {
         None => Change::Unknown,
-        Some(half) if has_zero && UNSURE <= half => Change::Unknown,
-        Some(_) if has_zero || value.abs() < LEAST => Change::None,
-        Some(_) if (0.0 < value) == more_is_better => Change::Better,
+        Some(margin) if contains_zero && margin >= WIDE_MARGIN_PERCENT => Change::Unknown,
+        Some(_) if contains_zero || percent.abs() < MIN_CHANGE_PERCENT => Change::None,
+        Some(_) if (percent > 0.0) == higher_is_better => Change::Better,
         Some(_) => Change::Worse,
     };
-    Difference { name, before, now: after, percent: value, low, high, change }
+    Difference { name, before, now: after, percent, low, high, change }
 }
 
-/// Half of the 95 % confidence interval of the difference of two means (Welch, 1947). `None` if one of them has a
-/// single run.
-fn half_width(one: &[f64], other: &[f64]) -> Option<f64> {
-    let spread = |values: &[f64]| {
+/// Returns the half-width of the 95% confidence interval for the difference between two samples' means (Welch, 1947),
+/// or `None` if either sample has only one value.
+fn margin_of_error(first: &[f64], second: &[f64]) -> Option<f64> {
+    // Returns the variance of a sample's mean, and its degrees of freedom.
+    let variance_of_mean = |values: &[f64]| {
         let count = values.len() as f64;
         let mean = values.iter().sum::<f64>() / count;
         let variance = values.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / (count - 1.0);
-        (1 < values.len()).then_some((variance / count, count - 1.0))
+        (values.len() > 1).then_some((variance / count, count - 1.0))
     };
-    let ((one, one_free), (other, other_free)) = (spread(one)?, spread(other)?);
-    let error = one + other;
-    if error == 0.0 {
-        return Some(0.0); // the runs of each report are equal
+    let (first_variance, first_degrees) = variance_of_mean(first)?;
+    let (second_variance, second_degrees) = variance_of_mean(second)?;
+    let variance = first_variance + second_variance;
+    if variance == 0.0 {
+        return Some(0.0); // within each report, all runs gave the same value
     }
-    let free = error.powi(2) / (one.powi(2) / one_free + other.powi(2) / other_free);
-    let place = FREE.iter().rposition(|least| *least <= free).unwrap_or(0);
-    Some(QUANTILES[place] * error.sqrt())
+
+    // The Welch-Satterthwaite approximation of the degrees of freedom, rounded down to an entry in the table.
+    let degrees =
+        variance.powi(2) / (first_variance.powi(2) / first_degrees + second_variance.powi(2) / second_degrees);
+    let index = DEGREES_OF_FREEDOM.iter().rposition(|entry| *entry <= degrees).unwrap_or(0);
+    Some(T_QUANTILES[index] * variance.sqrt())
 }
 
-/// The 97.5 % quantiles of Student's t-distribution, for the degrees of freedom in `FREE`.
-const QUANTILES: [f64; 12] = [12.71, 4.30, 3.18, 2.78, 2.57, 2.45, 2.31, 2.23, 2.13, 2.09, 2.04, 2.00];
-/// The degrees of freedom of the quantiles, in the same order.
-const FREE: [f64; 12] = [1.0, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0, 10.0, 15.0, 20.0, 30.0, 60.0];
-/// A difference below this value, in percent, counts as no change.
-const LEAST: f64 = 1.0;
-/// If the interval contains zero and extends further than this to each side, in percent, it is unknown whether there is
-/// a change.
-const UNSURE: f64 = 5.0;
+/// The 97.5% quantiles of Student's t-distribution, one for each entry in `DEGREES_OF_FREEDOM`.
+const T_QUANTILES: [f64; 12] = [12.71, 4.30, 3.18, 2.78, 2.57, 2.45, 2.31, 2.23, 2.13, 2.09, 2.04, 2.00];
+const DEGREES_OF_FREEDOM: [f64; 12] = [1.0, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0, 10.0, 15.0, 20.0, 30.0, 60.0];
+
+/// A smaller difference counts as no change.
+const MIN_CHANGE_PERCENT: f64 = 1.0;
+/// An interval that contains zero is inconclusive if it extends at least this far to each side.
+const WIDE_MARGIN_PERCENT: f64 = 5.0;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::{
     Arrivals, Fault, MICROSECOND, MILLISECOND, SECOND, SHORT_NAMES, Setting, Time, Timing, Unit,
     paths::unit_of,
-    units::{self, time},
+    units::{self, parse_time},
     window::ExplicitSettings,
 };
 
@@ -78,7 +78,7 @@ impl Setting {
 
         let changed = serde_json::from_value::<Self>(root).map_err(|error| with_context(reword_error(&error)))?;
         let region_count_changed = changed.network.regions.len() != self.network.regions.len();
-        Ok(if region_count_changed { changed.spread() } else { changed })
+        Ok(if region_count_changed { changed.spread_over_regions() } else { changed })
     }
 
     /// Returns a copy of this setting with several space-separated changes applied.
@@ -257,20 +257,20 @@ fn reword_error(error: &serde_json::Error) -> String {
 fn parse_with_unit(unit: Unit, text: &str) -> Result<Value, String> {
     Ok(match unit {
         _ if text.eq_ignore_ascii_case("null") => Value::Null,
-        Unit::Count => units::count(text)?.into(),
-        Unit::Bytes => units::bytes(text)?.into(),
-        Unit::Percent => units::percent(text)?.into(),
-        Unit::Node => units::node(text).ok_or("expected one of the nodes, such as 2 or n2")?.into(),
+        Unit::Count => units::parse_count(text)?.into(),
+        Unit::Bytes => units::parse_bytes(text)?.into(),
+        Unit::Percent => units::parse_percent(text)?.into(),
+        Unit::Node => units::parse_node(text).ok_or("expected one of the nodes, such as 2 or n2")?.into(),
         Unit::Number => text.parse::<f64>().map_err(|_| "expected a number without a unit")?.into(),
-        Unit::Range if let Some((min, max)) = units::range(text).filter(|_| time(text).is_none()) => {
+        Unit::Range if let Some((min, max)) = units::parse_range(text).filter(|_| parse_time(text).is_none()) => {
             json!([min, max])
         }
         Unit::Arrivals if let Some((name, number)) = text.split_once(':').filter(|_| !text.starts_with('{')) => {
             let name = name.trim().to_ascii_lowercase();
             if name == "counted" {
-                json!({ name: units::count(number)? })
+                json!({ name: units::parse_count(number)? })
             } else {
-                json!({ name: units::rate(number)? })
+                json!({ name: units::parse_rate(number)? })
             }
         }
         Unit::Other if ["true", "false"].contains(&&*text.to_ascii_lowercase()) => {
@@ -285,7 +285,7 @@ fn parse_value(text: &str) -> Value {
     if let Ok(value) = serde_json::from_str(text) {
         return convert_times(value);
     }
-    if let Some(time) = time(text) {
+    if let Some(time) = parse_time(text) {
         return time.into();
     }
     if let Some((min, max)) = text.split_once("..") {
@@ -299,7 +299,7 @@ fn convert_times(value: Value) -> Value {
     match value {
         Value::Array(elements) => elements.into_iter().map(convert_times).collect(),
         Value::Object(fields) => fields.into_iter().map(|(name, value)| (name, convert_times(value))).collect(),
-        other => other.as_str().and_then(time).map_or(other, Value::from),
+        other => other.as_str().and_then(parse_time).map_or(other, Value::from),
     }
 }
 

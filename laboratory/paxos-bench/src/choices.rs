@@ -1,7 +1,8 @@
-//! The choices that a user has left to a default: the leader, the way to read, and clients without a rate.
+//! Checks whether a result depends on a choice that the user left at its default: which node leads, how reads are
+//! served, and whether clients run in a closed loop or at a fixed rate.
 //!
-//! Any of them can decide which row wins. So [`Results::try_without_limits`] also makes one short run with each other
-//! choice, and this module compares these runs with the table.
+//! Any of these can decide which row of a table wins. [`Results::try_without_limits`] therefore makes a short *trial*
+//! run with each alternative, and this module compares the trials with the table.
 
 use paxos_kv::MAX_SESSIONS;
 
@@ -10,119 +11,159 @@ use crate::{
     scope::Quantity, statistic,
 };
 
-/// The factor by which a figure of a user's question must change for a remark.
-pub(crate) const TENTH: f64 = 1.1;
+/// In a scenario with user overrides, a statistic must change by more than this factor to get a remark.
+pub(crate) const SMALL_CHANGE_FACTOR: f64 = 1.1;
 
-/// A run of a row with one change.
+/// An extra run of a table row, with one change to its settings.
 pub(crate) struct Trial {
-    /// The position of the row.
+    /// The row's index in [`Results::points`].
     pub(crate) row: usize,
-    /// The label of its cell is the change, as a user would type it.
-    pub(crate) tried: Measured,
+    /// The result of the run. Its cell's label is the change, written as a user would type it.
+    pub(crate) result: Measured,
 }
 
 impl Results {
-    /// The point with each choice that neither the user nor the scenario has made. The label of each cell is its
-    /// change.
-    pub(crate) fn other_choices(&self, point: &Measured) -> Vec<Cell> {
-        let (cell @ Cell { contender, setting, .. }, typed) = (&point.cell, self.changed_keys());
-        let is_free = |keys: [&str; 2], is_same: &dyn Fn(&Setting) -> bool| {
-            !typed.iter().any(|key| keys.contains(key)) && self.points.iter().all(|it| is_same(&it.cell.setting))
+    /// Returns the trials for `point`: one for each alternative to a choice that neither the user nor the scenario has
+    /// made. Each cell is labelled with its change.
+    pub(crate) fn choice_trials(&self, point: &Measured) -> Vec<Cell> {
+        let cell @ Cell { contender, setting, .. } = &point.cell;
+        let user_keys = self.overridden_keys();
+        // A choice was left at its default if the user didn't set it and the scenario doesn't vary it.
+        let is_default = |keys: [&str; 2], has_same_value: &dyn Fn(&Setting) -> bool| {
+            !user_keys.iter().any(|key| keys.contains(key))
+                && self.points.iter().all(|other| has_same_value(&other.cell.setting))
         };
-        let mut all = Vec::new();
-        if contender.protocol.has_leader() && is_free(["leader"; 2], &|other| other.leader == setting.leader) {
-            all.extend(self.with_other_leader(cell));
+        let mut trials = Vec::new();
+
+        if contender.protocol.has_leader() && is_default(["leader"; 2], &|other| other.leader == setting.leader) {
+            trials.extend(self.with_other_leader(cell));
         }
-        let (read, has_reads) = (setting.workload.read, 0.0 < setting.workload.reads && !cell.ignores("read"));
-        if has_reads && is_free(["read", "workload.read"], &|other| other.workload.read == read) {
-            let ways = [(Reads::Logged, "read=logged"), (Reads::Leased, "read=leased")];
-            let ways = ways.into_iter().filter(|(way, _)| *way != read).filter_map(|(_, way)| changed(cell, way));
-            // Clients next to a leader with a lease can make millions of reads while the others make a few.
-            all.extend(ways.filter(|it| !it.ignores("read") && !it.setting.has_near_instant_reads()));
+
+        let read_mode = setting.workload.read;
+        let has_reads = setting.workload.reads > 0.0 && !cell.ignores("read");
+        if has_reads && is_default(["read", "workload.read"], &|other| other.workload.read == read_mode) {
+            let modes = [(Reads::Logged, "read=logged"), (Reads::Leased, "read=leased")];
+            let other_modes = modes.into_iter().filter(|(mode, _)| *mode != read_mode);
+            let variants = other_modes.filter_map(|(_, change)| with_changes(cell, change));
+            // Clients next to a leader with a lease can complete millions of reads while the others complete a few.
+            trials.extend(
+                variants.filter(|variant| !variant.ignores("read") && !variant.setting.has_near_instant_reads()),
+            );
         }
-        // Single clients cannot move in step, and the further clients of a rate would fill places that have none.
-        let has_groups =
-            !setting.is_open_loop() && !setting.is_counted() && setting.clients.len() < setting.workload.clients;
-        if has_groups && is_free(["rate", "workload.arrivals"], &|it| !it.is_open_loop()) {
-            all.extend(point.with_rate(1.0));
+
+        // A lone client can't fall into lockstep, and the extra clients that a rate needs would end up in regions that
+        // had none.
+        let can_fall_into_lockstep =
+            !setting.is_open_loop() && !setting.is_counted() && setting.workload.clients > setting.clients.len();
+        if can_fall_into_lockstep && is_default(["rate", "workload.arrivals"], &|other| !other.is_open_loop()) {
+            trials.extend(point.with_rate(1.0));
         }
-        all.into_iter().map(|cell| point.shortened(cell)).collect()
+
+        trials.into_iter().map(|trial| point.shorten_trial(trial)).collect()
     }
 
-    /// The point with the best of the other nodes as its leader. `None` if that node is just like the present one.
+    /// Returns `cell` with the best alternative leader, or `None` if every node ranks the same as the current leader.
     fn with_other_leader(&self, cell @ Cell { contender, setting, .. }: &Cell) -> Option<Cell> {
-        let typed = self.changed_keys();
-        // As with `--set leader=`, the faults of a scenario follow the leader. Those of the user come first, and stay.
-        let slow = typed.iter().filter(|key| key.starts_with("slow-")).count();
-        let own = if self.has_own_faults() { setting.faults.len() } else { slow.min(setting.faults.len()) };
-        let leaders = setting.ranked_leaders(contender, &setting.faults[..own]);
-        let (present, _) = leaders.iter().find(|(_, node)| *node == setting.leader)?;
-        let (_, leader) = *leaders.iter().find(|(rank, _)| rank != present)?;
-        let mut other = changed(cell, &format!("leader={leader}"))?;
-        other.setting.faults[own..].iter_mut().for_each(|(_, fault)| fault.exchange(setting.leader, leader));
-        if !typed.iter().any(|key| ["loss", "delay", "links"].contains(key)) {
-            other.setting.links.iter_mut().for_each(|flaw| flaw.exchange(setting.leader, leader));
+        let user_keys = self.overridden_keys();
+        // As with `--set leader=`, the scenario's faults move with the leader. The user's faults come first in the list
+        // and stay unchanged.
+        let slowdowns = user_keys.iter().filter(|key| key.starts_with("slow-")).count();
+        let user_faults =
+            if self.has_user_faults() { setting.faults.len() } else { slowdowns.min(setting.faults.len()) };
+
+        let leaders = setting.ranked_leaders(contender, &setting.faults[..user_faults]);
+        let (current_rank, _) = leaders.iter().find(|(_, node)| *node == setting.leader)?;
+        let (_, leader) = *leaders.iter().find(|(rank, _)| rank != current_rank)?;
+
+        let mut trial = with_changes(cell, &format!("leader={leader}"))?;
+        for (_, fault) in &mut trial.setting.faults[user_faults..] {
+            fault.swap_nodes(setting.leader, leader);
         }
-        if 1 < setting.network.regions.len() {
-            other.label =
+        if !user_keys.iter().any(|key| ["loss", "delay", "links"].contains(key)) {
+            for flaw in &mut trial.setting.links {
+                flaw.swap_nodes(setting.leader, leader);
+            }
+        }
+
+        if setting.network.regions.len() > 1 {
+            trial.label =
                 format!("leader={leader} in {}", setting.network.name_of(setting.nodes[usize::from(leader) - 1]));
         }
-        Some(other)
+        Some(trial)
     }
 
-    /// If a row is faster with a rate, its clients may also have hidden how much the cluster can answer. This is the
-    /// point with a higher rate.
-    pub(crate) fn with_higher_rate(&self, trial: &Trial) -> Option<Cell> {
+    /// Returns a follow-up trial at a higher rate if `trial` showed that its row is faster at a fixed rate. In that
+    /// case, the closed loop may also have hidden how much throughput the cluster can sustain.
+    pub(crate) fn higher_rate_trial(&self, trial: &Trial) -> Option<Cell> {
         let point = &self.points[trial.row];
         let is_faster =
-            trial.key() == "rate" && point.setting().last_failure().is_none() && trial.is_faster_than(point);
-        point.with_rate(HIGHER).filter(|_| is_faster).map(|cell| point.shortened(cell))
+            trial.changed_key() == "rate" && point.setting().last_failure().is_none() && trial.is_faster_than(point);
+        point.with_rate(HIGHER_RATE_FACTOR).filter(|_| is_faster).map(|cell| point.shorten_trial(cell))
     }
 
-    /// The remarks on the row at this position: the pairs of rows in which it moves up or down.
-    pub(crate) fn reordered(&self, row: usize, trials: &[Trial]) -> Vec<Remark> {
-        let (point, typed) = (&self.points[row], self.changed_keys());
+    /// Returns a remark for each trial in which the row at index `row` changes places with other rows.
+    pub(crate) fn remarks_on_order(&self, row: usize, trials: &[Trial]) -> Vec<Remark> {
+        let point = &self.points[row];
+        let user_keys = self.overridden_keys();
+
+        // Describes how the row moves past `other` in `trial`, if it does.
+        let describe_swap = |trial: &Trial, other_row: usize, other: &Measured| {
+            // A trial's rate is specific to its row, so it says nothing about rows with a different load.
+            let is_same_curve =
+                other.cell.series == point.cell.series && ["leader", "read"].contains(&trial.changed_key());
+            let is_same_position = other.cell.variation() == point.cell.variation()
+                && (&other.cell.panel, other.cell.x.to_bits()) == (&point.cell.panel, point.cell.x.to_bits());
+
+            // If the other row has a trial with the same choice, compare the two trials.
+            let matching_trial =
+                trials.iter().find(|candidate| candidate.row == other_row && candidate.makes_same_choice(trial));
+            let other_result = match matching_trial {
+                Some(matching) if matching.is_usable() => &matching.result,
+                Some(_) => return None,
+                None => other,
+            };
+            let swaps_order = |name: &&str| {
+                let [old, other_old, new, other_new] =
+                    [point, other, &trial.result, other_result].map(|measured| measured.value_of(name));
+                let differ_clearly = |first, second| {
+                    ratio_between(first, second) > point.spread(name).max(other.spread(name)).max(TIE_FACTOR)
+                };
+                // When two rows swap places, the remark goes to the one that changed more.
+                (old < other_old) != (new < other_new)
+                    && differ_clearly(old, other_old)
+                    && differ_clearly(new, other_new)
+                    && ratio_between(old, new) >= ratio_between(other_old, other_new)
+            };
+            let name = trial.comparable_statistics(point).into_iter().find(swaps_order)?;
+            if other_row == row || !(is_same_curve || is_same_position) {
+                return None;
+            }
+
+            // It doesn't count as a loss if the slower row was running at a higher rate.
+            let is_lower = trial.result.value_of(name) < other_result.value_of(name);
+            let is_better = is_lower != (name == "answered");
+            let rate = trial.result.offered_rate();
+            let other_rate = other_result.offered_rate();
+            let loser_has_higher_rate =
+                if is_better { other_rate > TIE_FACTOR * rate } else { rate > TIE_FACTOR * other_rate };
+            if trial.changed_key() == "rate" && loser_has_higher_rate {
+                return None;
+            }
+
+            let direction = if is_lower { "falls below" } else { "rises above" };
+            Some(format!("{} {direction} that of {}", Quantity::from_statistic(name).name(), self.row_name(other)))
+        };
+
         let mut remarks = Vec::new();
-        for trial in trials.iter().filter(|it| it.row == row && it.counts() && !typed.contains(&it.key())) {
-            let passed =
-                self.points.iter().enumerate().filter(|(_, other)| other.holds()).filter_map(|(nth, other)| {
-                    // A rate is the row's own, so it says nothing about the rows with another load.
-                    let is_curve = other.cell.series == point.cell.series && ["leader", "read"].contains(&trial.key());
-                    let is_place = other.cell.variation() == point.cell.variation()
-                        && (&other.cell.panel, other.cell.x.to_bits()) == (&point.cell.panel, point.cell.x.to_bits());
-                    let its = trials.iter().find(|it| it.row == nth && it.is_like(trial));
-                    let then = if its.is_some() { &its.filter(|it| it.counts())?.tried } else { other };
-                    let moves = |name: &&str| {
-                        let [now, other_now, new, other_new] =
-                            [point, other, &trial.tried, then].map(|it| it.figure(name));
-                        let is_clear =
-                            |one, two| point.spread(name).max(other.spread(name)).max(TIE) < factor(one, two);
-                        // Of two rows that change places, the one that has changed more gets the remark.
-                        (now < other_now) != (new < other_new)
-                            && is_clear(now, other_now)
-                            && is_clear(new, other_new)
-                            && factor(other_now, other_new) <= factor(now, new)
-                    };
-                    let name = trial
-                        .figures(point)
-                        .into_iter()
-                        .find(moves)
-                        .filter(|_| nth != row && (is_curve || is_place))?;
-                    let is_better = (trial.tried.figure(name) < then.figure(name)) != (name == "answered");
-                    // A row with a higher rate has not lost by being slower.
-                    let (rate, other_rate) = (trial.tried.offered(), then.offered());
-                    if trial.key() == "rate"
-                        && if is_better { TIE * rate < other_rate } else { TIE * other_rate < rate }
-                    {
-                        return None;
-                    }
-                    let moves =
-                        if trial.tried.figure(name) < then.figure(name) { "falls below" } else { "rises above" };
-                    Some(format!("{} {moves} that of {}", Quantity::of(name).name(), self.row_name(other)))
-                });
-            let passed = passed.collect::<Vec<_>>().join(" and ");
-            if !passed.is_empty() {
-                remarks.push((ORDER.to_owned(), format!("{passed} with {}", trial.tried.cell.label)));
+        for trial in trials
+            .iter()
+            .filter(|trial| trial.row == row && trial.is_usable() && !user_keys.contains(&trial.changed_key()))
+        {
+            let valid_rows = self.points.iter().enumerate().filter(|(_, other)| other.holds());
+            let swaps = valid_rows.filter_map(|(other_row, other)| describe_swap(trial, other_row, other));
+            let description = swaps.collect::<Vec<_>>().join(" and ");
+            if !description.is_empty() {
+                remarks.push((ORDER_MESSAGE.to_owned(), format!("{description} with {}", trial.result.cell.label)));
             }
         }
         remarks
@@ -130,65 +171,74 @@ impl Results {
 }
 
 impl Trial {
-    /// The remark on `point`, if this choice changes one of its figures by more than a tenth, and by more than its runs
-    /// differ.
+    /// Returns a remark on `point` if this trial changes one of its statistics by more than 10%, and by more than the
+    /// spread between its runs.
     pub(crate) fn remark(&self, point: &Measured) -> Option<Remark> {
-        let sentence = match self.key() {
+        let sentence = match self.changed_key() {
             "leader" => "The result depends on which node is the leader",
             "read" => "The result depends on how reads are served",
             _ => "The result depends on the closed loop, in which clients can fall into lockstep",
         };
-        let label = &self.tried.cell.label;
-        if let Some(violation) = self.tried.violation() {
+        let label = &self.result.cell.label;
+        if let Some(violation) = self.result.safety_violation() {
             return Some((sentence.to_owned(), violation));
         }
-        let mut names = self.figures(point);
-        if self.key() == "rate" && point.figure("answered") * TENTH < self.tried.offered() {
+
+        let mut names = self.comparable_statistics(point);
+        if self.changed_key() == "rate" && self.result.offered_rate() > point.value_of("answered") * SMALL_CHANGE_FACTOR
+        {
             names.insert(0, "answered");
         }
-        let change = |name: &str| {
-            let (now, new) = (point.figure(name), self.tried.figure(name));
-            (TENTH.max(point.spread(name)) < factor(now, new)).then(|| Quantity::of(name).effect(new, now))
+
+        let describe_effect = |name: &str| {
+            let old = point.value_of(name);
+            let new = self.result.value_of(name);
+            (ratio_between(old, new) > SMALL_CHANGE_FACTOR.max(point.spread(name)))
+                .then(|| Quantity::from_statistic(name).describe_change(new, old))
         };
-        let changes: Vec<_> = names.into_iter().filter(|_| self.counts()).filter_map(change).collect();
-        (!changes.is_empty()).then(|| (sentence.to_owned(), format!("{} with {label}", changes.join(" and "))))
+        let effects: Vec<_> = names.into_iter().filter(|_| self.is_usable()).filter_map(describe_effect).collect();
+        (!effects.is_empty()).then(|| (sentence.to_owned(), format!("{} with {label}", effects.join(" and "))))
     }
 
-    /// Whether its latency is lower than that of `point` by more than a tenth.
+    /// Returns whether this trial's latency beats that of `point` by more than 10%.
     pub(crate) fn is_faster_than(&self, point: &Measured) -> bool {
-        let name = point.setting().latency_column();
-        self.counts() && TENTH * self.tried.figure(name) < point.figure(name)
+        let name = point.setting().latency_statistic();
+        self.is_usable() && SMALL_CHANGE_FACTOR * self.result.value_of(name) < point.value_of(name)
     }
 
-    /// Whether it has numbers that do not depend on the length of its run.
-    fn counts(&self) -> bool {
-        let is_valid = self.tried.runs.first().is_some_and(|run| run.verdict.holds() && !run.latency.is_empty());
-        is_valid
-            && !(self.tried.setting().is_open_loop()
-                && self.tried.setting().last_failure().is_none()
-                && self.tried.waits_for_clients())
+    /// Returns whether the trial has valid results that don't depend on the length of its run.
+    fn is_usable(&self) -> bool {
+        let is_valid = self.result.runs.first().is_some_and(|run| run.verdict.holds() && !run.latency.is_empty());
+        let setting = self.result.setting();
+        is_valid && !(setting.is_open_loop() && setting.last_failure().is_none() && self.result.waits_for_clients())
     }
 
-    /// The columns of the table in which one run can be compared with `point`.
-    fn figures(&self, point: &Measured) -> Vec<&'static str> {
+    /// Returns the names of the statistics for which a single run can be compared with `point`.
+    fn comparable_statistics(&self, point: &Measured) -> Vec<&'static str> {
         let setting = point.setting();
-        match (setting.last_failure().is_some(), self.key() == "rate") {
-            // One outage decides the throughput and the mean. Clients that wait hide it from the percentiles.
+        let has_failure = setting.last_failure().is_some();
+        let is_rate_trial = self.changed_key() == "rate";
+        match (has_failure, is_rate_trial) {
+            // A single outage dominates the throughput and the mean. Closed-loop clients hide it from the percentiles,
+            // because they stop sending while they wait.
             (true, true) => vec!["p50", "p99"],
             (true, false) => vec!["p50"],
-            (false, false) if !setting.is_open_loop() => vec!["answered", setting.latency_column()],
-            (false, _) => vec![setting.latency_column()],
+            (false, false) if !setting.is_open_loop() => vec!["answered", setting.latency_statistic()],
+            (false, _) => vec![setting.latency_statistic()],
         }
     }
 
-    fn key(&self) -> &str {
-        self.tried.cell.label.split('=').next().unwrap_or_default()
+    /// Returns the name of the setting that this trial changes.
+    fn changed_key(&self) -> &str {
+        self.result.cell.label.split('=').next().unwrap_or_default()
     }
 
-    /// Whether both make the same choice. Each row has its own best leader, rate and pipeline.
-    fn is_like(&self, other: &Self) -> bool {
-        let is_exact = ["read", "workload.ask"].contains(&self.key());
-        self.key() == other.key() && (!is_exact || self.tried.cell.label == other.tried.cell.label)
+    /// Returns whether both trials make the same choice. For most settings only the key must match, because each row
+    /// has its own best leader, rate and pipeline.
+    fn makes_same_choice(&self, other: &Self) -> bool {
+        let value_must_match = ["read", "workload.ask"].contains(&self.changed_key());
+        self.changed_key() == other.changed_key()
+            && (!value_must_match || self.result.cell.label == other.result.cell.label)
     }
 }
 
@@ -197,59 +247,71 @@ impl Measured {
         &self.cell.setting
     }
 
-    fn figure(&self, name: &str) -> f64 {
+    /// Returns the value of the statistic called `name`.
+    fn value_of(&self, name: &str) -> f64 {
         self.number(&statistic(name))
     }
 
-    /// The rate of its clients, or 0 if they have none.
-    fn offered(&self) -> f64 {
+    /// Returns the clients' Poisson arrival rate, or 0 if they don't have one.
+    fn offered_rate(&self) -> f64 {
         if let Arrivals::Poisson(rate) = self.setting().workload.arrivals { rate } else { 0.0 }
     }
 
-    /// The factor between the highest and the lowest value of a figure in its runs.
+    /// Returns the ratio between the highest and lowest value of a statistic across this point's runs.
     fn spread(&self, name: &str) -> f64 {
         let values = || self.runs.iter().map(|run: &Run| statistic(name)(&[run]));
         values().fold(0.0, f64::max) / values().fold(f64::INFINITY, f64::min)
     }
 
-    /// The point with clients that ask at random times, at this multiple of its throughput.
-    fn with_rate(&self, times: f64) -> Option<Cell> {
-        let rate = Some((times * self.figure("answered")) as u64).filter(|rate| 0 < *rate)?;
+    /// Returns this point with requests arriving at random times, at `multiplier` times its measured throughput.
+    fn with_rate(&self, multiplier: f64) -> Option<Cell> {
+        let rate = (multiplier * self.value_of("answered")) as u64;
+        if rate == 0 {
+            return None;
+        }
+        // Round down to two significant digits.
         let rate = rate - rate % 10_u64.pow(rate.ilog10().saturating_sub(1));
-        // At the same rate and latency, as many clients as before would all be busy.
+
+        // At the same rate and latency, the original number of clients would all be busy.
         let clients = (2 * self.setting().workload.clients + 10).min(MAX_SESSIONS);
-        changed(&self.cell, &format!("rate={rate} clients={clients}"))
+        with_changes(&self.cell, &format!("rate={rate} clients={clients}"))
     }
 
-    /// A trial of this point with a run that is just long enough. Faults and loss need the whole run.
-    pub(crate) fn shortened(&self, mut trial: Cell) -> Cell {
+    /// Shortens a trial of this point so that its run is just long enough. A trial with faults or message loss keeps
+    /// its full length.
+    pub(crate) fn shorten_trial(&self, mut trial: Cell) -> Cell {
         let setting = &mut trial.setting;
-        let is_calm = setting.faults.iter().all(|(at, _)| *at == 0) && setting.flaws().all(|flaw| flaw.loss() == 0.0);
-        if is_calm && !setting.is_counted() {
-            let slow = (self.figure("p99").max(self.figure("mean")) * MILLISECOND as f64) as Time;
-            let enough = (OPERATIONS / self.figure("answered") * SECOND as f64) as Time;
-            setting.warm_up = setting.warm_up.min(slow.saturating_mul(LATENCIES / 2));
-            setting.length = setting.length.min(slow.saturating_mul(LATENCIES).max(enough));
+        let is_undisturbed =
+            setting.faults.iter().all(|(at, _)| *at == 0) && setting.flaws().all(|flaw| flaw.loss() == 0.0);
+        if is_undisturbed && !setting.is_counted() {
+            let slow_latency = (self.value_of("p99").max(self.value_of("mean")) * MILLISECOND as f64) as Time;
+            let time_for_enough_operations = (MIN_TOTAL_OPERATIONS / self.value_of("answered") * SECOND as f64) as Time;
+            setting.warm_up = setting.warm_up.min(slow_latency.saturating_mul(MIN_SEQUENTIAL_OPERATIONS / 2));
+            setting.length = setting
+                .length
+                .min(slow_latency.saturating_mul(MIN_SEQUENTIAL_OPERATIONS).max(time_for_enough_operations));
         }
         trial
     }
 }
 
-/// The point with these changes, which become its label.
-fn changed(cell: &Cell, changes: &str) -> Option<Cell> {
+/// Returns `cell` with `changes` applied and used as its label.
+fn with_changes(cell: &Cell, changes: &str) -> Option<Cell> {
     Some(Cell { setting: cell.setting.with_all(changes).ok()?, label: changes.to_owned(), ..cell.clone() })
 }
 
-/// The larger of two numbers, divided by the smaller one.
-fn factor(one: f64, other: f64) -> f64 {
-    (one / other).max(other / one)
+/// Returns the larger of two numbers divided by the smaller.
+fn ratio_between(first: f64, second: f64) -> f64 {
+    (first / second).max(second / first)
 }
 
-const ORDER: &str = "The order of the rows depends on a setting that you didn't specify";
-/// Two rows have no order if they differ by less than this factor.
-const TIE: f64 = 1.03;
-/// The second rate, as a multiple of the throughput.
-const HIGHER: f64 = 1.3;
-/// A trial is long enough with this many slow operations of one client in a row, and this many operations in all.
-const LATENCIES: Time = 30;
-const OPERATIONS: f64 = 2_000.0;
+const ORDER_MESSAGE: &str = "The order of the rows depends on a setting that you didn't specify";
+
+/// Two rows are tied if they differ by less than this factor.
+const TIE_FACTOR: f64 = 1.03;
+/// The rate of a follow-up trial, as a multiple of the row's throughput.
+const HIGHER_RATE_FACTOR: f64 = 1.3;
+/// A shortened trial leaves time for one client to complete this many slow operations in a row.
+const MIN_SEQUENTIAL_OPERATIONS: Time = 30;
+/// A shortened trial also leaves time for this many operations in total.
+const MIN_TOTAL_OPERATIONS: f64 = 2_000.0;

@@ -173,7 +173,7 @@ impl Contender {
     /// this contender doesn't support.
     pub(crate) fn initial_quorums(&self, setting: &Setting) -> Result<Quorums, String> {
         let supports_membership_changes = self.protocol.has_leader() && matches!(self.kind, Kind::Catalogued);
-        if !supports_membership_changes && setting.faults.iter().any(|(_, fault)| fault.change().is_some()) {
+        if !supports_membership_changes && setting.faults.iter().any(|(_, fault)| fault.membership_change().is_some()) {
             return Err(format!("{}: {}", self.display_title(), Objection::Fixed));
         }
 
@@ -184,7 +184,7 @@ impl Contender {
             }
         }
 
-        let members = setting.first_members();
+        let members = setting.initial_members();
         self.quorum_rule(members.len() as u8).of(members).map_err(|error| format!("{}: {error}", self.display_title()))
     }
 }

@@ -1,4 +1,4 @@
-//! Links between nodes that lose or delay messages. The connections of clients are not affected.
+//! Describes message loss and extra delay on the links between nodes. Client connections aren't affected.
 
 use std::{fmt, str::FromStr};
 
@@ -6,73 +6,79 @@ use serde::{Deserialize, Serialize};
 
 use crate::{SECOND, Time, units};
 
-/// The loss or the delay of one link in both directions, or of all links. Its text is that of `--set`, such as `loss=5`
-/// or `delay=1-2:20ms`.
+/// Message loss or extra delay, either on one link (in both directions) or on all links. Its text form is the one that
+/// `--set` accepts, such as `loss=5` or `delay=1-2:20ms`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Flaw {
-    /// The nodes at the ends of the link, with the lower number first. `None` for all links.
+    /// The nodes at the two ends of the link, lower number first, or `None` for all links.
     pub(crate) link: Option<(u8, u8)>,
     pub(crate) harm: Harm,
 }
 
-/// What a link does to messages.
+/// The effect of a flawed link on its messages.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Harm {
-    /// It loses this percentage, each message independently. Unlike with TCP, only the protocol can repeat it.
+    /// Drops this percentage of messages, each independently. Unlike with TCP, a lost message is resent only if the
+    /// protocol retransmits it.
     Loss(f64),
-    /// It adds this time to the delay of the network.
+    /// Adds this much time to the network delay.
     Delay(Time),
 }
 
 impl Flaw {
-    /// Parses a name, the nodes of a link, and an amount.
-    pub(crate) fn parse(name: &str, link: Option<(&str, &str)>, amount: &str) -> Result<Self, String> {
-        let harm = match name {
-            "loss" => Harm::Loss(units::percent(amount)?),
+    /// Parses a flaw from its kind (`loss` or `delay`), the nodes at the ends of its link, and its amount.
+    pub(crate) fn parse(kind: &str, link: Option<(&str, &str)>, amount: &str) -> Result<Self, String> {
+        let harm = match kind {
+            "loss" => Harm::Loss(units::parse_percent(amount)?),
             "delay" if amount == "0" => Harm::Delay(0),
             "delay" => {
-                let time = units::time(amount).filter(|time| *time <= LONGEST);
-                Harm::Delay(time.ok_or("expected a time of at most 60s, such as 20ms")?)
+                let delay = units::parse_time(amount).filter(|delay| *delay <= MAX_DELAY);
+                Harm::Delay(delay.ok_or("expected a time of at most 60s, such as 20ms")?)
             }
             _ => return Err("expected loss or delay".into()),
         };
-        let Some((one, other)) = link else { return Ok(Self { link: None, harm }) };
-        match [one, other].map(units::node) {
-            [Some(one), Some(other)] if one != other => Ok(Self { link: Some((one.min(other), one.max(other))), harm }),
+
+        let Some((first, second)) = link else { return Ok(Self { link: None, harm }) };
+        match [first, second].map(units::parse_node) {
+            [Some(first), Some(second)] if first != second => {
+                Ok(Self { link: Some((first.min(second), first.max(second))), harm })
+            }
             _ => Err("expected the numbers of two different nodes".into()),
         }
     }
 
-    /// Whether two lists with values of the setting `key` concern different links.
-    pub(crate) fn are_apart(key: &str, ones: &[String], others: &[String]) -> bool {
-        let link = |value| format!("{key}={value}").parse::<Self>().ok().map(|flaw| flaw.link);
-        ones.iter().all(|one| others.iter().all(|other| link(one) != link(other)))
+    /// Returns whether two lists of values for the setting `key` have no link in common.
+    pub(crate) fn have_disjoint_links(key: &str, left_values: &[String], right_values: &[String]) -> bool {
+        let link_of = |value| format!("{key}={value}").parse::<Self>().ok().map(|flaw| flaw.link);
+        left_values.iter().all(|left| right_values.iter().all(|right| link_of(left) != link_of(right)))
     }
 
-    /// Whether it concerns the link between these nodes.
-    pub(crate) fn covers(&self, one: u8, other: u8) -> bool {
-        self.link.is_none_or(|link| link == (one.min(other), one.max(other)))
+    /// Returns whether this flaw applies to the link between the two nodes.
+    pub(crate) fn covers(&self, first: u8, second: u8) -> bool {
+        self.link.is_none_or(|link| link == (first.min(second), first.max(second)))
     }
 
-    /// Whether both set the same property of the same links.
-    pub(crate) fn is_like(&self, other: &Self) -> bool {
+    /// Returns whether both flaws set the same property (loss or delay) of the same links.
+    pub(crate) fn sets_same_property(&self, other: &Self) -> bool {
         self.link == other.link && std::mem::discriminant(&self.harm) == std::mem::discriminant(&other.harm)
     }
 
-    /// The probability that a message is lost.
+    /// Returns the probability that a message is lost.
     pub(crate) const fn loss(&self) -> f64 {
         if let Harm::Loss(percent) = self.harm { percent / 100.0 } else { 0.0 }
     }
 
+    /// Returns the extra delay of each message.
     pub(crate) const fn delay(&self) -> Time {
         if let Harm::Delay(time) = self.harm { time } else { 0 }
     }
 
-    /// Puts each of these two nodes in the place of the other one.
-    pub(crate) fn exchange(&mut self, one: u8, other: u8) {
-        let moved = |node| if node == one || node == other { one + other - node } else { node };
-        let ends = self.link.map(|(first, second)| (moved(first), moved(second)));
+    /// Swaps the two nodes wherever they appear in the link.
+    pub(crate) fn swap_nodes(&mut self, first_node: u8, second_node: u8) {
+        let swap =
+            |node| if node == first_node || node == second_node { first_node + second_node - node } else { node };
+        let ends = self.link.map(|(first, second)| (swap(first), swap(second)));
         self.link = ends.map(|(first, second)| (first.min(second), first.max(second)));
     }
 }
@@ -89,7 +95,7 @@ impl FromStr for Flaw {
 
 impl fmt::Display for Flaw {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let link = self.link.map(|(one, other)| format!("{one}-{other}:")).unwrap_or_default();
+        let link = self.link.map(|(first, second)| format!("{first}-{second}:")).unwrap_or_default();
         match self.harm {
             Harm::Loss(percent) => write!(f, "loss={link}{percent}"),
             Harm::Delay(time) => write!(f, "delay={link}{}ms", time as f64 / 1e6),
@@ -111,5 +117,5 @@ impl From<Flaw> for String {
     }
 }
 
-/// The longest delay. No connection would survive a longer one.
-const LONGEST: Time = 60 * SECOND;
+/// The maximum extra delay. No connection would survive a longer one.
+const MAX_DELAY: Time = 60 * SECOND;

@@ -1,4 +1,4 @@
-//! The options `--set` and `--schedule`, which each program of the comparison reads in the same way.
+//! Applies the `--set` and `--schedule` options, which all the benchmark programs interpret in the same way.
 
 use std::path::Path;
 
@@ -6,37 +6,47 @@ use paxos_text::{MAX_TEXT, read_file};
 
 use crate::{Cell, Network, Question, Scenario, Setting};
 
-/// Applies the `changes` and the file with a `schedule` to points of a scenario. `warn` gets a sentence for each input
-/// that has no effect, or that may mean something else than its author wanted.
+/// Applies the overrides in `changes` and the faults in the `schedule` file to a scenario's points. Calls `warn` for
+/// each input that has no effect or may not mean what its author intended.
 ///
 /// # Errors
 ///
-/// When the file cannot be read, or a change or a line is not possible. The error is for the user.
+/// Returns a message for the user if the file can't be read, or if an override or a line in the schedule is invalid.
 pub fn changed_points(
     (scenario, cells): (&Scenario, Vec<Cell>),
     changes: &[String],
     schedule: Option<&Path>,
     warn: &dyn Fn(String),
 ) -> Result<Vec<Cell>, String> {
-    changes.iter().filter_map(|change| Setting::note_on_unit(change)).for_each(warn);
-    changes.iter().flat_map(|change| Network::warnings_on(change)).for_each(warn);
-    let read = |file: &Path| match read_file(file, MAX_TEXT) {
+    for note in changes.iter().filter_map(|change| Setting::note_on_unit(change)) {
+        warn(note);
+    }
+    for warning in changes.iter().flat_map(|change| Network::warnings_on(change)) {
+        warn(warning);
+    }
+
+    let read_schedule = |file: &Path| match read_file(file, MAX_TEXT) {
         Ok(lines) => Ok((file.display().to_string(), lines)),
         Err(error) => Err(format!("cannot read {}: {error}", file.display())),
     };
-    let schedule = schedule.map(read).transpose()?;
+    let schedule = schedule.map(read_schedule).transpose()?;
     if schedule.is_some() && changes.iter().any(|change| crate::change::key_of(change) == "faults") {
         return Err("cannot combine --schedule with --set faults: the schedule would replace those faults\n\
             help: put all the faults in the schedule"
             .into());
     }
+
     let cells = Question::new(changes, schedule.clone())?.points(scenario, cells)?;
     if let Some((file, lines)) = schedule {
-        // A line that does nothing only for some points is named below their table.
-        let mut idle = cells.iter().map(|cell| cell.idle_lines(&lines));
-        let first = idle.next().unwrap_or_default();
-        let common = idle.fold(first, |common, its| common.into_iter().filter(|line| its.contains(line)).collect());
-        common.into_iter().for_each(|line| warn(format!("warning: {file}: {line}")));
+        // Warn here only about lines that have no effect on any point. The others are reported below the table.
+        let mut idle_lines_per_point = cells.iter().map(|cell| cell.idle_lines(&lines));
+        let mut always_idle = idle_lines_per_point.next().unwrap_or_default();
+        for idle_here in idle_lines_per_point {
+            always_idle.retain(|line| idle_here.contains(line));
+        }
+        for line in always_idle {
+            warn(format!("warning: {file}: {line}"));
+        }
     }
     Ok(cells)
 }

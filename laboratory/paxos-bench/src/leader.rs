@@ -15,7 +15,7 @@ impl Setting {
             return Ok(self.best_leader(&contenders()[0]));
         }
 
-        let named_region = self.network.place_named(value);
+        let named_region = self.network.find_region(value);
         let node_in_region =
             (1..).zip(&self.nodes).find(|(_, region)| Some(**region) == named_region).map(|(node, _)| node);
         let number = value.strip_prefix(['n', 'N']).unwrap_or(value).parse().ok();
@@ -48,12 +48,12 @@ impl Setting {
         // Replacing a node with the nonexistent node 0 changes a fault only if the fault mentions that node.
         let mentions = |fault: &Fault, node| {
             let mut replaced = fault.clone();
-            replaced.exchange(node, 0);
+            replaced.swap_nodes(node, 0);
             replaced != *fault
         };
         let rank = |node| (faults.iter().any(|fault| mentions(fault, node)), self.mean_network_delay(contender, node));
 
-        let mut ranking: Vec<_> = self.first_members().iter().map(|NodeId(node)| (rank(node), node)).collect();
+        let mut ranking: Vec<_> = self.initial_members().iter().map(|NodeId(node)| (rank(node), node)).collect();
         ranking.sort_by_key(|(rank, node)| (*rank, *node != self.leader));
         ranking
     }
@@ -70,7 +70,7 @@ impl Setting {
 
         let vote_delay =
             |NodeId(node)| if node == leader { 0 } else { round_trip_to(region_of(node)) + extra_delay(node) };
-        let mut vote_delays: Vec<Time> = self.first_members().iter().map(vote_delay).collect();
+        let mut vote_delays: Vec<Time> = self.initial_members().iter().map(vote_delay).collect();
         vote_delays.sort_unstable();
         let quorum_size = contender.phase2_quorum.map_or(vote_delays.len() / 2 + 1, usize::from).min(vote_delays.len());
 

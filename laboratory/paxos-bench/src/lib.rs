@@ -24,9 +24,12 @@
 //!    node's event loop in virtual time, and `real` runs nodes as threads or as [`Processes`].
 //! 4. [`Outcome`] is the result of a run.
 //! 5. [`Machine`] holds the costs that the simulator uses to predict performance on a real machine.
+//! 6. A [`Scenario`] lists the *points* to measure, each of which is a [`Cell`]. [`Results`] runs them, and
+//!    [`Experiment`] turns the results into tables, figures and reports.
 //!
 //! To benchmark a protocol from outside this workspace, implement [`OwnLog`] and call [`compare_with`].
 
+// The settings of a run.
 mod setting;
 
 mod change;
@@ -34,11 +37,12 @@ mod flaw;
 mod network;
 mod paths;
 mod schedule;
-mod short;
+mod short_names;
 mod units;
 mod window;
 mod workload;
 
+// The protocols and the store that they serve.
 mod node_common;
 
 mod buggy;
@@ -46,6 +50,7 @@ mod contender;
 mod leader;
 mod own;
 
+// Executing a run, in the simulator or on real nodes.
 mod clients;
 
 mod steps;
@@ -58,11 +63,13 @@ mod real;
 
 mod machine;
 
+// The measurements of a run.
 mod outcome;
 
 mod run;
 mod statistics;
 
+// Scenarios, the user's overrides to them, and their results.
 mod cell;
 mod ignored;
 
@@ -74,6 +81,7 @@ mod question;
 
 mod results;
 
+// Names, descriptions and warnings for the results.
 mod choices;
 mod derived;
 mod limits;
@@ -82,18 +90,20 @@ mod remarks;
 mod scope;
 mod setup;
 
+// Tables, reports and output files.
 mod place;
 mod report;
 mod table;
 
 mod conditions;
 
+mod csv_files;
 mod files;
 mod json;
-mod tables;
 
 mod archive;
 
+// Comparing with an earlier report, and the command line for users' own protocols.
 mod baseline;
 mod program;
 
@@ -125,12 +135,11 @@ pub use run::{Metric, Run, Times};
 pub use scenario::{Claim, Effort, Scenario, Shown, scenario, scenarios};
 pub use schedule::FAULTS;
 pub use setting::{Costs, Fault, Setting, Timing};
-pub use short::SHORT_NAMES;
+pub use short_names::SHORT_NAMES;
 pub use statistics::{Estimate, Number, Statistic, mean_of, median, percentile, percentile_of, statistic};
 pub use workload::{Arrivals, Reads, Workload};
 
-/// A time in nanoseconds: a duration, or the time since the beginning of a run. All nodes and clients of a run use one
-/// clock.
+/// A duration, or the time since the start of a run, in nanoseconds. All nodes and clients in a run share one clock.
 pub type Time = u64;
 
 /// A microsecond in nanoseconds.

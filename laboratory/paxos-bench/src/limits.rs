@@ -1,7 +1,8 @@
-//! Finds the rows that a limit of ours has decided, and not the protocol.
+//! Finds results that are limited by one of the benchmark's own settings rather than by the protocol.
 //!
-//! A full pipeline alone proves nothing, because it also makes batches large. So the simulator repeats the first run of
-//! a row without each limit that the row may have reached, and compares the two runs.
+//! A full pipeline proves nothing by itself, because it also makes the batches larger. The simulator therefore repeats
+//! a row's first run once for each limit that the row may have reached, with that limit raised, and compares this
+//! *trial* with the original run.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
@@ -10,7 +11,7 @@ use paxos_kv::MAX_SESSIONS;
 
 use crate::{
     Cell, Measured, Metric, Results, Run, Setting, Time,
-    choices::{TENTH, Trial},
+    choices::{SMALL_CHANGE_FACTOR, Trial},
     median, percentile_of,
     scope::Quantity,
     statistic,
@@ -18,136 +19,181 @@ use crate::{
 };
 
 impl Results {
-    /// Simulates the valid points again without our limits, until `stop` is set. If the user has changed the scenario,
-    /// it also tries the choices that the user has not made. The [warnings](crate::Experiment::warnings) then name the
-    /// points that change much. Real runs differ too much for such a comparison.
+    /// Simulates the valid points again with the benchmark's limits raised, until `stop` is set. If the user overrode
+    /// the scenario's settings, it also tries alternatives to the choices that they left at their defaults. The
+    /// [warnings](crate::Experiment::warnings) then list the points whose results changed substantially.
+    ///
+    /// This does nothing for real nodes, whose runs vary too much for such a comparison.
     pub fn try_without_limits(&mut self, stop: &AtomicBool) {
-        let Some(seed) = self.runs().map(|run| run.seed).min().filter(|_| !self.backend.is_real()) else { return };
-        let is_question = !self.changed().is_empty();
-        // The order of the rows needs the trials of all rows, also of those that an earlier command has measured.
-        let is_open = |row: &usize| self.points[*row].holds() && (is_question || self.points[*row].gains.is_none());
-        let open: Vec<usize> = (0..self.points.len()).filter(is_open).collect();
-        let of_rows = |cells: &dyn Fn(&Measured) -> Vec<Cell>| {
-            open.iter().flat_map(|row| cells(&self.points[*row]).into_iter().map(|cell| (*row, cell))).collect()
+        if self.backend.is_real() {
+            return;
+        }
+        let Some(seed) = self.runs().map(|run| run.seed).min() else { return };
+
+        // Checking the order of the rows takes trials of all rows, including those that an earlier command measured.
+        let has_overrides = !self.overrides().is_empty();
+        let needs_trials =
+            |row: &usize| self.points[*row].holds() && (has_overrides || self.points[*row].gains.is_none());
+        let rows: Vec<usize> = (0..self.points.len()).filter(needs_trials).collect();
+        let for_each_row = |trials_for: &dyn Fn(&Measured) -> Vec<Cell>| {
+            rows.iter().flat_map(|row| trials_for(&self.points[*row]).into_iter().map(|cell| (*row, cell))).collect()
         };
         let without_limits = |point: &Measured| {
-            point.trials().into_iter().map(|cell| if is_question { point.shortened(cell) } else { cell }).collect()
+            point
+                .limit_trials()
+                .into_iter()
+                .map(|cell| if has_overrides { point.shorten_trial(cell) } else { cell })
+                .collect()
         };
-        let mut trials = self.simulate(of_rows(&without_limits), seed, stop);
-        let limits = trials.len();
-        let mut timeouts = Vec::new();
-        if is_question {
-            timeouts = self.simulate(of_rows(&|point| self.shorter_timeouts(point)), seed, stop);
-            trials.extend(self.simulate(of_rows(&|point| self.other_choices(point)), seed, stop));
+
+        // `trials` holds the trials of raised limits, followed by those of alternative choices.
+        let mut trials = self.run_trials(for_each_row(&without_limits), seed, stop);
+        let limit_count = trials.len();
+        let mut timeout_trials = Vec::new();
+        if has_overrides {
+            timeout_trials = self.run_trials(for_each_row(&|point| self.timeout_trials(point)), seed, stop);
+            trials.extend(self.run_trials(for_each_row(&|point| self.choice_trials(point)), seed, stop));
         }
-        let higher = trials.iter().filter_map(|trial| Some((trial.row, self.with_higher_rate(trial)?))).collect();
-        let mut higher = self.simulate(higher, seed, stop);
-        higher.retain(|trial| trial.is_faster_than(&self.points[trial.row]));
+        let follow_ups = trials.iter().filter_map(|trial| Some((trial.row, self.higher_rate_trial(trial)?))).collect();
+        let mut higher_rate_trials = self.run_trials(follow_ups, seed, stop);
+        higher_rate_trials.retain(|trial| trial.is_faster_than(&self.points[trial.row]));
+
         if stop.load(Relaxed) {
-            // A point keeps any findings that an earlier command has saved.
-            for Trial { row, .. } in trials.iter().chain(&timeouts) {
+            // A point keeps any findings that an earlier command saved.
+            for Trial { row, .. } in trials.iter().chain(&timeout_trials) {
                 let point = &mut self.points[*row];
                 point.lacks_trials = point.gains.is_none();
             }
             return;
         }
-        for row in open {
-            let (point, much) = (&self.points[row], if is_question { TENTH } else { MUCH });
-            let is_own = |trial: &&Trial| trial.row == row;
-            let gains = trials[..limits].iter().filter(is_own).filter_map(|it| point.gain(&it.tried, much)).collect();
-            let others = trials[limits..].iter().chain(&higher).filter(is_own).filter_map(|trial| trial.remark(point));
-            let timeouts = timeouts.iter().filter(is_own).filter_map(|trial| point.remark_on_timeout(&trial.tried));
-            let order = self.reordered(row, &trials).into_iter().filter(|_| is_question);
-            let choices = others.chain(timeouts).chain(order).collect();
-            (self.points[row].gains, self.points[row].choices) = (Some(gains), choices);
-            self.points[row].lacks_trials = false;
+
+        let (limit_trials, choice_trials) = trials.split_at(limit_count);
+        let min_factor = if has_overrides { SMALL_CHANGE_FACTOR } else { LARGE_CHANGE_FACTOR };
+        for row in rows {
+            let point = &self.points[row];
+            let is_for_row = |trial: &&Trial| trial.row == row;
+            let gains = limit_trials
+                .iter()
+                .filter(is_for_row)
+                .filter_map(|trial| point.describe_gain(&trial.result, min_factor))
+                .collect();
+            let choice_remarks = choice_trials
+                .iter()
+                .chain(&higher_rate_trials)
+                .filter(is_for_row)
+                .filter_map(|trial| trial.remark(point));
+            let timeout_remarks =
+                timeout_trials.iter().filter(is_for_row).filter_map(|trial| point.remark_on_timeout(&trial.result));
+            let order_remarks = self.remarks_on_order(row, &trials).into_iter().filter(|_| has_overrides);
+            let remarks = choice_remarks.chain(timeout_remarks).chain(order_remarks).collect();
+
+            let point = &mut self.points[row];
+            point.gains = Some(gains);
+            point.choices = remarks;
+            point.lacks_trials = false;
         }
     }
 
-    /// Runs each cell once. Each comes with the position of its row.
-    fn simulate(&self, cells: Vec<(usize, Cell)>, seed: u64, stop: &AtomicBool) -> Vec<Trial> {
+    /// Runs each cell once. Each cell is paired with the index of the row that it is a trial for.
+    fn run_trials(&self, cells: Vec<(usize, Cell)>, seed: u64, stop: &AtomicBool) -> Vec<Trial> {
         let (rows, cells): (Vec<_>, Vec<_>) = cells.into_iter().unzip();
-        let mut tried = Self::new(cells, self.backend.clone(), 1, false, "");
-        tried.measure(seed..seed + 1, stop, &|| {});
-        rows.into_iter().zip(tried.points).map(|(row, tried)| Trial { row, tried }).collect()
+        let mut results = Self::new(cells, self.backend.clone(), 1, false, "");
+        results.measure(seed..seed + 1, stop, &|| {});
+        rows.into_iter().zip(results.points).map(|(row, result)| Trial { row, result }).collect()
     }
 }
 
 impl Measured {
-    /// About how many operations were in progress at the node that the clients asked most, by Little's law.
-    pub(crate) fn in_progress(&self) -> f64 {
-        let seconds = self.number(&percentile_of(50.0, |run| &run.from_sending)) / 1_000.0;
-        seconds * self.number(&median(Metric::Answered)) * self.number(&median(Metric::MostAsked)) / 100.0
+    /// Estimates how many operations were in progress at the node that served the most requests, using Little's law.
+    pub(crate) fn operations_in_progress(&self) -> f64 {
+        let latency_seconds = self.number(&percentile_of(50.0, |run| &run.from_sending)) / 1_000.0;
+        latency_seconds * self.number(&median(Metric::Answered)) * self.number(&median(Metric::MostAsked)) / 100.0
     }
 
-    /// The point without each limit that it may have reached. The label of each cell is its change.
-    fn trials(&self) -> Vec<Cell> {
+    /// Returns the trials that each raise one limit that this point may have reached. Each cell is labelled with its
+    /// change.
+    fn limit_trials(&self) -> Vec<Cell> {
         let Cell { contender, setting: setting @ Setting { pipeline, workload, timing, .. }, .. } = &self.cell;
         let protocol = contender.protocol;
-        let has_conflicts = 0.5 < self.number(&median(Metric::Conflicts));
-        // In Egalitarian Paxos, each key has a pipeline, and all keys together have as much room as a leader.
-        let room =
+
+        let has_conflicts = self.number(&median(Metric::Conflicts)) > 0.5;
+        // In Egalitarian Paxos, each key has its own pipeline, and all the keys together have the same capacity as a
+        // leader.
+        let capacity =
             pipeline.saturating_mul(if protocol == Protocol::Epaxos && !has_conflicts { setting.batch } else { 1 });
-        let fills_pipeline = !self.cell.ignores("pipeline") && (room as f64) < 1.5 * self.in_progress();
-        let lacks_clients = setting.is_open_loop() && setting.last_failure().is_none() && self.waits_for_clients();
-        let pauses = protocol == Protocol::Cas && has_conflicts;
-        let collides = matches!(protocol, Protocol::Basic | Protocol::Fast) || pauses;
+        let fills_pipeline = !self.cell.ignores("pipeline") && 1.5 * self.operations_in_progress() > capacity as f64;
+        let needs_more_clients = setting.is_open_loop() && setting.last_failure().is_none() && self.waits_for_clients();
+        let backs_off = protocol == Protocol::Cas && has_conflicts;
+        let has_collisions = matches!(protocol, Protocol::Basic | Protocol::Fast) || backs_off;
+
         let changes = [
             (fills_pipeline, format!("pipeline={}", (16 * pipeline).min(1_024))),
-            (lacks_clients, format!("clients={}", (4 * workload.clients).min(MAX_SESSIONS))),
+            (needs_more_clients, format!("clients={}", (4 * workload.clients).min(MAX_SESSIONS))),
             (
-                pauses,
+                backs_off,
                 format!("timing.retry={}..{}", format_time(timing.retry.0 / 10), format_time(timing.retry.1 / 10)),
             ),
-            (collides && workload.ask.is_none() && setting.faults.is_empty(), "workload.ask=1".to_owned()),
+            (has_collisions && workload.ask.is_none() && setting.faults.is_empty(), "workload.ask=1".to_owned()),
             (!protocol.has_leader(), "workload.ask=null".to_owned()),
         ];
-        let trial = |(is_reached, label): (bool, String)| {
-            let mut changed = setting.with(&label).ok().filter(|changed| is_reached && changed != setting)?;
-            // A faster cluster answers more operations in the same time, and all of them must fit into the memory.
+
+        let to_trial = |(applies, label): (bool, String)| {
+            let mut relaxed = setting.with(&label).ok().filter(|relaxed| applies && relaxed != setting)?;
+            // A faster cluster completes more operations in the same time, and all of them must fit in memory.
             if setting.faults.is_empty() && !setting.is_open_loop() && !setting.is_counted() {
-                let faster: Time = (setting.estimated_latency() / changed.estimated_latency().max(1) / 2).max(1);
-                (changed.warm_up, changed.length) = (changed.warm_up / faster, changed.length / faster);
+                let divisor: Time = (setting.estimated_latency() / relaxed.estimated_latency().max(1) / 2).max(1);
+                relaxed.warm_up /= divisor;
+                relaxed.length /= divisor;
             }
-            Some(Cell { setting: changed, label, ..self.cell.clone() })
+            Some(Cell { setting: relaxed, label, ..self.cell.clone() })
         };
-        changes.into_iter().filter_map(trial).collect()
+        changes.into_iter().filter_map(to_trial).collect()
     }
 
-    /// Whether many operations have waited for a free client.
+    /// Returns whether many operations had to wait for a free client.
     pub(crate) fn waits_for_clients(&self) -> bool {
-        let served = self.number(&percentile_of(90.0, |run| &run.from_sending));
-        1.5 * served < self.number(&percentile_of(90.0, |run| &run.latency))
+        let service_time = self.number(&percentile_of(90.0, |run| &run.from_sending));
+        self.number(&percentile_of(90.0, |run| &run.latency)) > 1.5 * service_time
     }
 
-    /// What went wrong in this trial, if it was not only slow but unsafe.
-    pub(crate) fn violation(&self) -> Option<String> {
+    /// Describes the safety violation in this trial, if there was one.
+    pub(crate) fn safety_violation(&self) -> Option<String> {
         let verdict = &self.runs.first()?.verdict;
         let is_unsafe = [verdict.linearizable, verdict.digests].contains(&Some(false));
         is_unsafe.then(|| format!("with {}, {}", self.cell.label, self.why_in_short()))
     }
 
-    /// What the change of `trial` gains, if it is more than the factor `much`.
-    fn gain(&self, trial: &Self, much: f64) -> Option<String> {
-        // A measurement that is too short for a row is still long enough to show a large gain.
+    /// Describes how much `trial` improves on this point, if the gain exceeds `min_factor`.
+    fn describe_gain(&self, trial: &Self, min_factor: f64) -> Option<String> {
+        // A measurement that is too short for a table row is still long enough to show a large gain.
         let runs: [&Run; 2] = [self.runs.first()?, trial.runs.first().filter(|run| !run.latency.is_empty())?];
         if !runs[1].verdict.holds() {
-            return trial.violation();
+            return trial.safety_violation();
         }
-        let (both, change) = (|name| runs.map(|run| statistic(name)(&[run])), &trial.cell.label);
-        // One outage decides the mean.
+
+        let in_both_runs = |name| runs.map(|run| statistic(name)(&[run]));
+        let change = &trial.cell.label;
+        let [throughput, trial_throughput] = in_both_runs("answered");
+        if trial_throughput > min_factor * throughput {
+            return Some(format!(
+                "{} with {change}",
+                Quantity::Throughput.describe_change(trial_throughput, throughput)
+            ));
+        }
+
+        // A single outage dominates the mean, so use the median after a failure.
         let name = if self.cell.setting.last_failure().is_some() { "p50" } else { "mean" };
-        let ([answered, more], [latency, less]) = (both("answered"), both(name));
-        if much * answered < more {
-            return Some(format!("{} with {change}", Quantity::Throughput.effect(more, answered)));
-        }
-        // In an overloaded cluster, a few more answers shorten the queue by much.
-        let is_faster = much * less < latency
+        let [latency, trial_latency] = in_both_runs(name);
+        // In an overloaded cluster, a small gain in throughput shortens the queue a lot.
+        let is_faster = min_factor * trial_latency < latency
             && !trial.waits_for_clients()
-            && !(self.waits_for_clients() && more < 1.05 * answered);
-        is_faster.then(|| format!("{} with {change}", Quantity::of(name).effect(less, latency)))
+            && !(self.waits_for_clients() && trial_throughput < 1.05 * throughput);
+        is_faster.then(|| {
+            format!("{} with {change}", Quantity::from_statistic(name).describe_change(trial_latency, latency))
+        })
     }
 }
 
-/// A limit has decided a row of a prepared scenario if the row is better by this factor without it.
-pub(crate) const MUCH: f64 = 1.2;
+/// A result must improve by more than this factor to be attributed to a timeout, or to a limit in an unmodified
+/// scenario.
+pub(crate) const LARGE_CHANGE_FACTOR: f64 = 1.2;

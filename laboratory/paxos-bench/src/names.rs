@@ -1,4 +1,4 @@
-//! The names that tables and figures show for curves and points.
+//! Produces the names that tables and figures display for curves and points.
 //!
 //! The names in a [`Cell`] are also keys: CSV and JSON files contain them, and claims and baselines use them to find a
 //! point in saved results. They therefore stay the same, and any change of wording is applied here, on the way out.
@@ -8,53 +8,54 @@ use paxos_plot::Chart;
 use crate::{Arrivals, Cell, Contender, Flaw, Measured, Results, Setting, window::format_time};
 
 impl Contender {
-    /// The text to show for its [`title`](Self::title).
+    /// Returns the [`title`](Self::title) as it should be displayed.
     pub fn display_title(&self) -> String {
         self.title.split(", ").map(reworded).collect::<Vec<_>>().join(", ")
     }
 }
 
 impl Cell {
-    /// The text to show for `name`, which is this cell's curve, panel or label.
+    /// Returns the display text for `name`, which is this cell's curve, panel or label.
     pub(crate) fn display(&self, name: &str) -> String {
         let network = &self.setting.network;
-        let part = |part: &str| {
-            let leader = part.strip_prefix("leader=").and_then(|place| network.place_named(place));
-            match leader.filter(|_| network.is_built_in()) {
+        let display_part = |part: &str| {
+            let leader_region = part.strip_prefix("leader=").and_then(|location| network.find_region(location));
+            match leader_region.filter(|_| network.is_built_in()) {
                 Some(region) => format!("leader={}", network.name_of(region)),
                 None => reworded(part).to_owned(),
             }
         };
-        name.split(", ").map(part).collect::<Vec<_>>().join(", ")
+        name.split(", ").map(display_part).collect::<Vec<_>>().join(", ")
     }
 }
 
 impl Measured {
-    /// Its name in a table: the curve, followed by the panel and the label in parentheses.
+    /// Returns the point's name in a table: its curve, followed by its panel and label in parentheses.
     pub fn name(&self) -> String {
         let Cell { series, panel, label, .. } = &self.cell;
-        with_details(&self.cell.display(series), &self.cell.display(&joined(&[panel, label], ", ")))
+        with_details(&self.cell.display(series), &self.cell.display(&join_non_empty(&[panel, label], ", ")))
     }
 }
 
 impl Results {
-    /// The [name](Measured::name) of a point, with its position on the axis if the point has no label.
+    /// Returns the [name](Measured::name) of a point, including its position on the axis if it has no label.
     pub fn row_name(&self, point: &Measured) -> String {
-        with_details(&point.cell.display(&point.cell.series), &self.position(point))
+        with_details(&point.cell.display(&point.cell.series), &self.position_label(point))
     }
 
-    /// What distinguishes a point from the others on its curve. Empty if there are no others.
-    pub(crate) fn position(&self, Measured { cell, .. }: &Measured) -> String {
+    /// Returns the text that distinguishes a point from the others on its curve. Empty if there are no others.
+    pub(crate) fn position_label(&self, Measured { cell, .. }: &Measured) -> String {
         let is_number = cell.label.is_empty() || cell.label == cell.x.to_string();
-        let has_axis = self.cells_beside(cell).any(|other| other.x != cell.x);
-        let label = if is_number && has_axis { self.varied_setting(cell) } else { cell.label.clone() };
-        cell.display(&joined(&[&cell.panel, &label], ", "))
+        let has_axis = self.cells_in_same_panel(cell).any(|other| other.x != cell.x);
+        let label = if is_number && has_axis { self.position_as_setting(cell) } else { cell.label.clone() };
+        cell.display(&join_non_empty(&[&cell.panel, &label], ", "))
     }
 
-    /// The position of `cell` as a setting, such as `rate=2000`, since a bare number means nothing away from its axis.
-    fn varied_setting(&self, cell: &Cell) -> String {
+    /// Formats the position of `cell` as a setting, such as `rate=2000`, since a bare number means nothing away from
+    /// its axis.
+    fn position_as_setting(&self, cell: &Cell) -> String {
         let is_axis = |value: fn(&Setting) -> f64| {
-            self.cells_beside(cell).all(|other| (value(&other.setting) - other.x).abs() < 1e-9)
+            self.cells_in_same_panel(cell).all(|other| (value(&other.setting) - other.x).abs() < 1e-9)
         };
         match AXES.iter().find(|(_, value)| is_axis(*value)) {
             Some(("network", _)) => format!("network={}", format_time(cell.setting.network.longest())),
@@ -63,17 +64,19 @@ impl Results {
         }
     }
 
-    /// The cells in the same panel as `cell`, including itself.
-    fn cells_beside(&self, cell: &Cell) -> impl Iterator<Item = &Cell> {
+    /// Returns the cells in the same panel as `cell`, including `cell` itself.
+    fn cells_in_same_panel(&self, cell: &Cell) -> impl Iterator<Item = &Cell> {
         self.points.iter().map(|point| &point.cell).filter(|other| other.panel == cell.panel)
     }
 
-    /// Replaces the names in a chart of these results by the texts to show.
-    pub(crate) fn display_names(&self, chart: &mut Chart) {
+    /// Replaces the names in a chart of these results with their display texts.
+    pub(crate) fn apply_display_names(&self, chart: &mut Chart) {
         let Some(Measured { cell, .. }) = self.points.first() else { return };
         let names: Vec<&mut String> = match chart {
             Chart::Curves(chart) => chart.curves.iter_mut().map(|curve| &mut curve.name).collect(),
-            Chart::Bars(chart) => chart.series.iter_mut().map(|it| &mut it.name).chain(&mut chart.groups).collect(),
+            Chart::Bars(chart) => {
+                chart.series.iter_mut().map(|series| &mut series.name).chain(&mut chart.groups).collect()
+            }
         };
         for name in names {
             *name = cell.display(name);
@@ -81,18 +84,17 @@ impl Results {
     }
 }
 
-/// The text to show for one part of a name.
+/// Returns the display text for one part of a name.
 fn reworded(part: &str) -> &str {
-    REWORDED.iter().find(|(key, _)| *key == part).map_or(part, |(_, text)| text)
+    REWORDINGS.iter().find(|(key, _)| *key == part).map_or(part, |(_, text)| text)
 }
 
-/// `name`, followed by `details` in parentheses unless they are empty.
+/// Returns `name`, followed by `details` in parentheses unless they are empty.
 pub(crate) fn with_details(name: &str, details: &str) -> String {
     if details.is_empty() { name.to_owned() } else { format!("{name} ({details})") }
 }
 
-/// Joins the parts that aren't empty.
-pub(crate) fn joined(parts: &[&String], separator: &str) -> String {
+pub(crate) fn join_non_empty(parts: &[&String], separator: &str) -> String {
     parts.iter().filter(|part| !part.is_empty()).map(|part| part.as_str()).collect::<Vec<_>>().join(separator)
 }
 
@@ -101,19 +103,19 @@ type AxisSetting = (&'static str, fn(&Setting) -> f64);
 
 /// The settings that scenarios vary along a numeric axis.
 const AXES: [AxisSetting; 9] = [
-    ("rate", |it| if let Arrivals::Poisson(rate) = it.workload.arrivals { rate } else { f64::NAN }),
-    ("clients", |it| it.workload.clients as f64),
-    ("batch", |it| it.batch as f64),
-    ("value", |it| it.workload.payload as f64),
-    ("reads", |it| it.workload.reads),
-    ("workload.conflict", |it| it.workload.conflict),
-    ("workload.zipf", |it| it.workload.zipf),
-    ("loss", |it| 100.0 * it.links.iter().map(Flaw::loss).sum::<f64>()),
-    ("network", |it| it.network.longest() as f64 / 1e6),
+    ("rate", |setting| if let Arrivals::Poisson(rate) = setting.workload.arrivals { rate } else { f64::NAN }),
+    ("clients", |setting| setting.workload.clients as f64),
+    ("batch", |setting| setting.batch as f64),
+    ("value", |setting| setting.workload.payload as f64),
+    ("reads", |setting| setting.workload.reads),
+    ("workload.conflict", |setting| setting.workload.conflict),
+    ("workload.zipf", |setting| setting.workload.zipf),
+    ("loss", |setting| 100.0 * setting.links.iter().map(Flaw::loss).sum::<f64>()),
+    ("network", |setting| setting.network.longest() as f64 / 1e6),
 ];
 
-/// Parts of released names, and the text to show for each. The parts of a name are separated by commas.
-const REWORDED: [(&str, &str); 17] = [
+/// Parts of released names, each with the text to display instead. The parts of a name are separated by commas.
+const REWORDINGS: [(&str, &str); 17] = [
     ("10 % loss", "10% loss"),
     ("20 ms more", "20 ms extra delay"),
     ("500 per second", "500 writes per second"),

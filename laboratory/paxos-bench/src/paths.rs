@@ -1,12 +1,14 @@
-//! The definition of each setting. The parser, `bench list` and the reference in the manual all use this table.
+//! Defines the path, unit and description of every benchmark setting.
+//!
+//! The `--set` parser, `bench list` and the reference in the manual all use this table.
 
-/// What the value of a setting is.
+/// The kind of value that a setting takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Unit {
     /// A time, such as `10ms`.
     Time,
-    /// The shortest and the longest time, such as `1ms..5ms`.
+    /// A range of times, such as `1ms..5ms`.
     Range,
     /// A whole number, such as `10k`.
     Count,
@@ -18,13 +20,13 @@ pub enum Unit {
     Node,
     /// A number without a unit.
     Number,
-    /// A name with a number of operations, such as `poisson:10k`.
+    /// An arrival pattern with a number of operations, such as `poisson:10k`.
     Arrivals,
     /// A name, or JSON.
     Other,
 }
 
-/// Each field of a [`Setting`](crate::Setting): its path for `--set`, its unit, and what it means.
+/// The fields of a [`Setting`](crate::Setting), each with its path for `--set`, its unit and its description.
 pub const PATHS: &[(&str, Unit, &str)] = &[
     ("nodes", Unit::Other, "the location of each node, as an index starting at 0, such as [0,0,1]"),
     ("clients", Unit::Other, "the locations of the clients, such as [2]. The clients are spread evenly over them"),
@@ -128,7 +130,7 @@ pub const PATHS: &[(&str, Unit, &str)] = &[
     ),
 ];
 
-/// The unit of the setting with this path.
+/// Returns the unit of the setting at `path`.
 pub(crate) fn unit_of(path: &str) -> Unit {
-    PATHS.iter().find(|(known, ..)| *known == path).map_or(Unit::Other, |(_, unit, _)| *unit)
+    PATHS.iter().find(|(known_path, ..)| *known_path == path).map_or(Unit::Other, |(_, unit, _)| *unit)
 }

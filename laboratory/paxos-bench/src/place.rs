@@ -1,4 +1,8 @@
-//! Where to put the leader: the latency of the clients in each place, for each place of the leader.
+//! Ranks the possible locations of the leader by the latency that clients would see, for `bench place`.
+//!
+//! The submodules read the round-trip times between locations from a user's file. `fields` splits the text into rows,
+//! `columns` drops the irrelevant columns, `scale` detects the unit, `read` collects the times, and `select` builds a
+//! [`Network`] from them.
 
 mod columns;
 pub(crate) mod fields;
@@ -16,25 +20,25 @@ use crate::{Arrivals, Backend, Cell, Contender, MILLISECOND, Network, Region, SE
 pub use read::RoundTrips;
 pub use select::Selection;
 
-/// The latencies with the leader in one place, in milliseconds.
+/// The client latencies for one location of the leader, in milliseconds.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Placement {
-    /// The place of the leader.
+    /// The leader's location.
     pub leader: String,
-    /// The mean over all places with clients.
+    /// The mean latency over all client locations.
     pub mean: f64,
-    /// The latency of the slowest of these places.
+    /// The latency of the slowest client location.
     pub slowest: f64,
-    /// The latency of each place with clients, in their given order.
+    /// The latency of each client location, in the order in which they were given.
     pub latencies: Vec<f64>,
 }
 
-/// Simulates writes with the leader in each of the places `nodes`. Only the network takes time. Returns the placements,
-/// the one with the lowest mean first.
+/// Simulates writes with the leader in each of the locations in `nodes`, counting only network delays. Returns the
+/// placements sorted by mean latency, lowest first.
 ///
 /// # Errors
 ///
-/// When these nodes or clients are not possible, or when the protocol has no leader. The error is for the user.
+/// Returns a message for the user if the nodes or clients are invalid, or if the protocol has no leader.
 pub fn placements(
     contender: &'static Contender,
     network: &Network,
@@ -44,20 +48,30 @@ pub fn placements(
     if !contender.protocol.has_leader() {
         return Err(format!("{} has no leader\nhelp: use multi, raft, thrifty or flexible", contender.display_title()));
     }
-    let (network, nodes, clients) = (network.clone(), nodes.to_vec(), clients.to_vec());
-    let mut setting = Setting { network, nodes, clients, pipeline: 64, ..Setting::default() };
-    // The clients take turns, so that no write waits for another one. The first ones find the leader.
-    let pace = setting.estimated_latency().max(MILLISECOND);
-    let (round, places) = (2 * pace * setting.clients.len().div_ceil(32) as Time, setting.clients.len());
-    let arrivals = Arrivals::Constant(places as f64 * SECOND as f64 / round as f64);
-    setting.workload = Workload { arrivals, clients: places, ..Workload::default() };
-    (setting.timing, setting.warm_up, setting.length) =
-        (setting.scaled_timing(&Setting::default()), 3 * round, 3 * round);
+
+    let mut setting = Setting {
+        network: network.clone(),
+        nodes: nodes.to_vec(),
+        clients: clients.to_vec(),
+        pipeline: 64,
+        ..Setting::default()
+    };
+
+    // The clients take turns so that no write has to wait for another. The first writes find the leader.
+    let operation_time = setting.estimated_latency().max(MILLISECOND);
+    let client_count = setting.clients.len();
+    let round_length = 2 * operation_time * client_count.div_ceil(32) as Time;
+    let arrivals = Arrivals::Constant(client_count as f64 * SECOND as f64 / round_length as f64);
+    setting.workload = Workload { arrivals, clients: client_count, ..Workload::default() };
+    setting.timing = setting.scaled_timing(&Setting::default());
+    setting.warm_up = 3 * round_length;
+    setting.length = 3 * round_length;
     let setting = setting.validated()?;
-    let placement = |(leader, place): (u8, &Region)| {
-        let (name, setting) = (setting.network.regions[*place].clone(), Setting { leader, ..setting.clone() });
-        let cell =
-            Cell { contender, panel: String::new(), series: String::new(), hue: 0, x: 0.0, label: name, setting };
+
+    let simulate_leader = |(leader, region): (u8, &Region)| {
+        let label = setting.network.regions[*region].clone();
+        let setting = Setting { leader, ..setting.clone() };
+        let cell = Cell { contender, panel: String::new(), series: String::new(), hue: 0, x: 0.0, label, setting };
         Backend::Simulator.can(&cell)?;
         let outcome = contender.simulated(&cell.setting, 0);
         if !outcome.verdict.holds() {
@@ -67,35 +81,41 @@ pub fn placements(
                 outcome.verdict.why.join("; ")
             ));
         }
-        let latency = |place: &Region| {
-            let here = outcome.measured_operations().filter(|operation| operation.place == *place);
-            let all: Vec<Time> = here.filter_map(|operation| operation.latency()).collect();
-            all.iter().sum::<Time>() as f64 / all.len() as f64 / MILLISECOND as f64
+
+        let mean_latency_in = |region: &Region| {
+            let operations = outcome.measured_operations().filter(|operation| operation.place == *region);
+            let samples: Vec<Time> = operations.filter_map(|operation| operation.latency()).collect();
+            samples.iter().sum::<Time>() as f64 / samples.len() as f64 / MILLISECOND as f64
         };
-        let latencies: Vec<f64> = cell.setting.clients.iter().map(latency).collect();
-        let (mean, slowest) =
-            (latencies.iter().sum::<f64>() / places as f64, latencies.iter().copied().fold(0.0, f64::max));
+        let latencies: Vec<f64> = cell.setting.clients.iter().map(mean_latency_in).collect();
+        let mean = latencies.iter().sum::<f64>() / client_count as f64;
+        let slowest = latencies.iter().copied().fold(0.0, f64::max);
         Ok(Placement { leader: cell.label, mean, slowest, latencies })
     };
-    let mut all = (1..).zip(&setting.nodes).map(placement).collect::<Result<Vec<_>, _>>()?;
-    all.sort_by(|one, other| one.mean.total_cmp(&other.mean).then(one.slowest.total_cmp(&other.slowest)));
-    Ok(all)
+
+    let mut ranking = (1..).zip(&setting.nodes).map(simulate_leader).collect::<Result<Vec<_>, _>>()?;
+    ranking.sort_by(|left, right| left.mean.total_cmp(&right.mean).then(left.slowest.total_cmp(&right.slowest)));
+    Ok(ranking)
 }
 
-/// The figure of these placements, without its command.
-pub fn placement_figure(contender: &Contender, all: &[Placement]) -> Figure {
-    let series = |name: &str, hue, of: fn(&Placement) -> f64| {
+/// Draws a bar chart of these placements. The figure's command is left empty.
+pub fn placement_figure(contender: &Contender, placements: &[Placement]) -> Figure {
+    let series = |name: &str, hue, latency_of: fn(&Placement) -> f64| {
         let bar = |value| Some(Bar { value, low: value, high: value, theory: None });
-        Series { name: name.into(), hue, bars: all.iter().map(of).map(bar).collect() }
+        Series { name: name.into(), hue, bars: placements.iter().map(latency_of).map(bar).collect() }
     };
     let chart = Chart::Bars(Bars {
         y: Axis::new("write latency", "ms", false),
-        groups: all.iter().map(|placement| placement.leader.clone()).collect(),
-        series: vec![series("mean across locations", 0, |it| it.mean), series("slowest location", 1, |it| it.slowest)],
+        groups: placements.iter().map(|placement| placement.leader.clone()).collect(),
+        series: vec![
+            series("mean across locations", 0, |placement| placement.mean),
+            series("slowest location", 1, |placement| placement.slowest),
+        ],
     });
-    let says = format!(
+
+    let caption = format!(
         "{}, simulated. Only network delays are counted. The best location is listed first.",
         contender.display_title()
     );
-    Figure::new("place", "Latency by leader location", &says, chart)
+    Figure::new("place", "Latency by leader location", &caption, chart)
 }

@@ -1,8 +1,9 @@
-//! The changes of a user to a scenario: other settings, each with one or more values.
+//! Applies a user's overrides (`--set` and `--schedule`) to a scenario. Each overridden setting can have several
+//! values.
 //!
-//! A scenario names its points by what it changes itself, such as "3 nodes". If a user changes the same setting, these
-//! names are wrong. Then the points are named by their settings instead. If several points are equal, only one of them
-//! is kept.
+//! A scenario names its points after the settings that it varies, such as "3 nodes". If the user overrides one of those
+//! settings, the names no longer fit, so the points are named after their settings instead. Duplicate points are
+//! dropped.
 
 mod names;
 
@@ -10,166 +11,215 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use self::names::{Changed, differing, named_by_settings};
+use self::names::{OverriddenPoint, differing_fields, name_by_settings};
 use crate::{Cell, Effort, Flaw, Scenario, Setting, change::key_of, leader::BEST_LEADER, window::ExplicitSettings};
 
-/// The changes of a user to a scenario.
+/// A user's overrides to a scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Question {
-    /// For each changed setting, its key and its values.
+    /// The key and the values of each overridden setting.
     changes: Vec<(String, Vec<String>)>,
-    /// The name and the lines of a file with faults.
-    faults: Option<(String, String)>,
+    /// The file name and contents of a fault schedule.
+    schedule: Option<(String, String)>,
 }
 
 impl Question {
-    /// Reads changes such as `batch=16` or, with several values, `pipeline=1,4,16`. `faults` is the name and the text
-    /// of a file whose faults replace those of the scenario: see [`Setting::failing`].
+    /// Parses overrides such as `batch=16` or, with several values, `pipeline=1,4,16`. `schedule` is the name and
+    /// contents of a file whose faults replace the scenario's (see [`Setting::failing`]).
     ///
     /// # Errors
     ///
-    /// When a change has no value, or when two changes have the same key.
-    pub fn new(changes: &[String], faults: Option<(String, String)>) -> Result<Self, String> {
+    /// Fails if an override has no value, or if two overrides have the same key.
+    pub fn new(changes: &[String], schedule: Option<(String, String)>) -> Result<Self, String> {
         let changes = changes.iter().map(|change| {
             let (key, values) = change.split_once('=').unwrap_or((change, ""));
-            let values = listed(values);
+            let values = split_values(values);
             if values.is_empty() {
                 return Err(format!("invalid setting {change:?}: expected KEY=VALUE or KEY=VALUE,VALUE"));
             }
             Ok((key.trim().to_owned(), values))
         });
         let changes: Vec<(String, Vec<String>)> = changes.collect::<Result<_, _>>()?;
-        for (place, (key, values)) in changes.iter().enumerate() {
+
+        for (index, (key, values)) in changes.iter().enumerate() {
             // `slow-disk` and `slow-node` add a fault, so a user can repeat them for several nodes.
-            let mut same = changes[..place].iter().filter(|(other, _)| other == key && !key.starts_with("slow-"));
-            if let Some((_, earlier)) = same.find(|(_, earlier)| !Flaw::are_apart(key, earlier, values)) {
-                let all = [earlier.as_slice(), values].concat().join(",");
-                return Err(format!("{key} is set twice\nhelp: to measure several values, write --set {key}={all}"));
+            let mut same_key =
+                changes[..index].iter().filter(|(other_key, _)| other_key == key && !key.starts_with("slow-"));
+            if let Some((_, earlier)) = same_key.find(|(_, earlier)| !Flaw::have_disjoint_links(key, earlier, values)) {
+                let all_values = [earlier.as_slice(), values].concat().join(",");
+                return Err(format!(
+                    "{key} is set twice\nhelp: to measure several values, write --set {key}={all_values}"
+                ));
             }
         }
-        Ok(Self { changes, faults })
+        Ok(Self { changes, schedule })
     }
 
-    /// Applies the changes to the points of a scenario.
+    /// Applies the overrides to a scenario's points, producing a copy of each point for every combination of values.
     ///
     /// # Errors
     ///
-    /// When a change is not possible. The error is for the user.
+    /// Returns a message for the user if an override is invalid.
     pub fn points(&self, scenario: &Scenario, cells: Vec<Cell>) -> Result<Vec<Cell>, String> {
         if *self == Self::default() {
             return Ok(cells);
         }
-        let all = scenario.cells(Effort::Full);
-        let differ = differing(&all.iter().map(|cell| fields(&cell.setting)).collect::<Vec<_>>());
-        let (mut points, mut is_wrong) = (Vec::new(), false);
+
+        let all_cells = scenario.cells(Effort::Full);
+        let varied_fields =
+            differing_fields(&all_cells.iter().map(|cell| flatten_fields(&cell.setting)).collect::<Vec<_>>());
+
+        let mut points = Vec::new();
+        let mut names_are_stale = false;
         for combination in self.combinations() {
             for cell in &cells {
-                let mut unfitted = self.change(&cell.setting, &combination, &differ)?;
-                // The best place depends on the quorums of the protocol.
+                let mut unfitted = self.apply_combination(&cell.setting, &combination, &varied_fields)?;
+                // The best location depends on the protocol's quorums.
                 if combination.iter().any(|change| change.eq_ignore_ascii_case(&format!("leader={BEST_LEADER}"))) {
                     unfitted.leader = unfitted.best_leader(cell.contender);
                 }
-                let (fields, cell) = (fields(&unfitted), Cell { setting: self.fit(unfitted, cell), ..cell.clone() });
-                points.push(Changed { cell, fields, combination: combination.clone() });
+                let fields = flatten_fields(&unfitted);
+                let cell = Cell { setting: self.fit(unfitted, cell), ..cell.clone() };
+                points.push(OverriddenPoint { cell, fields, combination: combination.clone() });
             }
-            for Cell { setting, .. } in &all {
-                is_wrong |= contradicts(setting, &self.change(setting, &combination, &differ)?, &differ);
+            for Cell { setting, .. } in &all_cells {
+                let overridden = self.apply_combination(setting, &combination, &varied_fields)?;
+                names_are_stale |= changes_varied_field(setting, &overridden, &varied_fields);
             }
         }
-        let has_several = |(key, values): &(String, Vec<String>)| (1 < values.len()).then(|| format!("{key}="));
-        let varied: Vec<String> = self.changes.iter().filter_map(has_several).collect();
-        if varied.is_empty() && !is_wrong {
+
+        // The scenario's names still apply unless an override has several values or contradicts them.
+        let multi_valued_keys: Vec<String> =
+            self.changes.iter().filter(|(_, values)| values.len() > 1).map(|(key, _)| format!("{key}=")).collect();
+        if multi_valued_keys.is_empty() && !names_are_stale {
             return Ok(points.into_iter().map(|point| point.cell).collect());
         }
-        let faults = self.faults.iter().map(|(file, _)| format!("faults={file}"));
-        points.iter_mut().for_each(|point| point.combination.extend(faults.clone()));
-        Ok(named_by_settings(&points, &varied, is_wrong))
+
+        if let Some((file, _)) = &self.schedule {
+            for point in &mut points {
+                point.combination.push(format!("faults={file}"));
+            }
+        }
+        Ok(name_by_settings(&points, &multi_valued_keys, names_are_stale))
     }
 
-    /// Adapts the faults, the clients and the times of a point of the scenario to its changed setting.
-    fn fit(&self, mut changed: Setting, Cell { setting: usual, contender, .. }: &Cell) -> Setting {
-        let given = ExplicitSettings { protocol: Some(contender.protocol), ..self.given() };
-        // The faults of a scenario are about its leader, or about followers. They come last.
-        let of_scenario = changed.faults.iter_mut().rev().take(if given.faults { 0 } else { usual.faults.len() });
-        of_scenario.for_each(|(_, fault)| fault.exchange(usual.leader, changed.leader));
-        let links =
-            changed.links.iter_mut().filter(|flaw| contender.protocol.has_leader() && usual.links.contains(flaw));
-        links.for_each(|flaw| flaw.exchange(usual.leader, changed.leader));
-        let is_number = |(key, values): &(String, Vec<String>)| key == "clients" && !values[0].starts_with('[');
-        if !self.changes.iter().any(is_number) && !self.has("workload.clients") {
+    /// Adapts a point's faults, number of clients and run length to its `changed` setting.
+    fn fit(&self, mut changed: Setting, Cell { setting: original, contender, .. }: &Cell) -> Setting {
+        let explicit = ExplicitSettings { protocol: Some(contender.protocol), ..self.explicit_settings() };
+
+        // A scenario's faults target either its leader or a follower, so they move with the leader. They come last.
+        let scenario_faults = if explicit.faults { 0 } else { original.faults.len() };
+        for (_, fault) in changed.faults.iter_mut().rev().take(scenario_faults) {
+            fault.swap_nodes(original.leader, changed.leader);
+        }
+        for flaw in &mut changed.links {
+            if contender.protocol.has_leader() && original.links.contains(flaw) {
+                flaw.swap_nodes(original.leader, changed.leader);
+            }
+        }
+
+        let sets_client_count = |(key, values): &(String, Vec<String>)| key == "clients" && !values[0].starts_with('[');
+        if !self.changes.iter().any(sets_client_count) && !self.overrides("workload.clients") {
             changed.workload.clients = changed.workload.clients.max(changed.required_clients());
         }
-        changed.with_scaled_window(usual, given)
+
+        changed.with_scaled_window(original, explicit)
     }
 
-    fn has(&self, wanted: &str) -> bool {
-        self.changes.iter().any(|(key, _)| key == wanted)
+    /// Returns whether the user has overridden the setting with this key.
+    fn overrides(&self, wanted_key: &str) -> bool {
+        self.changes.iter().any(|(key, _)| key == wanted_key)
     }
 
-    fn given(&self) -> ExplicitSettings {
-        let has = |key| self.has(key);
-        let faults = has("faults") || self.faults.is_some();
-        ExplicitSettings { warm_up: has("warm_up"), length: has("length"), faults, protocol: None }
+    /// Returns whether the user has set the warm-up, the length and the faults explicitly.
+    fn explicit_settings(&self) -> ExplicitSettings {
+        let faults = self.overrides("faults") || self.schedule.is_some();
+        ExplicitSettings {
+            warm_up: self.overrides("warm_up"),
+            length: self.overrides("length"),
+            faults,
+            protocol: None,
+        }
     }
 
-    /// Every combination of values, as changes such as `batch=16`. The first key changes most slowly.
+    /// Returns every combination of values, each as a list of overrides such as `batch=16`. The first key varies most
+    /// slowly.
     fn combinations(&self) -> Vec<Vec<String>> {
-        self.changes.iter().fold(vec![Vec::new()], |all, (key, values)| {
-            let with = |before: &Vec<String>, value| [&before[..], &[format!("{key}={value}")]].concat();
-            all.iter().flat_map(|before| values.iter().map(move |value| with(before, value))).collect()
+        self.changes.iter().fold(vec![Vec::new()], |prefixes, (key, values)| {
+            let append = |prefix: &Vec<String>, value| [&prefix[..], &[format!("{key}={value}")]].concat();
+            prefixes.iter().flat_map(|prefix| values.iter().map(move |value| append(prefix, value))).collect()
         })
     }
 
-    /// Applies one value of each change. The order is important, because a change must not undo another one. A network
-    /// places the nodes and the clients in its regions, the timeouts follow from the network and the disks, and a file
-    /// with faults replaces all earlier faults. `differ` has the fields that differ between the points of the scenario.
-    fn change(&self, usual: &Setting, combination: &[String], differ: &[String]) -> Result<Setting, String> {
-        let apply = |setting: Setting, is_next: &dyn Fn(&str) -> bool| {
-            let mut changes = combination.iter().filter(|change| is_next(key_of(change)));
+    /// Applies one combination of values to `original`. `varied_fields` are the fields that differ between the
+    /// scenario's points.
+    ///
+    /// The order matters, because one override mustn't undo another: a network places the nodes and clients in its
+    /// regions, the timeouts are derived from the network and the disks, and a schedule replaces all earlier faults.
+    fn apply_combination(
+        &self,
+        original: &Setting,
+        combination: &[String],
+        varied_fields: &[String],
+    ) -> Result<Setting, String> {
+        let apply = |setting: Setting, is_selected: &dyn Fn(&str) -> bool| {
+            let mut changes = combination.iter().filter(|change| is_selected(key_of(change)));
             changes.try_fold(setting, |setting, change| setting.with_unvalidated(change))
         };
-        let is_late = |key: &str| key.starts_with("timing") || key.starts_with("slow-");
-        let mut changed = apply(usual.clone(), &|key| key == "nodes")?;
-        // A user who chooses the keys must get them, and not a part of them for each client.
-        changed.workload.private &= !(self.has("workload.keys")
-            || self.has("workload.zipf") && 1 < usual.workload.keys
-            || self.has("workload.local") && (1 < usual.clients.len() || self.has("network")));
+        let is_applied_last = |key: &str| key.starts_with("timing") || key.starts_with("slow-");
+
+        let mut changed = apply(original.clone(), &|key| key == "nodes")?;
+        // A user who chooses the keys expects all clients to share them, rather than each client getting a private
+        // part.
+        changed.workload.private &= !(self.overrides("workload.keys")
+            || self.overrides("workload.zipf") && original.workload.keys > 1
+            || self.overrides("workload.local") && (original.clients.len() > 1 || self.overrides("network")));
+
+        // Apply the network, which also places the nodes and clients.
         changed = apply(changed, &|key| key == "network")?;
         changed = apply(changed, &|key| key.starts_with("network."))?;
-        let listed = combination.iter().filter(|it| key_of(it) == "network").find_map(|it| it.rsplit_once(':'));
-        let repeats = listed.is_some_and(|(_, places)| changed.network.regions.len() < places.split('+').count());
-        let named = Some(changed.nodes.clone()).filter(|nodes| repeats || *nodes != changed.spread().nodes);
+        let listed_locations =
+            combination.iter().filter(|change| key_of(change) == "network").find_map(|change| change.rsplit_once(':'));
+        let repeats_location =
+            listed_locations.is_some_and(|(_, locations)| changed.network.regions.len() < locations.split('+').count());
+        let explicit_nodes = Some(changed.nodes.clone())
+            .filter(|nodes| repeats_location || *nodes != changed.spread_over_regions().nodes);
         changed = apply(changed, &|key| key == "nodes")?;
-        // A number of nodes must not undo the places of a network such as `rtt.csv:Oslo+Rome+Rome`.
-        let is_number = |change: &&String| key_of(change) == "nodes" && !change.contains('[');
-        if let Some((nodes, number)) = named.zip(combination.iter().find(is_number)) {
+
+        // A node count mustn't undo the locations in a network such as `rtt.csv:Oslo+Rome+Rome`.
+        let is_node_count = |change: &&String| key_of(change) == "nodes" && !change.contains('[');
+        if let Some((nodes, node_count)) = explicit_nodes.zip(combination.iter().find(is_node_count)) {
             if nodes.len() != changed.nodes.len() {
                 return Err(format!(
-                    "{number}: the network setting already lists the locations of {} nodes\n\
+                    "{node_count}: the network setting already lists the locations of {} nodes\n\
                      help: remove the `nodes` setting",
                     nodes.len()
                 ));
             }
             changed.nodes = nodes;
         }
-        changed = apply(changed, &|key| key != "nodes" && !key.starts_with("network") && !is_late(key))?;
-        if !differ.iter().any(|field| field == "timing.election") {
-            changed.timing = changed.scaled_timing(usual);
+
+        // Apply the remaining settings, then derive the timeouts from them, and finally apply any explicit timeouts.
+        changed = apply(changed, &|key| key != "nodes" && !key.starts_with("network") && !is_applied_last(key))?;
+        if !varied_fields.iter().any(|field| field == "timing.election") {
+            changed.timing = changed.scaled_timing(original);
         }
-        if usual.client_timeout_for_bandwidth() < changed.client_timeout_for_bandwidth() {
+        if changed.client_timeout_for_bandwidth() > original.client_timeout_for_bandwidth() {
             changed.timing.patience = changed.timing.patience.max(changed.client_timeout_for_bandwidth());
         }
         changed = apply(changed, &|key| key.starts_with("timing"))?;
-        if !self.has("timing.heartbeat") && !self.has("timing") {
+        if !self.overrides("timing.heartbeat") && !self.overrides("timing") {
             changed.timing.heartbeat =
-                changed.timing.heartbeat.min(usual.timing.heartbeat.max(changed.timing.election.0 / 5));
+                changed.timing.heartbeat.min(original.timing.heartbeat.max(changed.timing.election.0 / 5));
         }
-        let check = |setting: Setting| setting.validated().map_err(|why| format!("{}: {why}", combination.join(" ")));
-        if let Some((file, lines)) = &self.faults {
+
+        let check =
+            |setting: Setting| setting.validated().map_err(|reason| format!("{}: {reason}", combination.join(" ")));
+        if let Some((file, lines)) = &self.schedule {
             changed = check(Setting { faults: Vec::new(), ..changed })?;
-            let length = changed.clone().with_scaled_window(usual, self.given()).length;
-            let failing = Setting { length, ..changed.clone() }.failing(lines);
-            changed.faults = failing.map_err(|problem| format!("{file}: {problem}"))?.faults;
+            let length = changed.clone().with_scaled_window(original, self.explicit_settings()).length;
+            let with_faults = Setting { length, ..changed.clone() }.failing(lines);
+            changed.faults = with_faults.map_err(|error| format!("{file}: {error}"))?.faults;
             // Without this error, a run without faults would look like a cluster that survives them.
             if changed.faults.is_empty() {
                 return Err(format!("{file} contains no faults: expected lines such as `500ms crash-leader`"));
@@ -179,41 +229,44 @@ impl Question {
     }
 }
 
-/// Whether the user changes one of the fields that `differ` between the points of the scenario.
-fn contradicts(usual: &Setting, changed: &Setting, differ: &[String]) -> bool {
-    let mut changes = differing(&[fields(usual), fields(changed)]);
-    if changes.iter().any(|field| field == "network") {
-        changes.extend(["nodes", "clients", "leader"].map(String::from)); // they depend on the network
+/// Returns whether the user changed one of the fields that the scenario varies between its points.
+fn changes_varied_field(original: &Setting, changed: &Setting, varied_fields: &[String]) -> bool {
+    let mut changed_fields = differing_fields(&[flatten_fields(original), flatten_fields(changed)]);
+    if changed_fields.iter().any(|field| field == "network") {
+        changed_fields.extend(["nodes", "clients", "leader"].map(String::from)); // they depend on the network
     }
-    changes.iter().any(|field| differ.contains(field))
+    changed_fields.iter().any(|field| varied_fields.contains(field))
 }
 
-/// The values of a list. A comma within brackets or quotes belongs to a value.
-fn listed(text: &str) -> Vec<String> {
-    let (mut values, mut depth, mut is_quoted) = (vec![String::new()], 0_u32, false);
+/// Splits a comma-separated list of values. A comma inside brackets or quotes is part of its value.
+fn split_values(text: &str) -> Vec<String> {
+    let mut values = vec![String::new()];
+    let mut depth = 0_u32;
+    let mut in_quotes = false;
     for letter in text.chars() {
         match letter {
-            '"' => is_quoted = !is_quoted,
-            '[' | '{' if !is_quoted => depth += 1,
-            ']' | '}' if !is_quoted => depth = depth.saturating_sub(1),
+            '"' => in_quotes = !in_quotes,
+            '[' | '{' if !in_quotes => depth += 1,
+            ']' | '}' if !in_quotes => depth = depth.saturating_sub(1),
             _ => {}
         }
         match values.last_mut() {
-            Some(value) if letter != ',' || 0 < depth || is_quoted => value.push(letter),
+            Some(value) if letter != ',' || depth > 0 || in_quotes => value.push(letter),
             _ => values.push(String::new()),
         }
     }
+
     values.iter().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty()).collect()
 }
 
-/// The fields of a setting by their path. The warm-up and the length are left out, because they only say how long the
-/// measurement takes.
-fn fields(setting: &Setting) -> BTreeMap<String, Value> {
-    let whole = serde_json::to_value(setting).unwrap_or_default();
+/// Returns a setting's fields, keyed by path. The warm-up and length are left out, because they only determine how long
+/// the measurement takes.
+fn flatten_fields(setting: &Setting) -> BTreeMap<String, Value> {
+    let json = serde_json::to_value(setting).unwrap_or_default();
     let mut fields = BTreeMap::from([("links".to_owned(), Value::Array(Vec::new()))]);
-    for (name, value) in whole.as_object().into_iter().flatten() {
+    for (name, value) in json.as_object().into_iter().flatten() {
         match value.as_object().filter(|_| ["costs", "timing", "workload"].contains(&name.as_str())) {
-            Some(inner) => fields.extend(inner.iter().map(|(part, value)| (format!("{name}.{part}"), value.clone()))),
+            Some(group) => fields.extend(group.iter().map(|(field, value)| (format!("{name}.{field}"), value.clone()))),
             None if ["warm_up", "length"].contains(&name.as_str()) => {}
             None => _ = fields.insert(name.clone(), value.clone()),
         }

@@ -1,182 +1,203 @@
-//! What a reader must know to compare a row with the others: what it has ignored, what it really had, and what has
-//! decided it.
+//! Produces the *remarks* below a table, which tell the reader what might make a comparison between rows unfair.
+//!
+//! They cover the settings that a row ignored, the conditions that it actually ran under, and anything other than the
+//! protocol that determined its result.
 
 use paxos_catalogue::Protocol;
 
 use crate::{
     Backend, Cell, Fault, Measured, Metric, Reads, Results, Run, Setting,
-    ignored::KEYS,
+    ignored::KEY_SETTINGS,
     median,
     run::Halves,
     scope::{Quantity, Scope},
     statistic,
 };
 
-/// A sentence that can concern several rows, and the numbers of one row. These can be empty.
+/// A sentence that may apply to several rows, paired with the details for one row. The details may be empty.
 pub(crate) type Remark = (String, String);
 
 impl Measured {
-    /// The mean of the halves of its runs. `None` if they need not be alike, because of a fault or a counted load.
-    fn halves(&self, of_run: impl Fn(&Run) -> Option<Halves>) -> Option<Halves> {
+    /// Returns the latency in each half of the measurement, averaged over the runs. Returns `None` if the halves aren't
+    /// expected to match, because of a fault or a fixed number of operations.
+    fn mean_halves(&self, halves_of: impl Fn(&Run) -> Option<Halves>) -> Option<Halves> {
         let setting = &self.cell.setting;
-        if !self.holds() || setting.is_counted() || setting.faults.iter().any(|(at, _)| 0 < *at) {
+        if !self.holds() || setting.is_counted() || setting.faults.iter().any(|(at, _)| *at > 0) {
             return None;
         }
-        let all: Vec<Halves> = self.runs.iter().map(of_run).collect::<Option<_>>()?;
-        let count = all.len() as f64;
-        let mean = |of: fn(&Halves) -> f64| all.iter().map(of).sum::<f64>() / count;
-        let change = mean(|it| it.second - it.first);
-        let squares: f64 = all.iter().map(|it| (it.second - it.first - change).powi(2)).sum();
-        // The operations of a run can depend on each other. The runs then differ by more than their own variances say.
-        let variance = mean(|it| it.variance).max(squares / (count - 1.0).max(1.0)) / count;
-        Some(Halves { first: mean(|it| it.first), second: mean(|it| it.second), variance })
+
+        let per_run: Vec<Halves> = self.runs.iter().map(halves_of).collect::<Option<_>>()?;
+        let count = per_run.len() as f64;
+        let mean = |value_of: fn(&Halves) -> f64| per_run.iter().map(value_of).sum::<f64>() / count;
+        let mean_change = mean(|run| run.second - run.first);
+        let sum_of_squares: f64 = per_run.iter().map(|run| (run.second - run.first - mean_change).powi(2)).sum();
+
+        // Operations within a run can be correlated, so the runs may differ by more than their own variances suggest.
+        let variance = mean(|run| run.variance).max(sum_of_squares / (count - 1.0).max(1.0)) / count;
+        Some(Halves { first: mean(|run| run.first), second: mean(|run| run.second), variance })
     }
 
-    /// Whether its numbers would stay in a longer run. `None` if this is unknown.
+    /// Returns whether the point reached a steady state, so that a longer run would give the same results. `None` if
+    /// this is unknown.
     pub(crate) fn is_steady(&self) -> Option<bool> {
         if self.runs.is_empty() {
             return None;
         }
-        if self.why_unsteady().is_some() { Some(false) } else { self.halves(|run| run.halves).map(|_| true) }
+        if self.unsteady_reason().is_some() { Some(false) } else { self.mean_halves(|run| run.halves).map(|_| true) }
     }
 
-    /// The sign that it has reached no steady state, with its numbers.
-    fn why_unsteady(&self) -> Option<String> {
+    /// Describes the evidence that the point didn't reach a steady state, if there is any.
+    fn unsteady_reason(&self) -> Option<String> {
         let Setting { workload, clients, network, .. } = &self.cell.setting;
-        let has_regions = 1 < clients.len();
-        // If nearly all keys are new in both halves, these are alike.
-        let new_keys = self.runs.iter().map(|run| run.new_keys).sum::<f64>() / self.runs.len() as f64;
+        let has_regions = clients.len() > 1;
+
+        // Comparing the halves isn't enough here, because they look alike if nearly all keys are new in both.
+        let new_keys_percent = self.runs.iter().map(|run| run.new_keys).sum::<f64>() / self.runs.len() as f64;
         let has_own_keys =
-            workload.private || workload.local && has_regions || 99.0 < self.number(&median(Metric::MostAsked));
-        if self.cell.contender.protocol == Protocol::Cas && has_own_keys && NEW_KEYS < new_keys {
-            let whose = if has_regions { "one region's " } else { "" };
-            return Some(format!("{new_keys:.0}% of {whose}operations needed phase 1 for a new key"));
+            workload.private || workload.local && has_regions || self.number(&median(Metric::MostAsked)) > 99.0;
+        if self.cell.contender.protocol == Protocol::Cas && has_own_keys && new_keys_percent > MAX_NEW_KEYS_PERCENT {
+            let qualifier = if has_regions { "one region's " } else { "" };
+            return Some(format!("{new_keys_percent:.0}% of {qualifier}operations needed phase 1 for a new key"));
         }
-        // Fast regions make most operations, so the halves of all operations can hide a slow region that still changes.
-        let of_region = |(nth, region): (usize, &usize)| {
-            let change = self.halves(|run| *run.places_halves.get(nth)?)?.describe_drift()?;
+
+        // Fast regions issue most operations, so the overall halves can hide a slow region that is still changing.
+        let change_in_region = |(index, region): (usize, &usize)| {
+            let change = self.mean_halves(|run| *run.places_halves.get(index)?)?.describe_drift()?;
             Some(format!("in {}, {change}", network.name_of(*region)))
         };
         let mut regions = clients.iter().enumerate().filter(|_| has_regions);
-        self.halves(|run| run.halves)?.describe_drift().or_else(|| regions.find_map(of_region))
+        self.mean_halves(|run| run.halves)?.describe_drift().or_else(|| regions.find_map(change_in_region))
     }
 }
 
 impl Results {
-    /// The remarks on a valid point.
+    /// Returns the remarks on a valid point.
     pub(crate) fn remarks(&self, point: &Measured, scope: Scope<'_>) -> Vec<Remark> {
         let Cell { contender, setting, .. } = &point.cell;
         let has_leader = contender.protocol.has_leader();
-        let changed = self.changed_keys();
+        let user_keys = self.overridden_keys();
         let rivals = if scope == Scope::All { Vec::new() } else { self.rivals(point) };
-        // A comparison of protocols with and without a leader must choose the leader and the keys, although some rows
-        // ignore them.
-        let is_for_a_rival = |name: &str| {
+
+        // A comparison of protocols with and without a leader has to choose the leader and the keys, even though some
+        // rows ignore them.
+        let is_meant_for_rival = |name: &str| {
             let is_used = rivals.iter().any(|rival| !rival.cell.ignores(name));
-            (name == "leader" || KEYS.contains(&name)) && is_used && !self.varies(name)
+            (name == "leader" || KEY_SETTINGS.contains(&name)) && is_used && !self.is_in_row_names(name)
         };
-        let ignored = point.cell.ignoring(&changed, &is_for_a_rival);
-        let mut all: Vec<Remark> = ignored.into_iter().map(|it| (it, String::new())).collect();
-        if self.has_own_faults() {
-            all.extend(point.cell.ineffective_fault_warnings().map(|it| (it, String::new())));
+        let ignored_settings = point.cell.ignored_setting_warnings(&user_keys, &is_meant_for_rival);
+
+        let mut remarks: Vec<Remark> = ignored_settings.into_iter().map(|sentence| (sentence, String::new())).collect();
+        if self.has_user_faults() {
+            remarks.extend(point.cell.ineffective_fault_warnings().map(|sentence| (sentence, String::new())));
         }
         if scope.shows_speed(point) {
-            all.extend(self.remarks_on_speed(point, &rivals));
+            remarks.extend(self.remarks_on_speed(point, &rivals));
         }
 
-        let mut remark =
-            |is_so: bool, sentence: &str, numbers: String| all.extend(is_so.then(|| (sentence.into(), numbers)));
-        remark(
+        let mut remark_if = |applies: bool, sentence: &str, details: String| {
+            remarks.extend(applies.then(|| (sentence.into(), details)))
+        };
+        remark_if(
             !has_leader
-                && 1 < setting.workload.clients.min(setting.nodes.len())
-                && 99.0 < point.number(&median(Metric::MostAsked)),
+                && setting.workload.clients.min(setting.nodes.len()) > 1
+                && point.number(&median(Metric::MostAsked)) > 99.0,
             "All clients use the same node, although the protocol has no leader",
             String::new(),
         );
-        remark(
+        remark_if(
             !has_leader
-                && setting.faults.iter().any(|(_, it)| matches!(it, Fault::CrashLeader | Fault::PowerOffLeader)),
+                && setting.faults.iter().any(|(_, fault)| matches!(fault, Fault::CrashLeader | Fault::PowerOffLeader)),
             "The protocol has no leader, so n1 fails instead",
             String::new(),
         );
-        if let Some((place, share)) = busiest_place(point).filter(|_| !changed.is_empty()) {
-            remark(
+
+        if let Some((region, share)) = dominant_region(point).filter(|_| !user_keys.is_empty()) {
+            remark_if(
                 scope.shows(&[Quantity::Throughput, Quantity::Median]),
                 "The fastest clients issue most operations, so they dominate the throughput and the median (rank by \
                  the regional mean instead)",
-                format!("{share:.0}% in {place}"),
+                format!("{share:.0}% in {region}"),
             );
         }
-        for (is_so, sentence, numbers) in surprises(&point.cell, &changed) {
-            remark(is_so, sentence, numbers);
+
+        for (applies, sentence, details) in side_effects(&point.cell, &user_keys) {
+            remark_if(applies, sentence, details);
         }
-        remark(
+        remark_if(
             point.lacks_trials,
             "Warnings may be missing, because the trial runs with other settings were interrupted (run the command \
              again)",
             String::new(),
         );
-        all.extend(findings(point, scope));
-        all
+
+        remarks.extend(trial_remarks(point, scope));
+        remarks
     }
 
-    /// The remarks on what has made the operations of a point faster or slower.
+    /// Returns the remarks on what made a point's operations faster or slower.
     fn remarks_on_speed(&self, point: &Measured, rivals: &[&Measured]) -> Vec<Remark> {
         let Cell { contender, setting: setting @ Setting { workload, .. }, .. } = &point.cell;
-        let mut all: Vec<Remark> = self.remark_on_length(point).into_iter().collect();
-        let mut remark =
-            |is_so: bool, sentence: &str, numbers: String| all.extend(is_so.then(|| (sentence.into(), numbers)));
+        let mut remarks: Vec<Remark> = self.remark_on_length(point).into_iter().collect();
+        let mut remark_if = |applies: bool, sentence: &str, details: String| {
+            remarks.extend(applies.then(|| (sentence.into(), details)))
+        };
 
-        // An overloaded row has a warning of its own.
-        if let Some(why) = point.why_unsteady().filter(|_| !point.is_overloaded()) {
-            remark(true, "No steady state, so the results depend on the run length (increase warm_up)", why);
+        // An overloaded row gets a separate warning.
+        if let Some(reason) = point.unsteady_reason().filter(|_| !point.is_overloaded()) {
+            remark_if(true, "No steady state, so the results depend on the run length (increase warm_up)", reason);
         }
 
-        let (conflicts, wanted) = (point.number(&median(Metric::Conflicts)), workload.conflict);
-        remark(
-            contender.orders_by_key() && workload.zipf == 0.0 && !workload.private && wanted + BY_CHANCE < conflicts,
+        let conflicts = point.number(&median(Metric::Conflicts));
+        let requested = workload.conflict;
+        remark_if(
+            contender.orders_by_key()
+                && workload.zipf == 0.0
+                && !workload.private
+                && conflicts > requested + CHANCE_CONFLICTS_PERCENT,
             "More conflicts than workload.conflict specifies, because clients also share other keys (use \
              workload.private=true)",
-            format!("{conflicts:.0}% instead of {wanted}%"),
+            format!("{conflicts:.0}% instead of {requested}%"),
         );
-        remark(
-            contender.orders_by_key() && conflicts < 0.1 * wanted - 1.0,
+        remark_if(
+            contender.orders_by_key() && conflicts < 0.1 * requested - 1.0,
             "Hardly any conflicts, because writes to the shared key rarely overlap with another operation",
-            format!("{conflicts:.0}% instead of {wanted}%"),
+            format!("{conflicts:.0}% instead of {requested}%"),
         );
 
-        let room = setting.pipeline.saturating_mul(setting.batch);
-        remark(
+        let capacity = setting.pipeline.saturating_mul(setting.batch);
+        remark_if(
             (self.backend.is_real() || setting.pipeline == 1_024)
                 && !point.cell.ignores("pipeline")
-                && (room as f64) < point.in_progress(),
+                && point.operations_in_progress() > capacity as f64,
             "Possibly limited by a benchmark setting, because more operations were in progress than pipeline and batch \
              allow",
-            format!("{:.0} in progress, limit {room}", point.in_progress()),
+            format!("{:.0} in progress, limit {capacity}", point.operations_in_progress()),
         );
-        for handicap in handicaps(point, &self.backend).filter(|_| !wins(point, rivals)) {
-            remark(true, &handicap, String::new());
+
+        for handicap in epaxos_handicaps(point, &self.backend).filter(|_| !beats_all_rivals(point, rivals)) {
+            remark_if(true, &handicap, String::new());
         }
-        all
+        remarks
     }
 
-    /// The valid rows of other protocols with the same settings as `point`.
+    /// Returns the valid rows of other protocols that have the same settings as the given point.
     fn rivals(&self, Measured { cell, .. }: &Measured) -> Vec<&Measured> {
-        let is_beside =
+        let has_same_position =
             |other: &Cell| other.panel == cell.panel && other.x == cell.x && other.variation() == cell.variation();
-        let is_rival = |other: &&Measured| other.holds() && other.cell.series != cell.series && is_beside(&other.cell);
+        let is_rival =
+            |other: &&Measured| other.holds() && other.cell.series != cell.series && has_same_position(&other.cell);
         self.points.iter().filter(is_rival).collect()
     }
 
-    /// Whether the names of the rows have values of this setting.
-    fn varies(&self, name: &str) -> bool {
+    /// Returns whether the row names include values of the setting called `name`.
+    fn is_in_row_names(&self, name: &str) -> bool {
         self.points.iter().any(|point| point.name().contains(&format!("{name}=")))
     }
 }
 
-/// The remarks on what the trial runs of `point` have found.
-fn findings(point: &Measured, scope: Scope<'_>) -> Vec<Remark> {
-    let of_limits = point.gains.iter().flatten().map(|gain| {
+/// Returns the remarks on what the trial runs of `point` found.
+fn trial_remarks(point: &Measured, scope: Scope<'_>) -> Vec<Remark> {
+    let limit_findings = point.gains.iter().flatten().map(|gain| {
         let sentence = if gain.contains("workload.ask") {
             "The result depends on which nodes the clients contact"
         } else {
@@ -184,50 +205,58 @@ fn findings(point: &Measured, scope: Scope<'_>) -> Vec<Remark> {
         };
         (sentence, gain)
     });
-    let of_choices = point.choices.iter().map(|(sentence, finding)| (sentence.as_str(), finding));
+    let choice_findings = point.choices.iter().map(|(sentence, finding)| (sentence.as_str(), finding));
 
-    let mut all: Vec<Remark> = Vec::new();
-    for (sentence, finding) in of_limits.chain(of_choices) {
-        let Some(finding) = scope.finding(finding, point) else { continue };
-        match all.iter_mut().find(|(known, _)| known == sentence) {
+    // Findings with the same sentence are merged into one remark.
+    let mut remarks: Vec<Remark> = Vec::new();
+    for (sentence, finding) in limit_findings.chain(choice_findings) {
+        let Some(finding) = scope.adapt_finding(finding, point) else { continue };
+        match remarks.iter_mut().find(|(existing, _)| existing == sentence) {
             Some((_, findings)) => findings.extend([", ", &finding]),
-            None => all.push((sentence.to_owned(), finding)),
+            None => remarks.push((sentence.to_owned(), finding)),
         }
     }
-    all
+    remarks
 }
 
-/// Whether `point` has rivals, and is ahead of them in its throughput and in all latencies.
-fn wins(point: &Measured, rivals: &[&Measured]) -> bool {
-    let figures = if point.cell.setting.is_open_loop() { &FIGURES[1..] } else { &FIGURES[..] };
-    !rivals.is_empty() && rivals.iter().all(|rival| figures.iter().all(|name| is_ahead(point, rival, name)))
+/// Returns whether `point` has rivals and beats all of them in throughput and in every latency statistic.
+fn beats_all_rivals(point: &Measured, rivals: &[&Measured]) -> bool {
+    let statistics = if point.cell.setting.is_open_loop() { &RANKING_STATISTICS[1..] } else { &RANKING_STATISTICS[..] };
+    !rivals.is_empty() && rivals.iter().all(|rival| statistics.iter().all(|name| is_ahead(point, rival, name)))
 }
 
 fn is_ahead(point: &Measured, rival: &Measured, name: &str) -> bool {
-    let [own, other] = [point, rival].map(|row| row.number(&*statistic(name)));
-    if name == "answered" { other < own } else { own < other }
+    let [value, rival_value] = [point, rival].map(|row| row.number(&*statistic(name)));
+    if name == "answered" { value > rival_value } else { value < rival_value }
 }
 
-/// The place that has made most operations of a closed loop, and far more than its share, with their percentage.
-fn busiest_place(Measured { cell, runs, .. }: &Measured) -> Option<(&str, f64)> {
-    let (setting, places) = (&cell.setting, &runs.first()?.places);
-    let (place, most) = setting.clients.iter().zip(places).max_by_key(|(_, times)| times.len())?;
-    let share = most.len() as f64 / places.iter().map(|times| times.len()).sum::<u64>() as f64;
-    let fair = 1.0 / places.len().min(setting.workload.clients) as f64;
-    let is_skewed = !setting.is_open_loop() && (1.5 * fair).max(0.5) < share;
-    is_skewed.then(|| (setting.network.name_of(*place), 100.0 * share))
+/// Returns the region that issued most of a closed loop's operations and far more than its fair share, along with its
+/// percentage of them.
+fn dominant_region(Measured { cell, runs, .. }: &Measured) -> Option<(&str, f64)> {
+    let setting = &cell.setting;
+    let region_latencies = &runs.first()?.places;
+    let (region, busiest_latencies) =
+        setting.clients.iter().zip(region_latencies).max_by_key(|(_, latencies)| latencies.len())?;
+
+    let share =
+        busiest_latencies.len() as f64 / region_latencies.iter().map(|latencies| latencies.len()).sum::<u64>() as f64;
+    let fair_share = 1.0 / region_latencies.len().min(setting.workload.clients) as f64;
+    let is_skewed = !setting.is_open_loop() && share > (1.5 * fair_share).max(0.5);
+    is_skewed.then(|| (setting.network.name_of(*region), 100.0 * share))
 }
 
-/// The effects of the `changed` settings that their names do not suggest, and whether this point has them.
-fn surprises(Cell { contender, setting, .. }: &Cell, changed: &[&str]) -> [(bool, &'static str, String); 5] {
+/// Lists the surprising side effects that settings can have. Each entry holds whether the effect applies to this point,
+/// a sentence and its details.
+fn side_effects(Cell { contender, setting, .. }: &Cell, user_keys: &[&str]) -> [(bool, &'static str, String); 5] {
     let Setting { network, nodes, workload, .. } = setting;
-    let places: Vec<&str> = nodes.iter().map(|node| network.name_of(*node)).collect();
+    let node_regions: Vec<&str> = nodes.iter().map(|node| network.name_of(*node)).collect();
     let has_one_key = workload.private && workload.keys_per_client() == 1;
+
     [
         (
-            changed.contains(&"network") && !changed.contains(&"nodes") && nodes.len() < network.regions.len(),
+            user_keys.contains(&"network") && !user_keys.contains(&"nodes") && nodes.len() < network.regions.len(),
             "There are fewer nodes than regions (use --set nodes=N to add more)",
-            format!("nodes in {}", places.join(", ")),
+            format!("nodes in {}", node_regions.join(", ")),
         ),
         (
             workload.clients < setting.clients.len(),
@@ -240,49 +269,55 @@ fn surprises(Cell { contender, setting, .. }: &Cell, changed: &[&str]) -> [(bool
             String::new(),
         ),
         (
-            contender.protocol == Protocol::Epaxos && !workload.private && setting.flaws().any(|it| 0.0 < it.loss()),
+            contender.protocol == Protocol::Epaxos
+                && !workload.private
+                && setting.flaws().any(|flaw| flaw.loss() > 0.0),
             "When messages are lost, even rarely shared keys can stall clients (compare with workload.private=true)",
             String::new(),
         ),
         (
-            contender.orders_by_key() && changed.contains(&"workload.keys") && has_one_key,
+            contender.orders_by_key() && user_keys.contains(&"workload.keys") && has_one_key,
             "With workload.private, each client gets one key of its own, even if that exceeds workload.keys",
             String::new(),
         ),
     ]
 }
 
-/// What slows down this point, although the paper of Egalitarian Paxos does not need it. `docs/src/epaxos.md` has the
-/// reasons.
-fn handicaps(point: &Measured, backend: &Backend) -> impl Iterator<Item = String> {
+/// Describes what slows this point down in our Egalitarian Paxos but isn't required by the paper. `docs/src/epaxos.md`
+/// gives the reasons.
+fn epaxos_handicaps(point: &Measured, backend: &Backend) -> impl Iterator<Item = String> {
     let Cell { contender, setting: Setting { nodes, workload, costs, batch, .. }, .. } = &point.cell;
-    let has_disk = 0 < costs.sync.1 && *backend != Backend::Threads;
-    let could_batch = 1 < *batch && workload.conflict < 100.0 && 2.0 < point.in_progress();
-    let all = [
+    let has_disk = costs.sync.1 > 0 && *backend != Backend::Threads;
+    let could_batch = *batch > 1 && workload.conflict < 100.0 && point.operations_in_progress() > 2.0;
+
+    let handicaps = [
         (
-            could_batch && 0 < costs.step + costs.send,
+            could_batch && costs.step + costs.send > 0,
             "batches only operations on the same key, whereas a log can batch any operations (compare with batch=1)",
         ),
         (has_disk, "waits for three syncs in a row, whereas a leader waits for one"),
         (
-            has_disk && 0 < costs.written && 1_000 <= workload.payload,
+            has_disk && costs.written > 0 && workload.payload >= 1_000,
             "writes each value to each disk two or three times",
         ),
-        (0 < costs.wire && (64..256).contains(&workload.payload), "sends commands smaller than 256 bytes twice"),
-        (0.0 < workload.reads && workload.read != Reads::Stale, "has no leases, so a read costs as much as a write"),
+        (costs.wire > 0 && (64..256).contains(&workload.payload), "sends commands smaller than 256 bytes twice"),
+        (workload.reads > 0.0 && workload.read != Reads::Stale, "has no leases, so a read costs as much as a write"),
         (
-            nodes.len() == 3 && BY_CHANCE < point.number(&median(Metric::Conflicts)),
+            nodes.len() == 3 && point.number(&median(Metric::Conflicts)) > CHANCE_CONFLICTS_PERCENT,
             "contacts both other nodes, whereas the paper's version contacts only one and so avoids a second round after a conflict",
         ),
     ];
-    all.into_iter()
-        .filter(|(is_so, _)| *is_so && contender.protocol == Protocol::Epaxos)
+
+    handicaps
+        .into_iter()
+        .filter(|(applies, _)| *applies && contender.protocol == Protocol::Epaxos)
         .map(|(_, handicap)| format!("Our Egalitarian Paxos {handicap}"))
 }
 
-/// The columns by which a reader ranks rows. With a rate, all rows have the same throughput.
-const FIGURES: [&str; 4] = ["answered", "mean", "p50", "p99"];
-/// A row of CASPaxos is not steady if more than this percentage of its operations use a new key.
-const NEW_KEYS: f64 = 10.0;
-/// So many percent of the operations may meet on a key by chance, without a remark.
-const BY_CHANCE: f64 = 2.0;
+/// The statistics by which a reader ranks rows. Throughput is skipped at a fixed rate, where it is the same in all
+/// rows.
+const RANKING_STATISTICS: [&str; 4] = ["answered", "mean", "p50", "p99"];
+/// A CASPaxos row isn't in a steady state if more than this percentage of its operations use a new key.
+const MAX_NEW_KEYS_PERCENT: f64 = 10.0;
+/// This percentage of operations may conflict by chance without causing a remark.
+const CHANCE_CONFLICTS_PERCENT: f64 = 2.0;

@@ -1,121 +1,136 @@
-//! The report: for each scenario its question, the expected results, the measured results and the figures.
+//! Builds the benchmark report, which presents each scenario's question, expected results, measurements and figures.
 
 use paxos_plot::{Report, Section, Table};
 
 use crate::{
     Claim, Did, Measured, Metric, Pulse, Results, SECOND, Scenario, Setting, Shown, Time,
-    results::program,
-    scenario::{own, starts_at_zero},
+    results::build_id,
+    scenario::{custom_figures, start_throughput_axes_at_zero},
     statistics::statistic,
     window::format_time,
 };
 
-/// A scenario with its results.
+/// A scenario together with its results.
 #[derive(Clone, Debug)]
 pub struct Experiment {
     /// The scenario.
     pub scenario: &'static Scenario,
     /// The results of all runs.
     pub results: Results,
-    /// The figures with their captions, and the expected results. These are only checked if the scenario ran completely
-    /// and without changes.
+    /// The captioned figures and the expected results. The expected results are checked only if the scenario ran in
+    /// full and without overrides.
     pub shown: Shown,
 }
 
 impl Experiment {
     /// Prepares `results` for a report.
     pub fn new(scenario: &'static Scenario, results: Results) -> Self {
-        let is_own = results.points.iter().any(|measured| measured.cell.is_own());
-        let is_changed = !results.changed().is_empty();
-        let mut shown = if is_own || is_changed && scenario.has_no_question() {
+        let has_setting_labels = results.points.iter().any(|point| point.cell.is_labelled_by_setting());
+        let has_overrides = !results.overrides().is_empty();
+        let mut shown = if has_setting_labels || has_overrides && scenario.is_custom() {
             let name = scenario.figures().next().unwrap_or(&scenario.name);
-            Shown { figures: own(name, &results), claims: Vec::new() }
+            Shown { figures: custom_figures(name, &results), claims: Vec::new() }
         } else {
             scenario.shows(&results)
         };
-        shown.figures.iter_mut().filter(|_| is_changed).for_each(starts_at_zero);
+        if has_overrides {
+            for figure in &mut shown.figures {
+                start_throughput_axes_at_zero(figure);
+            }
+        }
+
         let mut experiment = Self { scenario, results, shown };
-        let (notes, Results { options, backend, whole, .. }) = (experiment.notes(), &experiment.results);
-        let is_usual = ["", " --quick"].contains(&&**options) && !backend.is_real();
+        let notes = experiment.common_notes();
+        let Results { options, backend, whole, .. } = &experiment.results;
+        let has_default_options = ["", " --quick"].contains(&&**options) && !backend.is_real();
         for figure in &mut experiment.shown.figures {
-            let (command, name) = if is_usual { ("reproduce", &*figure.name) } else { ("run", &*scenario.name) };
+            let (command, name) =
+                if has_default_options { ("reproduce", &*figure.name) } else { ("run", &*scenario.name) };
             figure.command = format!("{} bench {command} {name}{options}", paxos_server::args::called());
             figure.notes.extend(notes.clone());
-            // The theoretical values are for the costs of the simulator.
+            // The theoretical values assume the simulator's costs.
             if backend.is_real() && !scenario.for_real {
                 figure.chart.without_theory();
             }
         }
-        // The expected results of most scenarios are for a cluster of servers, not for processes that share one
-        // machine.
+
+        // Most scenarios' expected results assume a cluster of servers rather than processes that share one machine.
         if !whole || backend.is_real() != scenario.for_real {
             experiment.shown.claims.clear();
         }
-        // The results of an earlier version can lack a curve that a claim needs.
-        if experiment.results.program != program() {
+        // Results saved by an earlier version may be missing a curve that a claim needs.
+        if experiment.results.program != build_id() {
             experiment.shown.claims.retain(|claim| !claim.found.contains("NaN"));
         }
         experiment
     }
 
-    /// The options that changed the scenario, as the user typed them. Empty if there were none.
+    /// Returns the options that overrode the scenario's settings, as the user typed them. Empty if there were none.
     pub fn changed(&self) -> String {
-        self.results.changed()
+        self.results.overrides()
     }
 
-    /// The notes that apply to every figure of the scenario. They follow the figure's own notes.
-    fn notes(&self) -> Vec<String> {
+    /// Returns the notes that apply to every figure of the scenario. They follow the figure's own notes.
+    fn common_notes(&self) -> Vec<String> {
         let source = Some(&self.scenario.source).filter(|source| !source.is_empty() && self.change().is_none());
         let source = source.map(|source| format!("The scenario is based on {source}."));
         let conditions = format!("{} Settings fingerprint: {:016x}.", self.results.backend, self.fingerprint());
         source.into_iter().chain([conditions]).collect()
     }
 
-    /// A note about the settings that the user has changed, and about the times that follow from them. `None` if there
-    /// are no changes.
+    /// Describes the settings that the user overrode and the times that were derived from them. Returns `None` if there
+    /// are no overrides.
     pub fn change(&self) -> Option<String> {
         let changed = self.changed();
-        let range = |of: fn(&Setting) -> Time| {
-            let times = || self.results.points.iter().map(|measured| of(&measured.cell.setting));
-            let [least, most] = [times().min(), times().max()].map(|time| format_time(time.unwrap_or(0)));
-            if least == most { least } else { format!("{least} to {most}") }
+        let range_of = |time_of: fn(&Setting) -> Time| {
+            let times = || self.results.points.iter().map(|point| time_of(&point.cell.setting));
+            let [min, max] = [times().min(), times().max()].map(|time| format_time(time.unwrap_or(0)));
+            if min == max { min } else { format!("{min} to {max}") }
         };
-        let is_counted = self.results.points.iter().all(|measured| measured.cell.setting.is_counted());
-        let length = if is_counted { String::new() } else { format!(", measurement {}", range(|it| it.length)) };
-        let (warm_up, election) = (range(|it| it.warm_up), range(|it| it.timing.election.0));
-        let (heartbeat, patience) = (range(|it| it.timing.heartbeat), range(|it| it.timing.patience));
-        let timeouts =
-            format!("heartbeat interval {heartbeat}, minimum election timeout {election}, client timeout {patience}");
+
+        let is_counted = self.results.points.iter().all(|point| point.cell.setting.is_counted());
+        let length =
+            if is_counted { String::new() } else { format!(", measurement {}", range_of(|setting| setting.length)) };
+        let warm_up = range_of(|setting| setting.warm_up);
+        let election = range_of(|setting| setting.timing.election.0);
+        let heartbeat = range_of(|setting| setting.timing.heartbeat);
+        let client_timeout = range_of(|setting| setting.timing.patience);
+
+        let timeouts = format!(
+            "heartbeat interval {heartbeat}, minimum election timeout {election}, client timeout {client_timeout}"
+        );
         (!changed.is_empty()).then(|| format!("Changed: {changed}. Warm-up {warm_up}{length}, {timeouts}."))
     }
 
-    /// A hash of the protocols and settings of all points. The same points have the same hash.
+    /// Returns a hash of the protocols and settings of all points. Identical points give the same hash.
     pub fn fingerprint(&self) -> u64 {
-        let cells = self.results.points.iter().map(|measured| &measured.cell);
+        let cells = self.results.points.iter().map(|point| &point.cell);
         let points = cells.map(|cell| (cell.contender.name, &cell.panel, &cell.series, cell.x, &cell.setting));
         let text = serde_json::to_string(&points.collect::<Vec<_>>()).expect("settings are plain data");
-        // FNV-1a
+        // The 64-bit FNV-1a hash.
         text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
     }
 
-    /// The section of the report about this scenario.
+    /// Builds this scenario's section of the report.
     pub fn section(&self) -> Section {
-        let missing = self.results.points.iter().filter(|measured| !measured.holds());
-        let missing =
-            missing.map(|measured| vec![curve(measured), self.results.position(measured), measured.display_why()]);
-        let missing = table("Points without results", &["curve", "point", "reason"], missing);
-        let tables = [judged("Expected results", &self.shown.claims), missing];
+        let invalid_points = self.results.points.iter().filter(|point| !point.holds());
+        let rows = invalid_points
+            .map(|point| vec![curve_name(point), self.results.position_label(point), point.display_reason()]);
+        let missing_table = table("Points without results", &["curve", "point", "reason"], rows);
+        let tables = [claims_table("Expected results", &self.shown.claims), missing_table];
+
         let Scenario { name, title, asks, expects, .. } = self.scenario;
-        let text = match self.change() {
+        let introduction = match self.change() {
             Some(change) => vec![format!("The {name} scenario with modified settings. {change}")],
             None => vec![asks.clone(), format!("Expected: {expects}")],
         };
-        let text = text
+        let text = introduction
             .into_iter()
             .chain(self.scenario.paper().filter(|_| self.change().is_none()))
             .chain(self.change().map(|_| self.results.setup().join(" ")))
             .chain(self.warnings())
             .collect();
+
         Section {
             name: name.clone(),
             heading: title.clone(),
@@ -126,36 +141,40 @@ impl Experiment {
     }
 }
 
-/// Checks the conditions under which the numbers are valid. `before` and `after` are the speed of the machine before
-/// and after the runs.
-pub fn validity(all: &[Experiment], before: &Pulse, after: &Pulse) -> Vec<Claim> {
-    let untried = points(all).filter(|measured| measured.lacks_trials).count();
-    let (points, void) = (points(all).count(), points(all).filter(|measured| has_failed(measured)).count());
-    let short = |Experiment { results, .. }: &Experiment| {
-        results
-            .points
-            .iter()
-            .filter(|measured| {
-                (measured.holds() || measured.is_unmeasured()) && (measured.runs.len() as u64) < results.seeds
-            })
-            .count()
+/// Checks the conditions that must hold for the results to be valid. `before` and `after` are samples of the machine's
+/// speed from before and after the runs.
+pub fn validity(experiments: &[Experiment], before: &Pulse, after: &Pulse) -> Vec<Claim> {
+    let total = all_points(experiments).count();
+    let void = all_points(experiments).filter(|point| has_failed(point)).count();
+    let missing_trials = all_points(experiments).filter(|point| point.lacks_trials).count();
+    let count_missing_runs = |Experiment { results, .. }: &Experiment| {
+        let runnable_points = results.points.iter().filter(|point| point.holds() || point.is_unmeasured());
+        runnable_points.filter(|point| (point.runs.len() as u64) < results.seeds).count()
     };
-    let short: usize = all.iter().map(short).sum();
-    let trials =
-        if untried == 0 { String::new() } else { format!("; points with missing trial runs: {untried} of {points}") };
+    let missing_runs: usize = experiments.iter().map(count_missing_runs).sum();
+
+    let trials_note = if missing_trials == 0 {
+        String::new()
+    } else {
+        format!("; points with missing trial runs: {missing_trials} of {total}")
+    };
     let mut claims = vec![
-        Claim::new("All checks passed in every run", void == 0, format!("void points: {void} of {points}")),
+        Claim::new("All checks passed in every run", void == 0, format!("void points: {void} of {total}")),
         Claim::new(
             "All requested runs were completed",
-            short == 0 && untried == 0,
-            format!("points with missing runs: {short} of {points}{trials}"),
+            missing_runs == 0 && missing_trials == 0,
+            format!("points with missing runs: {missing_runs} of {total}{trials_note}"),
         ),
     ];
-    let real: Vec<&Results> = all.iter().map(|it| &it.results).filter(|results| results.backend.is_real()).collect();
-    if !real.is_empty() {
+
+    // The state of the machine matters only for runs on real nodes.
+    let real_results: Vec<&Results> =
+        experiments.iter().map(|experiment| &experiment.results).filter(|results| results.backend.is_real()).collect();
+    if !real_results.is_empty() {
         let drift = before.drift(after);
         let load = before.load.map_or_else(|| "unknown".into(), |load| format!("load average {load}"));
-        let busiest = real.iter().flat_map(|results| &results.points).filter_map(asking).fold(0.0, f64::max);
+        let max_client_cpu =
+            real_results.iter().flat_map(|results| &results.points).filter_map(client_cpu_percent).fold(0.0, f64::max);
         claims.extend([
             Claim::new("The machine was idle before the runs", before.load.is_some_and(|load| load < 0.5), load),
             Claim::new(
@@ -165,37 +184,37 @@ pub fn validity(all: &[Experiment], before: &Pulse, after: &Pulse) -> Vec<Claim>
             ),
             Claim::new(
                 "The clients used less than half a CPU core, so they weren't the bottleneck",
-                busiest < 50.0,
-                format!("at most {busiest:.0}% of a core"),
+                max_client_cpu < 50.0,
+                format!("at most {max_client_cpu:.0}% of a core"),
             ),
         ]);
     }
     claims
 }
 
-fn points(all: &[Experiment]) -> impl Iterator<Item = &Measured> {
-    all.iter().flat_map(|experiment| &experiment.results.points)
+fn all_points(experiments: &[Experiment]) -> impl Iterator<Item = &Measured> {
+    experiments.iter().flat_map(|experiment| &experiment.results.points)
 }
 
-/// Whether a point is void for a reason other than an interruption.
-fn has_failed(measured: &Measured) -> bool {
-    measured.is_void() && !measured.is_unmeasured()
+/// Returns whether a point is void for a reason other than an interruption.
+fn has_failed(point: &Measured) -> bool {
+    point.is_void() && !point.is_unmeasured()
 }
 
-/// The largest part of a processor that the clients used in a run, in percent.
-fn asking(measured: &Measured) -> Option<f64> {
-    let length = measured.cell.setting.length.max(SECOND / 10) as f64;
-    let share = |did: &Did| did.asking.map(|time| 100.0 * time as f64 / length);
-    measured.runs.iter().filter_map(|run| share(&run.did)).reduce(f64::max)
+/// Returns the highest CPU usage of the clients in any of the point's runs, as a percentage of one core.
+fn client_cpu_percent(point: &Measured) -> Option<f64> {
+    let length = point.cell.setting.length.max(SECOND / 10) as f64;
+    let percent = |work: &Did| work.asking.map(|cpu_time| 100.0 * cpu_time as f64 / length);
+    point.runs.iter().filter_map(|run| percent(&run.did)).reduce(f64::max)
 }
 
-/// Creates a report of several scenarios. `facts` describe the program and the machine.
-pub fn report(all: &[Experiment], facts: Vec<(String, String)>, validity: &[Claim]) -> Report {
-    let claims: Vec<&Claim> = all.iter().flat_map(|experiment| &experiment.shown.claims).collect();
-    let held = claims.iter().filter(|claim| claim.held).count();
-    let runs: usize = points(all).map(|measured| measured.runs.len()).sum();
-    let counted = match points(all).filter(|measured| has_failed(measured)).count() {
-        0 if runs == 0 && points(all).any(Measured::is_unmeasured) => {
+/// Builds the report for several scenarios. `facts` describe the program and the machine.
+pub fn report(experiments: &[Experiment], facts: Vec<(String, String)>, validity: &[Claim]) -> Report {
+    let claims: Vec<&Claim> = experiments.iter().flat_map(|experiment| &experiment.shown.claims).collect();
+    let confirmed = claims.iter().filter(|claim| claim.held).count();
+    let runs: usize = all_points(experiments).map(|point| point.runs.len()).sum();
+    let validity_summary = match all_points(experiments).filter(|point| has_failed(point)).count() {
+        0 if runs == 0 && all_points(experiments).any(Measured::is_unmeasured) => {
             "Nothing was measured, because the command was interrupted before it completed a run.".into()
         }
         0 if runs == 0 => {
@@ -209,8 +228,9 @@ pub fn report(all: &[Experiment], facts: Vec<(String, String)>, validity: &[Clai
         1 => "One point is void and isn't plotted. The tables below show what went wrong.".into(),
         void => format!("{void} points are void and aren't plotted. The tables below show what went wrong."),
     };
-    let expected = format!("Expected results confirmed: {held} of {}.", claims.len());
-    let conditions = Section {
+    let claims_summary = format!("Expected results confirmed: {confirmed} of {}.", claims.len());
+
+    let validity_section = Section {
         name: "validity".into(),
         heading: "Are these results valid?".into(),
         text: vec![
@@ -220,10 +240,10 @@ pub fn report(all: &[Experiment], facts: Vec<(String, String)>, validity: &[Clai
              operation, run: cargo bench"
                 .into(),
         ],
-        tables: vec![judged("Conditions", validity)],
+        tables: vec![claims_table("Conditions", validity)],
         ..Section::default()
     };
-    let numbers = Section {
+    let measurements_section = Section {
         name: "numbers".into(),
         heading: "All measurements".into(),
         text: vec![
@@ -232,14 +252,19 @@ pub fn report(all: &[Experiment], facts: Vec<(String, String)>, validity: &[Clai
              regions.csv, nodes.csv and timeline.csv, which contain this data and more."
                 .into(),
         ],
-        tables: all.iter().map(numbers).collect(),
+        tables: experiments.iter().map(measurements_table).collect(),
         ..Section::default()
     };
+
     Report {
         title: "Comparison of consensus protocols".into(),
-        lead: [counted].into_iter().chain((!claims.is_empty()).then_some(expected)).collect(),
+        lead: [validity_summary].into_iter().chain((!claims.is_empty()).then_some(claims_summary)).collect(),
         facts,
-        sections: [conditions].into_iter().chain(all.iter().map(Experiment::section)).chain([numbers]).collect(),
+        sections: [validity_section]
+            .into_iter()
+            .chain(experiments.iter().map(Experiment::section))
+            .chain([measurements_section])
+            .collect(),
     }
 }
 
@@ -247,19 +272,18 @@ fn table(caption: &str, head: &[impl ToString], rows: impl Iterator<Item = Vec<S
     Table { caption: caption.into(), head: head.iter().map(ToString::to_string).collect(), rows: rows.collect() }
 }
 
-fn judged(caption: &str, claims: &[Claim]) -> Table {
+/// Builds a table that shows whether each claim held.
+fn claims_table(caption: &str, claims: &[Claim]) -> Table {
     let met = |claim: &Claim| if claim.held { "yes" } else { "no" };
     let rows = claims.iter().map(|claim| vec![claim.says.clone(), met(claim).into(), claim.found.clone()]);
     table(caption, &["expected", "met", "measured"], rows)
 }
 
-/// The name of a point's curve.
-fn curve(Measured { cell, .. }: &Measured) -> String {
+fn curve_name(Measured { cell, .. }: &Measured) -> String {
     cell.display(&cell.series)
 }
 
-/// The heading of a metric's column.
-const fn heading(metric: Metric) -> &'static str {
+const fn column_heading(metric: Metric) -> &'static str {
     match metric {
         Metric::Offered => "offered load (ops/s)",
         Metric::Answered => "throughput (ops/s)",
@@ -279,26 +303,27 @@ const fn heading(metric: Metric) -> &'static str {
     }
 }
 
-/// A table with the numbers of every valid cell.
-fn numbers(experiment: &Experiment) -> Table {
-    let fixed = ["curve", "point", "median latency (ms)", "p99 latency (ms)"];
-    let metrics = Metric::ALL.map(heading);
-    let row = |measured: &Measured| {
+/// Builds a table with the measurements of every valid point.
+fn measurements_table(experiment: &Experiment) -> Table {
+    let first_headings = ["curve", "point", "median latency (ms)", "p99 latency (ms)"];
+    let metric_headings = Metric::ALL.map(column_heading);
+
+    let to_row = |point: &Measured| {
         let names = ["p50", "p99"].into_iter().chain(Metric::ALL.into_iter().map(Metric::name));
-        let numbers = names.map(|name| number(measured.number(&statistic(name))));
-        [curve(measured), experiment.results.position(measured)].into_iter().chain(numbers).collect()
+        let values = names.map(|name| format_number(point.number(&statistic(name))));
+        [curve_name(point), experiment.results.position_label(point)].into_iter().chain(values).collect()
     };
-    let rows = experiment.results.points.iter().filter(|measured| measured.holds()).map(row);
-    table(&experiment.scenario.title, &[&fixed[..], &metrics].concat(), rows)
+    let rows = experiment.results.points.iter().filter(|point| point.holds()).map(to_row);
+    table(&experiment.scenario.title, &[&first_headings[..], &metric_headings].concat(), rows)
 }
 
-/// A number with two decimals, or with fewer if it is 10 or more. A dash if it is unknown.
-fn number(value: f64) -> String {
+/// Formats a number with two decimal places, or with fewer if it is 10 or more. An unknown value is shown as a dash.
+fn format_number(value: f64) -> String {
     match value.abs() {
-        nothing if nothing.is_nan() => "–".into(),
+        magnitude if magnitude.is_nan() => "–".into(),
         0.0 => "0".into(),
-        large if 100.0 <= large => format!("{value:.0}"),
-        middle if 10.0 <= middle => format!("{value:.1}"),
+        magnitude if magnitude >= 100.0 => format!("{value:.0}"),
+        magnitude if magnitude >= 10.0 => format!("{value:.1}"),
         _ => format!("{value:.2}"),
     }
 }

@@ -1,8 +1,8 @@
-//! The scenarios: what is compared, and which results are expected.
+//! Defines the benchmark scenarios: what each one compares, and which results it expects.
 //!
-//! `scenarios/` has them as data, and its README explains the form. A scenario states which protocol should win
-//! and which should lose. After its runs, it checks whether this was true. If the same protocol won every
-//! scenario, its weaknesses would not be measured. The report also contains the expected results that did not appear.
+//! The scenarios are TOML files in `scenarios/`, whose README explains the format. A scenario states which protocol
+//! should win and which should lose, and checks this after its runs. If one protocol won every scenario, its weaknesses
+//! would go unmeasured. The report also lists the expected results that weren't confirmed.
 
 mod all;
 mod charts;
@@ -19,43 +19,46 @@ use crate::{
     Cell, Contender, Costs, Estimate, Measured, Results, Setting, contender, contenders, statistics::statistic,
 };
 
-pub(crate) use charts::{FURTHER, own, starts_at_zero};
+pub(crate) use charts::{EXTRA_FIGURE_SUFFIXES, custom_figures, start_throughput_axes_at_zero};
 
-/// A scenario: a question, and the runs that answer it.
+/// A benchmark scenario: a question, and the runs that answer it.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Scenario {
-    /// Its name on the command line and in files.
+    /// The scenario's name on the command line and in files.
     pub name: String,
-    /// Its heading in the report.
+    /// The scenario's heading in the report.
     pub title: String,
     /// The question that its runs answer.
     pub asks: String,
     /// The expected answer: which protocols win and which lose.
     pub expects: String,
-    /// The paper whose experiment it repeats, and what differs from the set-up there. Empty if there is no paper.
+    /// The paper whose experiment the scenario reproduces. Empty if there is none.
     #[serde(default)]
     pub(crate) source: String,
+    /// How the scenario differs from the experiment in that paper.
     #[serde(default)]
     differs: String,
-    /// The number of runs of each cell, with [`Effort::Quick`] and with [`Effort::Full`].
+    /// The number of runs per point, with [`Effort::Quick`] and with [`Effort::Full`].
     pub seeds: (u64, u64),
-    /// Whether it measures this machine, so that it needs real nodes.
+    /// Whether the scenario measures this machine and therefore needs real nodes.
     #[serde(default)]
     pub for_real: bool,
-    /// Whether only the network takes time. Otherwise the nodes are small servers.
+    /// Whether only the network takes time. Otherwise the nodes have the costs of small servers.
     #[serde(default)]
     free: bool,
-    /// The changes for all points.
+    /// The overrides for all points, in the syntax of `--set`.
     #[serde(default)]
     set: String,
-    /// The changes for [`Effort::Quick`].
+    /// The additional overrides for [`Effort::Quick`].
     #[serde(default)]
     quick: String,
     #[serde(default = "one_part")]
     panels: Vec<Part>,
+    /// The positions on the horizontal axis.
     #[serde(default = "one_part")]
     points: Vec<Part>,
+    /// The protocols that each get a curve named after them.
     #[serde(default)]
     protocols: Vec<String>,
     #[serde(default)]
@@ -63,34 +66,40 @@ pub struct Scenario {
     figures: Vec<Drawing>,
 }
 
-/// A panel, or a place on the horizontal axis.
+/// A panel or a position on the horizontal axis, as written in a scenario file.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Part {
     /// The name of a panel.
     name: String,
-    /// The position of a place, and its name if it is not a number.
+    /// The position on the axis.
     x: f64,
+    /// The name of the position, if it isn't a plain number.
     label: String,
+    /// The overrides for this part, in the syntax of `--set`.
     set: String,
+    /// The faults for this part, as lines of a schedule.
     faults: Vec<String>,
-    /// The effort with which it runs. `None` if it always does.
+    /// The only effort at which this part runs, or `None` if it always runs.
     only: Option<Effort>,
-    /// The points and the protocols of a panel, if they are not those of the scenario, and its further curves.
+    /// A panel's own positions, which replace the scenario's.
     points: Vec<Self>,
+    /// A panel's own protocols, which replace the scenario's.
     protocols: Vec<String>,
+    /// A panel's own curves, which are added to the scenario's.
     curves: Vec<Named>,
 }
 
+/// The default for a scenario that lists no panels or no points.
 fn one_part() -> Vec<Part> {
     vec![Part::default()]
 }
 
-/// A curve that is not named after its protocol.
+/// A curve with its own name and overrides, rather than one that is named after its protocol.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Named {
-    /// Its name in the claims.
+    /// The name by which claims refer to the curve.
     id: String,
     protocol: String,
     name: String,
@@ -99,202 +108,240 @@ struct Named {
     set: String,
 }
 
-/// A figure for each of its panels.
+/// The description of a figure in a scenario file. It can be drawn several times, once per panel.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Drawing {
+    /// The name of each figure to draw.
     names: Vec<String>,
-    /// The panel of each name. Without panels, a figure shows all of them.
+    /// The panel to draw for each name. If this is empty, the figure shows all panels.
     panels: Vec<String>,
     title: String,
+    /// The caption.
     says: String,
     chart: charts::Form,
     x: Axis,
     y: Axis,
+    /// The name of the statistic to plot.
     of: String,
-    /// The numbers of the paper: lines in a distribution with their texts, or bars below those of these curves.
+    /// The results from the paper. In a distribution, each entry is a caption and the positions of its lines. In a bar
+    /// chart, it is a curve's name and the bars to draw below that curve's.
     paper: Vec<(String, Vec<f64>)>,
-    /// For each expected result, its text, its condition and the text with the measured numbers.
+    /// The expected results, each as a statement, a condition and a template for the measured values.
     claims: Vec<[String; 3]>,
 }
 
 impl Scenario {
-    /// The names of its figures.
+    /// Returns the names of the scenario's figures.
     pub fn figures(&self) -> impl Iterator<Item = &str> {
         self.figures.iter().flat_map(|figure| &figure.names).map(String::as_str)
     }
 
-    /// Whether only the changes of the user give it a question.
-    pub(crate) fn has_no_question(&self) -> bool {
+    /// Returns whether the scenario has no predefined figures, so that the user's overrides determine what it compares.
+    pub(crate) fn is_custom(&self) -> bool {
         self.figures.iter().all(|figure| matches!(figure.chart, charts::Form::Own))
     }
 
-    /// Sentences about the paper whose experiment it repeats, if there is one.
+    /// Cites the paper whose experiment the scenario reproduces and explains the differences, if there is such a paper.
     pub fn paper(&self) -> Option<String> {
         (!self.source.is_empty()).then(|| format!("Source: {}. Differences: {}", self.source, self.differs))
     }
 
-    /// The cells to run.
+    /// Returns the points to measure.
     ///
     /// # Panics
     ///
-    /// When the scenario contains an impossible setting.
+    /// Panics if the scenario contains an invalid setting.
     pub fn cells(&self, effort: Effort) -> Vec<Cell> {
-        let runs = |part: &&Part| part.only.is_none_or(|only| only == effort);
+        let is_included = |part: &&Part| part.only.is_none_or(|only| only == effort);
+
         let mut cells = Vec::new();
-        for panel in self.panels.iter().filter(runs) {
+        for panel in self.panels.iter().filter(is_included) {
             let points = if panel.points.is_empty() { &self.points } else { &panel.points };
-            for point in points.iter().filter(runs) {
-                for (contender, series, hue, set) in self.curves(panel) {
+            for point in points.iter().filter(is_included) {
+                for (contender, series, hue, curve_changes) in self.curves_in(panel) {
                     let quick = if effort == Effort::Quick { &*self.quick } else { "" };
-                    let changes = [&self.set, &panel.set, &point.set, set, quick].join(" ");
-                    let setting = self.setting(&changes.replace("{x}", &point.x.to_string()), [panel, point]);
-                    let (panel, label, series) = (panel.name.clone(), point.label.clone(), series.to_owned());
-                    cells.push(Cell { contender, panel, series, hue, x: point.x, label, setting });
+                    let changes = [&self.set, &panel.set, &point.set, curve_changes, quick].join(" ");
+                    let setting = self.build_setting(&changes.replace("{x}", &point.x.to_string()), [panel, point]);
+                    cells.push(Cell {
+                        contender,
+                        panel: panel.name.clone(),
+                        series: series.to_owned(),
+                        hue,
+                        x: point.x,
+                        label: point.label.clone(),
+                        setting,
+                    });
                 }
             }
         }
         cells
     }
 
-    /// For each curve of a panel, its protocol, its name, its colour and its changes.
-    fn curves<'a>(&'a self, panel: &'a Part) -> Vec<(&'static Contender, &'a str, u8, &'a str)> {
-        let named = if panel.protocols.is_empty() { &self.protocols } else { &panel.protocols };
-        let find = |name: &String| contender(name).unwrap_or_else(|| panic!("unknown protocol {name:?}"));
-        let of_protocol = |contender: &'static Contender| (contender, contender.title, contender.hue, "");
-        if named.is_empty() && self.curves.is_empty() && panel.curves.is_empty() {
-            return contenders().iter().map(of_protocol).collect();
+    /// Returns the protocol, name, colour and overrides of each curve in a panel.
+    fn curves_in<'a>(&'a self, panel: &'a Part) -> Vec<(&'static Contender, &'a str, u8, &'a str)> {
+        let protocols = if panel.protocols.is_empty() { &self.protocols } else { &panel.protocols };
+        let find_contender = |name: &String| contender(name).unwrap_or_else(|| panic!("unknown protocol {name:?}"));
+        let default_curve = |contender: &'static Contender| (contender, contender.title, contender.hue, "");
+        if protocols.is_empty() && self.curves.is_empty() && panel.curves.is_empty() {
+            return contenders().iter().map(default_curve).collect();
         }
-        let others =
-            self.curves.iter().chain(&panel.curves).map(|it| (find(&it.protocol), &*it.name, it.hue, &*it.set));
-        named.iter().map(|name| of_protocol(find(name))).chain(others).collect()
+
+        let named_curves = self
+            .curves
+            .iter()
+            .chain(&panel.curves)
+            .map(|curve| (find_contender(&curve.protocol), &*curve.name, curve.hue, &*curve.set));
+        protocols.iter().map(|name| default_curve(find_contender(name))).chain(named_curves).collect()
     }
 
-    fn setting(&self, changes: &str, parts: [&Part; 2]) -> Setting {
+    /// Builds a point's setting from its overrides and the faults of its panel and position.
+    fn build_setting(&self, changes: &str, parts: [&Part; 2]) -> Setting {
         let costs = if self.free { Costs::FREE } else { Costs::SERVER };
         let base = Setting { costs, ..Setting::default() };
         let faults = parts.map(|part| part.faults.join("\n")).join("\n");
         let changed = base.with_all(changes).and_then(|setting| setting.failing(&faults));
-        changed.unwrap_or_else(|why| panic!("{}: {why}", self.name))
+        changed.unwrap_or_else(|reason| panic!("{}: {reason}", self.name))
     }
 
-    /// The cells of these protocols. A protocol that is not part of the scenario gets the cells of the scenario's first
-    /// protocol.
+    /// Returns the points for these protocols. A protocol that isn't part of the scenario gets copies of the points of
+    /// the scenario's first protocol.
     pub fn cells_of(&self, effort: Effort, protocols: &[&'static Contender]) -> Vec<Cell> {
-        let all = self.cells(effort);
-        let has_part = |name: &str| all.iter().any(|cell| cell.contender.name == name);
-        let first = all.first().map_or("", |cell| cell.contender.name);
-        let cells = protocols.iter().flat_map(|contender| {
-            let name = if has_part(contender.name) { contender.name } else { first };
-            let cells = all.iter().filter(move |cell| cell.contender.name == name);
-            cells.map(move |cell| if cell.contender.name == contender.name { cell.clone() } else { cell.by(contender) })
-        });
+        let all_cells = self.cells(effort);
+        let is_in_scenario = |name: &str| all_cells.iter().any(|cell| cell.contender.name == name);
+        let first_protocol = all_cells.first().map_or("", |cell| cell.contender.name);
+
+        let cells =
+            protocols.iter().flat_map(|contender| {
+                let template = if is_in_scenario(contender.name) { contender.name } else { first_protocol };
+                let cells = all_cells.iter().filter(move |cell| cell.contender.name == template);
+                cells.map(move |cell| {
+                    if cell.contender.name == contender.name { cell.clone() } else { cell.with_contender(contender) }
+                })
+            });
         cells.collect()
     }
 
-    /// The figures and the expected results.
+    /// Draws the scenario's figures and checks its expected results.
     pub fn shows(&self, results: &Results) -> Shown {
-        let (mut figures, mut claims) = (Vec::new(), Vec::new());
-        let learned = machine::learned(results);
-        let predictions = machine::predictions(results, learned.as_ref());
+        let mut figures = Vec::new();
+        let mut claims = Vec::new();
+        let calibration = machine::calibrate(results);
+        let predictions = machine::predictions(results, calibration.as_ref());
+
         for drawing in &self.figures {
             for (name, panel) in drawing.names.iter().zip(drawing.panels.iter().map(String::as_str).chain([""])) {
-                let here = if panel.is_empty() { results.clone() } else { results.panel(panel) };
-                if here.points.is_empty() {
-                    continue; // it is left out with this effort
+                let panel_results = if panel.is_empty() { results.clone() } else { results.panel(panel) };
+                if panel_results.points.is_empty() {
+                    continue; // the panel doesn't run at this effort
                 }
-                let mut figure = charts::draw(drawing, name, panel, &here, &predictions);
-                // A prepared caption names the settings of the scenario, and what happens with them.
-                if !results.changed().is_empty() || results.backend.is_real() != self.for_real {
+
+                let mut figure = charts::draw(drawing, name, panel, &panel_results, &predictions);
+                // The predefined caption describes the scenario's own settings and their outcome, so it no longer
+                // applies.
+                if !results.overrides().is_empty() || results.backend.is_real() != self.for_real {
                     figure.says = format!("The {} scenario with modified settings.", self.name);
                 }
                 figures.push(figure);
-                let valid = here.points.iter().filter(|measured| measured.holds());
-                let runs = valid.map(|measured| measured.runs.len()).min().unwrap_or(0);
-                let number = |text: &str| self.number(text, &here, &drawing.of);
-                let claim = |[says, condition, found]: &[String; 3]| {
-                    let held = holds(condition, |text| number(text).value);
-                    Claim::new(says.replace("{panel}", panel), held, filled(found, runs, number)).after(runs)
+
+                let valid_points = panel_results.points.iter().filter(|point| point.holds());
+                let min_runs = valid_points.map(|point| point.runs.len()).min().unwrap_or(0);
+                let evaluate = |text: &str| self.evaluate_expression(text, &panel_results, &drawing.of);
+                let check_claim = |[statement, condition, template]: &[String; 3]| {
+                    let held = condition_holds(condition, |text| evaluate(text).value);
+                    Claim::new(statement.replace("{panel}", panel), held, fill_template(template, min_runs, evaluate))
+                        .with_run_count(min_runs)
                 };
-                claims.extend(drawing.claims.iter().map(claim));
+                claims.extend(drawing.claims.iter().map(check_claim));
             }
         }
-        claims.extend(machine::batches(results, learned.as_ref()));
+
+        claims.extend(machine::message_and_sync_claims(results, calibration.as_ref()));
         Shown { figures, claims }
     }
 
-    /// A product or a quotient in a claim, such as `0.7 * multi@20`.
-    fn number(&self, text: &str, results: &Results, of: &str) -> Estimate {
-        let quotient =
-            |text: &str| text.split('/').map(|it| self.value(it.trim(), results, of)).reduce(Estimate::divided_by);
+    /// Evaluates a product or quotient in a claim, such as `0.7 * multi@20`.
+    fn evaluate_expression(&self, text: &str, results: &Results, default_statistic: &str) -> Estimate {
+        let quotient = |text: &str| {
+            text.split('/')
+                .map(|operand| self.evaluate_operand(operand.trim(), results, default_statistic))
+                .reduce(Estimate::divided_by)
+        };
         text.split('*').filter_map(quotient).fold(Estimate::exactly(1.0), Estimate::multiplied_by)
     }
 
-    /// A number in a claim, such as `20` or `multi.p50@20`. NaN if the point is not valid.
-    fn value(&self, text: &str, results: &Results, of: &str) -> Estimate {
+    /// Evaluates an operand in a claim, such as `20` or `multi.p50@20`. Returns NaN if the point isn't valid.
+    fn evaluate_operand(&self, text: &str, results: &Results, default_statistic: &str) -> Estimate {
         if let Ok(number) = text.parse() {
             return Estimate::exactly(number);
         }
-        let (name, place) = text.split_once('@').unwrap_or((text, "0"));
-        let (name, of) = name.split_once('.').unwrap_or((name, of));
-        let mut named = self.curves.iter().chain(self.panels.iter().flat_map(|panel| &panel.curves));
-        let curve = named.find(|curve| curve.id == name).map(|curve| curve.name.as_str());
-        let curve = curve.or_else(|| Some(contender(name)?.title));
-        let curve = curve.unwrap_or_else(|| panic!("{}: there is no curve {name:?}", self.name));
-        let (valid, of) = (|x| results.at(curve, x).filter(|measured| measured.holds()), statistic(of));
-        let by_number = |one: &&Measured, other: &&Measured| one.number(&*of).total_cmp(&other.number(&*of));
-        let point = match place.parse() {
-            Ok(x) => valid(x),
-            Err(_) => results.places().into_iter().filter_map(|(x, _)| valid(x)).max_by(by_number),
+
+        let (reference, position) = text.split_once('@').unwrap_or((text, "0"));
+        let (id, statistic_name) = reference.split_once('.').unwrap_or((reference, default_statistic));
+        let mut named_curves = self.curves.iter().chain(self.panels.iter().flat_map(|panel| &panel.curves));
+        let series = named_curves
+            .find(|curve| curve.id == id)
+            .map(|curve| curve.name.as_str())
+            .or_else(|| Some(contender(id)?.title))
+            .unwrap_or_else(|| panic!("{}: there is no curve {id:?}", self.name));
+
+        let statistic = &*statistic(statistic_name);
+        let valid_point_at = |x| results.at(series, x).filter(|point| point.holds());
+        let by_value = |left: &&Measured, right: &&Measured| left.number(statistic).total_cmp(&right.number(statistic));
+        let point = match position.parse() {
+            Ok(x) => valid_point_at(x),
+            // `@most` selects the curve's largest value.
+            Err(_) => results.places().into_iter().filter_map(|(x, _)| valid_point_at(x)).max_by(by_value),
         };
-        point.and_then(|point| point.estimate(&*of)).unwrap_or(Estimate::exactly(f64::NAN))
+        point.and_then(|point| point.estimate(statistic)).unwrap_or(Estimate::exactly(f64::NAN))
     }
 }
 
-/// Whether a condition is true, such as `100 < multi < 600 and cas < 20`.
-fn holds(condition: &str, number: impl Fn(&str) -> f64) -> bool {
-    condition.split(" and ").all(|all| all.split('<').map(&number).is_sorted_by(|one, next| one < next))
+/// Evaluates a claim's condition, such as `100 < multi < 600 and cas < 20`.
+fn condition_holds(condition: &str, evaluate: impl Fn(&str) -> f64) -> bool {
+    condition.split(" and ").all(|chain| chain.split('<').map(&evaluate).is_sorted_by(|left, right| left < right))
 }
 
-/// A text with its numbers and their margins, such as `{multi@20:1} ms`.
-fn filled(text: &str, runs: usize, number: impl Fn(&str) -> Estimate) -> String {
-    let mut parts = text.split(['{', '}']);
-    let mut filled = parts.next().unwrap_or_default().to_owned();
-    while let (Some(what), Some(rest)) = (parts.next(), parts.next()) {
-        let (what, decimals) = what.split_once(':').unwrap_or((what, "0"));
+/// Replaces each placeholder in a template such as `{multi@20:1} ms` with its value and margin of error.
+fn fill_template(template: &str, runs: usize, evaluate: impl Fn(&str) -> Estimate) -> String {
+    let mut parts = template.split(['{', '}']);
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    while let (Some(placeholder), Some(literal)) = (parts.next(), parts.next()) {
+        let (expression, decimals) = placeholder.split_once(':').unwrap_or((placeholder, "0"));
         let decimals = decimals.parse().expect("a number of decimals");
-        filled += &(number(what).format(decimals, runs) + rest);
+        text += &(evaluate(expression).format(decimals, runs) + literal);
     }
-    filled
+    text
 }
 
-/// How many points and runs a scenario has.
+/// How thoroughly to measure a scenario, in terms of points and runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Effort {
-    /// Few points and runs. They take seconds, and show only whether the scenario works.
+    /// Few points and runs. This takes seconds and shows only whether the scenario works.
     Quick,
-    /// Many points and runs. They take minutes, and give reliable results.
+    /// Many points and runs. This takes minutes and gives reliable results.
     Full,
 }
 
-/// What the results of a scenario show.
+/// The figures and checked claims for a scenario's results.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Shown {
-    /// The figures, with the notes about their points and runs. They have no commands yet.
+    /// The figures, with notes about their points and runs. Their commands aren't filled in yet.
     pub figures: Vec<Figure>,
-    /// The expected results, and whether they appeared.
+    /// The expected results, and whether they were confirmed.
     pub claims: Vec<Claim>,
 }
 
-/// An expected result, and whether it appeared.
+/// An expected result, and whether the measurements confirmed it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Claim {
-    /// The expected result.
+    /// The statement of the expected result.
     pub says: String,
-    /// Whether it appeared.
+    /// Whether the measurements confirmed it.
     pub held: bool,
-    /// The measured numbers. Those of a scenario have their 95 % confidence intervals, and the number of runs.
+    /// The measured values. In a scenario's claims, these include their 95% confidence intervals and the number of
+    /// runs.
     pub found: String,
 }
 
@@ -303,26 +350,26 @@ impl Claim {
         Self { says: says.into(), held, found: found.into() }
     }
 
-    /// Adds how many runs each of its points has had.
-    fn after(self, runs: usize) -> Self {
-        let runs = if runs == 1 { "1 run, so no confidence interval".to_owned() } else { format!("{runs} runs") };
-        Self { found: format!("{} ({runs})", self.found), ..self }
+    /// Appends the number of runs per point to the measured values.
+    fn with_run_count(self, runs: usize) -> Self {
+        let run_count = if runs == 1 { "1 run, so no confidence interval".to_owned() } else { format!("{runs} runs") };
+        Self { found: format!("{} ({run_count})", self.found), ..self }
     }
 }
 
-/// All scenarios, in the order of the report.
+/// Returns all scenarios, in the order in which the report presents them.
 ///
 /// # Panics
 ///
-/// When the file of a scenario is invalid.
+/// Panics if a scenario file is invalid.
 pub fn scenarios() -> &'static [Scenario] {
-    static ALL: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
+    static SCENARIOS: LazyLock<Vec<Scenario>> = LazyLock::new(|| {
         all::FILES.iter().map(|file| toml::from_str(file).unwrap_or_else(|error| panic!("{error}"))).collect()
     });
-    &ALL
+    &SCENARIOS
 }
 
-/// The scenario with this name.
+/// Returns the scenario with this name.
 pub fn scenario(name: &str) -> Option<&'static Scenario> {
     scenarios().iter().find(|scenario| scenario.name == name)
 }

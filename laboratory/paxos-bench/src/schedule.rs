@@ -8,7 +8,7 @@ use std::fmt;
 use crate::{
     Fault, Flaw, Setting, Time,
     flaw::Harm,
-    units::{self, time},
+    units::{self, parse_time},
     window::format_time,
 };
 
@@ -86,8 +86,8 @@ impl Setting {
             return Err(format!("invalid fault {line:?}: expected a time and a fault, such as `500ms crash-leader`"));
         };
 
-        let fault_time = time(at).or((at == "0").then_some(0)).ok_or_else(|| {
-            let cause = units::count(at.trim_end_matches(char::is_alphabetic)).err().filter(|_| at.contains(','));
+        let fault_time = parse_time(at).or((at == "0").then_some(0)).ok_or_else(|| {
+            let cause = units::parse_count(at.trim_end_matches(char::is_alphabetic)).err().filter(|_| at.contains(','));
             let expected = "expected a time with its unit at the start of the line, such as 500ms";
             format!("invalid time {at:?}: {}", cause.as_deref().unwrap_or(expected))
         })?;
@@ -109,7 +109,7 @@ impl Setting {
     fn parse_fault(&self, name: &str, arguments: &[&str]) -> Result<Fault, String> {
         let node_count = self.nodes.len();
         let parse_node = |text: &str| {
-            units::node(text).filter(|node| (1..=node_count).contains(&(*node).into())).ok_or_else(|| {
+            units::parse_node(text).filter(|node| (1..=node_count).contains(&(*node).into())).ok_or_else(|| {
                 let advice = "the `nodes` setting must also count the nodes that the schedule adds";
                 format!("unknown node {text:?}: expected a node from 1 to {node_count}\nnote: {advice}")
             })
@@ -119,7 +119,7 @@ impl Setting {
             pair => Ok(pair),
         };
         let parse_factor = |text: &str| {
-            let factor = units::factor(text).filter(|factor| *factor > 0);
+            let factor = units::parse_factor(text).filter(|factor| *factor > 0);
             factor.ok_or_else(|| format!("invalid factor {text:?}: expected a whole number of at least 1"))
         };
 
@@ -138,7 +138,7 @@ impl Setting {
             ("swap", [old, new]) => parse_pair(old, new).map(|(old, new)| Fault::Swap(old, new))?,
             ("slow" | "slow-node", [node, factor]) => Fault::Slow(parse_node(node)?, parse_factor(factor)?),
             ("slow-disk", [node, factor]) => Fault::SlowDisk(parse_node(node)?, parse_factor(factor)?),
-            ("slow-link", [node, speed]) => Fault::SlowLink(parse_node(node)?, units::speed(speed)?),
+            ("slow-link", [node, speed]) => Fault::SlowLink(parse_node(node)?, units::parse_bandwidth(speed)?),
             ("loss" | "delay", [amount]) => Fault::Link(Flaw::parse(name, None, amount)?),
             ("loss" | "delay", [one, other, amount]) => {
                 parse_pair(one, other)?;

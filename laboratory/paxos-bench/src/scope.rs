@@ -6,33 +6,35 @@
 use self::Quantity::{Gap, Leaderless, Mean, Median, Other, P99, Throughput};
 use crate::{Measured, Metric};
 
-/// What a set of warnings is for.
+/// The output for which warnings are being selected.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope<'a> {
-    /// The report and the JSON output, which have every warning.
+    /// The report and the JSON output, which include every warning.
     All,
-    /// A table, which has the warnings that can change which row is better. A row without a rival has all of them,
-    /// because its numbers are the conclusion.
+    /// A table, which includes the warnings that could change which row is better. A row without a rival gets all its
+    /// warnings, because its own numbers are the conclusion.
     Decisive,
-    /// A figure that plots these quantities. It has those of the table's warnings that concern them.
+    /// A figure that plots these quantities. It includes those of the table's warnings that concern them.
     Figure(&'a [Quantity]),
 }
 
-/// Something that a column or an axis shows.
+/// A quantity that a column or an axis shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Quantity {
     Throughput,
     Median,
     Mean,
     P99,
+    /// The longest time in which no waiting client received a response.
     Gap,
+    /// The longest time without a leader.
     Leaderless,
     /// Any other metric, such as the share of operations that completed in time.
     Other,
 }
 
 impl Scope<'_> {
-    /// Whether the reader sees any of these quantities.
+    /// Returns whether the reader sees any of these quantities.
     pub(crate) fn shows(self, quantities: &[Quantity]) -> bool {
         match self {
             Self::All | Self::Decisive => true,
@@ -40,8 +42,8 @@ impl Scope<'_> {
         }
     }
 
-    /// Whether the reader sees a number that depends on how fast the operations of `point` are. At a fixed request
-    /// rate, throughput doesn't, unless the cluster is overloaded.
+    /// Returns whether the reader sees a number that depends on how fast the operations of `point` are. At a fixed
+    /// request rate, throughput doesn't, unless the cluster is overloaded.
     pub(crate) fn shows_speed(self, point: &Measured) -> bool {
         let is_saturated = || !point.cell.setting.is_open_loop() || point.is_overloaded();
         self.shows(&[Median, Mean, P99]) || self.shows(&[Throughput, Other]) && is_saturated()
@@ -52,8 +54,8 @@ impl Scope<'_> {
     /// Results files store a finding as text, in the form `EFFECT and EFFECT with CHANGE`, where each effect starts
     /// with the [name](Quantity::name) of a quantity. A figure quotes only the effects on what it plots. Any other
     /// text, such as a safety violation or a finding saved by an earlier version, is always shown in full.
-    pub(crate) fn finding(self, finding: &str, point: &Measured) -> Option<String> {
-        let Some((effects, change)) = parse(finding) else { return Some(finding.to_owned()) };
+    pub(crate) fn adapt_finding(self, finding: &str, point: &Measured) -> Option<String> {
+        let Some((effects, change)) = parse_finding(finding) else { return Some(finding.to_owned()) };
         let plotted: Vec<&str> =
             effects.iter().filter(|(quantity, _)| self.shows(&[*quantity])).map(|(_, text)| *text).collect();
         if !plotted.is_empty() {
@@ -77,8 +79,8 @@ impl Scope<'_> {
 }
 
 impl Quantity {
-    /// The quantity that the [`statistic`](crate::statistic) with this name measures.
-    pub(crate) fn of(statistic: &str) -> Self {
+    /// Returns the quantity that the [`statistic`](crate::statistic) with this name measures.
+    pub(crate) fn from_statistic(statistic: &str) -> Self {
         match statistic {
             "answered" => Throughput,
             "p50" => Median,
@@ -90,7 +92,7 @@ impl Quantity {
         }
     }
 
-    /// Its name in a sentence.
+    /// Returns the quantity's name as it appears in a sentence.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Throughput => "throughput",
@@ -104,7 +106,7 @@ impl Quantity {
     }
 
     /// Describes the value `new` that a trial run measured in place of `old`.
-    pub(crate) fn effect(self, new: f64, old: f64) -> String {
+    pub(crate) fn describe_change(self, new: f64, old: f64) -> String {
         let name = self.name();
         match self {
             Throughput => format!("{name} would be {new:.0}/s instead of {old:.0}/s"),
@@ -114,11 +116,13 @@ impl Quantity {
     }
 }
 
-/// Splits a [finding](Scope::finding) into its effects and the change that caused them.
-fn parse(finding: &str) -> Option<(Vec<(Quantity, &str)>, &str)> {
+/// Splits a [finding](Scope::adapt_finding) into its effects and the change that caused them.
+fn parse_finding(finding: &str) -> Option<(Vec<(Quantity, &str)>, &str)> {
     let (effects, change) = finding.rsplit_once(" with ")?;
     let quantity_of = |effect: &str| {
-        [Throughput, Median, Mean, P99, Gap, Leaderless].into_iter().find(|it| effect.starts_with(it.name()))
+        [Throughput, Median, Mean, P99, Gap, Leaderless]
+            .into_iter()
+            .find(|quantity| effect.starts_with(quantity.name()))
     };
     let effects = effects.split(" and ").map(|effect| Some((quantity_of(effect)?, effect)));
     Some((effects.collect::<Option<_>>()?, change))

@@ -1,11 +1,12 @@
-//! The settings that are the same for every protocol in a comparison.
+//! Defines [`Setting`], the configuration that all protocols in a comparison share: the cluster, its costs and
+//! timeouts, and the faults to inject.
 
 use paxos_process::{NodeId, NodeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::{Flaw, MICROSECOND, MILLISECOND, Network, Reads, Region, SECOND, Time, Workload};
 
-/// All settings of a run except its protocol and its seed.
+/// The complete configuration of a run, apart from its protocol and its seed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Setting {
     /// The region of each node. The first node is n1.
@@ -14,61 +15,60 @@ pub struct Setting {
     pub clients: Vec<Region>,
     /// The delays between the regions.
     pub network: Network,
-    /// The loss and the delay of links between nodes, from the beginning of the workload on. For a link, its last entry
-    /// counts.
+    /// The message loss and extra delay on links between nodes, in effect from the start of the workload. If a link has
+    /// several entries, the last one wins.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<Flaw>,
-    /// The times that nodes and clients need for single steps.
+    /// How long each kind of work takes on the nodes and clients.
     pub costs: Costs,
-    /// The number of processors that all nodes and clients share. With `None`, each node has its own processor, and all
-    /// clients together have one.
+    /// The number of CPU cores that all nodes and clients share. With `None`, each node has its own core and the
+    /// clients share one more.
     pub cores: Option<usize>,
     /// The timeouts of the nodes and the clients.
     pub timing: Timing,
-    /// The requests of the clients.
+    /// The requests that the clients send.
     pub workload: Workload,
-    /// The number of the node that becomes the leader at the beginning. The first node has the number 1. Protocols
-    /// without a leader ignore this setting.
+    /// The number of the initial leader, counting from 1. Leaderless protocols ignore this setting.
     pub leader: u8,
-    /// The maximum number of batches in flight. It is at most 1,024.
+    /// The maximum number of batches in flight, up to 1,024.
     pub pipeline: usize,
     /// The maximum number of commands in a batch.
     pub batch: usize,
-    /// The faults, each with its time since the clients began to work.
+    /// The faults to inject, each with its time since the start of the workload.
     pub faults: Vec<(Time, Fault)>,
-    /// The time from the beginning of the workload to the beginning of the measurement.
+    /// The time from the start of the workload to the start of the measurement.
     pub warm_up: Time,
-    /// The length of the measurement. `Arrivals::Counted` ignores it, and measures until the last answer.
+    /// The length of the measurement. `Arrivals::Counted` ignores it and measures until the last response.
     pub length: Time,
 }
 
-/// The times that nodes and clients need for single steps. With [`FREE`](Self::FREE), only the network takes time.
+/// How long each kind of work takes on the nodes and clients. With [`FREE`](Self::FREE), only the network takes time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Costs {
-    /// The processor time to handle a message of another node, a request or a timer.
+    /// The CPU time to handle a message from another node, a request or a timer.
     pub step: Time,
-    /// The processor time to send a message to one node, or an answer to a client.
+    /// The CPU time to send a message to one node or a response to a client.
     pub send: Time,
-    /// The processor time to encode or decode a thousand bytes.
+    /// The CPU time to encode or decode 1,000 bytes.
     pub kilobyte: Time,
-    /// The time that a thousand bytes occupy the network link. Everything that a node sends goes through one link.
+    /// The time to transmit 1,000 bytes. Everything that a node sends goes through a single network link.
     pub wire: Time,
-    /// The shortest and the longest time of a disk sync. With zero, a sync takes no time.
+    /// The minimum and maximum duration of a disk sync. With zero, a sync takes no time.
     pub sync: (Time, Time),
-    /// The extra time of a sync for each thousand bytes that it writes.
+    /// The extra time that a sync takes for every 1,000 bytes written.
     pub written: Time,
-    /// The part of a sync in which the processor is busy too.
+    /// The part of a sync during which the CPU is also busy.
     pub flush: Time,
-    /// The processor time of a client to handle an answer and send the next request. All clients share one processor.
+    /// The CPU time for a client to handle a response and send its next request. All clients share one core.
     pub client: Time,
 }
 
 impl Costs {
-    /// No step takes time.
+    /// Costs in which no work takes any time.
     pub const FREE: Self =
         Self { step: 0, send: 0, kilobyte: 0, wire: 0, sync: (0, 0), written: 0, flush: 0, client: 0 };
 
-    /// A small server with a network link of 1 Gbit/s and a solid-state disk that syncs in a quarter of a millisecond.
+    /// A small server with a 1 Gbit/s network link and a solid-state disk that syncs in a quarter of a millisecond.
     pub const SERVER: Self = Self {
         step: 2 * MICROSECOND,
         send: 2 * MICROSECOND,
@@ -81,23 +81,23 @@ impl Costs {
     };
 }
 
-/// Timeouts of the nodes and the clients, in nanoseconds.
+/// The timeouts of the nodes and the clients, in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timing {
-    /// The time between two heartbeats of a leader.
+    /// The interval between a leader's heartbeats.
     pub heartbeat: Time,
-    /// The shortest and the longest election timeout. Each timeout is a random time between them. Logs without a leader
-    /// use this timer too: when it fires, a node repeats its unfinished proposals.
+    /// The range from which each election timeout is picked at random. Leaderless logs use this timer too: when it
+    /// fires, a node retries its unfinished proposals.
     pub election: (Time, Time),
-    /// The shortest and the longest time until a proposer of CASPaxos starts an unfinished change again. Each time is
-    /// random.
+    /// The range of the random backoff before a CASPaxos proposer retries an unfinished change, or before Egalitarian
+    /// Paxos retransmits a request.
     pub retry: (Time, Time),
-    /// The time until a client without an answer asks another node.
+    /// The client timeout: how long a client waits for a response before it tries another node.
     pub patience: Time,
 }
 
 impl Timing {
-    /// The timeouts of `paxos cluster`, for nodes that are near each other.
+    /// The timeouts that `paxos cluster` uses, for nodes that are close to each other.
     pub const LAN: Self = Self {
         heartbeat: 40 * MILLISECOND,
         election: (200 * MILLISECOND, 400 * MILLISECOND),
@@ -105,7 +105,7 @@ impl Timing {
         patience: SECOND,
     };
 
-    /// Timeouts for nodes on several continents. An election timeout is several times the longest round trip time.
+    /// Timeouts for nodes on several continents. The election timeout is several times the longest round-trip time.
     pub const WAN: Self = Self {
         heartbeat: 250 * MILLISECOND,
         election: (1_500 * MILLISECOND, 3_000 * MILLISECOND),
@@ -113,7 +113,7 @@ impl Timing {
         patience: 5 * SECOND,
     };
 
-    /// No timer ever fires, so all messages come from requests.
+    /// Timeouts so long that no timer ever fires, so every message is caused by a request.
     pub const NEVER: Self = Self {
         heartbeat: 1_000_000 * SECOND,
         election: (1_000_000 * SECOND, 1_000_000 * SECOND),
@@ -122,19 +122,17 @@ impl Timing {
     };
 }
 
-/// A fault, or the end of one.
+/// A fault to inject, a recovery from one, or a membership change.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fault {
-    /// The process of a node crashes, and its connections close. In the simulator, it also loses all records that were
-    /// not synced.
+    /// A node's process crashes and its connections close. In the simulator, it also loses all its unsynced records.
     Crash(u8),
     /// The leader crashes. If there is no leader, n1 crashes.
     CrashLeader,
-    /// The whole machine of a node fails. No connection is closed, so a client notices this only when its patience
-    /// ends.
+    /// A node's whole machine fails. Its connections aren't closed, so a client notices only when its timeout expires.
     PowerOff(u8),
-    /// The machine of the leader fails. If there is no leader, that of n1 fails.
+    /// The leader's machine fails. If there is no leader, n1's machine fails.
     PowerOffLeader,
     /// All crashed nodes restart.
     Restart,
@@ -142,35 +140,37 @@ pub enum Fault {
     RestartOne(u8),
     /// The link between these two nodes breaks in both directions.
     Cut(u8, u8),
-    /// All links work again, with the loss and the delay of [`Setting::links`].
+    /// All links work again, with the loss and delay in [`Setting::links`].
     Heal,
-    /// A node needs this many times as long for everything.
+    /// Everything on a node becomes slower by this factor.
     Slow(u8, u32),
-    /// The disk of a node needs this many times as long for a sync.
+    /// A node's disk syncs become slower by this factor.
     SlowDisk(u8, u32),
-    /// Each link from and to a node transfers only this many bytes per second.
+    /// Each link to or from a node is limited to this many bytes per second.
     SlowLink(u8, u64),
-    /// One link or all links get another loss or delay.
+    /// The loss or delay changes on one link or on all links.
     Link(Flaw),
-    /// A crashed node gets a new disk, so it restarts without its data. If its protocol has no rule for this, the node
+    /// A crashed node gets a new disk and restarts without its data. If its protocol doesn't support this, the node
     /// stays down.
     Replace(u8),
-    /// This node is no member at the beginning. Now it gets the log as a learner, and then becomes a voter.
+    /// This node, which isn't an initial member, joins the cluster. It catches up as a learner and then becomes a
+    /// voter.
     Add(u8),
-    /// This node is removed from the members.
+    /// This node is removed from the cluster.
     Remove(u8),
-    /// The second node is added, and takes the place of the first one.
+    /// The second node joins the cluster and replaces the first.
     Swap(u8, u8),
 }
 
 impl Fault {
-    /// Puts each of these two nodes in the place of the other one.
-    pub(crate) fn exchange(&mut self, one: u8, other: u8) {
-        const fn exchange(node: &mut u8, one: u8, other: u8) {
-            if *node == one || *node == other {
-                *node = one + other - *node;
+    /// Swaps the two nodes wherever they appear in this fault.
+    pub(crate) fn swap_nodes(&mut self, first_node: u8, second_node: u8) {
+        const fn swap(node: &mut u8, first_node: u8, second_node: u8) {
+            if *node == first_node || *node == second_node {
+                *node = first_node + second_node - *node;
             }
         }
+
         match self {
             Self::Crash(node)
             | Self::PowerOff(node)
@@ -180,18 +180,18 @@ impl Fault {
             | Self::Remove(node)
             | Self::Slow(node, _)
             | Self::SlowDisk(node, _)
-            | Self::SlowLink(node, _) => exchange(node, one, other),
+            | Self::SlowLink(node, _) => swap(node, first_node, second_node),
             Self::Cut(first, second) | Self::Swap(first, second) => {
-                exchange(first, one, other);
-                exchange(second, one, other);
+                swap(first, first_node, second_node);
+                swap(second, first_node, second_node);
             }
-            Self::Link(flaw) => flaw.exchange(one, other),
+            Self::Link(flaw) => flaw.swap_nodes(first_node, second_node),
             Self::CrashLeader | Self::PowerOffLeader | Self::Restart | Self::Heal => {}
         }
     }
 
-    /// If this is a change of members: the node that joins, and the node that leaves.
-    pub(crate) const fn change(&self) -> Option<(Option<NodeId>, Option<NodeId>)> {
+    /// If this is a membership change, returns the node that joins and the node that leaves.
+    pub(crate) const fn membership_change(&self) -> Option<(Option<NodeId>, Option<NodeId>)> {
         match *self {
             Self::Add(new) => Some((Some(NodeId(new)), None)),
             Self::Remove(old) => Some((None, Some(NodeId(old)))),
@@ -202,39 +202,39 @@ impl Fault {
 }
 
 impl Setting {
-    /// The nodes that are members from the beginning.
-    pub(crate) fn first_members(&self) -> NodeSet {
-        let later = self.faults.iter().filter_map(|(_, fault)| fault.change()?.0);
-        later.fold(NodeSet::first(self.nodes.len().min(63) as u8), NodeSet::without)
+    /// Returns the nodes that are members at the start of the run.
+    pub(crate) fn initial_members(&self) -> NodeSet {
+        let joining_later = self.faults.iter().filter_map(|(_, fault)| fault.membership_change()?.0);
+        joining_later.fold(NodeSet::first(self.nodes.len().min(63) as u8), NodeSet::without)
     }
 
-    /// The loss and the delays of links, including those that are faults.
+    /// Returns the loss and delay settings of all links, including those that faults introduce.
     pub(crate) fn flaws(&self) -> impl Iterator<Item = &Flaw> {
-        let faults =
+        let injected =
             self.faults.iter().filter_map(|(_, fault)| if let Fault::Link(flaw) = fault { Some(flaw) } else { None });
-        self.links.iter().chain(faults)
+        self.links.iter().chain(injected)
     }
 
-    /// The longest time that a link between nodes adds to the delay of the network.
-    pub(crate) fn longest_delay_of_links(&self) -> Time {
+    /// Returns the longest extra delay on any link between nodes.
+    pub(crate) fn max_link_delay(&self) -> Time {
         let delay = |flaw: &Flaw| if let crate::flaw::Harm::Delay(time) = flaw.harm { time } else { 0 };
         self.flaws().map(delay).max().unwrap_or(0)
     }
 
-    /// The statistic that ranks by latency. With several places, the median would prefer those that send more
-    /// operations.
-    pub(crate) fn latency_column(&self) -> &'static str {
-        if 1 < self.clients.len() { "mean" } else { "p50" }
+    /// Returns the name of the statistic by which to rank latencies. With several regions this is the regional mean,
+    /// because the median would favour the regions that send more operations.
+    pub(crate) fn latency_statistic(&self) -> &'static str {
+        if self.clients.len() > 1 { "mean" } else { "p50" }
     }
 
-    /// Whether leaders have leases.
+    /// Returns whether leaders hold leases.
     pub(crate) fn has_leases(&self) -> bool {
         self.workload.read == Reads::Leased
     }
 }
 
 impl Default for Setting {
-    /// Three nodes in one region, with a delay of 100 µs. Nothing else takes time.
+    /// Returns three nodes in one region with a message delay of 100 µs. Nothing else takes time.
     fn default() -> Self {
         Self {
             nodes: vec![0; 3],

@@ -1,131 +1,146 @@
-//! What a table has run: where the nodes, the leader and the clients are, how reads are answered, and what a name
-//! means.
+//! Describes the setup of a benchmark in the lines above its table: where the nodes, the leader and the clients are,
+//! how reads are served, and what a protocol's name means.
 
 use paxos_catalogue::Protocol;
 
 use crate::{Arrivals, Backend, Cell, Measured, Reads, Region, Results, Setting, window::format_time};
 
 impl Results {
-    /// A sentence for each part of the set-up. If the rows differ in a part, each of its sentences names its rows.
+    /// Returns one sentence for each aspect of the setup. If the rows differ in an aspect, there is a sentence for each
+    /// variant, which names the rows that it applies to.
     pub fn setup(&self) -> Vec<String> {
-        let parts: [Part<'_>; 7] = [
-            ("Nodes", &|cell| Some(nodes(&cell.setting, &self.backend))),
-            ("Jitter", &jitter),
-            ("Leader", &leader),
-            ("Clients", &|cell| Some(clients(cell))),
-            ("Reads", &reads),
-            ("Variant", &variant),
-            ("Faults", &|cell| faults(cell).filter(|_| self.has_own_faults())),
+        let aspects: [Aspect<'_>; 7] = [
+            ("Nodes", &|cell| Some(describe_nodes(&cell.setting, &self.backend))),
+            ("Jitter", &describe_jitter),
+            ("Leader", &describe_leader),
+            ("Clients", &|cell| Some(describe_clients(cell))),
+            ("Reads", &describe_reads),
+            ("Variant", &describe_variant),
+            ("Faults", &|cell| describe_faults(cell).filter(|_| self.has_user_faults())),
         ];
+
         let mut lines = Vec::new();
-        for (name, text_of) in parts {
+        for (name, describe) in aspects {
+            // Group the rows that have the same description.
             let mut groups: Vec<(String, Vec<&Measured>)> = Vec::new();
-            for (text, point) in self.points.iter().filter_map(|point| Some((text_of(&point.cell)?, point))) {
-                match groups.iter_mut().find(|(known, _)| *known == text) {
+            for (text, point) in self.points.iter().filter_map(|point| Some((describe(&point.cell)?, point))) {
+                match groups.iter_mut().find(|(group_text, _)| *group_text == text) {
                     Some((_, rows)) => rows.push(point),
                     None => groups.push((text, vec![point])),
                 }
             }
+
             let is_common = |rows: &[_]| groups.len() == 1 && (name != "Reads" || rows.len() == self.points.len());
             lines.extend(groups.iter().map(|(text, rows)| {
                 if is_common(rows) {
                     format!("{name}: {text}.")
                 } else {
-                    format!("{name} ({}): {text}.", self.named(rows))
+                    format!("{name} ({}): {text}.", self.name_rows(rows))
                 }
             }));
         }
         lines
     }
 
-    /// Whether the user has replaced the faults of the scenario.
-    pub(crate) fn has_own_faults(&self) -> bool {
-        self.options.contains(" --schedule ") || self.changed_keys().contains(&"faults")
+    /// Returns whether the user replaced the scenario's faults.
+    pub(crate) fn has_user_faults(&self) -> bool {
+        self.options.contains(" --schedule ") || self.overridden_keys().contains(&"faults")
     }
 
-    /// The shortest names that fit these rows, and no other ones.
-    fn named(&self, rows: &[&Measured]) -> String {
-        let ways: [&dyn Fn(&Measured) -> String; 6] = [
-            &|it| it.cell.contender.display_title(),
-            &|it| it.cell.display(&it.cell.panel),
-            &|it| it.cell.display(&it.cell.label),
-            &|it| it.cell.display(it.cell.variation()),
-            &|it| it.cell.display(&it.cell.series),
-            &|it| self.row_name(it),
+    /// Returns the shortest list of names that matches exactly these rows.
+    fn name_rows(&self, rows: &[&Measured]) -> String {
+        let naming_schemes: [&dyn Fn(&Measured) -> String; 6] = [
+            &|point| point.cell.contender.display_title(),
+            &|point| point.cell.display(&point.cell.panel),
+            &|point| point.cell.display(&point.cell.label),
+            &|point| point.cell.display(point.cell.variation()),
+            &|point| point.cell.display(&point.cell.series),
+            &|point| self.row_name(point),
         ];
-        let exactly = |name: &dyn Fn(&Measured) -> String| {
+
+        let exact_names = |name_of: &dyn Fn(&Measured) -> String| {
             let mut names: Vec<String> = Vec::new();
-            for name in rows.iter().map(|row| name(row)) {
+            for name in rows.iter().map(|row| name_of(row)) {
                 if !names.contains(&name) {
                     names.push(name);
                 }
             }
-            let named = self.points.iter().filter(|point| names.contains(&name(point))).count();
-            (named == rows.len() && !names.contains(&String::new())).then(|| names.join("; "))
+            let matching_rows = self.points.iter().filter(|point| names.contains(&name_of(point))).count();
+            (matching_rows == rows.len() && !names.contains(&String::new())).then(|| names.join("; "))
         };
-        ways.into_iter().filter_map(exactly).min_by_key(String::len).unwrap_or_default()
+
+        naming_schemes.into_iter().filter_map(exact_names).min_by_key(String::len).unwrap_or_default()
     }
 }
 
-/// The name of a part of the set-up, and its text for a point that has this part.
-type Part<'a> = (&'a str, &'a dyn Fn(&Cell) -> Option<String>);
+/// The name of an aspect of the setup, and a function that describes it for a point, or returns `None` if it doesn't
+/// apply.
+type Aspect<'a> = (&'a str, &'a dyn Fn(&Cell) -> Option<String>);
 
-fn nodes(setting @ Setting { nodes, network, .. }: &Setting, backend: &Backend) -> String {
+fn describe_nodes(setting @ Setting { nodes, network, .. }: &Setting, backend: &Backend) -> String {
     if backend.is_real() {
         format!("{} on this machine", nodes.len())
     } else if network.regions.len() == 1 {
-        let time = format_time(network.way(0, 0));
-        let more = if setting.longest_delay_of_links() == 0 { "" } else { " plus any extra delay on the link" };
-        format!("{} in the same region as the clients, with a message delay of {time}{more}", nodes.len())
+        let delay = format_time(network.way(0, 0));
+        let extra = if setting.max_link_delay() == 0 { "" } else { " plus any extra delay on the link" };
+        format!("{} in the same region as the clients, with a message delay of {delay}{extra}", nodes.len())
     } else {
-        (1..=nodes.len() as u8).map(|node| node_in_place(setting, node)).collect::<Vec<_>>().join(", ")
+        (1..=nodes.len() as u8).map(|node| describe_node(setting, node)).collect::<Vec<_>>().join(", ")
     }
 }
 
-/// A node, with its place if there are several.
-fn node_in_place(Setting { nodes, network, .. }: &Setting, node: u8) -> String {
-    let place = network.name_of(nodes[usize::from(node) - 1]);
-    if network.regions.len() == 1 { format!("n{node}") } else { format!("n{node} in {place}") }
+/// Names a node, along with its region if there are several.
+fn describe_node(Setting { nodes, network, .. }: &Setting, node: u8) -> String {
+    let region = network.name_of(nodes[usize::from(node) - 1]);
+    if network.regions.len() == 1 { format!("n{node}") } else { format!("n{node} in {region}") }
 }
 
-fn jitter(Cell { setting, .. }: &Cell) -> Option<String> {
+fn describe_jitter(Cell { setting, .. }: &Cell) -> Option<String> {
     let mean = setting.network.jitter;
-    (0 < mean)
+    (mean > 0)
         .then(|| format!("{} on average for messages between nodes, and none for client messages", format_time(mean)))
 }
 
-fn leader(Cell { contender, setting, .. }: &Cell) -> Option<String> {
-    contender.protocol.has_leader().then(|| node_in_place(setting, setting.leader))
+fn describe_leader(Cell { contender, setting, .. }: &Cell) -> Option<String> {
+    contender.protocol.has_leader().then(|| describe_node(setting, setting.leader))
 }
 
-fn clients(Cell { setting, series, label, .. }: &Cell) -> String {
-    let Setting { clients: places, network, workload, .. } = setting;
-    let kind = match workload.arrivals {
+fn describe_clients(Cell { setting, series, label, .. }: &Cell) -> String {
+    let Setting { clients: client_regions, network, workload, .. } = setting;
+    let pattern = match workload.arrivals {
         Arrivals::Closed | Arrivals::Counted(_) => "Each sends its next request as soon as it gets a reply",
         Arrivals::Poisson(_) => "Requests arrive at random intervals",
         Arrivals::Constant(_) => "Requests arrive at regular intervals",
     };
-    // With a rate, the number of clients is no part of the load. And the name of a row need not be repeated.
-    let has_count = !setting.is_open_loop() && !series.contains("clients") && !label.contains("clients");
+
+    // Omit the number of clients at a fixed rate, where it doesn't determine the load, or if the row's name has it.
+    let shows_count = !setting.is_open_loop() && !series.contains("clients") && !label.contains("clients");
     if network.regions.len() == 1 {
-        return if has_count { format!("{}. {kind}", workload.clients) } else { kind.to_lowercase() };
+        return if shows_count { format!("{}. {pattern}", workload.clients) } else { pattern.to_lowercase() };
     }
-    let count = |region: &Region| (0..workload.clients).filter(|nth| places[nth % places.len()] == *region).count();
-    let (with, without): (Vec<Region>, Vec<Region>) = (0..network.regions.len()).partition(|it| 0 < count(it));
-    let names = |all: &[Region]| all.iter().map(|it| network.name_of(*it)).collect::<Vec<_>>().join(", ");
-    let some = if !has_count {
-        format!("in {}", names(&with))
-    } else if 1 < with.len() && with.iter().all(|region| count(region) == count(&with[0])) {
-        format!("{} in each of {}", count(&with[0]), names(&with))
-    } else {
-        with.iter().map(|it| format!("{} in {}", count(it), network.name_of(*it))).collect::<Vec<_>>().join(", ")
+
+    let count_in = |region: &Region| {
+        (0..workload.clients).filter(|client| client_regions[client % client_regions.len()] == *region).count()
     };
-    let none = if without.is_empty() { String::new() } else { format!(", but none in {}", names(&without)) };
-    format!("{some}{none}. {kind}")
+    let (occupied, empty): (Vec<Region>, Vec<Region>) =
+        (0..network.regions.len()).partition(|region| count_in(region) > 0);
+    let list_names =
+        |regions: &[Region]| regions.iter().map(|region| network.name_of(*region)).collect::<Vec<_>>().join(", ");
+
+    let distribution = if !shows_count {
+        format!("in {}", list_names(&occupied))
+    } else if occupied.len() > 1 && occupied.iter().all(|region| count_in(region) == count_in(&occupied[0])) {
+        format!("{} in each of {}", count_in(&occupied[0]), list_names(&occupied))
+    } else {
+        let counts = occupied.iter().map(|region| format!("{} in {}", count_in(region), network.name_of(*region)));
+        counts.collect::<Vec<_>>().join(", ")
+    };
+    let exceptions = if empty.is_empty() { String::new() } else { format!(", but none in {}", list_names(&empty)) };
+    format!("{distribution}{exceptions}. {pattern}")
 }
 
-fn reads(Cell { contender, setting, .. }: &Cell) -> Option<String> {
-    let how = match (setting.workload.read, contender.protocol) {
+fn describe_reads(Cell { contender, setting, .. }: &Cell) -> Option<String> {
+    let method = match (setting.workload.read, contender.protocol) {
         (_, Protocol::Cas) => "each read contacts a quorum",
         (Reads::Stale, _) => "any node replies from its local state, which may be stale",
         (_, Protocol::Epaxos) | (Reads::Logged, _) => "each read runs as a command, like a write",
@@ -133,23 +148,26 @@ fn reads(Cell { contender, setting, .. }: &Cell) -> Option<String> {
         (_, protocol) if protocol.has_leader() => "the leader replies after a quorum has confirmed its leadership",
         _ => "a node replies after a quorum has confirmed that its state is current",
     };
-    (0.0 < setting.workload.reads).then(|| how.to_owned())
+    (setting.workload.reads > 0.0).then(|| method.to_owned())
 }
 
-/// The faults as they were understood.
-fn faults(Cell { setting, .. }: &Cell) -> Option<String> {
+/// Describes the faults as the program understood them.
+fn describe_faults(Cell { setting, .. }: &Cell) -> Option<String> {
     let lines: Vec<_> =
         setting.faults.iter().map(|(at, fault)| format!("at {}, {}", format_time(*at), fault.describe())).collect();
     (!lines.is_empty()).then(|| lines.join("; "))
 }
 
-/// What the name of a protocol means, if its leader does not simply ask all nodes.
-fn variant(Cell { contender, setting, .. }: &Cell) -> Option<String> {
-    let nodes = setting.first_members().len();
-    let quorums =
-        contender.phase2_quorum.map(usize::from).filter(|few| *few <= nodes).map_or_else(String::new, |few| {
-            format!(". Choosing a value takes {few} of the {nodes} nodes, and an election takes {}", nodes + 1 - few)
-        });
+/// Explains a protocol's name if its leader is thrifty, that is, if it doesn't contact all nodes.
+fn describe_variant(Cell { contender, setting, .. }: &Cell) -> Option<String> {
+    let nodes = setting.initial_members().len();
+    let quorums = match contender.phase2_quorum.map(usize::from) {
+        Some(size) if size <= nodes => {
+            format!(". Choosing a value takes {size} of the {nodes} nodes, and an election takes {}", nodes + 1 - size)
+        }
+        _ => String::new(),
+    };
+
     let name = contender.name;
     contender
         .is_thrifty()

@@ -1,10 +1,10 @@
-//! The results of a scenario as a table for a terminal, with warnings about numbers that can mislead.
+//! Formats a scenario's results as a table for the terminal, with warnings about numbers that could mislead.
 
 use std::collections::BTreeMap;
 
 use crate::{
     Cell, Estimate, Experiment, Fault, Measured, Metric, Region, Results, mean_of, median,
-    names::{joined, with_details},
+    names::{join_non_empty, with_details},
     percentile_of,
     remarks::Remark,
     scope::{Quantity, Scope},
@@ -13,8 +13,8 @@ use crate::{
 };
 
 impl Measured {
-    /// The [`statistic`] with this name, and its interval. With `from_sending`, a percentile of the latency counts from
-    /// the moment when a request was sent.
+    /// Computes the [`statistic`] called `name`, with its confidence interval. If `from_sending` is true, latency
+    /// percentiles are measured from the moment a request was sent.
     pub fn named(&self, name: &str, from_sending: bool) -> Option<Estimate> {
         match name.strip_prefix('p').and_then(|percent| percent.parse().ok()) {
             Some(percent) if from_sending => self.estimate(&percentile_of(percent, |run| &run.from_sending)),
@@ -22,45 +22,50 @@ impl Measured {
         }
     }
 
-    /// The mean latency of each region with operations, in milliseconds.
-    pub(crate) fn regions(&self) -> Vec<(Region, f64)> {
+    /// Returns the mean latency, in milliseconds, of each region that had operations.
+    pub(crate) fn region_latencies(&self) -> Vec<(Region, f64)> {
+        if !self.holds() {
+            return Vec::new();
+        }
+
         let setting = &self.cell.setting;
+        let names = &setting.network.regions;
         let has_operations =
-            |nth: usize| self.runs.iter().any(|run| run.places.get(nth).is_some_and(|it| !it.is_empty()));
-        let mut found: Vec<(Region, f64)> = Vec::new();
-        for (nth, region) in setting.clients.iter().enumerate().filter(|(nth, _)| self.holds() && has_operations(*nth))
-        {
-            let names = &setting.network.regions;
-            if found.iter().all(|(known, _)| names[*known] != names[*region]) {
-                found.push((*region, self.number(&mean_of(|run| &run.places[nth]))));
+            |index: usize| self.runs.iter().any(|run| run.places.get(index).is_some_and(|times| !times.is_empty()));
+
+        let mut latencies: Vec<(Region, f64)> = Vec::new();
+        for (index, region) in setting.clients.iter().enumerate().filter(|(index, _)| has_operations(*index)) {
+            if latencies.iter().all(|(listed, _)| names[*listed] != names[*region]) {
+                latencies.push((*region, self.number(&mean_of(|run| &run.places[index]))));
             }
         }
-        found
+        latencies
     }
 
-    /// Whether an outage has lasted until the end of a run.
+    /// Returns whether an outage lasted until the end of a run.
     fn stays_down(&self) -> bool {
         let setting = &self.cell.setting;
-        let recovered =
+        let expected_recovery =
             setting.last_failure().map(|at| (at + setting.estimated_failover_time()).saturating_sub(setting.warm_up));
-        recovered.is_some_and(|at| self.runs.iter().any(|run| run.is_silent_from(at)))
+        expected_recovery.is_some_and(|at| self.runs.iter().any(|run| run.is_silent_from(at)))
     }
 
-    /// Whether clearly more operations arrive than the store can answer.
+    /// Returns whether operations clearly arrive faster than the store can serve them.
     pub(crate) fn is_overloaded(&self) -> bool {
-        let is_late = self.number(&median(Metric::InTime)) < OVERLOADED;
-        // If no operation waits for a client, a few are late only because the measurement is short.
+        let is_late = self.number(&median(Metric::InTime)) < MIN_IN_TIME_PERCENT;
+        // If no operation had to wait for a client, the late ones are late only because the measurement is short.
         self.cell.setting.is_open_loop() && is_late && self.waits_for_clients() && !self.stays_down()
     }
 
-    /// The first line of [`why`](Self::why), worded for display. The other lines are a client history.
+    /// Returns the first line of [`why`](Self::why), worded for display. The remaining lines are a client history.
     pub fn why_in_short(&self) -> String {
-        self.display_why().lines().next().unwrap_or_default().trim_end_matches(':').to_owned()
+        self.display_reason().lines().next().unwrap_or_default().trim_end_matches(':').to_owned()
     }
 }
 
 impl Experiment {
-    /// All points as a table. With `from_sending`, latencies count from the moment when a request was sent.
+    /// Formats all points as a table. If `from_sending` is true, latency is measured from the moment a request was
+    /// sent.
     pub fn table(&self, from_sending: bool) -> String {
         let mut lines =
             vec![self.change().unwrap_or_else(|| self.scenario.asks.clone()), self.results.backend.to_string()];
@@ -70,68 +75,82 @@ impl Experiment {
                         for a free client.";
             lines.push(note.into());
         }
-        let (columns, points) = (self.columns(), &self.results.points);
-        let width = points.iter().map(|measured| self.results.row_name(measured).chars().count()).fold(44, usize::max);
-        let head: String = columns.iter().map(|(_, head)| format!("{head:>0$}", column_width(head))).collect();
-        lines.push(format!("\n{:width$}{head}", ""));
-        for measured in points {
-            let name = self.results.row_name(measured);
-            if !measured.holds() {
-                lines.push(format!("{name:width$}  {}", measured.why_in_short()));
+
+        let columns = self.columns();
+        let points = &self.results.points;
+        let name_width = points.iter().map(|point| self.results.row_name(point).chars().count()).fold(44, usize::max);
+        let header: String =
+            columns.iter().map(|(_, heading)| format!("{heading:>0$}", column_width(heading))).collect();
+        lines.push(format!("\n{:name_width$}{header}", ""));
+
+        for point in points {
+            let name = self.results.row_name(point);
+            if !point.holds() {
+                lines.push(format!("{name:name_width$}  {}", point.why_in_short()));
                 continue;
             }
-            let found: Vec<_> =
-                columns.iter().filter_map(|(name, head)| Some((measured.named(name, from_sending)?, head))).collect();
-            let row = |number: fn(&Estimate) -> f64| {
-                found.iter().map(|(found, head)| in_column(number(found), column_width(head))).collect::<String>()
+
+            let estimates: Vec<_> = columns
+                .iter()
+                .filter_map(|(name, heading)| Some((point.named(name, from_sending)?, heading)))
+                .collect();
+            let format_row = |value_of: fn(&Estimate) -> f64| -> String {
+                estimates
+                    .iter()
+                    .map(|(estimate, heading)| format_column(value_of(estimate), column_width(heading)))
+                    .collect()
             };
-            lines.push(format!("{name:width$}{}", row(|found| found.value)));
-            if measured.has_interval() {
-                let confidence = if measured.runs.len() < 5 { "at least" } else { "95% confidence" };
+            lines.push(format!("{name:name_width$}{}", format_row(|estimate| estimate.value)));
+            if point.has_interval() {
+                let confidence = if point.runs.len() < 5 { "at least" } else { "95% confidence" };
                 let label = format!("  margin of error ({confidence})");
-                lines.push(format!("{label:width$}{}", row(Estimate::margin)));
+                lines.push(format!("{label:name_width$}{}", format_row(Estimate::margin)));
             }
         }
-        lines.extend(self.details());
-        let shown = self.results.warnings_in(Scope::Decisive);
-        let hidden = self.warnings().iter().filter(|warning| !shown.contains(warning)).count();
-        lines.extend(shown);
-        if 0 < hidden {
+        lines.extend(self.detail_lines());
+
+        let shown_warnings = self.results.warnings_in(Scope::Decisive);
+        let hidden_count = self.warnings().iter().filter(|warning| !shown_warnings.contains(warning)).count();
+        lines.extend(shown_warnings);
+        if hidden_count > 0 {
             lines.push(format!(
-                "Minor notes, such as settings that only some rows ignore, are omitted ({hidden} in total). To see them, \
-                 use --json or write a report with --out."
+                "Minor notes, such as settings that only some rows ignore, are omitted ({hidden_count} in total). To see \
+                 them, use --json or write a report with --out."
             ));
         }
         lines.join("\n")
     }
 
-    /// For the question of a user: the latency of each region, and the outage in each run.
-    fn details(&self) -> Vec<String> {
+    /// Returns the extra lines for a scenario with overrides: the latency in each region, and the outage in each run.
+    fn detail_lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        for measured in self.results.points.iter().filter(|measured| measured.holds() && !self.changed().is_empty()) {
-            let name = self.results.row_name(measured);
-            let network = &measured.cell.setting.network;
-            let regions: Vec<_> = measured
-                .regions()
+        for point in self.results.points.iter().filter(|point| point.holds() && !self.changed().is_empty()) {
+            let name = self.results.row_name(point);
+            let network = &point.cell.setting.network;
+            let regions: Vec<_> = point
+                .region_latencies()
                 .iter()
                 .map(|(region, mean)| format!("{} {mean:.2}", network.name_of(*region)))
                 .collect();
-            if 1 < regions.len() {
+            if regions.len() > 1 {
                 lines.push(format!("Mean latency by region (ms) for {name}: {}", regions.join(", ")));
             }
-            if measured.cell.setting.last_failure().is_some() && (2..MANY_RUNS).contains(&measured.runs.len()) {
-                let gaps: Vec<_> = measured.runs.iter().map(|run| format!("{:.2}", run.number(Metric::Gap))).collect();
+
+            if point.cell.setting.last_failure().is_some() && (2..MIN_RUNS_FOR_GAP_P99).contains(&point.runs.len()) {
+                let gaps: Vec<_> = point.runs.iter().map(|run| format!("{:.2}", run.number(Metric::Gap))).collect();
                 lines.push(format!("Gap in each run (ms) for {name}: {}", gaps.join(", ")));
             }
         }
         lines
     }
 
-    /// The statistics that are meaningful for these points, with their headings.
+    /// Returns the names and headings of the statistics that are meaningful for these points.
     fn columns(&self) -> Vec<(&'static str, &'static str)> {
-        let any = |has: &dyn Fn(&Measured) -> bool| self.results.points.iter().any(has);
+        let any_point = |predicate: &dyn Fn(&Measured) -> bool| self.results.points.iter().any(predicate);
         let loses_leader = |(_, fault): &(_, Fault)| matches!(fault, Fault::CrashLeader | Fault::PowerOffLeader);
-        let all = [
+
+        // Each entry has a statistic's name, its heading and whether to show it.
+        let columns = [
             ("answered", "throughput (ops/s)", true),
             ("p50", "median (ms)", true),
             ("p90", "p90 (ms)", true),
@@ -142,81 +161,95 @@ impl Experiment {
             (
                 "gap-p99",
                 "gap p99 (ms)",
-                any(&|it| MANY_RUNS <= it.runs.len() && it.cell.setting.last_failure().is_some()),
+                any_point(&|point| {
+                    point.runs.len() >= MIN_RUNS_FOR_GAP_P99 && point.cell.setting.last_failure().is_some()
+                }),
             ),
-            ("leaderless", "no leader (ms)", any(&|it| it.cell.setting.faults.iter().any(loses_leader))),
-            ("mean", "regional mean (ms)", any(&|it| 1 < it.cell.setting.clients.len())),
-            ("conflicts", "conflicts (%)", any(&|it| it.cell.contender.orders_by_key())),
+            ("leaderless", "no leader (ms)", any_point(&|point| point.cell.setting.faults.iter().any(loses_leader))),
+            ("mean", "regional mean (ms)", any_point(&|point| point.cell.setting.clients.len() > 1)),
+            ("conflicts", "conflicts (%)", any_point(&|point| point.cell.contender.orders_by_key())),
         ];
-        all.into_iter().filter(|(.., is_shown)| *is_shown).map(|(name, head, _)| (name, head)).collect()
+        columns.into_iter().filter(|(.., is_shown)| *is_shown).map(|(name, heading, _)| (name, heading)).collect()
     }
 
-    /// Sentences about the numbers that can mislead, each with the points that it concerns.
+    /// Returns warnings about numbers that could mislead. Each warning lists the points that it applies to.
     pub fn warnings(&self) -> Vec<String> {
         self.results.warnings_in(Scope::All)
     }
 
-    /// The warnings about fairness: ignored settings, facts that contradict a name, and limits that have decided a row.
-    /// If one of them concerns a whole curve, it names only the curve.
+    /// Returns the warnings about fairness: ignored settings, conditions that contradict a row's name, and limits that
+    /// determined a result. A warning that applies to a whole curve names only the curve.
     pub fn remarks(&self) -> Vec<String> {
         self.results.remarks_in(Scope::All)
     }
 }
 
 impl Results {
-    /// The warnings about these points.
+    /// Returns the warnings about these points that belong in `scope`.
     pub(crate) fn warnings_in(&self, scope: Scope<'_>) -> Vec<String> {
-        let has_few = |it: &Measured| it.runs.iter().map(|run| run.latency.len()).sum::<u64>() < MIN_OPERATIONS_FOR_P99;
-        let fails_early = |it: &Measured| it.cell.setting.failure_times().any(|at| at < it.cell.setting.warm_up);
-        let few = format!(
+        let has_few_operations =
+            |point: &Measured| point.runs.iter().map(|run| run.latency.len()).sum::<u64>() < MIN_OPERATIONS_FOR_P99;
+        let fails_during_warm_up =
+            |point: &Measured| point.cell.setting.failure_times().any(|at| at < point.cell.setting.warm_up);
+        let few_operations_message = format!(
             "With fewer than {MIN_OPERATIONS_FOR_P99} operations, p99 is unreliable (increase --runs or length)"
         );
         let shows_outage = scope.shows(&[Quantity::Gap, Quantity::Leaderless]);
-        let still_down = if shows_outage {
+        let still_down_message = if shows_outage {
             "An outage lasted until the end of a run, so its full length wasn't measured"
         } else {
             "The cluster was still unavailable at the end of a run"
         };
-        let all: [Warning<'_>; 4] = [
+
+        let warnings: [Warning<'_>; 4] = [
             ("Overloaded, so the results depend on the run length", &Measured::is_overloaded),
-            (&few, &|it| scope.shows(&[Quantity::P99]) && has_few(it)),
-            ("A fault occurred during the warm-up, so part of its outage may not have been measured", &|it| {
-                shows_outage && fails_early(it)
+            (&few_operations_message, &|point| scope.shows(&[Quantity::P99]) && has_few_operations(point)),
+            ("A fault occurred during the warm-up, so part of its outage may not have been measured", &|point| {
+                shows_outage && fails_during_warm_up(point)
             }),
-            (still_down, &Measured::stays_down),
+            (still_down_message, &Measured::stays_down),
         ];
-        let warning = |(text, concerns): Warning<'_>| {
-            self.with_names(&|point| concerns(point).then(|| (text.to_owned(), String::new())).into_iter().collect())
+
+        let format_warning = |(text, applies_to): Warning<'_>| {
+            self.format_remarks(&|point| {
+                applies_to(point).then(|| (text.to_owned(), String::new())).into_iter().collect()
+            })
         };
-        all.into_iter().flat_map(warning).chain(self.remarks_in(scope)).collect()
+        warnings.into_iter().flat_map(format_warning).chain(self.remarks_in(scope)).collect()
     }
 
     fn remarks_in(&self, scope: Scope<'_>) -> Vec<String> {
-        self.with_names(&|point| self.remarks(point, scope))
+        self.format_remarks(&|point| self.remarks(point, scope))
     }
 
-    /// Each sentence with the names of its valid points. If it concerns a whole curve, or a curve's whole panel, it
-    /// names only that.
-    fn with_names(&self, remarks_on: &dyn Fn(&Measured) -> Vec<Remark>) -> Vec<String> {
-        let valid = self.points.iter().filter(|measured| measured.holds());
-        let all: Vec<_> = valid.map(|measured| (measured, remarks_on(measured))).collect();
+    /// Formats each distinct remark as one line that lists the valid points that it applies to. If that is a whole
+    /// curve, or a curve's whole panel, the line names only the curve or panel.
+    fn format_remarks(&self, remarks_on: &dyn Fn(&Measured) -> Vec<Remark>) -> Vec<String> {
+        let valid_points = self.points.iter().filter(|point| point.holds());
+        let remarks_by_point: Vec<_> = valid_points.map(|point| (point, remarks_on(point))).collect();
 
         // For each sentence, the curves that it applies to, each with the details of its points.
         let mut sentences = BTreeMap::<&str, Vec<(String, Vec<String>)>>::new();
-        for (measured, remarks) in &all {
-            for remark @ (sentence, numbers) in remarks {
-                let Cell { series, panel, .. } = &measured.cell;
-                let exceptions = || all.iter().filter(|(it, its)| it.cell.series == *series && !its.contains(remark));
+        for (point, remarks) in &remarks_by_point {
+            for remark @ (sentence, point_details) in remarks {
+                let Cell { series, panel, .. } = &point.cell;
+                let exceptions = || {
+                    remarks_by_point.iter().filter(|(other, other_remarks)| {
+                        other.cell.series == *series && !other_remarks.contains(remark)
+                    })
+                };
                 let position = if exceptions().next().is_none() {
                     String::new()
                 } else if exceptions().all(|(other, _)| other.cell.panel != *panel) {
-                    measured.cell.display(panel)
+                    point.cell.display(panel)
                 } else {
-                    self.position(measured)
+                    self.position_label(point)
                 };
-                let (curve, detail) = (measured.cell.display(series), joined(&[&position, numbers], ": "));
+
+                let curve = point.cell.display(series);
+                let detail = join_non_empty(&[&position, point_details], ": ");
                 let curves = sentences.entry(sentence).or_default();
-                match curves.iter_mut().find(|(known, _)| *known == curve) {
+                match curves.iter_mut().find(|(listed_curve, _)| *listed_curve == curve) {
                     Some((_, details)) if details.contains(&detail) => {}
                     Some((_, details)) => details.push(detail),
                     None => curves.push((curve, vec![detail])),
@@ -224,20 +257,20 @@ impl Results {
             }
         }
 
-        let line = |(sentence, curves): (&str, Vec<(String, Vec<String>)>)| {
+        let format_line = |(sentence, curves): (&str, Vec<(String, Vec<String>)>)| {
             let names: Vec<_> =
                 curves.iter().map(|(curve, details)| with_details(curve, &details.join("; "))).collect();
             format!("{sentence}. Applies to {}", names.join("; "))
         };
-        sentences.into_iter().map(line).collect()
+        sentences.into_iter().map(format_line).collect()
     }
 }
 
-/// A sentence, and whether it concerns a point.
+/// A warning's text, and a predicate for the points that it applies to.
 type Warning<'a> = (&'a str, &'a dyn Fn(&Measured) -> bool);
 
-/// A number in its column, or a dash if there is none.
-fn in_column(number: f64, width: usize) -> String {
+/// Right-aligns a number in its column. A number that isn't finite is shown as a dash.
+fn format_column(number: f64, width: usize) -> String {
     if number.is_finite() { format!("{number:>width$.2}") } else { format!("{:>width$}", "–") }
 }
 
@@ -245,8 +278,7 @@ fn column_width(heading: &str) -> usize {
     heading.len().max(11) + 2
 }
 
-/// From this number of runs on, a table has the 99th percentile of their gaps instead of each.
-const MANY_RUNS: usize = 100;
-/// The minimum percentage of operations that must be answered in time. With fewer, more operations arrive than the
-/// store can answer.
-const OVERLOADED: f64 = 90.0;
+/// With at least this many runs, a table shows the 99th percentile of their gaps instead of listing each one.
+const MIN_RUNS_FOR_GAP_P99: usize = 100;
+/// If a smaller percentage of operations completes in time, they are arriving faster than the store can serve them.
+const MIN_IN_TIME_PERCENT: f64 = 90.0;

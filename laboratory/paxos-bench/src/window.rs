@@ -159,7 +159,7 @@ impl Setting {
         matches!(self.workload.read, Reads::Leased | Reads::Stale)
             && self.workload.reads > 95.0
             && !self.is_open_loop()
-            && delays.min().is_some_and(|nearest| 20 * nearest < self.network.longest() + self.longest_delay_of_links())
+            && delays.min().is_some_and(|nearest| 20 * nearest < self.network.longest() + self.max_link_delay())
     }
 
     fn mixes_reads_and_writes(&self) -> bool {

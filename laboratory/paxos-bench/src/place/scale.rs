@@ -1,97 +1,121 @@
-//! Finds out what the numbers of a file mean: their unit, and whether they are round trips or one-way delays.
+//! Detects what the numbers in a file of round-trip times mean: their unit, and whether they are in fact one-way
+//! delays.
 
-use super::fields::{Row, in_unit, number, unit};
+use super::fields::{Row, parse_millis, parse_millis_with_unit, parse_unit};
 use crate::{MILLISECOND, Time};
 
-/// What the numbers of a file mean.
+/// How to interpret the numbers in a file.
 #[derive(Debug, Default)]
 pub(super) struct Scale {
-    /// The unit of numbers that have none, if the file names one.
+    /// The unit of bare numbers, if the file specifies one.
     pub(super) unit: Option<Time>,
     is_one_way: bool,
-    /// Sentences for the user, if the file names anything but round trips in milliseconds.
+    /// Notes for the user, if the file mentions anything other than round trips in milliseconds.
     pub(super) notes: Vec<String>,
 }
 
 impl Scale {
-    /// `label` is the field that names the times: the corner of a table, or the last field of the header of a list.
-    /// Where it says nothing, the titles and comments of `text` count. If these contradict each other, the times are
-    /// round trips in ms.
-    pub(super) fn of(label: &str, rows: &[Row], text: &str) -> Self {
+    /// Detects the scale from the file's headings and prose.
+    ///
+    /// `label` is the field that describes the times: the top-left cell of a table, or the last header field of a list.
+    /// Whatever it leaves open is taken from the titles and comments in `text`. If those contradict each other, the
+    /// times are read as round trips in milliseconds.
+    pub(super) fn detect(label: &str, rows: &[Row], text: &str) -> Self {
+        // Collect all the text outside the rows of numbers, with its line numbers.
         let mut prose = Vec::new();
-        for (nth, line) in paxos_text::lines(text) {
-            match rows.binary_search_by_key(&nth, |(nth, _)| *nth).map(|at| &rows[at].1) {
-                Ok(fields) if fields.iter().any(|field| number(field).is_some()) => {}
-                Ok(fields) => prose.extend(fields.iter().map(|field| (nth, field.as_str()))),
-                Err(_) => prose.push((nth, line)),
+        for (line_number, line) in paxos_text::lines(text) {
+            match rows.binary_search_by_key(&line_number, |(row_line, _)| *row_line).map(|index| &rows[index].1) {
+                Ok(fields) if fields.iter().any(|field| parse_millis(field).is_some()) => {}
+                Ok(fields) => prose.extend(fields.iter().map(|field| (line_number, field.as_str()))),
+                Err(_) => prose.push((line_number, line)),
             }
         }
-        let named = units(label, true).first().map(|unit| (rows[0].0, *unit));
-        let of_line = |&(nth, line): &(usize, &str)| units(line, false).into_iter().map(move |unit| (nth, unit));
-        let mentioned: Vec<(usize, Time)> = named.into_iter().chain(prose.iter().flat_map(of_line)).collect();
-        let agreed = mentioned.first().filter(|(_, first)| mentioned.iter().all(|(_, unit)| unit == first));
-        let unit = named.as_ref().or(agreed).map(|(_, unit)| *unit);
 
-        let one_way = prose.iter().find(|(_, line)| is_one_way(line)).map(|(nth, _)| *nth);
-        let is_one_way = is_one_way(label) || one_way.is_some() && !prose.iter().any(|(_, line)| is_round_trip(line));
-        let other_unit = mentioned.iter().find(|(_, unit)| *unit != MILLISECOND).map(|(nth, _)| *nth);
+        let label_unit = mentioned_units(label, true).first().map(|unit| (rows[0].0, *unit));
+        let units_in_line = |&(line_number, line): &(usize, &str)| {
+            mentioned_units(line, false).into_iter().map(move |unit| (line_number, unit))
+        };
+        let mentions: Vec<(usize, Time)> = label_unit.into_iter().chain(prose.iter().flat_map(units_in_line)).collect();
+        let unanimous_unit = mentions.first().filter(|(_, first)| mentions.iter().all(|(_, unit)| unit == first));
+        let unit = label_unit.as_ref().or(unanimous_unit).map(|(_, unit)| *unit);
+
+        let one_way_line = prose.iter().find(|(_, line)| mentions_one_way(line)).map(|(line_number, _)| *line_number);
+        let is_one_way = mentions_one_way(label)
+            || one_way_line.is_some() && !prose.iter().any(|(_, line)| mentions_round_trip(line));
+
+        let other_unit_line =
+            mentions.iter().find(|(_, unit)| *unit != MILLISECOND).map(|(line_number, _)| *line_number);
         let kind = if is_one_way { "one-way delays" } else { "round trips" };
-        let name = ["ns", "µs", "ms", "s"][unit.unwrap_or(MILLISECOND).ilog10() as usize / 3];
-        let note = one_way.or(other_unit).map(|nth| {
+        let unit_name = ["ns", "µs", "ms", "s"][unit.unwrap_or(MILLISECOND).ilog10() as usize / 3];
+        let note = one_way_line.or(other_unit_line).map(|line_number| {
             format!(
-                "line {nth}: reading the times as {kind} in {name}. To change this, use a header such as rtt_ms or \
-                 one_way_us"
+                "line {line_number}: reading the times as {kind} in {unit_name}. To change this, use a header such as \
+                 rtt_ms or one_way_us"
             )
         });
         Self { unit, is_one_way, notes: note.into_iter().collect() }
     }
 
-    /// The round trip in milliseconds that a field means.
-    pub(super) fn round_trip(&self, field: &str) -> Option<f64> {
-        Some(in_unit(field, self.unit.unwrap_or(MILLISECOND))? * if self.is_one_way { 2.0 } else { 1.0 })
+    /// Converts a field to a round-trip time in milliseconds.
+    pub(super) fn parse_round_trip(&self, field: &str) -> Option<f64> {
+        Some(parse_millis_with_unit(field, self.unit.unwrap_or(MILLISECOND))? * if self.is_one_way { 2.0 } else { 1.0 })
     }
 }
 
-pub(super) fn is_one_way(text: &str) -> bool {
-    says(text, &["one way", "oneway", "1 way", "owd", "unidirectional", "half rtt", "rtt 2"])
+pub(super) fn mentions_one_way(text: &str) -> bool {
+    contains_phrase(text, &["one way", "oneway", "1 way", "owd", "unidirectional", "half rtt", "rtt 2"])
 }
 
-fn is_round_trip(text: &str) -> bool {
-    says(text, &["rtt", "rtts", "round trip", "round trips", "roundtrip", "two way", "ping"])
+fn mentions_round_trip(text: &str) -> bool {
+    contains_phrase(text, &["rtt", "rtts", "round trip", "round trips", "roundtrip", "two way", "ping"])
 }
 
-fn says(text: &str, phrases: &[&str]) -> bool {
-    let text = format!(" {} ", spaced(text).to_lowercase().replace(|letter: char| !letter.is_alphanumeric(), " "));
+/// Returns whether `text` contains one of the phrases as whole words, ignoring case and punctuation.
+fn contains_phrase(text: &str, phrases: &[&str]) -> bool {
+    let text =
+        format!(" {} ", split_camel_case(text).to_lowercase().replace(|letter: char| !letter.is_alphanumeric(), " "));
     phrases.iter().any(|phrase| text.contains(&format!(" {phrase} ")))
 }
 
-/// The text with a space between the words of a name such as `oneWayMicros`.
-fn spaced(text: &str) -> String {
-    let before = [' '].into_iter().chain(text.chars());
-    let space = |before: char, letter: char| (before.is_lowercase() && letter.is_uppercase()).then_some(' ');
-    before.zip(text.chars()).flat_map(|(before, letter)| space(before, letter).into_iter().chain([letter])).collect()
+/// Inserts a space between the words of a camel-case name such as `oneWayMicros`.
+fn split_camel_case(text: &str) -> String {
+    let mut spaced_text = String::new();
+    let mut previous = ' ';
+    for letter in text.chars() {
+        if previous.is_lowercase() && letter.is_uppercase() {
+            spaced_text.push(' ');
+        }
+        spaced_text.push(letter);
+        previous = letter;
+    }
+    spaced_text
 }
 
-/// The units that a text gives to its times. `us`, `s` and `seconds` have other meanings too, as in "US regions" or
-/// "for 60 seconds". So outside of a label, they count only after a word such as "in", or in brackets.
-fn units(text: &str, is_label: bool) -> Vec<Time> {
-    let leads = "in unit units rtt latency latencies delay delays ping time times way one-way avg mean";
-    let is_lead = |word: &str| leads.split(' ').any(|lead| lead.eq_ignore_ascii_case(word));
-    // In `Region(s)`, the brackets have a plural.
-    let is_plural = |word: &str| word.strip_suffix("(s)").is_some_and(|noun| !noun.is_empty() && !is_lead(noun));
+/// Returns the time units that `text` mentions.
+///
+/// `us`, `s` and `seconds` also have other meanings, as in "US regions" or "for 60 seconds". Outside a label, they
+/// therefore count only in brackets or after a word such as "in".
+fn mentioned_units(text: &str, is_label: bool) -> Vec<Time> {
+    let lead_words = "in unit units rtt latency latencies delay delays ping time times way one-way avg mean";
+    let introduces_unit = |word: &str| lead_words.split(' ').any(|lead| lead.eq_ignore_ascii_case(word));
+
+    // In `Region(s)`, the brackets mark a plural rather than seconds.
+    let is_plural =
+        |word: &str| word.strip_suffix("(s)").is_some_and(|noun| !noun.is_empty() && !introduces_unit(noun));
     let text: Vec<_> = text.split(' ').filter(|word| !is_plural(word)).collect();
-    let text = spaced(&text.join(" ")).replace(['(', '['], " in ").replace("'s", "");
+    let text = split_camel_case(&text.join(" ")).replace(['(', '['], " in ").replace("'s", "");
     let words = text.split(|letter: char| !letter.is_alphanumeric() && (is_label || letter != '-'));
     let words: Vec<&str> = [""].into_iter().chain(words.filter(|word| !word.is_empty())).collect();
-    let of_word = |[before, word]: &[&str; 2]| {
-        let is_announced = is_lead(before);
-        let counts = match *word {
-            _ if number(before).is_some() => false,
-            "US" | "NS" | "MS" | "S" => is_label && (words.len() == 2 || is_announced && *before != "in"),
-            "us" | "ns" | "s" => is_announced || is_label && words.last() == Some(word),
-            _ => is_label || is_announced || !word.is_ascii() || word.to_lowercase().contains("osecond"),
+
+    let unit_of_word = |[previous, word]: &[&str; 2]| {
+        let is_introduced = introduces_unit(previous);
+        let is_meant_as_unit = match *word {
+            _ if parse_millis(previous).is_some() => false,
+            "US" | "NS" | "MS" | "S" => is_label && (words.len() == 2 || is_introduced && *previous != "in"),
+            "us" | "ns" | "s" => is_introduced || is_label && words.last() == Some(word),
+            _ => is_label || is_introduced || !word.is_ascii() || word.to_lowercase().contains("osecond"),
         };
-        unit(word).filter(|unit| counts || *unit == MILLISECOND && number(before).is_none())
+        parse_unit(word).filter(|unit| is_meant_as_unit || *unit == MILLISECOND && parse_millis(previous).is_none())
     };
-    words.array_windows().filter_map(of_word).collect()
+    words.array_windows().filter_map(unit_of_word).collect()
 }

@@ -1,13 +1,14 @@
-//! The forms of files with round trips, and their mistakes.
+//! Tests reading files of round-trip times: the supported formats, the error messages and selecting locations.
 
 use crate::{MILLISECOND, Network, RoundTrips, Selection};
 
 #[test]
-fn all_forms_give_the_same_network() {
+fn all_formats_give_the_same_network() {
     let expected =
         Network::from_round_trips(",Oslo,New York,Rome\nOslo,0,90.5,42\nNew York,90.5,0,110\nRome,42,110,0\n");
     assert_eq!(expected.as_ref().map(|network| network.way(1, 0)), Ok(45_250_000));
-    for form in [
+
+    for text in [
         "\u{feff}sep=;\r\nfrom;Oslo;New York;Rome;;\r\nOslo;0;90,5;42;;\r\nNew York;90,5;0;110;;\r\nRome;42;110;0;;\r\n;;;\r\n",
         "\tOslo\tNew York\tRome\rOslo\t\t90.5\t42\rNew York\t\t\t110\rRome",
         "Round trips, in ms\n\n;;Oslo;New York;Rome\n;rome;42;110;-\n;OSLO;-;90,5;42\n;new york;90,5;-;110",
@@ -28,13 +29,13 @@ fn all_forms_give_the_same_network() {
          More text.\n\n| From | Rome |\n|-|-|\n| __New York__ | 110 |\n{: caption}",
         "To \\ From\tOslo\tNew York\tRome\nOslo\t\n0ms\n90.5ms\n42ms\nNew York\t\n90.5ms\n0ms\n110ms\nRome\t\n42ms\n110ms\n0ms",
     ] {
-        assert_eq!(Network::from_round_trips(form), expected, "{form:?}");
+        assert_eq!(Network::from_round_trips(text), expected, "{text:?}");
     }
 }
 
 #[test]
-fn mistakes_are_named() {
-    for (text, why) in [
+fn invalid_files_are_rejected_with_a_specific_error() {
+    for (text, expected_error) in [
         ("# nothing\n", "the file contains no round-trip times"),
         ("0,1\n1,0", "the locations have no names"),
         ("a,b,1\na,c,2", "the round trip from b to c is missing"),
@@ -53,13 +54,13 @@ fn mistakes_are_named() {
         ("a,b,40\na,c,0\nb,c,0", "line 2: the round trip from a to c seems to be missing: 0 ms"),
         ("a,a,0", "expected at least two locations"),
     ] {
-        let found = Network::from_round_trips(text).expect_err(text);
-        assert!(found.starts_with(why), "{text:?}: {found}");
+        let error = Network::from_round_trips(text).expect_err(text);
+        assert!(error.starts_with(expected_error), "{text:?}: {error}");
     }
 }
 
 #[test]
-fn unusual_names_are_names() {
+fn names_that_resemble_blanks_numbers_or_each_other_are_accepted() {
     for names in [["EU", "NA", "x"], ["San José", "San Jose", "Max"], ["Hall 1", "Hall 2", "Hall 3"]] {
         let [a, b, c] = names;
         for text in
@@ -72,36 +73,43 @@ fn unusual_names_are_names() {
 }
 
 #[test]
-fn a_selection_needs_only_its_own_times() {
+fn bad_times_matter_only_for_the_selected_locations() {
     let text = ";Bern, CH;Rome (eu-south-9);Lima;Gap;Bad;Zero\n\
                 Bern, CH;;20;200;;?;0\nRome (eu-south-9);20;;210;30;9;0\nLima;200;210;;;;0\nGap;;30\nBad;?;9";
+
+    // Without a list of clients, the locations with bad times are skipped.
     let Selection { network, nodes, clients, warnings } = select(text, "eu-south-9,Bern, CH,bern ch", "").unwrap();
     assert_eq!((nodes, clients, network.way(2, 1)), (vec![0, 1, 1], vec![1, 0, 2], 100 * MILLISECOND));
-    let left_out: Vec<_> = warnings.iter().filter_map(|warning| warning.split('"').nth(1)).collect();
-    assert_eq!(left_out, ["Gap", "Bad", "Zero"]);
-    for (client, why) in
+    let skipped: Vec<_> = warnings.iter().filter_map(|warning| warning.split('"').nth(1)).collect();
+    assert_eq!(skipped, ["Gap", "Bad", "Zero"]);
+
+    // Selecting one of them explicitly is an error, as is an unknown name.
+    for (client, expected_error) in
         [("Gap", "is missing"), ("Bad", "invalid time"), ("Zero", "0 ms"), ("Rome", "unknown location")]
     {
-        assert!(select(text, "Bern, CH", client).unwrap_err().contains(why), "{client}");
+        assert!(select(text, "Bern, CH", client).unwrap_err().contains(expected_error), "{client}");
     }
 }
 
 #[test]
-fn two_places_can_be_in_one_building() {
+fn zero_time_between_colocated_locations_is_only_a_warning() {
     assert_eq!(select("a,b,0\na,c,40\nb,c,41", "", "").unwrap().warnings, ["the round trip from a to b is 0 ms"]);
 }
 
 #[test]
-fn a_setting_selects_places_of_a_large_file() {
-    let pairs: Vec<_> = (1..150).map(|place| format!("p{place},p0,{place}")).collect();
+fn network_setting_selects_locations_from_a_large_file() {
+    let pairs: Vec<_> = (1..150).map(|index| format!("p{index},p0,{index}")).collect();
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, pairs.join("\n")).unwrap();
-    let set = |places: &str| Network::from_file(&format!("{}{places}", file.path().display())).unwrap();
-    assert_eq!(set(":p140+p0").unwrap().one_way, [[0, 70 * MILLISECOND], [70 * MILLISECOND, 0]]);
-    assert!(set("").unwrap_err().ends_with(&format!("write network={}:A+B+C", file.path().display())));
+    let load = |selection: &str| Network::from_file(&format!("{}{selection}", file.path().display())).unwrap();
+
+    assert_eq!(load(":p140+p0").unwrap().one_way, [[0, 70 * MILLISECOND], [70 * MILLISECOND, 0]]);
+    assert!(load("").unwrap_err().ends_with(&format!("write network={}:A+B+C", file.path().display())));
 }
 
+/// Parses `text` and selects the given comma-separated locations.
 fn select(text: &str, nodes: &str, clients: &str) -> Result<Selection, String> {
-    let [nodes, clients] = [nodes, clients].map(|all| all.split_terminator(',').map(String::from).collect::<Vec<_>>());
+    let [nodes, clients] =
+        [nodes, clients].map(|list| list.split_terminator(',').map(String::from).collect::<Vec<_>>());
     RoundTrips::read(text)?.select(&nodes, &clients)
 }

@@ -1,97 +1,103 @@
-//! The names of points whose settings a user has changed.
+//! Names the points of a scenario after the user has overridden its settings.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::{Cell, cell::number};
+use crate::{Cell, cell::number_in_label};
 
-/// A point with the changes of the user.
-pub(super) struct Changed {
+/// A point with the user's overrides applied.
+pub(super) struct OverriddenPoint {
     pub(super) cell: Cell,
-    /// Its setting, before the times of the faults were fitted.
+    /// The fields of its setting, before the fault times were adjusted.
     pub(super) fields: BTreeMap<String, Value>,
-    /// One value of each change.
+    /// The overrides that produced this point, with one value each.
     pub(super) combination: Vec<String>,
 }
 
-/// The fields that are not the same in all settings.
-pub(super) fn differing(all: &[BTreeMap<String, Value>]) -> Vec<String> {
-    let Some(first) = all.first() else { return Vec::new() };
-    let differs = |field: &&String| all.iter().any(|other| other.get(*field) != first.get(*field));
+/// Returns the fields whose values aren't the same in all the settings.
+pub(super) fn differing_fields(settings: &[BTreeMap<String, Value>]) -> Vec<String> {
+    let Some(first) = settings.first() else { return Vec::new() };
+    let differs = |field: &&String| settings.iter().any(|other| other.get(*field) != first.get(*field));
     first.keys().filter(differs).cloned().collect()
 }
 
-/// Names each point by what the user varies, and by what the scenario still varies. The first of these is the
-/// horizontal axis, and each combination of the others is a curve.
+/// Names each point after the settings that the user varies, followed by those that the scenario still varies. The
+/// first of these becomes the horizontal axis, and each combination of the others becomes a curve.
 ///
-/// `is_wrong` says whether the names that the scenario gave to its points are wrong. If they are right, they are a part
-/// of the new names.
-pub(super) fn named_by_settings(points: &[Changed], varied: &[String], is_wrong: bool) -> Vec<Cell> {
-    let of_scenario = |combination: &[String]| {
-        let same = points.iter().filter(|other| other.combination == combination);
-        differing(&same.map(|point| point.fields.clone()).collect::<Vec<_>>())
+/// `varied_keys` holds a prefix such as `batch=` for each override with several values. `names_are_stale` is true if
+/// the overrides contradict the scenario's own names for its points. Otherwise those names become part of the new ones.
+pub(super) fn name_by_settings(points: &[OverriddenPoint], varied_keys: &[String], names_are_stale: bool) -> Vec<Cell> {
+    let varied_by_scenario = |combination: &[String]| {
+        let siblings = points.iter().filter(|other| other.combination == combination);
+        differing_fields(&siblings.map(|point| point.fields.clone()).collect::<Vec<_>>())
     };
-    let has_places = points.iter().any(|point| point.cell.x.to_bits() != points[0].cell.x.to_bits());
-    let (mut cells, mut curves): (Vec<Cell>, Vec<(String, String)>) = (Vec::new(), Vec::new());
-    for (nth, Changed { cell, fields: own, combination }) in points.iter().enumerate() {
-        let is_same = |other: &Changed| {
-            let is_alike = other.cell.contender.name == cell.contender.name && other.fields == *own;
-            other.cell.is_same(cell) || is_alike && other.combination == *combination
+    let has_axis = points.iter().any(|point| point.cell.x.to_bits() != points[0].cell.x.to_bits());
+
+    let mut cells: Vec<Cell> = Vec::new();
+    let mut curves: Vec<(String, String)> = Vec::new();
+    for (index, OverriddenPoint { cell, fields: own_fields, combination }) in points.iter().enumerate() {
+        let is_duplicate = |other: &OverriddenPoint| {
+            let has_same_fields = other.cell.contender.name == cell.contender.name && other.fields == *own_fields;
+            other.cell.is_equivalent_to(cell) || has_same_fields && other.combination == *combination
         };
-        if points[..nth].iter().any(is_same) {
+        if points[..index].iter().any(is_duplicate) {
             continue;
         }
-        let typed = combination.iter().filter(|change| varied.iter().any(|key| change.starts_with(key))).cloned();
-        let left: Vec<String> = if is_wrong {
-            let name = |field: String| format!("{field}={}", shown(&own[&field]));
-            // What changes along a curve stays on the horizontal axis.
-            let curve = points.iter().filter(|it| it.combination == *combination && it.cell.series == cell.series);
-            let along = differing(&curve.map(|it| it.fields.clone()).collect::<Vec<_>>());
-            let mut all = of_scenario(combination);
-            all.sort_by_key(|field| !along.contains(field));
-            all.into_iter().map(name).collect()
+
+        let user_names =
+            combination.iter().filter(|change| varied_keys.iter().any(|key| change.starts_with(key))).cloned();
+        let scenario_names: Vec<String> = if names_are_stale {
+            let name_of = |field: String| format!("{field}={}", format_value(&own_fields[&field]));
+            // A field that varies along a curve stays on the horizontal axis.
+            let curve =
+                points.iter().filter(|other| other.combination == *combination && other.cell.series == cell.series);
+            let axis_fields = differing_fields(&curve.map(|other| other.fields.clone()).collect::<Vec<_>>());
+            let mut varied_fields = varied_by_scenario(combination);
+            varied_fields.sort_by_key(|field| !axis_fields.contains(field));
+            varied_fields.into_iter().map(name_of).collect()
         } else {
-            let place = if has_places { cell.place() } else { cell.label.clone() };
-            [cell.panel.clone(), place].into_iter().filter(|name| !name.is_empty()).collect()
+            let position = if has_axis { cell.label_or_position() } else { cell.label.clone() };
+            [cell.panel.clone(), position].into_iter().filter(|name| !name.is_empty()).collect()
         };
-        let mut names = typed.chain(left);
+
+        let mut names = user_names.chain(scenario_names);
         let label = names.next().unwrap_or_else(|| combination.join(" "));
-        let rest: String = names.map(|name| format!(", {name}")).collect();
-        let hue = position(&mut curves, (cell.series.clone(), rest.clone()));
+        let series_suffix: String = names.map(|name| format!(", {name}")).collect();
+        let curve_index = find_or_push(&mut curves, (cell.series.clone(), series_suffix.clone()));
         cells.push(Cell {
             panel: String::new(),
-            series: format!("{}{rest}", if is_wrong { cell.contender.title } else { &cell.series }),
-            hue: if rest.is_empty() { cell.hue } else { hue as u8 },
+            series: format!("{}{series_suffix}", if names_are_stale { cell.contender.title } else { &cell.series }),
+            hue: if series_suffix.is_empty() { cell.hue } else { curve_index as u8 },
             label,
             ..cell.clone()
         });
     }
-    // Numbers and other values do not fit on one axis. So if any name has no number, the positions are 0, 1, 2 and so
-    // on.
-    let are_numbers = cells.iter().all(|cell| number(&cell.label).is_some());
-    let mut places = Vec::new();
+
+    // Numbers and other values can't share an axis. If any label isn't a number, the positions are 0, 1, 2 and so on.
+    let is_numeric_axis = cells.iter().all(|cell| number_in_label(&cell.label).is_some());
+    let mut labels = Vec::new();
     for cell in &mut cells {
-        let place = position(&mut places, cell.label.clone()) as f64;
-        cell.x = number(&cell.label).filter(|_| are_numbers).map_or(place, |(number, _)| number);
+        let index = find_or_push(&mut labels, cell.label.clone()) as f64;
+        cell.x = number_in_label(&cell.label).filter(|_| is_numeric_axis).map_or(index, |(number, _)| number);
     }
     cells
 }
 
-/// The position of `wanted`, which is added if it is missing.
-fn position<T: PartialEq>(all: &mut Vec<T>, wanted: T) -> usize {
-    all.iter().position(|one| *one == wanted).unwrap_or_else(|| {
-        all.push(wanted);
-        all.len() - 1
+/// Returns the index of `item` in `items`, appending it first if it is missing.
+fn find_or_push<T: PartialEq>(items: &mut Vec<T>, item: T) -> usize {
+    items.iter().position(|existing| *existing == item).unwrap_or_else(|| {
+        items.push(item);
+        items.len() - 1
     })
 }
 
-/// A value as a user would type it.
-fn shown(value: &Value) -> String {
+/// Formats a value as a user would type it.
+fn format_value(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
-        Value::Object(named) if named.len() == 1 => {
-            named.iter().map(|(name, value)| format!("{name}:{}", shown(value))).collect()
+        Value::Object(object) if object.len() == 1 => {
+            object.iter().map(|(name, value)| format!("{name}:{}", format_value(value))).collect()
         }
         Value::Number(number) => number.as_f64().map_or_else(|| number.to_string(), |number| number.to_string()),
         _ => value.to_string(),

@@ -1,6 +1,6 @@
-//! The files of the scenarios.
+//! Embeds the scenario files in the program. A new scenario must be registered here.
 
-/// In the order of the report.
+/// The contents of each scenario file, in the order in which the report presents them.
 pub(super) const FILES: &[&str] = &[
     include_str!("../scenarios/rate.toml"),
     include_str!("../scenarios/regions.toml"),

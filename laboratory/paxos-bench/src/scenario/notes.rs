@@ -1,4 +1,4 @@
-//! The notes below a figure.
+//! Writes the notes that appear below a figure.
 //!
 //! Readers copy a figure without its table, so it needs its own warnings. Its notes are derived only from what it
 //! draws: its points, their runs and the quantities on its axes.
@@ -10,34 +10,38 @@ use crate::{
     scope::{Quantity, Scope},
 };
 
-/// Completes a figure that plots these quantities for all the points and runs in `drawn`.
-pub(super) fn annotated(mut figure: Figure, mut drawn: Results, plotted: &[Quantity]) -> Figure {
+/// Adds the display names and notes to a figure that plots the quantities in `plotted` for all the points and runs in
+/// `drawn`.
+pub(super) fn annotate(mut figure: Figure, mut drawn: Results, plotted: &[Quantity]) -> Figure {
     // A figure of one panel names its points without the panel.
-    if drawn.distinct(|cell| &cell.panel).count() == 1 {
-        drawn.points.iter_mut().for_each(|point| point.cell.panel.clear());
+    if drawn.distinct_by(|cell| &cell.panel).count() == 1 {
+        for point in &mut drawn.points {
+            point.cell.panel.clear();
+        }
     }
-    drawn.display_names(&mut figure.chart);
+    drawn.apply_display_names(&mut figure.chart);
 
     let warnings = drawn.warnings_in(Scope::Figure(plotted)).into_iter().map(|warning| format!("{warning}."));
     // The command below the figure shows the changed settings, but not the lines of a schedule.
     let faults = drawn.setup().into_iter().filter(|line| line.starts_with("Faults"));
-    figure.notes = warnings.chain(faults).chain(runs(&drawn, &figure.chart)).collect();
+    figure.notes = warnings.chain(faults).chain(describe_runs(&drawn, &figure.chart)).collect();
     figure
 }
 
-/// The number of runs behind each point, and what the chart's intervals mean. `None` if no point is valid.
-fn runs(drawn: &Results, chart: &Chart) -> Option<String> {
-    let valid = || drawn.points.iter().filter(|point| point.holds());
+/// Describes the number of runs behind each point and what the chart's intervals mean. Returns `None` if no point is
+/// valid.
+fn describe_runs(drawn: &Results, chart: &Chart) -> Option<String> {
+    let valid_points = || drawn.points.iter().filter(|point| point.holds());
     // After an interruption, some points have fewer runs than others.
-    let least = valid().map(|point| point.runs.len()).min()?;
-    let most = valid().map(|point| point.runs.len()).max()?;
-    let seed = valid().flat_map(|point| &point.runs).map(|run| run.seed).min()?;
-    if most == 1 {
+    let min_runs = valid_points().map(|point| point.runs.len()).min()?;
+    let max_runs = valid_points().map(|point| point.runs.len()).max()?;
+    let seed = valid_points().flat_map(|point| &point.runs).map(|run| run.seed).min()?;
+    if max_runs == 1 {
         return Some(format!("One run per point (seed {seed}), so the variation between runs isn't shown."));
     }
 
-    let count = if least == most { least.to_string() } else { format!("{least} to {most}") };
-    let spread = if valid().filter(|point| 1 < point.runs.len()).all(Measured::is_deterministic) {
+    let count = if min_runs == max_runs { min_runs.to_string() } else { format!("{min_runs} to {max_runs}") };
+    let spread = if valid_points().filter(|point| point.runs.len() > 1).all(Measured::is_deterministic) {
         " All runs of a point gave identical results.".to_owned()
     } else if has_intervals(chart) {
         // Whether a curve gets a band depends on the width at which the figure is drawn, which isn't known yet.
@@ -46,7 +50,7 @@ fn runs(drawn: &Results, chart: &Chart) -> Option<String> {
             Chart::Bars(_) => "Error bars",
         };
         // With five runs, a 95% interval contains the true mean in about 82 of 100 cases, and with ten runs in 90.
-        let caveat = if least < 20 { ", and are too narrow with so few runs" } else { "" };
+        let caveat = if min_runs < 20 { ", and are too narrow with so few runs" } else { "" };
         format!(" {marks} are 95% confidence intervals bootstrapped over runs{caveat}.")
     } else {
         String::new()
@@ -56,7 +60,9 @@ fn runs(drawn: &Results, chart: &Chart) -> Option<String> {
 
 fn has_intervals(chart: &Chart) -> bool {
     match chart {
-        Chart::Curves(chart) => chart.curves.iter().flat_map(|curve| &curve.points).any(|it| it.low < it.high),
-        Chart::Bars(chart) => chart.series.iter().flat_map(|series| &series.bars).flatten().any(|it| it.low < it.high),
+        Chart::Curves(chart) => chart.curves.iter().flat_map(|curve| &curve.points).any(|point| point.low < point.high),
+        Chart::Bars(chart) => {
+            chart.series.iter().flat_map(|series| &series.bars).flatten().any(|bar| bar.low < bar.high)
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! How long the client in each region waits.
+//! Charts the client latency in each region, along with the theoretical latency that follows from the network delays.
 
 use paxos_catalogue::Protocol;
 use paxos_plot::{Axis, Bars, Curve, Line, Point, Series};
@@ -6,65 +6,72 @@ use paxos_quorums::Egalitarian;
 
 use crate::{Cell, MILLISECOND, Measured, Results, Setting, mean_of, statistics::statistic};
 
-/// The latency that follows from the distances. It consists of two round trips: from the client to the node that
-/// answers it, and from this node to the farthest node of its nearest quorum. `None` for protocols in which commands
-/// can collide.
-fn theory(cell: &Cell, client: usize) -> Option<f64> {
+/// Returns a client's theoretical latency in milliseconds, which consists of two round trips: from the client to the
+/// node that serves it, and from that node to the farthest member of its nearest quorum. Returns `None` for protocols
+/// in which commands can collide.
+fn theoretical_latency(cell: &Cell, client: usize) -> Option<f64> {
     let Setting { network, nodes, clients, leader, .. } = &cell.setting;
-    let client = *clients.get(client)?;
-    let asked = match cell.contender.name {
-        "cas" | "epaxos" => (0..nodes.len()).min_by_key(|node| network.way(client, nodes[*node]))?,
+    let client_region = *clients.get(client)?;
+    let coordinator = match cell.contender.name {
+        "cas" | "epaxos" => (0..nodes.len()).min_by_key(|node| network.way(client_region, nodes[*node]))?,
         _ if cell.contender.protocol.has_leader() => usize::from(*leader) - 1,
         _ => return None,
     };
-    let others = (0..nodes.len()).filter(|node| *node != asked);
-    let mut ways: Vec<_> = others.map(|node| network.way(nodes[asked], nodes[node])).collect();
-    ways.sort_unstable();
-    let needed = match cell.contender.protocol {
+
+    let others = (0..nodes.len()).filter(|node| *node != coordinator);
+    let mut delays: Vec<_> = others.map(|node| network.way(nodes[coordinator], nodes[node])).collect();
+    delays.sort_unstable();
+    let replies_needed = match cell.contender.protocol {
         Protocol::Epaxos => {
-            ways.len()
+            delays.len()
                 - usize::from(Egalitarian::of(&cell.contender.initial_quorums(&cell.setting).ok()?).outside_fast())
         }
-        _ => cell.contender.phase2_quorum.map_or(nodes.len() / 2, |few| usize::from(few) - 1),
+        _ => cell.contender.phase2_quorum.map_or(nodes.len() / 2, |quorum_size| usize::from(quorum_size) - 1),
     };
-    let farthest = needed.checked_sub(1).map_or(0, |last| ways[last]);
-    Some(2.0 * (network.way(client, nodes[asked]) + farthest) as f64 / MILLISECOND as f64)
+
+    let quorum_delay = replies_needed.checked_sub(1).map_or(0, |last| delays[last]);
+    Some(2.0 * (network.way(client_region, nodes[coordinator]) + quorum_delay) as f64 / MILLISECOND as f64)
 }
 
-/// For Egalitarian Paxos: the time until a command is committed, and the mean latency of the fast path by the
-/// distances.
-pub(super) fn paths(results: &Results) -> Vec<Curve> {
-    let Some(Measured { cell, .. }) = results.points.iter().find(|it| it.cell.contender.protocol == Protocol::Epaxos)
+/// Returns two extra curves for Egalitarian Paxos: its measured commit latency, and the theoretical mean latency of its
+/// fast path.
+pub(super) fn epaxos_curves(results: &Results) -> Vec<Curve> {
+    let Some(Measured { cell, .. }) =
+        results.points.iter().find(|point| point.cell.contender.protocol == Protocol::Epaxos)
     else {
         return Vec::new();
     };
+
     let committed = results.curves(&*statistic("committed")).into_iter().filter(|curve| curve.name == cell.series);
     let committed = committed.map(|curve| Curve {
         name: format!("{}, until committed", cell.contender.display_title()),
         hue: 2,
         ..curve
     });
-    let regions = cell.setting.clients.len();
-    let fast = (0..regions).filter_map(|client| theory(cell, client)).sum::<f64>() / regions as f64;
-    let points = results.places().into_iter().map(|(x, _)| Point::exact(x, fast)).collect();
+
+    let region_count = cell.setting.clients.len();
+    let fast_path_latency =
+        (0..region_count).filter_map(|client| theoretical_latency(cell, client)).sum::<f64>() / region_count as f64;
+    let points = results.places().into_iter().map(|(x, _)| Point::exact(x, fast_path_latency)).collect();
     committed.chain([Curve { name: "theoretical fast path".into(), hue: 9, line: Line::Theory, points }]).collect()
 }
 
-/// A bar for each region, with the latency that follows from the distances.
-pub(super) fn bars(y: Axis, results: &Results) -> Bars {
+/// Builds a bar chart of the mean latency in each region, with the theoretical latency marked on each bar.
+pub(super) fn latency_bars(y: Axis, results: &Results) -> Bars {
     let Setting { network, clients, .. } = &results.points[0].cell.setting;
-    let series = |measured: &Measured| {
-        let of_region = |client: usize| {
-            measured.runs.first().filter(|run| run.places.get(client).is_some_and(|times| !times.is_empty()))?;
-            let found = measured.estimate(&mean_of(|run| &run.places[client]))?;
-            Some(found.to_bar(theory(&measured.cell, client)))
+    let to_series = |point: &Measured| {
+        let bar_for_region = |client: usize| {
+            point.runs.first().filter(|run| run.places.get(client).is_some_and(|times| !times.is_empty()))?;
+            let estimate = point.estimate(&mean_of(|run| &run.places[client]))?;
+            Some(estimate.to_bar(theoretical_latency(&point.cell, client)))
         };
         Series {
-            name: measured.cell.series.clone(),
-            hue: measured.cell.hue,
-            bars: (0..clients.len()).map(of_region).collect(),
+            name: point.cell.series.clone(),
+            hue: point.cell.hue,
+            bars: (0..clients.len()).map(bar_for_region).collect(),
         }
     };
+
     let groups = clients.iter().map(|region| network.name_of(*region).to_owned()).collect();
-    Bars { y, groups, series: results.points.iter().map(series).collect() }
+    Bars { y, groups, series: results.points.iter().map(to_series).collect() }
 }

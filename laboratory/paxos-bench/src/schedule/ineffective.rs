@@ -37,7 +37,7 @@ impl Cell {
         by_time.sort_by_key(|index| setting.faults[*index].0);
 
         let leader = if has_leader { setting.links.is_empty().then_some(setting.leader) } else { Some(1) };
-        let mut state = PredictedState { leader, members: setting.first_members(), ..PredictedState::default() };
+        let mut state = PredictedState { leader, members: setting.initial_members(), ..PredictedState::default() };
         state.heal(setting);
 
         (0..by_time.len()).filter_map(move |step| {

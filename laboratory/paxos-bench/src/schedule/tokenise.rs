@@ -2,8 +2,8 @@
 //! accepts various separators, headers and column orders.
 
 use crate::{
-    place::fields::{ERROR_CELL, error_cell, is_blank, split},
-    units::{node, time, time_unit},
+    place::fields::{SPREADSHEET_ERROR_HELP, is_blank, split_fields, spreadsheet_error},
+    units::{parse_node, parse_time, time_unit},
 };
 
 /// Returns the line number and the words of each line that contains a fault. The first word is the time, and each unit
@@ -18,7 +18,7 @@ pub(super) fn split_lines(text: &str) -> Result<Vec<(usize, Vec<String>)>, Strin
 
     // Only titles may come before a header. If there is no header, such lines are kept and are later rejected.
     let has_time = |words: Vec<String>| {
-        words.first().is_some_and(|word| looks_like_number(word)) || words.iter().any(|word| time(word).is_some())
+        words.first().is_some_and(|word| looks_like_number(word)) || words.iter().any(|word| parse_time(word).is_some())
     };
     let preamble = lines.iter().take_while(|(_, line)| !has_time(split_words(line)));
     let header = preamble.filter_map(|(number, line)| Some((*number, Header::parse(line)?))).last();
@@ -51,7 +51,7 @@ fn reject_ambiguous_comment(line: &str, header: Option<&Header>) -> Result<(), S
         None if line.starts_with('#') => ambiguous_first_cell(line, header.is_some()).map(str::to_owned),
         None => ambiguous_later_cell(line, &split_words(line)).map(str::to_owned),
     };
-    ambiguous_cell.map_or(Ok(()), |cell| Err(format!("{cell} {ERROR_CELL}")))
+    ambiguous_cell.map_or(Ok(()), |cell| Err(format!("{cell} {SPREADSHEET_ERROR_HELP}")))
 }
 
 /// Returns the first cell of a line that starts with `#`, if the cell is a spreadsheet error or stands where a fault's
@@ -68,10 +68,10 @@ fn ambiguous_first_cell(line: &str, is_row: bool) -> Option<&str> {
         rest.iter().take(if is_row { usize::MAX } else { 1 }).any(|word| syntaxes_of(word).count() > 0);
     let is_complete_fault = match &rest[..] {
         [name] => syntaxes_of(name).any(|syntax| syntax == name || syntax.ends_with(']')),
-        _ => has_fault_name && rest.iter().any(|word| looks_like_number(word) || node(word).is_some()),
+        _ => has_fault_name && rest.iter().any(|word| looks_like_number(word) || parse_node(word).is_some()),
     };
 
-    error_cell(line)
+    spreadsheet_error(line)
         .or_else(|| (is_complete_fault && cell != "#" && !has_space && !is_commented_out_fault).then_some(cell))
 }
 
@@ -84,7 +84,7 @@ fn ambiguous_later_cell<'a>(text: &'a str, words: &[String]) -> Option<&'a str> 
     let starts_cell = before.is_empty() || before.ends_with([',', ';', '|', '"']);
     let has_space = cell == "#" || cell[1..].starts_with(' ');
     let may_be_incomplete = words.last().is_none_or(|last| syntaxes_of(last).any(|syntax| syntax != last));
-    error_cell(rest).or_else(|| (starts_cell && !has_space && may_be_incomplete).then_some(cell))
+    spreadsheet_error(rest).or_else(|| (starts_cell && !has_space && may_be_incomplete).then_some(cell))
 }
 
 /// Returns the syntax of each fault with this name, such as `crash N`.
@@ -136,7 +136,7 @@ impl Header {
         };
 
         let separator = [b';', b'|', b'\t', b','].into_iter().find(|candidate| line.as_bytes().contains(candidate));
-        let names = split(line, separator.unwrap_or(b' ')).ok()?;
+        let names = split_fields(line, separator.unwrap_or(b' ')).ok()?;
         let bracketed_unit = |name: &str| name.split(['(', ')', '[', ']']).nth(1).unwrap_or_default().trim().to_owned();
         let columns: Vec<_> = names.iter().map(|name| (classify(name), bracketed_unit(name))).collect();
 
@@ -159,7 +159,7 @@ impl Header {
     /// Returns the fields of a row that can be part of its fault, each with its column's kind and unit.
     fn fields(&self, line: &str) -> Option<Vec<((Column, &str), String)>> {
         let separator = self.separator.filter(|_| self.has_separator(line) && !line.starts_with('#'))?;
-        let fields = split(line, separator).ok()?;
+        let fields = split_fields(line, separator).ok()?;
 
         // Lines are trimmed, so a tab-separated header whose first column is unnamed has lost that column.
         let is_shifted = separator == b'\t' && self.columns.len() < fields.len() && looks_like_number(&fields[1]);
@@ -214,7 +214,7 @@ fn split_words(line: &str) -> Vec<String> {
     let is_filler = |word: &str| ["at", "node"].iter().any(|filler| filler.eq_ignore_ascii_case(word));
     let mut words: Vec<String> = Vec::new();
     for word in spaced.collect::<String>().split_whitespace().filter(|word| !is_filler(word)) {
-        let link = word.split_once(['-', '–']).filter(|(one, other)| node(one).and(node(other)).is_some());
+        let link = word.split_once(['-', '–']).filter(|(one, other)| parse_node(one).and(parse_node(other)).is_some());
         let word_count = words.len();
         let is_unit = !word.contains(|character: char| character.is_ascii_digit());
         let takes_amount =

@@ -189,7 +189,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
             Fault::Replace(node) if !self.engine.world().is_up(NodeId(node)) => self.engine.refuse(index_of(node)),
             Fault::Replace(_) => {}
             Fault::Add(_) | Fault::Remove(_) | Fault::Swap(..) => {
-                self.membership_changes.extend(fault.change());
+                self.membership_changes.extend(fault.membership_change());
                 self.agenda.enter(self.now(), SimEvent::AdvanceMembershipChange);
             }
         }
