@@ -1,5 +1,4 @@
-//! Puts the sources of the judge into the program, so that `paxos lab` can copy them to a student. This file has the
-//! only list of the crates that the judge needs.
+//! Embeds the grader's source code in the program, so that `paxos lab` can copy it into a student's folder.
 
 use std::{
     env,
@@ -8,8 +7,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The crates of the judge.
-const FOLDERS: &[&str] = &[
+/// The crates that make up the grader. This is the only place that lists them.
+const GRADER_CRATES: &[&str] = &[
     "crates/paxos-process",
     "crates/paxos-quorums",
     "crates/paxos-messages",
@@ -26,7 +25,7 @@ const FOLDERS: &[&str] = &[
     "laboratory/paxos-mistakes",
     "laboratory/paxos-labs",
     "laboratory/paxos-board",
-    // Only for the labs 7 to 12.
+    // Only for labs 7 to 12.
     "crates/paxos-small",
     "laboratory/paxos-lab-log",
     // Only for lab 13.
@@ -38,66 +37,71 @@ const FOLDERS: &[&str] = &[
 ];
 
 fn main() {
-    // Cargo runs this in the folder of the package. With a whole path, a copy of the workspace would use the files of
-    // the original.
+    // Cargo runs this script in the package's directory. The path is relative so that a copy of the workspace uses its
+    // own files rather than the original's.
     let root = PathBuf::from("../..");
     println!("cargo::rerun-if-changed=build.rs");
+
     let mut files = Vec::new();
-    for folder in FOLDERS {
+    for folder in GRADER_CRATES {
         files.push(root.join(folder).join("Cargo.toml"));
-        add(&root.join(folder).join("src"), &mut files);
+        collect_files(&root.join(folder).join("src"), &mut files);
     }
-    // These crates include files of other folders.
-    let labs = ["paxos-labs/labs", "paxos-lab-log/labs", "paxos-project/labs"];
-    for folder in labs.into_iter().chain(["paxos-lab-node/examples", "paxos-mutants/scripts"]) {
-        add(&root.join("laboratory").join(folder), &mut files);
+    // The crates also include files from outside their `src` directories.
+    let lab_folders = ["paxos-labs/labs", "paxos-lab-log/labs", "paxos-project/labs"];
+    for folder in lab_folders.into_iter().chain(["paxos-lab-node/examples", "paxos-mutants/scripts"]) {
+        collect_files(&root.join("laboratory").join(folder), &mut files);
     }
-    // With the same versions of all other crates, a new release cannot break the judge.
+    // The lock file pins all external crates, so that a new release of one can't break the grader.
     files.push(root.join("Cargo.lock"));
     files.sort();
 
-    let mut list = String::from("[\n");
+    // Write the files as an array of `(path, contents)` pairs, which `src/course.rs` includes.
+    let mut array = String::from("[\n");
     for file in &files {
         let name = file.strip_prefix(&root).expect("a file of the workspace").to_string_lossy().replace('\\', "/");
         println!("cargo::rerun-if-changed={}", file.display());
         let text = fs::read_to_string(file).expect("a source file of the grader");
-        _ = writeln!(list, "    ({name:?}, {text:?}),");
+        _ = writeln!(array, "    ({name:?}, {text:?}),");
     }
-    _ = writeln!(list, "    (\"Cargo.toml\", {:?}),\n]", manifest(&root));
-    let out = PathBuf::from(env::var("OUT_DIR").expect("cargo sets it")).join("judge.rs");
-    fs::write(out, list).expect("the list can be written");
+    _ = writeln!(array, "    (\"Cargo.toml\", {:?}),\n]", workspace_manifest(&root));
+
+    let out_file = PathBuf::from(env::var("OUT_DIR").expect("cargo sets it")).join("judge.rs");
+    fs::write(out_file, array).expect("the list can be written");
 }
 
-/// Adds all files below `folder`, except tests.
-fn add(folder: &Path, files: &mut Vec<PathBuf>) {
+/// Adds all files under `folder` to `files`, except those named `tests.rs`.
+fn collect_files(folder: &Path, files: &mut Vec<PathBuf>) {
     println!("cargo::rerun-if-changed={}", folder.display());
     for entry in fs::read_dir(folder).expect("a folder of sources") {
         let path = entry.expect("an entry").path();
         if path.is_dir() {
-            add(&path, files);
+            collect_files(&path, files);
         } else if !path.ends_with("tests.rs") {
             files.push(path);
         }
     }
 }
 
-/// The manifest of the judge's workspace: the shared settings of this workspace, without features that the judge does
-/// not need. These would make its first build several times as long.
-fn manifest(root: &Path) -> String {
+/// Generates the manifest for the grader's workspace from this workspace's shared settings. It disables features that
+/// the grader doesn't need, which would make the first build several times slower.
+fn workspace_manifest(root: &Path) -> String {
     let path = root.join("Cargo.toml");
     println!("cargo::rerun-if-changed={}", path.display());
-    let whole = fs::read_to_string(path).expect("the manifest of the workspace");
-    let mut text = "[workspace]\nresolver = \"3\"\nmembers = [\"crates/*\", \"laboratory/*\"]\n".to_owned();
-    let mut is_shared = false;
-    for line in whole.lines() {
+    let original = fs::read_to_string(path).expect("the manifest of the workspace");
+
+    let mut manifest = "[workspace]\nresolver = \"3\"\nmembers = [\"crates/*\", \"laboratory/*\"]\n".to_owned();
+    let mut is_shared_section = false;
+    for line in original.lines() {
         if line.starts_with('[') {
-            is_shared = line.starts_with("[workspace.");
+            is_shared_section = line.starts_with("[workspace.");
         }
-        let small = ["paxos-sim = { path", "paxos-trace = { path"].iter().any(|begin| line.starts_with(begin));
-        let line = if small { line.replace(" }", ", default-features = false }") } else { line.to_owned() };
-        if is_shared && !line.starts_with('#') {
-            _ = writeln!(text, "{line}");
+        let disables_features =
+            ["paxos-sim = { path", "paxos-trace = { path"].iter().any(|prefix| line.starts_with(prefix));
+        let line = if disables_features { line.replace(" }", ", default-features = false }") } else { line.to_owned() };
+        if is_shared_section && !line.starts_with('#') {
+            _ = writeln!(manifest, "{line}");
         }
     }
-    text
+    manifest
 }

@@ -1,15 +1,16 @@
-//! `paxos lab cluster`: the answers to the labs 7 to 12, or the node of lab 13, run as three real processes.
+//! `paxos lab cluster`, which runs a student's replicated log as three real processes. The log consists of either the
+//! answers to labs 7 to 12 or the node from lab 13.
 //!
-//! This file builds the node, which is `paxos-lab-node` with the rules of the student, and prints the result. Only the
-//! nodes call these rules, so no answer can stop this program.
+//! This file builds the node (`paxos-lab-node` with the student's rules) and prints the result. The student's code runs
+//! only in the node processes, so it can't crash or hang this program.
 //!
-//! - `story.rs` is the run: what the clients do, and when nodes are killed.
+//! - `scenario.rs` defines what the clients do and when nodes are killed.
 //! - `nodes.rs` starts and kills the processes, and sends requests to them.
-//! - `history.rs` judges the answers that the clients have received.
+//! - `history.rs` checks the responses that the clients received.
 
 mod history;
 mod nodes;
-mod story;
+mod scenario;
 
 use std::{
     fs,
@@ -27,129 +28,173 @@ use paxos_quick::{
 };
 use serde_json::{Value, json};
 
-use self::{history::Mistake, nodes::Nodes, story::Story};
+use self::{history::StudentBug, nodes::Nodes, scenario::Scenario};
 use super::{
-    capital,
-    course::{self, Course},
-    files::write,
-    folder::{Folder, State},
-    lab,
-    verdict::{Part, Program, build},
+    capitalise,
+    course::{self, Lab},
+    files::write_file,
+    folder::{LabFolder, LabState},
+    lab_command,
+    verdict::{Program, ProgramKind, build},
 };
 
 /// Builds the node, runs the cluster, and prints what happens.
-pub(super) fn run(flags: &Flags, folder: &Folder) -> anyhow::Result<ExitCode> {
-    let is_begun = |course| folder.state(course) != State::New;
+pub(super) fn run(flags: &Flags, folder: &LabFolder) -> anyhow::Result<ExitCode> {
+    let is_started = |lab| folder.state(lab) != LabState::NotStarted;
     let is_project =
-        flags.project || !flags.solutions && is_begun(course::project()) && !course::of_log().any(is_begun);
-    let courses: Vec<&Course> = if is_project { vec![course::project()] } else { course::of_log().collect() };
-    let labs = |states: &[State]| -> Vec<&str> {
-        courses.iter().filter(|course| states.contains(&folder.state(course))).map(|course| course.name).collect()
+        flags.project || (!flags.solutions && is_started(course::project_lab()) && !course::log_labs().any(is_started));
+    let labs: Vec<&Lab> = if is_project { vec![course::project_lab()] } else { course::log_labs().collect() };
+
+    let labs_in = |states: &[LabState]| -> Vec<&str> {
+        labs.iter().filter(|lab| states.contains(&folder.state(lab))).map(|lab| lab.name).collect()
     };
-    let own = labs(&[State::Passed, State::Begun, State::Changed]);
-    let (new, open, lab) = (labs(&[State::New]), labs(&[State::Begun, State::Changed]), lab());
-    if let Some(first) = new.first().filter(|_| !flags.solutions) {
+    let started = labs_in(&[LabState::Passed, LabState::Started, LabState::Changed]);
+    let not_started = labs_in(&[LabState::NotStarted]);
+    let not_passed = labs_in(&[LabState::Started, LabState::Changed]);
+    let command = lab_command();
+
+    if let Some(first) = not_started.first()
+        && !flags.solutions
+    {
         let option = if is_project { " --project" } else { "" };
-        let missing =
-            if new.len() == 1 { format!("the lab `{first}`") } else { format!("these labs: {}", new.join(", ")) };
-        let problem = format!(
+        let missing = if not_started.len() == 1 {
+            format!("the lab `{first}`")
+        } else {
+            format!("these labs: {}", not_started.join(", "))
+        };
+        let message = format!(
             "cannot run the cluster, because you haven't started {missing}\n\
-             help: run `{lab} next {first}`, or use the reference solutions with `{lab} cluster --solutions{option}`"
+             help: run `{command} next {first}`, or use the reference solutions with \
+             `{command} cluster --solutions{option}`"
         );
-        return Err(invalid(problem).into());
+        return Err(invalid(message).into());
     }
-    let tell: fn(&str) = if flags.json { |_| {} } else { |line| say(line) };
-    tell(&format!("Your rules:    {}", if own.is_empty() { "none".to_owned() } else { own.join(", ") }));
-    for (title, labs) in [("Not passed:", &open), ("Solutions:", &new)] {
-        if !labs.is_empty() {
-            tell(&format!("{title:<14} {}", labs.join(", ")));
+
+    let print: fn(&str) = if flags.json { |_| {} } else { |line| say(line) };
+    print(&format!("Your rules:    {}", if started.is_empty() { "none".to_owned() } else { started.join(", ") }));
+    for (title, names) in [("Not passed:", &not_passed), ("Solutions:", &not_started)] {
+        if !names.is_empty() {
+            print(&format!("{title:<14} {}", names.join(", ")));
         }
     }
-    tell("");
+    print("");
+
     let mut result = json!({
-        "own": own, "not_passed": open, "solutions": new, "acknowledged": 0, "text": null, "story": [], "history": null,
+        "own": started, "not_passed": not_passed, "solutions": not_started,
+        "acknowledged": 0, "text": null, "story": [], "history": null,
     });
-    let (_lock, stop) = (folder.lock()?, stop_on_interrupt()?);
-    let mistake = match build(&program(folder, &courses, &stop)?)? {
-        Ok(node) => {
-            let place = folder.path.join("runs/cluster");
-            empty(&place).with_context(|| format!("cannot create {}", place.display()))?;
-            let nodes = Nodes::new(node, &place, Duration::from_secs(flags.patience), stop)?;
-            run_story(&Story::new(nodes, tell), &place, &mut result)?
+    let _lock = folder.lock()?;
+    let stop = stop_on_interrupt()?;
+    let bug = match build(&write_node_package(folder, &labs, &stop)?)? {
+        Ok(executable) => {
+            let run_dir = folder.path.join("runs/cluster");
+            recreate_dir(&run_dir).with_context(|| format!("cannot create {}", run_dir.display()))?;
+            let nodes = Nodes::new(executable, &run_dir, Duration::from_secs(flags.patience), stop)?;
+            run_scenario(&Scenario::new(nodes, print), &run_dir, &mut result)?
         }
         Err(_) => Some("your code does not compile (see the compiler's errors)".to_owned()),
     };
-    if let Some(history) = result["history"].as_str() {
-        tell(&format!("\nHistory:       {} judge {}", called(), quoted(history)));
+
+    if let Some(history_path) = result["history"].as_str() {
+        print(&format!("\nHistory:       {} judge {}", called(), quoted(history_path)));
     }
-    tell("Not tested:    snapshots and membership changes");
-    for open in &open {
-        tell(&format!("Next:          {lab} check {open}"));
+    print("Not tested:    snapshots and membership changes");
+    for name in &not_passed {
+        print(&format!("Next:          {command} check {name}"));
     }
-    let right = if open.is_empty() { PASSED } else { UNCHECKED };
-    tell(&format!("\n{}.", mistake.as_deref().map_or_else(|| right.to_owned(), capital)));
-    (result["passed"], result["mistake"]) = (json!(mistake.is_none() && open.is_empty()), json!(mistake));
+    let success_message = if not_passed.is_empty() { PASSED_MESSAGE } else { UNCHECKED_MESSAGE };
+    print(&format!("\n{}.", bug.as_deref().map_or_else(|| success_message.to_owned(), capitalise)));
+
+    result["passed"] = json!(bug.is_none() && not_passed.is_empty());
+    result["mistake"] = json!(bug);
     if flags.json {
         say(result);
     }
-    Ok(ExitCode::from(u8::from(mistake.is_some())))
+    Ok(ExitCode::from(u8::from(bug.is_some())))
 }
 
-/// Writes the package of the node, with the solution of each lab that the student has not begun.
-fn program(folder: &Folder, courses: &[&Course], stop: &Arc<AtomicBool>) -> anyhow::Result<Program> {
-    folder.update()?;
+/// Writes the cargo package for the node. It uses the reference solution for any lab that the student hasn't started.
+fn write_node_package(folder: &LabFolder, labs: &[&Lab], stop: &Arc<AtomicBool>) -> anyhow::Result<Program> {
+    folder.update_generated_files()?;
     let package = folder.path.join("judge/node");
-    let mut judge = "";
-    for course in courses {
-        let answer = if folder.state(course) == State::New { course.solution.into() } else { folder.read(course)? };
-        let answer = folder.decoded(course, &answer)?;
-        // An answer can import a type from an earlier lab. Only then is the longer build necessary.
+
+    let mut grader_dependency = "";
+    for lab in labs {
+        let answer =
+            if folder.state(lab) == LabState::NotStarted { lab.solution.into() } else { folder.read_answer(lab)? };
+        let answer = folder.decode_answer(lab, &answer)?;
+        // An answer may import a type from an earlier lab. Only then is the longer build with `paxos-labs` needed.
         if answer.contains("paxos_labs") {
-            judge = "paxos-labs = { path = \"../laboratory/paxos-labs\", default-features = false }\n";
+            grader_dependency = "paxos-labs = { path = \"../laboratory/paxos-labs\", default-features = false }\n";
         }
-        write(&package.join("src").join(course.name).with_extension("rs"), answer)?;
+        write_file(&package.join("src").join(lab.name).with_extension("rs"), answer)?;
     }
-    let (example, crates) = if courses[0].is_project { ("project_node", PROJECT) } else { ("lab_node", LOG) };
-    let main = course::source(&format!("laboratory/paxos-lab-node/examples/{example}.rs")).split_inclusive('\n');
-    write(&package.join("src/main.rs"), main.filter(|line| !line.starts_with("#[path")).collect::<String>())?;
-    write(&package.join("Cargo.toml"), [include_str!("cluster/manifest.toml"), crates, judge].concat())?;
-    write(&package.join("Cargo.lock"), course::source("Cargo.lock"))?;
-    Ok(Program { package, lab: None, is_log: true, part: Part::Node, is_graded: false, stop: Arc::clone(stop) })
+
+    let (example, dependencies) =
+        if labs[0].is_project { ("project_node", PROJECT_DEPENDENCIES) } else { ("lab_node", LOG_DEPENDENCIES) };
+    let main_lines =
+        course::embedded_file(&format!("laboratory/paxos-lab-node/examples/{example}.rs")).split_inclusive('\n');
+    write_file(
+        &package.join("src/main.rs"),
+        main_lines.filter(|line| !line.starts_with("#[path")).collect::<String>(),
+    )?;
+    write_file(
+        &package.join("Cargo.toml"),
+        [include_str!("cluster/manifest.toml"), dependencies, grader_dependency].concat(),
+    )?;
+    write_file(&package.join("Cargo.lock"), course::embedded_file("Cargo.lock"))?;
+
+    Ok(Program {
+        package_dir: package,
+        lab_name: None,
+        needs_log: true,
+        kind: ProgramKind::Node,
+        is_submission: false,
+        stop: Arc::clone(stop),
+    })
 }
 
-/// Replaces the folder of the last run with an empty one.
-fn empty(place: &Path) -> std::io::Result<()> {
-    if place.exists() {
-        fs::remove_dir_all(place)?;
+/// Replaces the previous run's directory with an empty one.
+fn recreate_dir(dir: &Path) -> std::io::Result<()> {
+    if dir.exists() {
+        fs::remove_dir_all(dir)?;
     }
-    fs::create_dir_all(place)
+    fs::create_dir_all(dir)
 }
 
-/// Saves the history in `place`, and adds what has happened to `result`. Returns the mistake of the log, if it has one.
-fn run_story(story: &Story, place: &Path, result: &mut Value) -> anyhow::Result<Option<String>> {
-    let (text, mistake) = match story.run() {
+/// Runs the scenario, saves its history in `run_dir` and adds the outcome to `result`. Returns a description of the bug
+/// that it found, if any.
+fn run_scenario(scenario: &Scenario, run_dir: &Path, result: &mut Value) -> anyhow::Result<Option<String>> {
+    let (text, bug) = match scenario.run() {
         Ok(text) => (Some(text), None),
-        Err(error) => (None, Some(error.downcast::<Mistake>()?.0)),
+        Err(error) => (None, Some(error.downcast::<StudentBug>()?.0)),
     };
-    let (history, file) = (story.history(), place.join("history.ndjson"));
-    save_history(&history.calls(), &file)?;
-    result["acknowledged"] = json!(history.acknowledged());
+
+    let history = scenario.history();
+    let file = run_dir.join("history.ndjson");
+    save_history(&history.to_calls(), &file)?;
+
+    result["acknowledged"] = json!(history.acknowledged_write_count());
     result["text"] = json!(text);
-    result["story"] = json!(story.lines());
+    result["story"] = json!(scenario.narration());
     result["history"] = json!(file.display().to_string());
-    Ok(mistake)
+    Ok(bug)
 }
 
-/// The dependencies of the node for the labs 7 to 12, and for lab 13.
-const LOG: &str = r#"paxos-lab-log = { path = "../laboratory/paxos-lab-log" }
+/// The node's dependencies for labs 7 to 12.
+const LOG_DEPENDENCIES: &str = r#"paxos-lab-log = { path = "../laboratory/paxos-lab-log" }
 paxos-lab-node = { path = "../laboratory/paxos-lab-node", default-features = false }
 "#;
-const PROJECT: &str = r#"paxos-lab-node = { path = "../laboratory/paxos-lab-node" }
+
+/// The node's dependencies for lab 13.
+const PROJECT_DEPENDENCIES: &str = r#"paxos-lab-node = { path = "../laboratory/paxos-lab-node" }
 paxos-project = { path = "../laboratory/paxos-project" }
 paxos-small = { path = "../crates/paxos-small", features = ["serde"] }
 serde = { version = "1", features = ["derive"] }
 "#;
-const PASSED: &str = "Passed. No acknowledged write was lost or executed twice";
-/// Most starters survive one real run.
-const UNCHECKED: &str = "This run found no bug, but most bugs only appear with a rare ordering of messages. Use \
-                         `lab check` to search for one";
+
+const PASSED_MESSAGE: &str = "Passed. No acknowledged write was lost or executed twice";
+/// Replaces [`PASSED_MESSAGE`] if some answer hasn't passed `lab check`. A single real run proves little: even the
+/// starter code of most labs survives one.
+const UNCHECKED_MESSAGE: &str = "This run found no bug, but most bugs only appear with a rare ordering of messages. \
+                                 Use `lab check` to search for one";

@@ -1,89 +1,94 @@
-//! The files of each lab. `build.rs` puts them into this program.
+//! The list of labs, with the starter code, hints and solution of each. `build.rs` embeds these files in the program.
 
 use std::sync::LazyLock;
 
-/// The sources of the judge: each file with its path in the workspace.
+/// The embedded source files of the graders and labs, as pairs of workspace-relative path and contents.
 pub(super) static SOURCES: &[(&str, &str)] = &include!(concat!(env!("OUT_DIR"), "/judge.rs"));
 
-/// A lab, as a student sees it.
+/// One lab of the course.
 #[derive(Clone, Debug)]
-pub(crate) struct Course {
-    /// The position, such as `1`.
+pub(crate) struct Lab {
+    /// The lab's position in the course, starting at 1.
     pub(super) number: u8,
-    /// The name in commands, such as `promise`. The file of the student has the same name.
+    /// The name used in commands, such as `promise`. The student's answer file is named after it.
     pub(super) name: &'static str,
-    /// What the student has to find out.
+    /// The question that the student has to answer.
     pub(super) question: &'static str,
     pub(super) starter: &'static str,
     pub(super) solution: &'static str,
     pub(super) hints: Vec<&'static str>,
     /// The chapter of the book that explains the rule.
     pub(super) chapter: &'static str,
-    /// Whether the answer is a whole node. Then the conformance suite judges it too.
+    /// Whether the conformance suite also grades the answer, which is then a complete single-decree node.
     pub(super) has_suite: bool,
-    /// Whether the answer is a rule of the log. The judge then needs more crates.
+    /// Whether the answer is a rule of the replicated log, whose grader needs additional crates.
     pub(super) is_log: bool,
-    /// Whether this is lab 13, which has another judge.
+    /// Whether this is lab 13, which has its own grader.
     pub(super) is_project: bool,
-    /// The program that judges the answer. `ANSWER` stands for the path of the answer.
-    pub(super) program: &'static str,
+    /// The source of the `main.rs` that grades the answer. `ANSWER` is a placeholder for the answer's path.
+    pub(super) main_template: &'static str,
 }
 
-impl Course {
-    /// The extension of the file of a run.
+impl Lab {
+    /// The file extension for this lab's saved runs.
     pub(super) const fn run_extension(&self) -> &'static str {
         if self.is_project { "run" } else { "script" }
     }
 }
 
 /// All labs, in order.
-pub(crate) fn all() -> &'static [Course] {
-    static ALL: LazyLock<Vec<Course>> = LazyLock::new(|| {
-        let mut all: Vec<Course> = SOURCES.iter().filter_map(of_starter).collect();
-        all.sort_by_key(|course| course.number);
-        all
+pub(crate) fn all_labs() -> &'static [Lab] {
+    static LABS: LazyLock<Vec<Lab>> = LazyLock::new(|| {
+        let mut labs: Vec<Lab> = SOURCES.iter().filter_map(lab_from_starter).collect();
+        labs.sort_by_key(|lab| lab.number);
+        labs
     });
-    &ALL
+    &LABS
 }
 
-/// The labs whose answers are the rules of the log.
-pub(crate) fn of_log() -> impl Iterator<Item = &'static Course> {
-    all().iter().filter(|course| course.is_log)
+/// Labs 7 to 12, whose answers are the rules of the replicated log.
+pub(crate) fn log_labs() -> impl Iterator<Item = &'static Lab> {
+    all_labs().iter().filter(|lab| lab.is_log)
 }
 
-/// Lab 13, whose answer is a whole node.
-pub(crate) fn project() -> &'static Course {
-    all().iter().find(|course| course.is_project).expect("the project is a lab")
+/// Lab 13, whose answer is a complete node.
+pub(crate) fn project_lab() -> &'static Lab {
+    all_labs().iter().find(|lab| lab.is_project).expect("the project is a lab")
 }
 
-/// The lab that begins with this file. `None` if the file is not a starter.
-fn of_starter(&(path, starter): &(&'static str, &'static str)) -> Option<Course> {
+/// Assembles the lab that a starter file belongs to. Returns `None` for any other embedded file.
+fn lab_from_starter(&(path, starter): &(&'static str, &'static str)) -> Option<Lab> {
     let folder = path.strip_suffix("/starter.rs")?;
-    let (package, lab) = folder.split_once("/labs/")?;
-    let (number, name) = lab.split_once('-')?;
-    let file = |file: &str| source(&format!("{folder}/{file}"));
+    let (package, dir_name) = folder.split_once("/labs/")?;
+    let (number, name) = dir_name.split_once('-')?;
+    let lab_file = |file_name: &str| embedded_file(&format!("{folder}/{file_name}"));
     let title = starter.lines().next().unwrap_or_default();
-    Some(Course {
+
+    Some(Lab {
         number: number.parse().ok()?,
         name,
         question: title.split_once(": ").map_or(title, |(_, question)| question),
         starter,
-        solution: file("solution.rs"),
-        hints: split_hints(file("hints.md")),
-        chapter: file("chapter.txt").trim(),
+        solution: lab_file("solution.rs"),
+        hints: split_hints(lab_file("hints.md")),
+        chapter: lab_file("chapter.txt").trim(),
         has_suite: name == "decide",
         is_log: package.ends_with("paxos-lab-log"),
         is_project: package.ends_with("paxos-project"),
-        program: file("main.rs"),
+        main_template: lab_file("main.rs"),
     })
 }
 
-/// The text of one of the [`SOURCES`].
-pub(super) fn source(path: &str) -> &'static str {
-    SOURCES.iter().find(|(known, _)| *known == path).expect("`build.rs` embeds all of the grader's files").1
+/// Returns the contents of the file at `path` in [`SOURCES`].
+pub(super) fn embedded_file(path: &str) -> &'static str {
+    SOURCES
+        .iter()
+        .find(|(embedded_path, _)| *embedded_path == path)
+        .expect("`build.rs` embeds all of the grader's files")
+        .1
 }
 
-/// The hints of a file, with a line `---` between two hints. Lines end as on any system.
+/// Splits a file into hints, which are separated by `---` lines. Accepts both Unix and Windows line endings.
 fn split_hints(text: &str) -> Vec<&str> {
     text.split("\n---").map(str::trim).collect()
 }
@@ -94,11 +99,11 @@ mod tests {
 
     #[test]
     fn every_lab_has_a_question_and_three_hints() {
-        assert!(all().iter().map(|course| course.number).eq(1..=13));
-        for course in all() {
-            assert!(course.question.ends_with('?'), "{}", course.question);
-            assert_eq!(course.hints.len(), 3, "{}", course.name);
-            assert!(course.program.contains("ANSWER"), "{}", course.name);
+        assert!(all_labs().iter().map(|lab| lab.number).eq(1..=13));
+        for lab in all_labs() {
+            assert!(lab.question.ends_with('?'), "{}", lab.question);
+            assert_eq!(lab.hints.len(), 3, "{}", lab.name);
+            assert!(lab.main_template.contains("ANSWER"), "{}", lab.name);
         }
         assert_eq!(split_hints("one\r\n---\r\ntwo\r\n"), ["one", "two"]);
     }

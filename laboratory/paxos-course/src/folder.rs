@@ -1,11 +1,12 @@
-//! The folder of a student. It contains:
+//! The student's folder, which is a cargo package that holds their answers and progress. It contains:
 //!
-//! - `src`: the answers of the student, one file for each lab. Only `reset` replaces them, and it makes a copy first.
-//! - `runs`: the last run that broke each answer, as a script and as a drawing. `graded` has those of other persons.
-//!   `runs/cluster` has the disks and the history of the last real cluster.
-//! - `passed`: a copy of each answer that has passed, and the number of hints that were shown.
-//! - `old`: answers that were reset, and answers that had passed before another one did.
-//! - `judge`: the sources of the judge. A new version of this program replaces them.
+//! - `src`: the student's answers, one file per lab. Only `reset` overwrites an answer, and it makes a backup first.
+//! - `runs`: the latest failing run for each answer, as a script and a drawing. `runs/cluster` holds the data and
+//!   history of the latest real cluster.
+//! - `graded`: the failing runs that `paxos lab grade` found in other people's answers.
+//! - `passed`: a copy of each answer that has passed, and the number of hints shown so far.
+//! - `old`: backups of answers that were reset, and of earlier passing answers.
+//! - `judge`: the grader's source code. A new version of this program replaces it.
 
 use std::{
     env,
@@ -22,62 +23,68 @@ use paxos_quick::output::{called, invalid};
 use paxos_server::cluster::is_empty;
 
 use super::{
-    course::{self, Course, SOURCES},
+    course::{self, Lab, SOURCES},
     encoding::decode,
-    files::{as_toml, create, remove, without_dots, without_links, workspace, write, write_new},
-    verdict::{Broken, COPY, JUDGED, Part, Program},
+    files::{
+        create_file, enclosing_workspace, normalise_path, remove_files, resolve_links, to_toml_string, write_file,
+        write_if_changed,
+    },
+    verdict::{ANSWER_COPY_PATH, Failure, GRADER_BINARY, Program, ProgramKind},
 };
 
-/// The folder of a student.
+/// The folder in which `paxos lab` keeps a student's answers and builds the grader.
 #[derive(Clone, Debug)]
-pub(crate) struct Folder {
+pub(crate) struct LabFolder {
     pub(super) path: PathBuf,
 }
 
-/// How far a student is with a lab.
+/// A student's progress in one lab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum State {
-    New,
-    Begun,
+pub(super) enum LabState {
+    NotStarted,
+    Started,
     Passed,
-    /// The answer has passed, and was changed since then.
+    /// The answer passed, but has been edited since.
     Changed,
 }
 
-impl Folder {
-    /// The folder that the student has named, or the default one. Creates no files.
+impl LabFolder {
+    /// Returns the folder given with `--dir`, or else the default folder. Doesn't create any files.
     ///
     /// # Errors
     ///
-    /// If it is inside a cargo workspace, because cargo would then build the files of the student together with the
-    /// workspace. Also if it contains files, but is not a folder of `paxos lab`.
-    pub(super) fn find(named: Option<&Path>) -> Result<Self, String> {
-        let here = env::current_dir().map_err(|error| format!("cannot find the current directory: {error}"))?;
-        let Some(named) = named else {
-            // The student can also be in the folder itself.
-            if let Some(own) = here.ancestors().find(|folder| is_own(folder)) {
-                return Ok(Self { path: own.to_owned() });
+    /// Fails if the folder is inside a cargo workspace, because cargo would treat the student's files as part of that
+    /// workspace. Also fails if it is neither empty nor an existing lab folder.
+    pub(super) fn locate(requested: Option<&Path>) -> Result<Self, String> {
+        let current_dir = env::current_dir().map_err(|error| format!("cannot find the current directory: {error}"))?;
+        let Some(requested) = requested else {
+            // The student may already be inside their lab folder.
+            if let Some(lab_folder) = current_dir.ancestors().find(|folder| is_lab_folder(folder)) {
+                return Ok(Self { path: lab_folder.to_owned() });
             }
-            let outside = workspace(&here).and_then(Path::parent).unwrap_or(&here);
-            return Self::unused(outside.join("paxos-labs"));
+            let parent = enclosing_workspace(&current_dir).and_then(Path::parent).unwrap_or(&current_dir);
+            return Self::try_from_path(parent.join("paxos-labs"));
         };
-        let path = without_dots(&here.join(named));
-        if let Some(workspace) = workspace(&path).filter(|_| !is_own(&path)) {
-            let [path, workspace] = [&path, workspace].map(Path::display);
+
+        let path = normalise_path(&current_dir.join(requested));
+        if let Some(root) = enclosing_workspace(&path)
+            && !is_lab_folder(&path)
+        {
+            let [path, root] = [&path, root].map(Path::display);
             return Err(format!(
-                "cannot use {path} for the labs: it is inside the cargo workspace {workspace}\n\
+                "cannot use {path} for the labs: it is inside the cargo workspace {root}\n\
                  help: use --dir to choose a folder outside the workspace"
             ));
         }
-        Self::unused(path)
+        Self::try_from_path(path)
     }
 
-    /// The folder with this path, if no other program uses it.
-    fn unused(path: PathBuf) -> Result<Self, String> {
-        if !is_empty(&path) && !is_own(&path) {
-            let why = if path.is_file() { "it is a file, not a folder" } else { "it already contains other files" };
+    /// Uses `path` as the lab folder, unless it holds something else.
+    fn try_from_path(path: PathBuf) -> Result<Self, String> {
+        if !is_empty(&path) && !is_lab_folder(&path) {
+            let reason = if path.is_file() { "it is a file, not a folder" } else { "it already contains other files" };
             return Err(format!(
-                "cannot use {} for the labs: {why}\n\
+                "cannot use {} for the labs: {reason}\n\
                  help: use --dir to choose a new or empty folder",
                 path.display()
             ));
@@ -85,23 +92,24 @@ impl Folder {
         Ok(Self { path })
     }
 
-    /// Whether this folder contains `other`, or is inside it.
+    /// Whether this folder contains `other` or is inside it.
     pub(super) fn overlaps(&self, other: &Path) -> bool {
-        let [own, other] = [self.path.as_path(), other].map(without_links);
-        own.starts_with(&other) || other.starts_with(&own)
+        let [this, other] = [self.path.as_path(), other].map(resolve_links);
+        this.starts_with(&other) || other.starts_with(&this)
     }
 
-    /// Marks the folder as one of `paxos lab`, and locks it until the returned file is dropped. Two commands at the
-    /// same time would replace each other's programs.
+    /// Marks the folder as a lab folder and locks it until the returned file is dropped. Without the lock, two
+    /// concurrent commands would overwrite each other's programs.
     pub(super) fn lock(&self) -> anyhow::Result<File> {
-        let mark = self.path.join(MARK);
-        if !mark.exists() {
-            let written = write(&mark, "This folder belongs to `paxos lab`. Your answers are in `src`.\n");
+        let marker = self.path.join(MARKER_FILE);
+        if !marker.exists() {
+            let result = write_file(&marker, "This folder belongs to `paxos lab`. Your answers are in `src`.\n");
             let help = "help: choose a folder that you can write to, and pass it to every `lab` command with --dir";
-            written.map_err(|error| anyhow!("cannot use {} for the labs: {error:#}\n{help}", self.path.display()))?;
+            result.map_err(|error| anyhow!("cannot use {} for the labs: {error:#}\n{help}", self.path.display()))?;
         }
+
         let lock =
-            File::options().write(true).open(&mark).with_context(|| format!("cannot open {}", mark.display()))?;
+            File::options().write(true).open(&marker).with_context(|| format!("cannot open {}", marker.display()))?;
         match lock.try_lock() {
             Ok(()) => Ok(lock),
             Err(TryLockError::WouldBlock) => {
@@ -114,304 +122,355 @@ impl Folder {
         }
     }
 
-    /// The file of the student for a lab, for messages.
-    pub(super) fn answer(&self, course: &Course) -> String {
-        self.file(course).display().to_string()
+    /// Returns the path of the student's answer as text, for use in messages.
+    pub(super) fn display_answer_path(&self, lab: &Lab) -> String {
+        self.answer_path(lab).display().to_string()
     }
 
-    fn file(&self, course: &Course) -> PathBuf {
-        self.path.join("src").join(course.name).with_extension("rs")
+    fn answer_path(&self, lab: &Lab) -> PathBuf {
+        self.path.join("src").join(lab.name).with_extension("rs")
     }
 
-    pub(super) fn read(&self, course: &Course) -> anyhow::Result<Vec<u8>> {
-        fs::read(self.file(course)).with_context(|| format!("cannot read {}", self.answer(course)))
+    pub(super) fn read_answer(&self, lab: &Lab) -> anyhow::Result<Vec<u8>> {
+        fs::read(self.answer_path(lab)).with_context(|| format!("cannot read {}", self.display_answer_path(lab)))
     }
 
-    /// The text of an answer, as the compiler needs it.
-    pub(super) fn decoded(&self, course: &Course, answer: &[u8]) -> anyhow::Result<String> {
-        decode(answer).map_err(|cause| invalid(format_args!("{} {cause}", self.answer(course))).into())
+    /// Decodes an answer into text that the compiler accepts.
+    pub(super) fn decode_answer(&self, lab: &Lab, answer: &[u8]) -> anyhow::Result<String> {
+        decode(answer).map_err(|reason| invalid(format_args!("{} {reason}", self.display_answer_path(lab))).into())
     }
 
-    /// The time when the student saved the answer. `None` if there is no answer.
-    pub(super) fn saved(&self, course: &Course) -> Option<SystemTime> {
-        fs::metadata(self.file(course)).and_then(|file| file.modified()).ok()
+    /// Returns when the student last saved the answer, or `None` if there is no answer.
+    pub(super) fn answer_modified_at(&self, lab: &Lab) -> Option<SystemTime> {
+        fs::metadata(self.answer_path(lab)).and_then(|metadata| metadata.modified()).ok()
     }
 
-    fn passed_copy(&self, course: &Course) -> PathBuf {
-        self.path.join("passed").join(course.name).with_extension("rs")
+    fn passed_copy_path(&self, lab: &Lab) -> PathBuf {
+        self.path.join("passed").join(lab.name).with_extension("rs")
     }
 
-    pub(super) fn state(&self, course: &Course) -> State {
-        match (fs::read(self.file(course)), fs::read(self.passed_copy(course))) {
-            (Err(error), _) if error.kind() == io::ErrorKind::NotFound => State::New,
-            (Err(_), _) | (Ok(_), Err(_)) => State::Begun,
-            (Ok(answer), Ok(passed)) if answer == passed => State::Passed,
-            (Ok(_), Ok(_)) => State::Changed,
+    pub(super) fn state(&self, lab: &Lab) -> LabState {
+        match (fs::read(self.answer_path(lab)), fs::read(self.passed_copy_path(lab))) {
+            (Err(error), _) if error.kind() == io::ErrorKind::NotFound => LabState::NotStarted,
+            (Err(_), _) | (Ok(_), Err(_)) => LabState::Started,
+            (Ok(answer), Ok(passed_copy)) if answer == passed_copy => LabState::Passed,
+            (Ok(_), Ok(_)) => LabState::Changed,
         }
     }
 
-    /// Copies the starter of a lab, and the judge.
-    pub(super) fn begin(&self, course: &Course) -> anyhow::Result<()> {
+    /// Copies the lab's starter code and the grader into the folder.
+    pub(super) fn start_lab(&self, lab: &Lab) -> anyhow::Result<()> {
         let _lock = self.lock()?;
-        create(&self.file(course), own_name(course.starter))?;
-        self.update()
+        create_file(&self.answer_path(lab), with_program_name(lab.starter))?;
+        self.update_generated_files()
     }
 
-    /// Replaces the answer with the starter. Returns the copy of the answer. If another answer has passed, keeps a copy
-    /// of that one too.
-    pub(super) fn reset(&self, course: &Course) -> anyhow::Result<PathBuf> {
-        // A check that still runs could store the old answer as one that has passed.
+    /// Backs up the answer, restores the starter code and returns the backup's path. If a different answer passed
+    /// earlier, backs that up too.
+    pub(super) fn reset(&self, lab: &Lab) -> anyhow::Result<PathBuf> {
+        // Without the lock, a check that is still running could record the old answer as passed.
         let _lock = self.lock()?;
-        let (copy, passed) = self.copies(course);
-        create(&copy, self.read(course)?)?;
-        if self.state(course) == State::Changed {
-            create(
-                &passed,
-                fs::read(self.passed_copy(course)).context("cannot read the copy of your passing answer")?,
+
+        let (backup, passed_backup) = self.next_backup_paths(lab);
+        create_file(&backup, self.read_answer(lab)?)?;
+        if self.state(lab) == LabState::Changed {
+            create_file(
+                &passed_backup,
+                fs::read(self.passed_copy_path(lab)).context("cannot read the copy of your passing answer")?,
             )?;
         }
-        write(&self.file(course), own_name(course.starter))?;
-        remove(&[self.passed_copy(course), self.hints(course)])?;
-        Ok(copy)
+
+        write_file(&self.answer_path(lab), with_program_name(lab.starter))?;
+        remove_files(&[self.passed_copy_path(lab), self.hint_count_path(lab)])?;
+        Ok(backup)
     }
 
-    /// New files in the folder `old`: for an answer, and for one that has passed.
-    fn copies(&self, course: &Course) -> (PathBuf, PathBuf) {
-        let old = |end: &str| self.path.join("old").join(format!("{}-{end}.rs", course.name));
-        let mut copies = (1..).map(|number: u32| (old(&number.to_string()), old(&format!("{number}-passed"))));
-        copies.find(|(copy, passed)| !copy.exists() && !passed.exists()).expect("there are enough numbers")
+    /// Returns two unused paths in `old`, for backing up the current answer and the last passing answer.
+    fn next_backup_paths(&self, lab: &Lab) -> (PathBuf, PathBuf) {
+        let backup_path = |suffix: &str| self.path.join("old").join(format!("{}-{suffix}.rs", lab.name));
+        let mut candidates =
+            (1..).map(|number: u32| (backup_path(&number.to_string()), backup_path(&format!("{number}-passed"))));
+        candidates
+            .find(|(backup, passed_backup)| !backup.exists() && !passed_backup.exists())
+            .expect("there are enough numbers")
     }
 
-    /// Remembers that this answer has passed. If another one has passed before, keeps a copy of that one.
-    pub(super) fn passed(&self, course: &Course, answer: &[u8]) -> anyhow::Result<()> {
-        let known = self.passed_copy(course);
-        if let Some(before) = fs::read(&known).ok().filter(|before| before != answer) {
-            create(&self.copies(course).1, before)?;
+    /// Records that `answer` has passed. If a different answer passed earlier, backs that one up.
+    pub(super) fn record_pass(&self, lab: &Lab, answer: &[u8]) -> anyhow::Result<()> {
+        let passed_copy = self.passed_copy_path(lab);
+        if let Ok(previous) = fs::read(&passed_copy)
+            && previous != answer
+        {
+            create_file(&self.next_backup_paths(lab).1, previous)?;
         }
-        write(&known, answer)
+        write_file(&passed_copy, answer)
     }
 
-    /// Forgets that this answer has passed. An earlier version of the judge can have missed its mistake.
-    pub(super) fn failed(&self, course: &Course, answer: &[u8]) -> anyhow::Result<()> {
-        let known = self.passed_copy(course);
-        if fs::read(&known).is_ok_and(|passed| passed == answer) {
-            create(&self.copies(course).1, answer)?;
-            remove(&[known])?;
+    /// Revokes an earlier pass of this same answer, whose bug an older version of the grader may have missed.
+    pub(super) fn record_failure(&self, lab: &Lab, answer: &[u8]) -> anyhow::Result<()> {
+        let passed_copy = self.passed_copy_path(lab);
+        if fs::read(&passed_copy).is_ok_and(|contents| contents == answer) {
+            create_file(&self.next_backup_paths(lab).1, answer)?;
+            remove_files(&[passed_copy])?;
         }
         Ok(())
     }
 
-    fn hints(&self, course: &Course) -> PathBuf {
-        self.path.join("passed").join(course.name).with_extension("hints")
+    fn hint_count_path(&self, lab: &Lab) -> PathBuf {
+        self.path.join("passed").join(lab.name).with_extension("hints")
     }
 
-    /// The number of the next hint. After the last one, it stays the last one.
-    pub(super) fn next_hint(&self, course: &Course) -> anyhow::Result<usize> {
-        let shown = fs::read_to_string(self.hints(course)).ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0);
-        let next = usize::min(shown + 1, course.hints.len());
-        write(&self.hints(course), format!("{next}\n"))?;
+    /// Advances to the next hint and returns its number, starting at 1. Once all have been shown, repeats the last.
+    pub(super) fn advance_hint(&self, lab: &Lab) -> anyhow::Result<usize> {
+        let shown_count =
+            fs::read_to_string(self.hint_count_path(lab)).ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0);
+        let next = usize::min(shown_count + 1, lab.hints.len());
+        write_file(&self.hint_count_path(lab), format!("{next}\n"))?;
         Ok(next)
     }
 
-    /// Saves the run that breaks an answer. Returns the files of its script and its drawing. If the mistake has no run,
-    /// removes that of an earlier answer, which would look like the run of this one.
-    pub(super) fn save(&self, course: &Course, broken: &Broken) -> anyhow::Result<Option<[PathBuf; 2]>> {
-        let files = [self.run(course), self.run(course).with_extension("svg")];
-        remove(&files)?;
-        for (file, text) in files.iter().zip([&broken.playable, &broken.drawing]).filter(|(_, text)| !text.is_empty()) {
-            write(file, text)?;
+    /// Saves the failing run and returns the paths of its script and drawing, or `None` if the failure has no run. The
+    /// previous run is always removed, so that it can't be mistaken for this answer's.
+    pub(super) fn save_failing_run(&self, lab: &Lab, failure: &Failure) -> anyhow::Result<Option<[PathBuf; 2]>> {
+        let files = [self.failing_run_path(lab), self.failing_run_path(lab).with_extension("svg")];
+        remove_files(&files)?;
+
+        for (file, text) in files.iter().zip([&failure.playable_script, &failure.drawing]) {
+            if !text.is_empty() {
+                write_file(file, text)?;
+            }
         }
-        Ok(Some(files).filter(|_| !broken.playable.is_empty()))
+        Ok(if failure.playable_script.is_empty() { None } else { Some(files) })
     }
 
-    /// The file of the last run that has broken an answer.
-    pub(super) fn run(&self, course: &Course) -> PathBuf {
-        self.path.join("runs").join(course.name).with_extension(course.run_extension())
+    /// Returns the path of the lab's latest failing run.
+    pub(super) fn failing_run_path(&self, lab: &Lab) -> PathBuf {
+        self.path.join("runs").join(lab.name).with_extension(lab.run_extension())
     }
 
-    /// Saves the run that breaks the answer of another person. Returns its file.
-    pub(super) fn save_graded(&self, name: &Path, broken: &Broken) -> anyhow::Result<PathBuf> {
+    /// Saves the failing run of a submission for `paxos lab grade`, and returns its path.
+    pub(super) fn save_graded_run(&self, name: &Path, failure: &Failure) -> anyhow::Result<PathBuf> {
         let file = self.path.join("graded").join(name);
-        write(&file, &broken.playable)?;
+        write_file(&file, &failure.playable_script)?;
         Ok(file)
     }
 
-    /// Writes the program that judges an answer. It is the same for a student and a teacher, and has a copy of the
-    /// answer without other files. So nothing else in the folder of a student can change the verdict.
-    pub(super) fn program(&self, course: &Course, answer: &[u8], stop: &Arc<AtomicBool>) -> anyhow::Result<Program> {
-        let program = course.program.replace("ANSWER", &format!("{JUDGED}/answer.rs"));
-        let program = program.replacen("#[path", concat!(include_str!("prints.txt"), "#[path"), 1);
-        write(&self.path.join("judge/programs").join(JUDGED).with_extension("rs"), program)?;
-        write(&self.path.join(COPY), self.decoded(course, answer)?)?;
-        self.write_manifest(&[JUDGED])?;
-        let (package, lab, is_log) = (self.path.clone(), Some(course.name), course.is_log);
-        let part = match course {
-            Course { is_project: true, .. } => Part::Stages { seed: 0 },
-            Course { has_suite: true, .. } => Part::Suite,
-            _ => Part::Search,
+    /// Writes the source of the program that grades `answer`.
+    ///
+    /// Students and teachers get the same program. It uses a copy of the answer in an otherwise empty directory, so
+    /// nothing else in the student's folder can affect the verdict.
+    pub(super) fn write_program(&self, lab: &Lab, answer: &[u8], stop: &Arc<AtomicBool>) -> anyhow::Result<Program> {
+        let source = lab.main_template.replace("ANSWER", &format!("{GRADER_BINARY}/answer.rs"));
+        // `prints.txt` replaces the printing macros with versions that limit the answer's output.
+        let source = source.replacen("#[path", concat!(include_str!("prints.txt"), "#[path"), 1);
+        write_file(&self.path.join("judge/programs").join(GRADER_BINARY).with_extension("rs"), source)?;
+        write_file(&self.path.join(ANSWER_COPY_PATH), self.decode_answer(lab, answer)?)?;
+        self.write_manifest(&[GRADER_BINARY])?;
+
+        let kind = if lab.is_project {
+            ProgramKind::Stages { seed: 0 }
+        } else if lab.has_suite {
+            ProgramKind::Suite
+        } else {
+            ProgramKind::Search
         };
-        Ok(Program { package, lab, is_log, part, is_graded: false, stop: Arc::clone(stop) })
+        Ok(Program {
+            package_dir: self.path.clone(),
+            lab_name: Some(lab.name),
+            needs_log: lab.is_log,
+            kind,
+            is_submission: false,
+            stop: Arc::clone(stop),
+        })
     }
 
-    /// Writes the manifest and the programs of the labs that were begun. Replaces the judge if it is from another
-    /// version of this program.
-    pub(super) fn update(&self) -> anyhow::Result<()> {
-        let judge = self.path.join("judge");
-        let version = hash(SOURCES);
-        if fs::read_to_string(judge.join(VERSION)).ok().as_deref() != Some(&version) {
-            remove_others(&judge, &judge).with_context(|| format!("cannot replace {}", judge.display()))?;
-            // Cargo compares only the times of files, and the clock can have gone back since its last build.
-            let differs =
-                |(path, text): &(&str, &str)| fs::read_to_string(judge.join(path)).ok().as_deref() != Some(text);
+    /// Brings the generated files up to date, including the manifest and a program for each started lab. Replaces the
+    /// grader if it came from another version of this program.
+    pub(super) fn update_generated_files(&self) -> anyhow::Result<()> {
+        let grader_dir = self.path.join("judge");
+        let version = hash_line(SOURCES);
+        if fs::read_to_string(grader_dir.join(VERSION_FILE)).ok().as_deref() != Some(&version) {
+            remove_obsolete_files(&grader_dir, &grader_dir)
+                .with_context(|| format!("cannot replace {}", grader_dir.display()))?;
+
+            // Cargo compares only modification times, and the clock may have gone back since the last build.
+            let has_changed =
+                |(path, text): &(&str, &str)| fs::read_to_string(grader_dir.join(path)).ok().as_deref() != Some(text);
             let target = self.path.join("target");
-            if SOURCES.iter().any(differs) && target.exists() {
+            if SOURCES.iter().any(has_changed) && target.exists() {
                 fs::remove_dir_all(&target).with_context(|| format!("cannot remove {}", target.display()))?;
             }
+
             for (path, text) in SOURCES {
-                write_new(&judge.join(path), text)?;
+                write_if_changed(&grader_dir.join(path), text)?;
             }
-            // Cargo removes the crates that the judge does not need, and keeps the versions of the others.
-            write(&self.path.join("Cargo.lock"), course::source("Cargo.lock"))?;
-            write(&judge.join(VERSION), version)?;
+            // Cargo drops the crates that the grader doesn't need from this file, and keeps the other versions pinned.
+            write_file(&self.path.join("Cargo.lock"), course::embedded_file("Cargo.lock"))?;
+            write_file(&grader_dir.join(VERSION_FILE), version)?;
         }
-        // An editor needs these programs to show types and errors in the answers.
-        for Course { name, program, .. } in self.begun() {
-            let program = own_name(&program.replace("ANSWER", &format!("../../src/{name}.rs")));
-            write_new(&judge.join("programs").join(name).with_extension("rs"), &program)?;
+
+        // The student's editor needs these programs to show types and errors in the answers.
+        for Lab { name, main_template, .. } in self.started_labs() {
+            let source = with_program_name(&main_template.replace("ANSWER", &format!("../../src/{name}.rs")));
+            write_if_changed(&grader_dir.join("programs").join(name).with_extension("rs"), &source)?;
         }
         self.write_manifest(&[])?;
-        // The student can also type `cargo paxos lab` in this folder. If the workspace has moved, its path is new.
+
+        // This alias makes `cargo paxos lab` work inside the folder too. Rewrite it in case the workspace has moved.
         let config = self.path.join(".cargo/config.toml");
-        let is_own = fs::read_to_string(&config).map_or(!config.exists(), |text| text.starts_with(ALIAS));
-        if let Some(root) = paxos_quick::workspace::root().filter(|_| called().starts_with("cargo") && is_own) {
-            let manifest = as_toml(&root.join("Cargo.toml"))?;
-            write_new(&config, &format!("{ALIAS}paxos = [\"run\", \"--manifest-path\", {manifest}, {QUICK}]\n"))?;
+        let may_overwrite = fs::read_to_string(&config).map_or(!config.exists(), |text| text.starts_with(ALIAS_HEADER));
+        if let Some(root) = paxos_quick::workspace::root()
+            && called().starts_with("cargo")
+            && may_overwrite
+        {
+            let manifest = to_toml_string(&root.join("Cargo.toml"))?;
+            write_if_changed(
+                &config,
+                &format!("{ALIAS_HEADER}paxos = [\"run\", \"--manifest-path\", {manifest}, {ALIAS_ARGUMENTS}]\n"),
+            )?;
         }
-        let ignored = self.path.join(".gitignore");
-        if !ignored.exists() {
-            write(&ignored, "/.cargo\n/judge\n/target\n")?;
+
+        let gitignore = self.path.join(".gitignore");
+        if !gitignore.exists() {
+            write_file(&gitignore, "/.cargo\n/judge\n/target\n")?;
         }
         Ok(())
     }
 
-    /// Writes the manifest with the programs of all labs that were begun, and with `others`.
-    fn write_manifest(&self, others: &[&str]) -> anyhow::Result<()> {
-        let begun = self.begun().map(|course| course.name);
-        let program = |name: &str| format!("\n[[bin]]\nname = \"{name}\"\npath = \"judge/programs/{name}.rs\"\n");
-        let programs: String = begun.chain(others.iter().copied()).map(program).collect();
-        // An editor uses the default features.
-        let log = self.begun().any(|course| course.is_log).then_some("log");
-        let project = self.begun().any(|course| course.is_project).then_some("project");
-        let default = format!("default = {:?}\n", Vec::from_iter(["rules"].into_iter().chain(log).chain(project)));
-        write_new(&self.path.join("Cargo.toml"), &format!("{MANIFEST}{default}{programs}"))
+    /// Writes the manifest, with a binary target for each started lab and for each name in `extra_binaries`.
+    fn write_manifest(&self, extra_binaries: &[&str]) -> anyhow::Result<()> {
+        let lab_names = self.started_labs().map(|lab| lab.name);
+        let bin_section = |name: &str| format!("\n[[bin]]\nname = \"{name}\"\npath = \"judge/programs/{name}.rs\"\n");
+        let bin_sections: String = lab_names.chain(extra_binaries.iter().copied()).map(bin_section).collect();
+
+        // The student's editor builds with the default features.
+        let log = self.started_labs().any(|lab| lab.is_log).then_some("log");
+        let project = self.started_labs().any(|lab| lab.is_project).then_some("project");
+        let default_features =
+            format!("default = {:?}\n", Vec::from_iter(["rules"].into_iter().chain(log).chain(project)));
+
+        write_if_changed(&self.path.join("Cargo.toml"), &format!("{MANIFEST_HEADER}{default_features}{bin_sections}"))
     }
 
-    fn begun(&self) -> impl Iterator<Item = &'static Course> {
-        course::all().iter().filter(|course| self.read(course).is_ok())
+    fn started_labs(&self) -> impl Iterator<Item = &'static Lab> {
+        course::all_labs().iter().filter(|lab| self.read_answer(lab).is_ok())
     }
 }
 
-/// Whether this is a folder of `paxos lab`. A copy can lack the hidden file that marks it, but it has the manifest.
-pub(super) fn is_own(folder: &Path) -> bool {
-    let manifest = || fs::read_to_string(folder.join("Cargo.toml"));
-    folder.join(MARK).exists() || manifest().is_ok_and(|text| text.contains(PACKAGE))
+/// Whether `paxos lab` created this folder. A copy may be missing the hidden marker file, so the manifest counts too.
+pub(super) fn is_lab_folder(folder: &Path) -> bool {
+    let read_manifest = || fs::read_to_string(folder.join("Cargo.toml"));
+    folder.join(MARKER_FILE).exists() || read_manifest().is_ok_and(|text| text.contains(PACKAGE_NAME_LINE))
 }
 
-/// Removes all files in `folder` that are not a part of `judge` in this version.
-fn remove_others(folder: &Path, judge: &Path) -> io::Result<()> {
+/// Recursively removes the files in `folder` that aren't part of this version of the grader.
+fn remove_obsolete_files(folder: &Path, grader_dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(folder).into_iter().flatten() {
         let path = entry?.path();
         if path.is_dir() {
-            remove_others(&path, judge)?;
-            _ = fs::remove_dir(&path); // only an empty folder can be removed
-        } else if SOURCES.iter().all(|(name, _)| judge.join(name) != path) {
+            remove_obsolete_files(&path, grader_dir)?;
+            _ = fs::remove_dir(&path); // fails harmlessly unless the directory is empty
+        } else if SOURCES.iter().all(|(name, _)| grader_dir.join(name) != path) {
             fs::remove_file(path)?;
         }
     }
     Ok(())
 }
 
-/// The text with the name of this program, as the student types it.
-pub(super) fn own_name(text: &str) -> String {
+/// Replaces `cargo paxos` in `text` with the command that the student used to run this program.
+pub(super) fn with_program_name(text: &str) -> String {
     text.replace("cargo paxos", called())
 }
 
-/// A hash as a line of text.
-fn hash(of: impl Hash) -> String {
-    let mut hash = DefaultHasher::new();
-    of.hash(&mut hash);
-    format!("{:016x}\n", hash.finish())
+/// Hashes `value` and formats the result as a line of hexadecimal digits.
+fn hash_line(value: impl Hash) -> String {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    format!("{:016x}\n", hasher.finish())
 }
 
-/// The beginning of the manifest of a student's package.
-const MANIFEST: &str = include_str!("manifest.toml");
+/// The fixed first part of the student's `Cargo.toml`.
+const MANIFEST_HEADER: &str = include_str!("manifest.toml");
 
-/// The start of the file with the alias `cargo paxos`. [`Folder::update`] replaces a student's existing file only if it
-/// starts with this text, so the wording must not change.
-const ALIAS: &str = "# `paxos lab` writes this file.\n[alias]\n";
-/// The rest of the alias.
-const QUICK: &str = r#""--profile", "quick", "--package", "paxos-quick", "--""#;
-/// The line by which [`is_own`] recognises the manifest in a student's existing folder. It must not change.
-const PACKAGE: &str = "name = \"paxos-labs-answers\"";
-/// The file that marks a folder of `paxos lab`.
-const MARK: &str = ".paxos-labs";
-const VERSION: &str = "version.txt";
+/// The start of the file that defines the `cargo paxos` alias. [`LabFolder::update_generated_files`] overwrites an
+/// existing file only if it starts with this text, so the wording must not change.
+const ALIAS_HEADER: &str = "# `paxos lab` writes this file.\n[alias]\n";
+/// The alias's remaining arguments to `cargo run`.
+const ALIAS_ARGUMENTS: &str = r#""--profile", "quick", "--package", "paxos-quick", "--""#;
+/// The line by which [`is_lab_folder`] recognises the manifest in a student's existing folder. It must not change.
+const PACKAGE_NAME_LINE: &str = "name = \"paxos-labs-answers\"";
+/// The hidden file that identifies a lab folder. It also serves as the lock file.
+const MARKER_FILE: &str = ".paxos-labs";
+/// The file in `judge` that holds a hash of the grader's source code.
+const VERSION_FILE: &str = "version.txt";
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn no_answer_is_lost() {
-        let place = tempfile::tempdir().expect("a folder");
-        let (folder, course) = (Folder { path: place.path().to_owned() }, &course::all()[0]);
-        let (file, old) = (folder.file(course), place.path().join("old"));
-        // A folder cannot be read as a file.
+    fn answers_are_never_overwritten_without_a_backup() {
+        let temp_dir = tempfile::tempdir().expect("a folder");
+        let folder = LabFolder { path: temp_dir.path().to_owned() };
+        let lab = &course::all_labs()[0];
+        let file = folder.answer_path(lab);
+        let backup_dir = temp_dir.path().join("old");
+
+        // Simulate an unreadable answer by putting a directory in its place.
         fs::create_dir_all(&file).expect("a folder");
-        assert_eq!(folder.state(course), State::Begun);
-        folder.begin(course).expect_err("the starter replaces nothing");
+        assert_eq!(folder.state(lab), LabState::Started);
+        folder.start_lab(lab).expect_err("the starter replaces nothing");
         fs::remove_dir(&file).expect("the folder is empty");
 
-        write(&file, "an answer").expect("an answer");
-        folder.passed(course, b"an answer that has passed").expect("a copy");
-        assert_eq!(folder.reset(course).expect("the copies are written"), old.join("promise-1.rs"));
-        let kept = ["promise-1.rs", "promise-1-passed.rs"].map(|copy| fs::read_to_string(old.join(copy)).ok());
-        assert_eq!(kept.each_ref().map(Option::as_deref), [Some("an answer"), Some("an answer that has passed")]);
+        // A reset backs up both the current answer and the passing one.
+        write_file(&file, "an answer").expect("an answer");
+        folder.record_pass(lab, b"an answer that has passed").expect("a copy");
+        assert_eq!(folder.reset(lab).expect("the copies are written"), backup_dir.join("promise-1.rs"));
+        let backups =
+            ["promise-1.rs", "promise-1-passed.rs"].map(|name| fs::read_to_string(backup_dir.join(name)).ok());
+        assert_eq!(backups.each_ref().map(Option::as_deref), [Some("an answer"), Some("an answer that has passed")]);
 
+        // A new pass backs up the previous passing answer only if it differs.
         for answer in ["first", "first", "second"] {
-            folder.passed(course, answer.as_bytes()).expect("a copy");
+            folder.record_pass(lab, answer.as_bytes()).expect("a copy");
         }
-        assert_eq!(fs::read_to_string(old.join("promise-2-passed.rs")).expect("a copy of the first one"), "first");
-        assert!(!old.join("promise-3-passed.rs").exists());
+        assert_eq!(
+            fs::read_to_string(backup_dir.join("promise-2-passed.rs")).expect("a copy of the first one"),
+            "first"
+        );
+        assert!(!backup_dir.join("promise-3-passed.rs").exists());
     }
 
     #[test]
-    fn the_texts_that_identify_existing_files_do_not_change() {
-        assert_eq!(ALIAS, "# `paxos lab` writes this file.\n[alias]\n");
-        assert_eq!([PACKAGE, MARK], ["name = \"paxos-labs-answers\"", ".paxos-labs"]);
+    fn strings_that_identify_existing_folders_do_not_change() {
+        assert_eq!(ALIAS_HEADER, "# `paxos lab` writes this file.\n[alias]\n");
+        assert_eq!([PACKAGE_NAME_LINE, MARKER_FILE], ["name = \"paxos-labs-answers\"", ".paxos-labs"]);
     }
 
     #[test]
-    fn a_copy_without_its_mark_is_opened() {
-        let place = tempfile::tempdir().expect("a folder");
-        let folder = Folder { path: place.path().to_owned() };
-        folder.begin(&course::all()[0]).expect("the starter");
-        fs::remove_file(place.path().join(MARK)).expect("the mark exists");
-        assert_eq!(Folder::find(Some(place.path())).map(|found| found.path), Ok(folder.path));
+    fn a_folder_is_recognised_without_its_marker_file() {
+        let temp_dir = tempfile::tempdir().expect("a folder");
+        let folder = LabFolder { path: temp_dir.path().to_owned() };
+        folder.start_lab(&course::all_labs()[0]).expect("the starter");
+        fs::remove_file(temp_dir.path().join(MARKER_FILE)).expect("the mark exists");
+
+        assert_eq!(LabFolder::locate(Some(temp_dir.path())).map(|found| found.path), Ok(folder.path));
     }
 
     #[test]
     fn a_student_and_a_teacher_build_the_same_program() {
-        let places = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
-        let [student, teacher] = places.each_ref().map(|place| Folder { path: place.path().to_owned() });
-        for course in course::all() {
-            student.begin(course).expect("the starter");
-            let [own, graded] = [&student, &teacher].map(|folder| {
-                folder.program(course, b"an answer", &Arc::default()).expect("a program");
-                ["judge/programs/judged.rs", COPY].map(|file| fs::read_to_string(folder.path.join(file)).expect(file))
+        let temp_dirs = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
+        let [student, teacher] = temp_dirs.each_ref().map(|dir| LabFolder { path: dir.path().to_owned() });
+
+        for lab in course::all_labs() {
+            student.start_lab(lab).expect("the starter");
+            let [student_files, teacher_files] = [&student, &teacher].map(|folder| {
+                folder.write_program(lab, b"an answer", &Arc::default()).expect("a program");
+                ["judge/programs/judged.rs", ANSWER_COPY_PATH]
+                    .map(|file| fs::read_to_string(folder.path.join(file)).expect(file))
             });
-            assert_eq!(own, graded, "{}", course.name);
-            student.passed(course, b"another correct rule").expect("a copy");
+            assert_eq!(student_files, teacher_files, "{}", lab.name);
+            student.record_pass(lab, b"another correct rule").expect("a copy");
         }
     }
 }

@@ -1,8 +1,8 @@
-//! `paxos lab grade`: judges the answers of many students, one after the other.
+//! `paxos lab grade`, which a teacher uses to grade many students' answers, one after another.
 //!
-//! - `submissions.rs` finds the answer of each student, with `entry.rs` and `student.rs`. `name.rs` and `platform.rs`
-//!   read the name of a file.
-//! - `report.rs` prints the grades of a class, and `gradescope.rs` those of one student for this platform.
+//! - `submissions.rs` finds each student's answers. It relies on `entry.rs` to list the files, `name.rs` to parse their
+//!   names, and `platform.rs` and `student.rs` to work out who submitted them.
+//! - `report.rs` formats the grades of a whole class, and `gradescope.rs` formats one student's grades for Gradescope.
 
 mod entry;
 mod gradescope;
@@ -29,241 +29,281 @@ use paxos_quick::{
 };
 use serde_json::{Value, json};
 
-use self::submissions::{Found, Submission, Unused};
+use self::submissions::{Scan, Submission, UngradedFile};
 use super::{
-    course::{self, Course},
-    folder::Folder,
+    course::{self, Lab},
+    folder::LabFolder,
     project,
-    verdict::{Program, Verdict, judge},
+    verdict::{Program, Verdict, grade_answer},
 };
 
-/// The result of a submission.
-struct Graded {
-    /// The fields of `--json`.
+/// The result of grading one submission.
+struct Grade {
+    /// The JSON object that `--json` prints. The other output formats are derived from it.
     fields: Value,
-    /// The run that shows its mistake.
+    /// The explanation of the failure, including the run that shows it. Empty if there is none.
     details: String,
 }
 
-/// Grades all answers, with the judge in `folder`.
-pub(super) fn run(flags: &Flags, folder: &Folder) -> anyhow::Result<ExitCode> {
-    let mut wanted: Vec<&Course> = flags.gradescope.iter().map(|lab| super::named(lab)).collect::<Result<_, _>>()?;
-    wanted.sort_by_key(|course| course.number);
-    wanted.dedup_by_key(|course| course.number);
-    let Found { submissions, others } = find(flags, folder, &wanted)?;
-    let is_for_people = !flags.json && !flags.csv && wanted.is_empty();
-    if is_for_people {
+/// Grades all submissions and prints the results. The grader is built in `folder`.
+pub(super) fn run(flags: &Flags, folder: &LabFolder) -> anyhow::Result<ExitCode> {
+    let mut gradescope_labs: Vec<&Lab> =
+        flags.gradescope.iter().map(|name| super::find_lab(name)).collect::<Result<_, _>>()?;
+    gradescope_labs.sort_by_key(|lab| lab.number);
+    gradescope_labs.dedup_by_key(|lab| lab.number);
+    let Scan { submissions, ungraded_files } = collect_submissions(flags, folder, &gradescope_labs)?;
+
+    let is_human_readable = !flags.json && !flags.csv && gradescope_labs.is_empty();
+    if is_human_readable {
         on_stderr("warning: the answers run with your permissions, so they can read your files and access the network");
     }
-    let (_lock, stop) = (folder.lock()?, stop_on_interrupt()?);
-    build_judges(&submissions, folder, &stop)?;
-    let mut graded = Vec::new();
+
+    let _lock = folder.lock()?;
+    let stop = stop_on_interrupt()?;
+    build_graders(&submissions, folder, &stop)?;
+    let mut results = Vec::new();
     for submission in &submissions {
-        let result = grade(submission, flags, folder, &stop)?;
-        if is_for_people {
-            say(report::line(&result.fields));
+        let result = grade_submission(submission, flags, folder, &stop)?;
+        if is_human_readable {
+            say(report::format_grade(&result.fields));
         }
-        graded.push(result);
+        results.push(result);
     }
-    let unused: Vec<String> = others.iter().map(not_graded).collect();
-    if !wanted.is_empty() {
-        let results = gradescope::results(&wanted, &graded, &unused);
-        let has_passed = results["tests"].as_array().is_some_and(|tests| results["score"] == tests.len());
-        say(results);
+
+    let ungraded_messages: Vec<String> = ungraded_files.iter().map(ungraded_message).collect();
+    if !gradescope_labs.is_empty() {
+        let report = gradescope::build_results(&gradescope_labs, &results, &ungraded_messages);
+        let has_passed = report["tests"].as_array().is_some_and(|tests| report["score"] == tests.len());
+        say(report);
         return Ok(ExitCode::from(u8::from(!has_passed)));
     }
-    let grades: Vec<Value> = graded.into_iter().map(|graded| graded.fields).collect();
-    let (students, all_passed) = (report::students(&grades), grades.iter().all(|grade| grade["passed"] == true));
+
+    let grades: Vec<Value> = results.into_iter().map(|result| result.fields).collect();
+    let students = report::summarise_students(&grades);
+    let all_passed = grades.iter().all(|grade| grade["passed"] == true);
     if flags.json {
-        let others: Vec<String> = others.iter().map(|other| other.file.display().to_string()).collect();
-        say(json!({ "answers": grades, "students": students, "not_graded": others, "isolated": false }));
+        let paths: Vec<String> = ungraded_files.iter().map(|ungraded| ungraded.file.display().to_string()).collect();
+        say(json!({ "answers": grades, "students": students, "not_graded": paths, "isolated": false }));
     } else if flags.csv {
-        say(report::table(grades, &students, &unused));
+        say(report::format_csv(grades, &students, &ungraded_messages));
     } else {
-        students.iter().for_each(|student| say(report::summary(student)));
+        for student in &students {
+            say(report::format_summary(student));
+        }
     }
     Ok(ExitCode::from(u8::from(!all_passed)))
 }
 
-/// The submissions to grade. If labs are `wanted`, only those of one student for these labs.
-fn find(flags: &Flags, folder: &Folder, wanted: &[&'static Course]) -> anyhow::Result<Found> {
-    let shown = flags.answers.display();
-    let mut found = submissions::find(&flags.answers, !wanted.is_empty())
-        .map_err(|error| invalid(format_args!("cannot read {shown}: {error}")))?;
+/// Finds the submissions to grade. If `gradescope_labs` isn't empty, all files belong to one student and only those
+/// labs are graded.
+fn collect_submissions(flags: &Flags, folder: &LabFolder, gradescope_labs: &[&'static Lab]) -> anyhow::Result<Scan> {
+    let answers_dir = flags.answers.display();
+    let mut scan = submissions::scan_folder(&flags.answers, !gradescope_labs.is_empty())
+        .map_err(|error| invalid(format_args!("cannot read {answers_dir}: {error}")))?;
     if folder.overlaps(&flags.answers) {
-        let judge = folder.path.display();
-        let problem = format!(
-            "cannot grade {shown}: it overlaps with the grader's folder {judge}, so an answer could replace the \
-             grader\n\
+        let grader_dir = folder.path.display();
+        let message = format!(
+            "cannot grade {answers_dir}: it overlaps with the grader's folder {grader_dir}, so an answer could \
+             replace the grader\n\
              help: use --dir to choose another folder for the grader, or run `{} check` to check your own answers",
-            super::lab()
+            super::lab_command()
         );
-        return Err(invalid(problem).into());
+        return Err(invalid(message).into());
     }
-    for other in &found.others {
-        on_stderr(not_graded(other).replace(char::is_control, " "));
+
+    for ungraded in &scan.ungraded_files {
+        on_stderr(ungraded_message(ungraded).replace(char::is_control, " "));
     }
-    if found.submissions.is_empty() && wanted.is_empty() {
+    if scan.submissions.is_empty() && gradescope_labs.is_empty() {
         let help = "help: name the files after their labs, as in `ada/promise.rs` or `ada-promise.rs`";
-        return Err(invalid(format_args!("no answers found in {shown}\n{help}")).into());
+        return Err(invalid(format_args!("no answers found in {answers_dir}\n{help}")).into());
     }
-    if let Some(first) = wanted.first() {
-        // Without a lab, the cause would be in no test.
-        found.submissions.iter_mut().for_each(|it| it.course = it.course.or(Some(first)));
-        found.submissions.retain(|it| wanted.iter().any(|course| it.course.is_some_and(|its| its.name == course.name)));
+
+    if let Some(first) = gradescope_labs.first() {
+        // Assign unmatched submissions to the first lab, so that a test explains why they weren't graded.
+        for submission in &mut scan.submissions {
+            submission.lab = submission.lab.or(Some(first));
+        }
+        let is_requested = |lab: &Lab| gradescope_labs.iter().any(|requested| requested.name == lab.name);
+        scan.submissions.retain(|submission| submission.lab.is_some_and(is_requested));
     }
-    Ok(found)
+    Ok(scan)
 }
 
-fn not_graded(other: &Unused) -> String {
-    format!("{} was not graded: it {}.", other.file.display(), other.cause)
+fn ungraded_message(ungraded: &UngradedFile) -> String {
+    format!("{} was not graded: it {}.", ungraded.file.display(), ungraded.reason)
 }
 
-/// Builds the judge of each lab that has an answer, so that the time limits are only for the answers.
-fn build_judges(submissions: &[Submission], folder: &Folder, stop: &Arc<AtomicBool>) -> anyhow::Result<()> {
-    folder.update()?;
-    let answered: Vec<u8> =
-        submissions.iter().filter(|it| it.text.is_ok()).filter_map(|it| Some(it.course?.number)).collect();
-    for course in course::all().iter().filter(|course| answered.contains(&course.number)) {
-        let solution = folder.program(course, course.solution.as_bytes(), stop)?;
-        if !matches!(judge(&solution)?, Verdict::Passed { .. }) {
-            bail!("cannot grade the lab `{}`: the grader rejects its own reference solution", course.name);
+/// Builds the grader for every lab that has an answer, so that these builds don't count against the answers' time
+/// limits. Also checks that each grader accepts its reference solution.
+fn build_graders(submissions: &[Submission], folder: &LabFolder, stop: &Arc<AtomicBool>) -> anyhow::Result<()> {
+    folder.update_generated_files()?;
+    let answered_labs: Vec<u8> = submissions
+        .iter()
+        .filter(|submission| submission.text.is_ok())
+        .filter_map(|submission| Some(submission.lab?.number))
+        .collect();
+
+    for lab in course::all_labs().iter().filter(|lab| answered_labs.contains(&lab.number)) {
+        let solution = folder.write_program(lab, lab.solution.as_bytes(), stop)?;
+        if !matches!(grade_answer(&solution)?, Verdict::Passed { .. }) {
+            bail!("cannot grade the lab `{}`: the grader rejects its own reference solution", lab.name);
         }
     }
     Ok(())
 }
 
-/// Judges a submission. If this fails, the submission is not judged, and the other ones go on.
-fn grade(submission: &Submission, flags: &Flags, folder: &Folder, stop: &Arc<AtomicBool>) -> anyhow::Result<Graded> {
-    let Submission { student, course, file, text, note } = submission;
+/// Grades one submission. If the grader fails, the submission is normally reported as not graded, so that the others
+/// can continue.
+fn grade_submission(
+    submission: &Submission,
+    flags: &Flags,
+    folder: &LabFolder,
+    stop: &Arc<AtomicBool>,
+) -> anyhow::Result<Grade> {
+    let Submission { student, lab, file, text, note } = submission;
     let start = Instant::now();
     let fields = json!({
-        "student": student, "lab": course.map(|course| course.name), "file": file.display().to_string(), "note": note,
+        "student": student, "lab": lab.map(|lab| lab.name), "file": file.display().to_string(), "note": note,
         "judged": false, "passed": false, "mistake": null, "known_mistake": null, "compiler_error": null, "run": null,
         "copied": false, "seconds": 0.0,
     });
-    let mut graded = Graded { fields, details: String::new() };
-    let is_project = course.is_some_and(|course| course.is_project);
+    let mut grade = Grade { fields, details: String::new() };
+
+    let is_project = lab.is_some_and(|lab| lab.is_project);
     if is_project {
-        graded.fields["seed"] = json!(flags.seed);
-        graded.fields["suspicious"] = json!(text.as_deref().ok().and_then(project::suspicious));
+        grade.fields["seed"] = json!(flags.seed);
+        grade.fields["suspicious"] = json!(text.as_deref().ok().and_then(project::suspicious_words));
     }
-    let verdict = match (text, course) {
-        (Ok(text), Some(course)) => {
-            graded.fields["copied"] = json!(is_copied(course, text));
-            let program = folder.program(course, text.as_bytes(), stop);
-            match program.and_then(|program| judge(&Program { is_graded: true, ..program.with_seed(flags.seed) })) {
-                // The results of Gradescope must have a score, which would be 0.
+
+    let outcome = match (text, lab) {
+        (Ok(text), Some(lab)) => {
+            grade.fields["copied"] = json!(is_copied(lab, text));
+            let program = folder.write_program(lab, text.as_bytes(), stop);
+            match program
+                .and_then(|program| grade_answer(&Program { is_submission: true, ..program.with_seed(flags.seed) }))
+            {
+                // Gradescope requires a score, and a failure of the grader must not turn into zero points.
                 Err(error) if stop.load(Ordering::Relaxed) || !flags.gradescope.is_empty() => return Err(error),
-                verdict => verdict.map(|verdict| (verdict, course)).map_err(|error| format!("{error:#}")),
+                verdict => verdict.map(|verdict| (verdict, lab)).map_err(|error| format!("{error:#}")),
             }
         }
         (text, _) => Err(text.clone().err().unwrap_or_default()),
     };
-    match verdict {
-        Ok((verdict, course)) => {
-            graded.fields["run"] = json!(save_run(&verdict, submission, course, flags, folder));
-            graded.add(verdict, is_project);
+
+    match outcome {
+        Ok((verdict, lab)) => {
+            grade.fields["run"] = json!(save_failing_run(&verdict, submission, lab, flags, folder));
+            grade.record_verdict(verdict, is_project);
         }
-        Err(cause) => {
-            let mistake = format!("not graded: {cause}");
+        Err(reason) => {
+            let mistake = format!("not graded: {reason}");
             if is_project {
-                project::add_no_points(&mut graded.fields, &mistake);
+                project::add_null_points(&mut grade.fields, &mistake);
             }
-            graded.fields["mistake"] = json!(mistake);
+            grade.fields["mistake"] = json!(mistake);
         }
     }
-    graded.fields["seconds"] = json!(start.elapsed().as_secs_f64());
-    Ok(graded)
+
+    grade.fields["seconds"] = json!(start.elapsed().as_secs_f64());
+    Ok(grade)
 }
 
-impl Graded {
-    fn add(&mut self, verdict: Verdict, has_stages: bool) {
-        let mut stages = Vec::new();
+impl Grade {
+    /// Fills in the fields from the verdict. If `has_stages` is set, also awards the points for lab 13.
+    fn record_verdict(&mut self, verdict: Verdict, has_stages: bool) {
+        let mut stage_mistakes = Vec::new();
         match verdict {
             Verdict::Passed { .. } => self.fields["passed"] = json!(true),
-            Verdict::Broken(broken) => {
-                self.fields["known_mistake"] = json!(Some(broken.known).filter(|known| !known.is_empty()));
-                self.fields["mistake"] = json!(broken.mistake);
-                self.details = broken.details;
-                stages = broken.stages;
+            Verdict::Failed(failure) => {
+                self.fields["known_mistake"] = json!(Some(failure.known_mistake).filter(|name| !name.is_empty()));
+                self.fields["mistake"] = json!(failure.mistake);
+                self.details = failure.details;
+                stage_mistakes = failure.stage_mistakes;
             }
             Verdict::NotCompiled(error) => {
                 self.fields["mistake"] = json!("the answer does not compile");
                 self.fields["compiler_error"] = json!(error);
             }
         }
+
         self.fields["judged"] = json!(true);
         if has_stages {
             let mistake = self.fields["mistake"].as_str().unwrap_or_default().to_owned();
-            project::add_points(&mut self.fields, &stages, &mistake);
+            project::add_points(&mut self.fields, &stage_mistakes, &mistake);
         }
     }
 }
 
-/// Saves the run that breaks an answer, if there is one. Returns its file.
-fn save_run(
+/// Saves the failing run, if the verdict has one, and returns its path.
+fn save_failing_run(
     verdict: &Verdict,
     submission: &Submission,
-    course: &Course,
+    lab: &Lab,
     flags: &Flags,
-    folder: &Folder,
+    folder: &LabFolder,
 ) -> Option<String> {
-    let Verdict::Broken(broken) = verdict else { return None };
-    if broken.playable.is_empty() {
+    let Verdict::Failed(failure) = verdict else { return None };
+    if failure.playable_script.is_empty() {
         return None;
     }
+
     let file = &submission.file;
-    let name = file.strip_prefix(&flags.answers).unwrap_or(file).with_extension(course.run_extension());
-    // The name of an answer can be too long, or be that of a folder.
+    let name = file.strip_prefix(&flags.answers).unwrap_or(file).with_extension(lab.run_extension());
+    // Saving can fail because the submitted name is too long or clashes with a directory.
     let warn = |error: &anyhow::Error| {
         on_stderr(format_args!("warning: cannot save the run for {}: {error:#}", file.display()));
     };
-    folder.save_graded(&name, broken).inspect_err(warn).ok().map(|run| run.display().to_string())
+    folder.save_graded_run(&name, failure).inspect_err(warn).ok().map(|run| run.display().to_string())
 }
 
-/// Whether an answer is a copy of the solution. Short right answers have the same code, so only a long one counts
-/// without the explanation of the solution.
-fn is_copied(course: &Course, answer: &str) -> bool {
-    let code = |text: &str| -> Vec<String> {
+/// Whether an answer was copied from the reference solution. Short correct answers often have identical code, so a
+/// short one counts only if it also contains the title of the solution's explanation.
+fn is_copied(lab: &Lab, answer: &str) -> bool {
+    let code_lines = |text: &str| -> Vec<String> {
         let lines = text.lines().map(|line| line.split_whitespace().collect::<String>());
         lines.filter(|line| !line.is_empty() && !line.starts_with("//")).collect()
     };
-    // The solution of lab 13 only calls the book's log.
-    if course.is_project && code(answer).iter().any(|line| line.contains("paxos_small") || line.contains("solution.rs"))
+
+    // The solution of lab 13 is only an adapter for `paxos-small`, so using that crate counts as copying.
+    if lab.is_project
+        && code_lines(answer).iter().any(|line| line.contains("paxos_small") || line.contains("solution.rs"))
     {
         return true;
     }
-    let (solution, starter) = (code(course.solution), code(course.starter));
-    let is_long = LONG <= solution.iter().filter(|line| !starter.contains(line)).count();
-    // Submissions can contain a solution that an earlier version printed, so the titles must not change.
-    let title = course.solution.lines().next().unwrap_or_default();
-    code(answer) == solution && (is_long || answer.contains(title))
+
+    let solution = code_lines(lab.solution);
+    let starter = code_lines(lab.starter);
+    let is_long = solution.iter().filter(|line| !starter.contains(line)).count() >= MIN_DISTINCTIVE_LINES;
+    // A submission may contain a solution printed by an earlier version, so the titles must not change.
+    let title = lab.solution.lines().next().unwrap_or_default();
+    code_lines(answer) == solution && (is_long || answer.contains(title))
 }
 
-/// The number of new lines in an answer that two students do not write in the same way.
-const LONG: usize = 10;
+/// Two students are unlikely to add this many identical lines to the starter code by chance.
+const MIN_DISTINCTIVE_LINES: usize = 10;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn only_a_long_answer_or_one_with_the_explanation_is_a_copy() {
-        let all = course::all();
-        let code = |lab: usize| {
-            all[lab].solution.lines().filter(|line| !line.starts_with("//")).collect::<Vec<_>>().join("\n\n")
+    fn a_short_answer_counts_as_copied_only_with_the_explanation() {
+        let labs = course::all_labs();
+        let uncommented_solution = |index: usize| {
+            labs[index].solution.lines().filter(|line| !line.starts_with("//")).collect::<Vec<_>>().join("\n\n")
         };
-        let copied = |lab: usize, answer: &str| is_copied(&all[lab], answer);
-        assert!(copied(0, all[0].solution) && copied(5, &code(5)));
-        assert!(!copied(0, &code(0)) && !copied(0, all[0].starter));
+        let copied = |index: usize, answer: &str| is_copied(&labs[index], answer);
+
+        assert!(copied(0, labs[0].solution) && copied(5, &uncommented_solution(5)));
+        assert!(!copied(0, &uncommented_solution(0)) && !copied(0, labs[0].starter));
     }
 
     #[test]
     fn solutions_keep_the_titles_that_identify_their_copies() {
-        for course in course::all().iter().filter(|course| !course.is_project) {
-            let title = format!("//! The solution of lab {}.", course.number);
-            assert_eq!(course.solution.lines().next(), Some(title.as_str()));
+        for lab in course::all_labs().iter().filter(|lab| !lab.is_project) {
+            let title = format!("//! The solution of lab {}.", lab.number);
+            assert_eq!(lab.solution.lines().next(), Some(title.as_str()));
         }
     }
 }

@@ -4,8 +4,8 @@
 //! The grader is the `paxos-labs` crate. This program embeds the grader's source code and copies it into the student's
 //! folder. Cargo builds the grader there once, and after each edit recompiles only the student's file.
 //!
-//! - `course.rs` holds the files for each lab.
-//! - `folder.rs` manages the student's folder, using the functions in `files.rs`. `encoding.rs` reads a student's
+//! - `course.rs` lists the labs and holds their files.
+//! - `folder.rs` manages the student's folder, using the functions in `files.rs`. `encoding.rs` decodes a student's
 //!   answer.
 //! - `verdict.rs` builds and runs the grader within the limits set in `limits.rs`, then reads its verdict.
 //! - `page.rs` shows an answer in the browser, using the `paxos play` page.
@@ -33,7 +33,7 @@
 //!
 //! 1. In `paxos-lab-log`, copy one of the folders in `labs` and write its starter code, hints, solution, `chapter.txt`
 //!    and `main.rs`. The wrong versions are functions in `wrong.rs`.
-//! 2. Add the types provided to the student to `src/given.rs`. Add the rule to `src/rules.rs` and call it from
+//! 2. Add the types provided to the student to `src/student_api.rs`. Add the rule to `src/rules.rs` and call it from
 //!    `src/node`.
 //! 3. Add the files to `src/answers.rs` and list the wrong versions in `src/wrong.rs`. For each wrong version, write a
 //!    run that triggers the mistake and save it as `wrong/NAME.script`. The grader also uses these runs as starting
@@ -64,48 +64,50 @@ use std::{
 };
 
 use paxos_quick::{
-    flags::lab::{Check, Lab, LabCommand, LabName, Play},
+    flags::lab::{Check, Lab as LabFlags, LabCommand, LabName, Play},
     output::{called, grouped, invalid, on_stderr, quoted, say},
 };
 
 use self::{
-    course::Course,
-    folder::{Folder, State, own_name},
-    verdict::{Verdict, judge},
+    course::Lab,
+    folder::{LabFolder, LabState, with_program_name},
+    verdict::{Verdict, grade_answer},
 };
 
 /// Runs `paxos lab`. Its `--help` explains the exit codes.
 ///
 /// # Errors
 ///
-/// If the arguments are invalid, if the folder of the student cannot be read or written, or if cargo cannot build the
-/// judge.
-pub fn run(flags: &Lab) -> anyhow::Result<ExitCode> {
+/// Returns an error if the arguments are invalid, if the student's folder can't be read or written, or if cargo can't
+/// build the grader.
+pub fn run(flags: &LabFlags) -> anyhow::Result<ExitCode> {
     if let Some(dir) = &flags.dir {
-        _ = DIR.set(format!(" --dir {}", quoted(&dir.display().to_string())));
+        _ = DIR_OPTION.set(format!(" --dir {}", quoted(&dir.display().to_string())));
     }
-    let folder = Folder::find(flags.dir.as_deref()).map_err(invalid)?;
+    let folder = LabFolder::locate(flags.dir.as_deref()).map_err(invalid)?;
+
     match &flags.task {
-        None => list(&folder),
-        Some(LabCommand::Next(LabName { lab: None })) => next(&folder)?,
-        Some(LabCommand::Next(name)) => begin(&folder, find(name, &folder)?)?,
-        Some(LabCommand::Solution(name)) => say(own_name(find(name, &folder)?.solution.trim_end())),
-        Some(LabCommand::Hint(name)) => hint(&folder, begun(name, &folder)?)?,
-        Some(LabCommand::Watch(name)) => watch(&folder, begun(name, &folder)?)?,
+        None => list_labs(&folder),
+        Some(LabCommand::Next(LabName { lab: None })) => start_next_lab(&folder)?,
+        Some(LabCommand::Next(name)) => start_lab(&folder, select_lab(name, &folder)?)?,
+        Some(LabCommand::Solution(name)) => say(with_program_name(select_lab(name, &folder)?.solution.trim_end())),
+        Some(LabCommand::Hint(name)) => show_next_hint(&folder, select_started_lab(name, &folder)?)?,
+        Some(LabCommand::Watch(name)) => watch_answer(&folder, select_started_lab(name, &folder)?)?,
         Some(LabCommand::Reset(name)) => {
-            let course = begun(name, &folder)?;
-            let copy = folder.reset(course)?;
-            let (file, copy) = (folder.answer(course), copy.display());
-            say(format_args!("Restored the starter code in {file}. Your previous answer is saved as {copy}."));
+            let lab = select_started_lab(name, &folder)?;
+            let backup = folder.reset(lab)?;
+            let file = folder.display_answer_path(lab);
+            let backup = backup.display();
+            say(format_args!("Restored the starter code in {file}. Your previous answer is saved as {backup}."));
         }
         Some(LabCommand::Check(Check { name, seed })) => {
-            let (has_passed, _) = check(&folder, begun(name, &folder)?, *seed)?;
+            let (has_passed, _) = check_answer(&folder, select_started_lab(name, &folder)?, *seed)?;
             return Ok(ExitCode::from(u8::from(!has_passed)));
         }
         Some(LabCommand::Play(Play { name, page })) => {
-            let course = begun(name, &folder)?;
-            let Some(failed) = page::play(&folder, course, page)? else { return Ok(ExitCode::SUCCESS) };
-            report(&folder, course, &folder.read(course)?, failed)?;
+            let lab = select_started_lab(name, &folder)?;
+            let Some(verdict) = page::play(&folder, lab, page)? else { return Ok(ExitCode::SUCCESS) };
+            report_verdict(&folder, lab, &folder.read_answer(lab)?, verdict)?;
             return Ok(ExitCode::FAILURE);
         }
         Some(LabCommand::Cluster(flags)) => return cluster::run(flags, &folder),
@@ -113,192 +115,219 @@ pub fn run(flags: &Lab) -> anyhow::Result<ExitCode> {
         Some(LabCommand::Compare(flags)) => return project::compare(flags, &folder),
         Some(LabCommand::Grade(flags)) => return grade::run(flags, &folder),
     }
+
     Ok(ExitCode::SUCCESS)
 }
 
-/// The command `lab`, as the student must type it for the same folder.
-fn lab() -> String {
-    format!("{} lab{}", called(), DIR.get().map_or("", String::as_str))
+/// Returns the `lab` command as the student has to type it, including `--dir` if they used that option.
+fn lab_command() -> String {
+    format!("{} lab{}", called(), DIR_OPTION.get().map_or("", String::as_str))
 }
 
-/// The verdict about an answer that does not compile.
-const NOT_COMPILED: &str = "Your code does not compile. See the compiler's errors above.";
+const NOT_COMPILED_MESSAGE: &str = "Your code does not compile. See the compiler's errors above.";
 
-/// The option with the folder. Empty if the student has not given it.
-static DIR: OnceLock<String> = OnceLock::new();
+/// The `--dir` option and its argument, for repeating in suggested commands. Unset if the student didn't pass it.
+static DIR_OPTION: OnceLock<String> = OnceLock::new();
 
-/// The lab with this name. Without a name, the lab whose answer the student saved last.
-fn find(name: &LabName, folder: &Folder) -> anyhow::Result<&'static Course> {
-    let all = course::all();
+/// Returns the lab named on the command line. Defaults to the lab whose answer was saved most recently, or to the first
+/// lab if there are no answers yet.
+fn select_lab(name: &LabName, folder: &LabFolder) -> anyhow::Result<&'static Lab> {
+    let labs = course::all_labs();
     let Some(name) = &name.lab else {
-        let last = all.iter().filter_map(|course| Some((folder.saved(course)?, course))).max_by_key(|(time, _)| *time);
-        return Ok(last.map_or(&all[0], |(_, course)| course));
+        let newest =
+            labs.iter().filter_map(|lab| Some((folder.answer_modified_at(lab)?, lab))).max_by_key(|(time, _)| *time);
+        return Ok(newest.map_or(&labs[0], |(_, lab)| lab));
     };
-    named(name)
+    find_lab(name)
 }
 
-/// The lab with this name or number.
-fn named(name: &str) -> anyhow::Result<&'static Course> {
-    let all = course::all();
-    all.iter().find(|course| course.name.eq_ignore_ascii_case(name) || name == course.number.to_string()).ok_or_else(
-        || {
-            let names: Vec<&str> = all.iter().map(|course| course.name).collect();
-            let (last, names) = (all.len(), names.join(", "));
-            invalid(format_args!("unknown lab `{name}`: expected a number from 1 to {last} or one of {names}")).into()
-        },
-    )
+/// Looks up a lab by its name or number.
+fn find_lab(name: &str) -> anyhow::Result<&'static Lab> {
+    let labs = course::all_labs();
+    let is_match = |lab: &&Lab| lab.name.eq_ignore_ascii_case(name) || name == lab.number.to_string();
+    labs.iter().find(is_match).ok_or_else(|| {
+        let names = labs.iter().map(|lab| lab.name).collect::<Vec<_>>().join(", ");
+        let count = labs.len();
+        invalid(format_args!("unknown lab `{name}`: expected a number from 1 to {count} or one of {names}")).into()
+    })
 }
 
-/// The same as [`find`], for a lab that the student must have begun.
-fn begun(name: &LabName, folder: &Folder) -> anyhow::Result<&'static Course> {
-    let course = find(name, folder)?;
-    if folder.state(course) == State::New {
-        let problem =
-            format!("you haven't started the lab `{}`\nhelp: start it with `{} next {0}`", course.name, lab());
-        return Err(invalid(problem).into());
+/// Like [`select_lab`], but fails if the student hasn't started the lab.
+fn select_started_lab(name: &LabName, folder: &LabFolder) -> anyhow::Result<&'static Lab> {
+    let lab = select_lab(name, folder)?;
+    if folder.state(lab) == LabState::NotStarted {
+        let message =
+            format!("you haven't started the lab `{}`\nhelp: start it with `{} next {0}`", lab.name, lab_command());
+        return Err(invalid(message).into());
     }
-    Ok(course)
+    Ok(lab)
 }
 
-fn list(folder: &Folder) {
-    for course in course::all() {
-        let state = match folder.state(course) {
-            State::New => "",
-            State::Begun => "started",
-            State::Passed => "passed",
-            State::Changed => "changed",
+/// Prints every lab and the student's progress in it.
+fn list_labs(folder: &LabFolder) {
+    for lab in course::all_labs() {
+        let state = match folder.state(lab) {
+            LabState::NotStarted => "",
+            LabState::Started => "started",
+            LabState::Passed => "passed",
+            LabState::Changed => "changed",
         };
-        say(format_args!("{:<2} {:<8} {state:<7} {}", course.number, course.name, course.question));
+        say(format_args!("{:<2} {:<8} {state:<7} {}", lab.number, lab.name, lab.question));
     }
-    say(format_args!("\nYour folder is {}. `{} next` starts the next lab.", folder.path.display(), lab()));
-    say(format_args!("Labs 7 to 12 build a replicated log. `{} cluster` runs it as three real processes.", lab()));
+
+    say(format_args!("\nYour folder is {}. `{} next` starts the next lab.", folder.path.display(), lab_command()));
+    say(format_args!(
+        "Labs 7 to 12 build a replicated log. `{} cluster` runs it as three real processes.",
+        lab_command()
+    ));
 }
 
-/// Begins the first lab that the student has not begun.
-fn next(folder: &Folder) -> anyhow::Result<()> {
-    let all = course::all();
-    if let Some(open) = all.iter().find(|course| folder.state(course) == State::Begun) {
-        let (name, file) = (open.name, folder.answer(open));
-        say(format_args!("You haven't passed the lab `{name}` yet. Edit {file} and run `{} check {name}`.", lab()));
-        say(format_args!("To start a different lab instead, run `{} next NAME`.", lab()));
-    } else if let Some(course) = all.iter().find(|course| folder.state(course) == State::New) {
-        begin(folder, course)?;
+/// Starts the first lab that the student hasn't started. If a started lab hasn't passed yet, points the student to that
+/// lab instead.
+fn start_next_lab(folder: &LabFolder) -> anyhow::Result<()> {
+    let labs = course::all_labs();
+    if let Some(unfinished) = labs.iter().find(|lab| folder.state(lab) == LabState::Started) {
+        let name = unfinished.name;
+        let file = folder.display_answer_path(unfinished);
+        say(format_args!(
+            "You haven't passed the lab `{name}` yet. Edit {file} and run `{} check {name}`.",
+            lab_command()
+        ));
+        say(format_args!("To start a different lab instead, run `{} next NAME`.", lab_command()));
+    } else if let Some(lab) = labs.iter().find(|lab| folder.state(lab) == LabState::NotStarted) {
+        start_lab(folder, lab)?;
     } else {
-        say(format_args!("You have passed all labs. `{} cluster` runs your log as three real processes.", lab()));
+        say(format_args!(
+            "You have passed all labs. `{} cluster` runs your log as three real processes.",
+            lab_command()
+        ));
     }
     Ok(())
 }
 
-/// Begins a lab. If the student has already begun it, changes nothing.
-fn begin(folder: &Folder, course: &Course) -> anyhow::Result<()> {
-    if folder.state(course) == State::New {
-        folder.begin(course)?;
+/// Starts a lab and prints its instructions. If the lab is already started, leaves its files unchanged.
+fn start_lab(folder: &LabFolder, lab: &Lab) -> anyhow::Result<()> {
+    if folder.state(lab) == LabState::NotStarted {
+        folder.start_lab(lab)?;
     }
-    say(format_args!("Lab {}, {}: {}\n", course.number, course.name, course.question));
-    say(format_args!("1. Edit {}.", folder.answer(course)));
-    let what = if course.name == "catch" {
+
+    say(format_args!("Lab {}, {}: {}\n", lab.number, lab.name, lab.question));
+    say(format_args!("1. Edit {}.", folder.display_answer_path(lab)));
+    let check_description = if lab.name == "catch" {
         "It runs your tests against each buggy version of Paxos."
-    } else if course.is_project {
+    } else if lab.is_project {
         "It grades your node in five stages, described in docs/src/project.md in the repository."
     } else {
         "It searches for the shortest run that breaks your answer."
     };
-    say(format_args!("2. Run `{} check {}`. {what}", lab(), course.name));
-    say(format_args!("3. If you need help, run `{} hint {}`.", lab(), course.name));
+    say(format_args!("2. Run `{} check {}`. {check_description}", lab_command(), lab.name));
+    say(format_args!("3. If you need help, run `{} hint {}`.", lab_command(), lab.name));
     Ok(())
 }
 
-/// Judges an answer. Returns whether it has passed, and the answer.
-fn check(folder: &Folder, course: &Course, seed: u64) -> anyhow::Result<(bool, Vec<u8>)> {
+/// Grades the student's answer and prints the verdict. Returns whether it passed, and the contents that were graded.
+fn check_answer(folder: &LabFolder, lab: &Lab, seed: u64) -> anyhow::Result<(bool, Vec<u8>)> {
     let _lock = folder.lock()?;
     loop {
-        let answer = folder.read(course)?;
-        folder.update()?;
-        let verdict = judge(&folder.program(course, &answer, &Arc::default())?.with_seed(seed))?;
-        if folder.read(course)? == answer {
-            return Ok((report(folder, course, &answer, verdict)?, answer));
+        let answer = folder.read_answer(lab)?;
+        folder.update_generated_files()?;
+        let verdict = grade_answer(&folder.write_program(lab, &answer, &Arc::default())?.with_seed(seed))?;
+        if folder.read_answer(lab)? == answer {
+            return Ok((report_verdict(folder, lab, &answer, verdict)?, answer));
         }
-        on_stderr(format_args!("{} changed during the check. Checking it again.", folder.answer(course)));
+
+        on_stderr(format_args!("{} changed during the check. Checking it again.", folder.display_answer_path(lab)));
     }
 }
 
-/// Prints the verdict about `answer`, and saves what belongs to it. Returns whether the answer has passed.
-fn report(folder: &Folder, course: &Course, answer: &[u8], verdict: Verdict) -> anyhow::Result<bool> {
+/// Prints the verdict on `answer` and records it in the student's folder. Returns whether the answer passed.
+fn report_verdict(folder: &LabFolder, lab: &Lab, answer: &[u8], verdict: Verdict) -> anyhow::Result<bool> {
     if !matches!(verdict, Verdict::Passed { .. }) {
-        folder.failed(course, answer)?;
+        folder.record_failure(lab, answer)?;
     }
-    let broken = match verdict {
-        Verdict::Broken(broken) if course.is_project => return project::report(folder, &broken).map(|()| false),
-        Verdict::Broken(broken) => broken,
+
+    let failure = match verdict {
+        Verdict::Failed(failure) if lab.is_project => return project::report_failure(folder, &failure).map(|()| false),
+        Verdict::Failed(failure) => failure,
         Verdict::NotCompiled(_) => {
-            say(NOT_COMPILED);
+            say(NOT_COMPILED_MESSAGE);
             say("note: the grader reads only this file and relies on the starter code's public names and types");
             return Ok(false);
         }
-        Verdict::Passed { .. } if course.is_project => {
-            folder.passed(course, answer)?;
-            project::congratulate();
+        Verdict::Passed { .. } if lab.is_project => {
+            folder.record_pass(lab, answer)?;
+            project::report_success();
             return Ok(true);
         }
         Verdict::Passed { states } => {
-            folder.passed(course, answer)?;
-            let (searched, lab, name) = (grouped(states), lab(), course.name);
-            let searched = format!(" The grader explored {searched} states and found no run that breaks your rule.");
-            say(format_args!("Passed.{}", if 0 < states { searched.as_str() } else { "" }));
-            let has_log = course.is_log && course::of_log().all(|course| folder.state(course) == State::Passed);
-            let (task, does) =
-                if has_log { ("cluster", "runs your whole log") } else { ("next", "starts the next lab") };
-            say(format_args!("`{lab} solution {name}` explains a solution, and `{lab} {task}` {does}."));
+            folder.record_pass(lab, answer)?;
+            let state_count = grouped(states);
+            let command = lab_command();
+            let name = lab.name;
+            let search_summary =
+                format!(" The grader explored {state_count} states and found no run that breaks your rule.");
+            say(format_args!("Passed.{}", if states > 0 { search_summary.as_str() } else { "" }));
+
+            let is_log_complete = lab.is_log && course::log_labs().all(|lab| folder.state(lab) == LabState::Passed);
+            let (subcommand, description) =
+                if is_log_complete { ("cluster", "runs your whole log") } else { ("next", "starts the next lab") };
+            say(format_args!(
+                "`{command} solution {name}` explains a solution, and `{command} {subcommand}` {description}."
+            ));
             return Ok(true);
         }
     };
-    say(format!("{}.{}", capital(&broken.mistake), broken.details).trim_end());
-    if let Some([script, drawing]) = folder.save(course, &broken)? {
+
+    say(format!("{}.{}", capitalise(&failure.mistake), failure.details).trim_end());
+    if let Some([script, drawing]) = folder.save_failing_run(lab, &failure)? {
         say(format_args!("\nDrawing:       {}", drawing.display()));
-        if !broken.own.is_empty() {
-            say(format_args!("Step by step:  {} play {}", lab(), course.name));
+        if !failure.student_script.is_empty() {
+            say(format_args!("Step by step:  {} play {}", lab_command(), lab.name));
         }
         say(format_args!("Saved run:     {} play {}", called(), quoted(&script.display().to_string())));
-        say(format_args!("               {}", broken.plays));
+        say(format_args!("               {}", failure.script_caption));
     }
-    let chapter = if broken.chapter.is_empty() { course.chapter } else { &broken.chapter };
+
+    let chapter = if failure.chapter.is_empty() { lab.chapter } else { &failure.chapter };
     say(format_args!("Read:          {chapter} in the repository"));
-    say(format_args!("Hint:          {} hint {}", lab(), course.name));
-    // A long run pushes the first sentence out of the terminal.
-    say(format_args!("\n{}.", capital(&broken.mistake)));
+    say(format_args!("Hint:          {} hint {}", lab_command(), lab.name));
+
+    // Repeat the mistake, because a long run scrolls the first line off the screen.
+    say(format_args!("\n{}.", capitalise(&failure.mistake)));
     Ok(false)
 }
 
-/// The text with a capital letter at the beginning, except for the name of a node.
-fn capital(text: &str) -> String {
-    let is_node = text.chars().nth(1).is_some_and(|second| second.is_ascii_digit());
+/// Capitalises the first letter of `text`, unless it starts with a node name such as `n1`.
+fn capitalise(text: &str) -> String {
+    let starts_with_node = text.chars().nth(1).is_some_and(|second| second.is_ascii_digit());
     let mut letters = text.chars();
-    match letters.next().filter(|_| !is_node) {
-        Some(first) => first.to_uppercase().chain(letters).collect(),
-        None => text.to_owned(),
+    match letters.next() {
+        Some(first) if !starts_with_node => first.to_uppercase().chain(letters).collect(),
+        _ => text.to_owned(),
     }
 }
 
-fn hint(folder: &Folder, course: &Course) -> anyhow::Result<()> {
-    let shown = folder.next_hint(course)?;
-    let many = course.hints.len();
-    say(format_args!("Hint {shown} of {many}: {}", own_name(course.hints[shown - 1])));
-    if shown == many {
-        say(format_args!("\nThis was the last hint. `{} solution {}` prints a solution.", lab(), course.name));
+fn show_next_hint(folder: &LabFolder, lab: &Lab) -> anyhow::Result<()> {
+    let number = folder.advance_hint(lab)?;
+    let total = lab.hints.len();
+    say(format_args!("Hint {number} of {total}: {}", with_program_name(lab.hints[number - 1])));
+    if number == total {
+        say(format_args!("\nThis was the last hint. `{} solution {}` prints a solution.", lab_command(), lab.name));
     }
     Ok(())
 }
 
 /// Checks the answer each time its file changes, until the answer passes.
-fn watch(folder: &Folder, course: &Course) -> anyhow::Result<()> {
+fn watch_answer(folder: &LabFolder, lab: &Lab) -> anyhow::Result<()> {
     loop {
-        let (has_passed, checked) = check(folder, course, 0)?;
+        let (has_passed, checked_answer) = check_answer(folder, lab, 0)?;
         if has_passed {
             return Ok(());
         }
-        say(format_args!("\nWaiting for you to save {}. Press Ctrl-C to stop.\n", folder.answer(course)));
-        // An editor can replace the file, so it can be missing for a moment.
-        while folder.read(course).map_or(true, |now| now == checked) {
+
+        say(format_args!("\nWaiting for you to save {}. Press Ctrl-C to stop.\n", folder.display_answer_path(lab)));
+        // Some editors save by replacing the file, so it may be missing for a moment.
+        while folder.read_answer(lab).map_or(true, |answer| answer == checked_answer) {
             thread::sleep(Duration::from_millis(200));
         }
     }

@@ -1,7 +1,7 @@
-//! `paxos lab play`: the page of `paxos play`, whose nodes have the rule of the student.
+//! `paxos lab play`, which opens the interactive `paxos play` page with nodes that use the student's rule.
 //!
-//! The program of the student answers the questions of the page: see `page.rs` in `paxos-labs`. This program serves the
-//! page, and ends the other one if an answer takes too long.
+//! This program serves the page and forwards its requests to a child process that contains the student's code (see
+//! `page.rs` in `paxos-labs`). It kills the child if a response takes too long.
 
 use std::{
     env::consts::EXE_EXTENSION,
@@ -26,52 +26,54 @@ use paxos_quick::{
 use paxos_site::serve;
 
 use super::{
-    capital,
-    course::Course,
-    folder::Folder,
-    limits::{begin_group, end_group, limited},
-    verdict::{PAGE, Part, Program, Verdict, build, judge_once, secret},
+    capitalise,
+    course::Lab,
+    folder::LabFolder,
+    limits::{kill_process_group, limited_command, use_new_process_group},
+    verdict::{PAGE_DIR, Program, ProgramKind, Verdict, build, build_and_run, random_secret},
 };
 
-/// Opens the page with the run that breaks the answer, until Ctrl-C. Returns the verdict if the answer does not
-/// compile.
-pub(super) fn play(folder: &Folder, course: &Course, page: &PageOptions) -> anyhow::Result<Option<Verdict>> {
-    if course.name == "catch" {
-        let problem = format!(
+/// Serves the page until Ctrl-C, starting with a run that breaks the answer if there is one. Returns a verdict only if
+/// the answer doesn't compile.
+pub(super) fn play(folder: &LabFolder, lab: &Lab, options: &PageOptions) -> anyhow::Result<Option<Verdict>> {
+    if lab.name == "catch" {
+        let message = format!(
             "cannot play the lab `catch`, because it consists of tests rather than a rule\n\
              help: use `{} play` to step through a run",
             called()
         );
-        return Err(invalid(problem).into());
+        return Err(invalid(message).into());
     }
-    if course.is_project {
-        let problem = format!(
+    if lab.is_project {
+        let message = format!(
             "cannot play the lab `project`, because the page can't display your own message types\n\
              help: use `{} replay` to replay your last failing run",
-            super::lab()
+            super::lab_command()
         );
-        return Err(invalid(problem).into());
+        return Err(invalid(message).into());
     }
+
     let stop = stop_on_interrupt()?;
     let lock = folder.lock()?;
-    folder.update()?;
-    let program = Program { part: Part::Search, ..folder.program(course, &folder.read(course)?, &stop)? };
-    let script = match judge_once(&program)? {
-        Verdict::Broken(broken) if broken.own.is_empty() => {
+    folder.update_generated_files()?;
+    let program = Program { kind: ProgramKind::Search, ..folder.write_program(lab, &folder.read_answer(lab)?, &stop)? };
+
+    let script = match build_and_run(&program)? {
+        Verdict::Failed(failure) if failure.student_script.is_empty() => {
             on_stderr(format_args!(
                 "{}. The grader has no run that shows this, so the page starts a new one.",
-                capital(&broken.mistake)
+                capitalise(&failure.mistake)
             ));
             String::new()
         }
-        Verdict::Broken(broken) => {
-            let mistake = capital(&broken.mistake);
+        Verdict::Failed(failure) => {
+            let mistake = capitalise(&failure.mistake);
             on_stderr(format_args!("{mistake}."));
-            // The page shows the comment at the beginning of a script.
+            // The page displays a script's opening comment.
             format!(
                 "# This run breaks your rule: {}. Step through it to see how.\n{}",
                 mistake.replace('\n', " "),
-                broken.own
+                failure.student_script
             )
         }
         Verdict::Passed { .. } => {
@@ -80,88 +82,106 @@ pub(super) fn play(folder: &Folder, course: &Course, page: &PageOptions) -> anyh
             );
             String::new()
         }
-        failed @ Verdict::NotCompiled(_) => return Ok(Some(failed)),
+        verdict @ Verdict::NotCompiled(_) => return Ok(Some(verdict)),
     };
-    let built = match build(&Program { part: Part::Page, ..program })? {
-        Ok(built) => built,
+
+    let executable = match build(&Program { kind: ProgramKind::Page, ..program })? {
+        Ok(executable) => executable,
         Err(verdict) => return Ok(Some(verdict)),
     };
-    let own = folder.path.join(PAGE).join(course.name).with_extension(EXE_EXTENSION);
-    _ = fs::remove_file(&own); // another page can still use the old one
-    let copied = fs::create_dir_all(folder.path.join(PAGE)).and_then(|()| fs::copy(&built, &own));
-    copied.with_context(|| format!("cannot write {}", own.display()))?;
-    drop(lock); // the student can check the next answer while this page is open
-    let player = Player { program: own, script, file: folder.answer(course), running: Mutex::default() };
-    serve(page, &stop, move |question, is_wanted| player.ask(question, is_wanted))?;
+
+    // Run a copy, because the next check overwrites the executable that cargo built.
+    let copy = folder.path.join(PAGE_DIR).join(lab.name).with_extension(EXE_EXTENSION);
+    _ = fs::remove_file(&copy); // another open page may still be running the old copy
+    let result = fs::create_dir_all(folder.path.join(PAGE_DIR)).and_then(|()| fs::copy(&executable, &copy));
+    result.with_context(|| format!("cannot write {}", copy.display()))?;
+    drop(lock); // lets the student check a new answer while the page is open
+
+    let backend = PageBackend {
+        executable: copy,
+        script,
+        answer_path: folder.display_answer_path(lab),
+        process: Mutex::default(),
+    };
+    serve(options, &stop, move |request, is_wanted| backend.forward(request, is_wanted))?;
     Ok(None)
 }
 
-/// Passes questions to the program of the student.
-struct Player {
-    program: PathBuf,
-    /// The script that the page opens first. Empty for a cluster in which nothing has happened.
+/// Forwards the page's requests to the student's program.
+struct PageBackend {
+    executable: PathBuf,
+    /// The script that the page opens first. If it is empty, the page starts with a fresh cluster.
     script: String,
-    /// The answer of the student, for messages.
-    file: String,
-    running: Mutex<Option<Running>>,
+    /// The path of the student's answer, for error messages.
+    answer_path: String,
+    process: Mutex<Option<StudentProcess>>,
 }
 
-impl Player {
-    /// Starts the program if necessary. If it does not answer, ends it.
-    fn ask(&self, question: &str, is_wanted: &dyn Fn() -> bool) -> Result<String, String> {
-        let mut place = self.running.lock().unwrap_or_else(PoisonError::into_inner);
-        let started = || Running::start(self).map_err(|error| format!("cannot start your program: {error}"));
-        let mut running = place.take().map_or_else(started, Ok)?;
-        _ = writeln!(running.input, "{}", question.replace('\n', " ")); // without an input, there is no answer
-        let end = Instant::now() + ANSWER_TIMEOUT;
-        let what = loop {
-            match running.answers.recv_timeout(Duration::from_millis(100)) {
-                Ok(answer) => {
-                    *place = Some(running);
-                    let (mark, text) = answer.split_at_checked(1).unwrap_or_default();
-                    return if mark == "+" { Ok(text.to_owned()) } else { Err(capital(text)) };
+impl PageBackend {
+    /// Sends a request to the student's program, starting it if necessary, and returns the response. Kills the program
+    /// if it doesn't respond in time or `is_wanted` returns false.
+    fn forward(&self, request: &str, is_wanted: &dyn Fn() -> bool) -> Result<String, String> {
+        let mut guard = self.process.lock().unwrap_or_else(PoisonError::into_inner);
+        let start = || StudentProcess::start(self).map_err(|error| format!("cannot start your program: {error}"));
+        let mut process = guard.take().map_or_else(start, Ok)?;
+
+        // If the write fails, the loop below reports the missing response.
+        _ = writeln!(process.stdin, "{}", request.replace('\n', " "));
+        let deadline = Instant::now() + RESPONSE_TIMEOUT;
+        let problem = loop {
+            match process.responses.recv_timeout(Duration::from_millis(100)) {
+                Ok(response) => {
+                    *guard = Some(process);
+                    // The first character is `+` for success or `-` for an error.
+                    let (status, text) = response.split_at_checked(1).unwrap_or_default();
+                    return if status == "+" { Ok(text.to_owned()) } else { Err(capitalise(text)) };
                 }
-                Err(RecvTimeoutError::Timeout) if Instant::now() < end && is_wanted() => {}
+                Err(RecvTimeoutError::Timeout) if Instant::now() < deadline && is_wanted() => {}
                 Err(RecvTimeoutError::Timeout) => break "did not return in time",
                 Err(RecvTimeoutError::Disconnected) => break "made the program exit",
             }
         };
-        Err(format!("Your function {what}. Fix {} and run `{} play` again.", self.file, super::lab()))
+        Err(format!("Your function {problem}. Fix {} and run `{} play` again.", self.answer_path, super::lab_command()))
     }
 }
 
-/// The program of the student. It ends when this is dropped.
-struct Running {
+/// A running instance of the student's program, which is killed when this is dropped.
+struct StudentProcess {
     child: Child,
-    input: ChildStdin,
-    answers: Receiver<String>,
+    stdin: ChildStdin,
+    responses: Receiver<String>,
 }
 
-impl Running {
-    fn start(Player { program, script, .. }: &Player) -> std::io::Result<Self> {
-        let mut command = limited(program, None);
+impl StudentProcess {
+    fn start(PageBackend { executable, script, .. }: &PageBackend) -> std::io::Result<Self> {
+        let mut command = limited_command(executable, None);
         command.arg("--page").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-        begin_group(&mut command);
+        use_new_process_group(&mut command);
         let mut child = command.spawn()?;
-        let (mut input, output) = child.stdin.take().zip(child.stdout.take()).expect("both are pipes");
-        let ((send, answers), secret) = (channel(), secret());
-        write!(input, "{secret}\n{}\n", script.replace('\n', "\u{1f}"))?;
+        let (mut stdin, stdout) = child.stdin.take().zip(child.stdout.take()).expect("both are pipes");
+
+        let secret = random_secret();
+        // The script must fit on one line.
+        write!(stdin, "{secret}\n{}\n", script.replace('\n', "\u{1f}"))?;
+
+        // Responses start with the secret, which distinguishes them from anything that the student's code prints.
+        let (sender, responses) = channel();
         thread::spawn(move || {
-            let lines = BufReader::new(output).split(b'\n').map_while(Result::ok);
+            let lines = BufReader::new(stdout).split(b'\n').map_while(Result::ok);
             let lines = lines.map(|line| String::from_utf8_lossy(&line).into_owned());
-            lines.filter_map(|line| Some(line.strip_prefix(&secret)?.to_owned())).try_for_each(|line| send.send(line))
+            lines.filter_map(|line| Some(line.strip_prefix(&secret)?.to_owned())).try_for_each(|line| sender.send(line))
         });
-        Ok(Self { child, input, answers })
+        Ok(Self { child, stdin, responses })
     }
 }
 
-impl Drop for Running {
+impl Drop for StudentProcess {
     fn drop(&mut self) {
-        end_group(&self.child);
+        kill_process_group(&self.child);
         _ = self.child.kill();
         _ = self.child.wait();
     }
 }
 
-/// The time for an answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long the student's program may take to respond to a request.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -1,7 +1,7 @@
-//! Builds and runs the judge with limits, and reads its verdict.
+//! Builds the grader with a student's answer, runs it under resource limits and parses its verdict.
 //!
-//! A verdict depends only on the answer. What a busy or small machine can cause is an error instead, and costs no
-//! points.
+//! A verdict must depend only on the answer. Anything that a busy or underpowered machine could cause is reported as an
+//! error instead, so that it doesn't cost the student any points.
 
 mod build;
 
@@ -19,332 +19,398 @@ use anyhow::{Context as _, bail};
 use paxos_quick::output::on_stderr;
 
 pub(super) use self::build::build;
-use super::limits::{End, MEMORY, PROCESSOR, Reader, begin_group, last_lines, limited, read, wait};
+use super::limits::{
+    MAX_CPU_TIME, MAX_MEMORY_BYTES, OutputCapture, Termination, capture_output, last_lines, limited_command,
+    use_new_process_group, wait_or_kill,
+};
 
-/// A program with the code of a student.
+/// A program that contains a student's code, and the settings for building and running it.
 #[derive(Clone, Debug)]
 pub(super) struct Program {
-    /// The folder of its package.
-    pub(super) package: PathBuf,
-    /// The lab whose answer is in [`COPY`]. Messages name the file of the student instead.
-    pub(super) lab: Option<&'static str>,
-    /// Whether it needs the log of the labs 7 to 12.
-    pub(super) is_log: bool,
-    pub(super) part: Part,
-    /// Whether the answer is graded, so it has little time to compile, and its errors are not shown.
-    pub(super) is_graded: bool,
-    /// Ends the program when it is set.
+    pub(super) package_dir: PathBuf,
+    /// The lab whose answer was copied to [`ANSWER_COPY_PATH`]. Compiler messages show the student's own file instead
+    /// of the copy.
+    pub(super) lab_name: Option<&'static str>,
+    /// Whether the program needs the replicated log from labs 7 to 12.
+    pub(super) needs_log: bool,
+    pub(super) kind: ProgramKind,
+    /// Whether `paxos lab grade` is grading someone else's answer. If so, the build has a shorter timeout and its
+    /// errors aren't printed.
+    pub(super) is_submission: bool,
+    /// Setting this flag kills the program.
     pub(super) stop: Arc<AtomicBool>,
 }
 
-/// What a program does with the answer. The judge searches first, and the other parts need more crates.
+/// What a program does with the answer. `Search` is separate from `Suite` and `Page` because those need more crates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Part {
+pub(super) enum ProgramKind {
+    /// Searches for a run that breaks the answer.
     Search,
-    /// The conformance suite.
+    /// Runs the conformance suite.
     Suite,
-    /// The page of `paxos lab play`.
+    /// Responds to the page's requests in `paxos lab play`.
     Page,
-    /// A node of `paxos lab cluster`.
+    /// Runs as a node in `paxos lab cluster`.
     Node,
-    /// The judge of lab 13, with the runs of this seed.
-    Stages {
-        seed: u64,
-    },
-    /// The same program for a debugger.
+    /// Grades the stages of lab 13, using runs generated from `seed`.
+    Stages { seed: u64 },
+    /// The same program as `Stages`, built for a debugger.
     Replay,
-    /// The node of lab 13 in the comparison.
+    /// Benchmarks the lab 13 node for `paxos lab compare`.
     Comparison,
 }
 
 impl Program {
-    /// The same program with the runs of this seed, if it judges lab 13.
+    /// Sets the seed if this program grades lab 13. Other programs don't use a seed.
     pub(super) fn with_seed(self, seed: u64) -> Self {
-        if matches!(self.part, Part::Stages { .. }) { Self { part: Part::Stages { seed }, ..self } } else { self }
+        if matches!(self.kind, ProgramKind::Stages { .. }) {
+            Self { kind: ProgramKind::Stages { seed }, ..self }
+        } else {
+            self
+        }
     }
 
-    /// The folder in which cargo builds it, its features, and what is built at the first use.
-    const fn settings(&self) -> (&'static str, &'static str, &'static str) {
-        match (self.part, self.is_log) {
-            (Part::Search, false) => {
+    /// Returns cargo's target directory, the features to enable, and the message to print before the first build.
+    const fn build_settings(&self) -> (&'static str, &'static str, &'static str) {
+        match (self.kind, self.needs_log) {
+            (ProgramKind::Search, false) => {
                 ("target", "rules", "Building the grader. The first build takes about half a minute.")
             }
-            (Part::Search, true) => ("target", "log", "Building the log grader. The first build takes up to a minute."),
-            (Part::Suite, _) => (
+            (ProgramKind::Search, true) => {
+                ("target", "log", "Building the log grader. The first build takes up to a minute.")
+            }
+            (ProgramKind::Suite, _) => (
                 "target/suite",
                 "suite",
                 "The search found no bugs. Building the conformance suite. The first build takes about a minute.",
             ),
-            (Part::Page, false) => ("target", "page", "Building the page. The first build takes about half a minute."),
-            (Part::Page, true) => {
+            (ProgramKind::Page, false) => {
+                ("target", "page", "Building the page. The first build takes about half a minute.")
+            }
+            (ProgramKind::Page, true) => {
                 ("target", "log,page", "Building the log page. The first build takes about a minute.")
             }
-            (Part::Stages { .. } | Part::Replay, _) => {
+            (ProgramKind::Stages { .. } | ProgramKind::Replay, _) => {
                 ("target", "project", "Building the project grader. The first build takes up to a minute.")
             }
-            (Part::Comparison, _) => {
+            (ProgramKind::Comparison, _) => {
                 ("../../target/comparison", "", "Building the benchmark. The first build takes a few minutes.")
             }
-            (Part::Node, _) => {
+            (ProgramKind::Node, _) => {
                 ("../../target/node", "", "Building the node. The first build takes about half a minute.")
             }
         }
     }
 }
 
-/// The verdict about an answer.
+/// The grader's verdict on an answer.
 #[derive(Clone, Debug)]
 pub(super) enum Verdict {
     Passed {
-        /// The number of states that were searched.
+        /// The number of states that the grader explored.
         states: usize,
     },
-    Broken(Box<Broken>),
-    /// The answer does not compile. The first error is known only if the answer is graded.
+    Failed(Box<Failure>),
+    /// The answer doesn't compile. The first compiler error is available only for submissions.
     NotCompiled(Option<String>),
 }
 
-/// What is wrong with an answer. A text is empty if there is no such text.
+/// Describes how an answer failed. Fields that don't apply are empty.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Broken {
-    /// The first mistake, without a full stop.
+pub(super) struct Failure {
+    /// The first mistake found, as a sentence without a full stop.
     pub(super) mistake: String,
-    /// What follows from it, the known mistake that is like it, and the run that shows it.
+    /// The mistake's consequences, the known mistake that it resembles, and the run that shows it.
     pub(super) details: String,
-    /// The chapter that explains the mistake, if this is not the chapter of the lab.
+    /// The chapter that explains the mistake, if it differs from the lab's own chapter.
     pub(super) chapter: String,
-    /// The known mistake that is like it, such as `M3b`.
-    pub(super) known: String,
-    /// The run as a script for nodes with this answer.
-    pub(super) own: String,
-    /// The run as a script that `paxos play` can replay.
-    pub(super) playable: String,
-    /// What this script shows, in a sentence.
-    pub(super) plays: String,
+    /// The name of the known mistake that this one resembles, such as `M3b`.
+    pub(super) known_mistake: String,
+    /// The failing run as a script for nodes that use the student's answer.
+    pub(super) student_script: String,
+    /// The failing run as a script that `paxos play` can replay.
+    pub(super) playable_script: String,
+    /// A sentence that describes what `playable_script` shows.
+    pub(super) script_caption: String,
+    /// An SVG diagram of the run.
     pub(super) drawing: String,
-    /// In lab 13: the mistake in each stage. It is empty if the stage has passed.
-    pub(super) stages: Vec<String>,
+    /// For lab 13, the mistake in each stage, or an empty string if the stage passed.
+    pub(super) stage_mistakes: Vec<String>,
 }
 
 impl Verdict {
-    /// The verdict about an answer with this mistake, which no run shows.
-    fn only(mistake: &str) -> Self {
-        Self::Broken(Box::new(Broken { mistake: mistake.to_owned(), ..Broken::default() }))
+    /// Creates a failing verdict that has a description but no run.
+    fn failed_with(mistake: &str) -> Self {
+        Self::Failed(Box::new(Failure { mistake: mistake.to_owned(), ..Failure::default() }))
     }
 }
 
-/// Builds a program, and runs it. The conformance suite takes longer to build, so it judges only an answer that has
-/// passed the other checks.
+/// Builds and runs the grader, and returns its verdict. The conformance suite takes longer to build, so it runs only if
+/// the answer has passed the search.
 ///
 /// # Errors
 ///
-/// If cargo cannot be started, if the crates that the judge needs cannot be downloaded or built, if a limit of the
-/// machine ends the compiler or the judge, or if `stop` was set.
-pub(super) fn judge(program: &Program) -> anyhow::Result<Verdict> {
-    if program.part != Part::Suite {
-        return judge_once(program);
+/// Fails if cargo can't be started, if the grader's dependencies can't be downloaded or built, if one of the machine's
+/// limits kills the compiler or the grader, or if `stop` is set.
+pub(super) fn grade_answer(program: &Program) -> anyhow::Result<Verdict> {
+    if program.kind != ProgramKind::Suite {
+        return build_and_run(program);
     }
-    let verdict = judge_once(&Program { part: Part::Search, ..program.clone() })?;
-    if !matches!(verdict, Verdict::Passed { .. }) {
-        return Ok(verdict);
+
+    let search_verdict = build_and_run(&Program { kind: ProgramKind::Search, ..program.clone() })?;
+    if !matches!(search_verdict, Verdict::Passed { .. }) {
+        return Ok(search_verdict);
     }
-    Ok(match judge_once(program)? {
-        Verdict::Passed { .. } => verdict, // with the number of states
-        failed => failed,
+    Ok(match build_and_run(program)? {
+        Verdict::Passed { .. } => search_verdict, // includes the number of states
+        suite_verdict => suite_verdict,
     })
 }
 
-/// Builds one program, and reads its verdict.
-pub(super) fn judge_once(program: &Program) -> anyhow::Result<Verdict> {
-    let built = match build(program)? {
-        Ok(built) => built,
+/// Builds and runs exactly this program, without the preliminary search of [`grade_answer`].
+pub(super) fn build_and_run(program: &Program) -> anyhow::Result<Verdict> {
+    let executable = match build(program)? {
+        Ok(executable) => executable,
         Err(verdict) => return Ok(verdict),
     };
-    let Part::Stages { seed } = program.part else { return run(program, &built, &[]) };
-    // Each stage has its own process. So what a node prints or breaks in one stage cannot change the verdict of
-    // another.
-    judge_stages(|stage, shortens| {
-        run(program, &built, &[&seed.to_string(), &stage.to_string(), if shortens { "short" } else { "whole" }])
+
+    let ProgramKind::Stages { seed } = program.kind else { return run_grader(program, &executable, &[]) };
+    // Each stage runs in its own process, so that whatever a node prints or corrupts in one stage can't affect the
+    // verdict of another.
+    grade_stages(|stage, should_shrink| {
+        run_grader(
+            program,
+            &executable,
+            &[&seed.to_string(), &stage.to_string(), if should_shrink { "short" } else { "whole" }],
+        )
     })
 }
 
-/// Judges the five stages of lab 13. `judge` gets the number of a stage, and whether to shorten its run. The verdict is
-/// that of the first stage that fails.
-fn judge_stages(mut judge: impl FnMut(usize, bool) -> anyhow::Result<Verdict>) -> anyhow::Result<Verdict> {
-    let (mut first, mut stages) = (None, Vec::<String>::new());
+/// Grades the five stages of lab 13 and returns the first failure, together with the results of all stages.
+/// `grade_stage` receives a stage's number and whether to shrink its failing run.
+fn grade_stages(mut grade_stage: impl FnMut(usize, bool) -> anyhow::Result<Verdict>) -> anyhow::Result<Verdict> {
+    let mut first_failure = None;
+    let mut stage_mistakes = Vec::<String>::new();
+
     for stage in 1..=5 {
         let verdict = match stage {
-            // Each run of stage 3 could also be one of stage 4. Whether this stage draws it must not decide a point.
-            4 if !stages[2].is_empty() => Verdict::only(NEEDS_BAD_NETWORK),
-            // It is easy to be cheap without ballots.
-            5 if !stages[1].is_empty() => Verdict::only(NEEDS_FAIL_OVER),
-            _ => judge(stage, first.is_none())?,
+            // Any run of stage 3 could also occur in stage 4, so passing stage 4 would only mean that the failing run
+            // wasn't sampled.
+            4 if !stage_mistakes[2].is_empty() => Verdict::failed_with(NEEDS_STAGE_3_MESSAGE),
+            // Efficiency is easy to achieve without ballots, so it counts only if failover works.
+            5 if !stage_mistakes[1].is_empty() => Verdict::failed_with(NEEDS_STAGE_2_MESSAGE),
+            _ => grade_stage(stage, first_failure.is_none())?,
         };
-        let broken = if let Verdict::Broken(broken) = verdict { Some(broken) } else { None };
-        stages.push(broken.as_ref().map(|broken| broken.mistake.clone()).unwrap_or_default());
-        first = first.or(broken);
+        let failure = if let Verdict::Failed(failure) = verdict { Some(failure) } else { None };
+        stage_mistakes.push(failure.as_ref().map(|failure| failure.mistake.clone()).unwrap_or_default());
+        first_failure = first_failure.or(failure);
     }
-    Ok(first.map_or(Verdict::Passed { states: 0 }, |first| Verdict::Broken(Box::new(Broken { stages, ..*first }))))
+
+    let Some(failure) = first_failure else { return Ok(Verdict::Passed { states: 0 }) };
+    Ok(Verdict::Failed(Box::new(Failure { stage_mistakes, ..*failure })))
 }
 
-/// Runs the program in the file `built`, and reads its verdict.
-fn run(program: &Program, built: &Path, arguments: &[&str]) -> anyhow::Result<Verdict> {
-    let mut command = limited(built, Some(PROCESSOR));
+/// Runs the compiled grader once and reads its verdict.
+fn run_grader(program: &Program, executable: &Path, arguments: &[&str]) -> anyhow::Result<Verdict> {
+    let mut command = limited_command(executable, Some(MAX_CPU_TIME));
     command.arg("--report").args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    // These variables set the size of stacks, and what a panic prints.
-    for name in env::vars_os().filter_map(|(name, _)| name.into_string().ok()).filter(|name| name.starts_with("RUST_"))
-    {
+    // Remove the variables that could change the stack size or what a panic prints.
+    let variables = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    for name in variables.filter(|name| name.starts_with("RUST_")) {
         command.env_remove(name);
     }
-    if program.is_graded {
-        begin_group(&mut command);
+    if program.is_submission {
+        use_new_process_group(&mut command);
     }
+
     let mut child = command.spawn().context("cannot start the grader")?;
-    let secret = secret();
-    // The program can have ended already. Then it has no verdict.
+    let secret = random_secret();
+    // This fails if the program has already exited, which is handled below as a missing verdict.
     _ = writeln!(child.stdin.take().expect("it is a pipe"), "{secret}");
-    let (report, errors) = (read(child.stdout.take()), read(child.stderr.take()));
-    let ended = wait(&mut child, RUN, &program.stop)?;
-    let [report, errors] = [&report, &errors].map(Reader::finish);
-    let printed = report.split(&secret).next().unwrap_or_default();
-    let last = [printed, &errors].map(last_lines).concat();
-    // In lab 13, these lines would belong to another run than that of the verdict.
-    if !program.is_graded && !last.is_empty() && arguments.is_empty() {
-        on_stderr(format_args!("The last lines that your code printed:\n{last}"));
+    let stdout = capture_output(child.stdout.take());
+    let stderr = capture_output(child.stderr.take());
+    let status = wait_or_kill(&mut child, RUN_TIMEOUT, &program.stop)?;
+    let [stdout, stderr] = [&stdout, &stderr].map(OutputCapture::finish);
+
+    let student_output = stdout.split(&secret).next().unwrap_or_default();
+    let output_tail = [student_output, &stderr].map(last_lines).concat();
+    // Skip this in lab 13, where the last lines would come from a different run than the one in the verdict.
+    if !program.is_submission && !output_tail.is_empty() && arguments.is_empty() {
+        on_stderr(format_args!("The last lines that your code printed:\n{output_tail}"));
     }
-    if let Some(verdict) = parse(&report, &secret) {
+
+    if let Some(verdict) = parse_report(&stdout, &secret) {
         return Ok(verdict);
     }
-    without_verdict(End::of(ended), &errors, program.part)
+    verdict_from_termination(Termination::from_status(status), &stderr, program.kind)
 }
 
-/// The mistake of an answer whose judge has ended without a verdict.
-fn without_verdict(end: End, errors: &str, part: Part) -> anyhow::Result<Verdict> {
-    let seconds = PROCESSOR.as_secs();
-    match end {
-        End::TooLate => {
-            bail!("the grader did not finish within {} seconds. If the machine is busy, try again later", RUN.as_secs())
+/// Handles a grader that terminated without printing a verdict. Returns a failing verdict if the answer is to blame,
+/// and an error if the machine may be.
+fn verdict_from_termination(termination: Termination, stderr: &str, kind: ProgramKind) -> anyhow::Result<Verdict> {
+    let seconds = MAX_CPU_TIME.as_secs();
+    match termination {
+        Termination::TimedOut => {
+            bail!(
+                "the grader did not finish within {} seconds. If the machine is busy, try again later",
+                RUN_TIMEOUT.as_secs()
+            )
         }
-        End::ByMachine => bail!("the grader was killed by a signal or by one of this machine's resource limits"),
-        // This judge counts its steps, and finds an endless one itself.
-        End::OutOfTime if matches!(part, Part::Stages { .. }) => {
+        Termination::KilledExternally => {
+            bail!("the grader was killed by a signal or by one of this machine's resource limits")
+        }
+        // The lab 13 grader counts steps and detects infinite loops itself.
+        Termination::CpuLimitExceeded if matches!(kind, ProgramKind::Stages { .. }) => {
             bail!("a stage used more than {seconds} seconds of CPU time. Either the node or the machine is very slow")
         }
-        End::OutOfTime => Ok(Verdict::only(&format!(
+        Termination::CpuLimitExceeded => Ok(Verdict::failed_with(&format!(
             "the grader did not finish within {seconds} seconds of CPU time: either your function is very slow or the \
              nodes never stop sending messages"
         ))),
-        End::ByItself if errors.contains("failed to spawn thread") => {
+        Termination::Exited if stderr.contains("failed to spawn thread") => {
             bail!("the grader cannot start a thread on this machine")
         }
-        End::ByItself => Ok(Verdict::only(&without_report(errors))),
+        Termination::Exited => Ok(Verdict::failed_with(&explain_crash(stderr))),
     }
 }
 
-/// A text that the function of a student does not know, so it cannot print a report of its own.
-pub(super) fn secret() -> String {
+/// Returns a random string. It marks the grader's own output, so that the student's code can't forge a report.
+pub(super) fn random_secret() -> String {
     format!("{:016x}", RandomState::new().hash_one(()))
 }
 
-/// Reads the fields that `paxos_labs::run` prints. The function of the student can print something before them.
-fn parse(report: &str, secret: &str) -> Option<Verdict> {
+/// Parses the report printed by `paxos_labs::run`, skipping anything that the student's code printed before it. The
+/// fields follow the secret and are separated by ASCII record separators.
+fn parse_report(report: &str, secret: &str) -> Option<Verdict> {
     let (_, fields) = report.rsplit_once(&format!("{secret}\u{1e}"))?;
     let fields: Vec<&str> = fields.split('\u{1e}').collect();
-    let [mistake, details, chapter, states, known, own, playable, plays, drawing, ..] = fields[..] else {
-        return None;
-    };
-    if mistake.is_empty() {
-        return Some(Verdict::Passed { states: states.parse().ok()? });
-    }
-    let [mistake, details, chapter] = [mistake, details, chapter].map(str::to_owned);
-    let [known, own, playable, plays, drawing] = [known, own, playable, plays, drawing].map(str::to_owned);
-    Some(Verdict::Broken(Box::new(Broken {
+    let [
         mistake,
         details,
         chapter,
-        known,
-        own,
-        playable,
-        plays,
+        states,
+        known_mistake,
+        student_script,
+        playable_script,
+        script_caption,
         drawing,
-        stages: Vec::new(),
+        ..,
+    ] = fields[..]
+    else {
+        return None;
+    };
+
+    if mistake.is_empty() {
+        return Some(Verdict::Passed { states: states.parse().ok()? });
+    }
+    Some(Verdict::Failed(Box::new(Failure {
+        mistake: mistake.to_owned(),
+        details: details.to_owned(),
+        chapter: chapter.to_owned(),
+        known_mistake: known_mistake.to_owned(),
+        student_script: student_script.to_owned(),
+        playable_script: playable_script.to_owned(),
+        script_caption: script_caption.to_owned(),
+        drawing: drawing.to_owned(),
+        stage_mistakes: Vec::new(),
     })))
 }
 
-/// Why a program has ended without a verdict.
-pub(super) fn without_report(errors: &str) -> String {
-    if errors.contains("memory allocation of") {
-        format!("your code needs more than {} GiB of memory", MEMORY >> 30)
-    } else if errors.contains("overflowed its stack") {
+/// Explains why a program containing the student's code crashed, based on its standard error.
+pub(super) fn explain_crash(stderr: &str) -> String {
+    if stderr.contains("memory allocation of") {
+        format!("your code needs more than {} GiB of memory", MAX_MEMORY_BYTES >> 30)
+    } else if stderr.contains("overflowed its stack") {
         "your code overflowed the stack, possibly through infinite recursion".to_owned()
     } else {
         "the program exited unexpectedly while running your code".to_owned()
     }
 }
 
-/// The folder of the program that answers the page. A later check replaces the program in the folder of cargo.
-pub(super) const PAGE: &str = "target/page";
-/// The name of the program that judges an answer, and the copy of this answer.
-pub(super) const JUDGED: &str = "judged";
-pub(super) const COPY: &str = "judge/programs/judged/answer.rs";
-/// The verdict about stage 5 of a node without a fail-over.
-pub(super) const NEEDS_FAIL_OVER: &str = "this stage counts only if stage 2 passes";
-/// The verdict about stage 4 of a node that fails on a bad network.
-pub(super) const NEEDS_BAD_NETWORK: &str = "this stage counts only if stage 3 passes";
-const NO_CARGO: &str = "cannot start cargo, which the labs need (see https://rustup.rs to install Rust)";
-/// The times on the clock after which an answer is not judged: for a run of the judge, and to compile the answer of
-/// another person.
-const RUN: Duration = Duration::from_secs(600);
-const BUILD: Duration = Duration::from_secs(300);
-const FIRST_BUILD: Duration = Duration::from_secs(1800);
+/// Where `paxos lab play` keeps its copy of the student's program, since a later check overwrites the one that cargo
+/// built.
+pub(super) const PAGE_DIR: &str = "target/page";
+/// The name of the binary target that grades an answer.
+pub(super) const GRADER_BINARY: &str = "judged";
+/// Where the answer is copied for grading.
+pub(super) const ANSWER_COPY_PATH: &str = "judge/programs/judged/answer.rs";
+
+/// The verdict on stage 5 if the node fails stage 2 (failover).
+pub(super) const NEEDS_STAGE_2_MESSAGE: &str = "this stage counts only if stage 2 passes";
+/// The verdict on stage 4 if the node fails stage 3 (bad network).
+pub(super) const NEEDS_STAGE_3_MESSAGE: &str = "this stage counts only if stage 3 passes";
+const NO_CARGO_ERROR: &str = "cannot start cargo, which the labs need (see https://rustup.rs to install Rust)";
+
+/// The wall-clock limit for one run of the grader. Exceeding this or a build timeout leaves the answer ungraded.
+const RUN_TIMEOUT: Duration = Duration::from_secs(600);
+/// The limit for compiling a submission, whose dependencies have already been built.
+const SUBMISSION_BUILD_TIMEOUT: Duration = Duration::from_secs(300);
+/// The limit for any other build, which may include all the dependencies.
+const FULL_BUILD_TIMEOUT: Duration = Duration::from_secs(1800);
 
 #[cfg(test)]
 mod tests {
-    use super::{build::first_error, *};
+    use super::{build::first_compiler_error, *};
 
     #[test]
-    fn each_stage_has_its_own_point_unless_it_needs_an_earlier_one() {
-        let points = |failing: usize| {
-            let judge = |stage, shortens| {
-                assert_eq!(shortens, stage <= failing);
-                Ok(if stage == failing { Verdict::only("a mistake") } else { Verdict::Passed { states: 0 } })
+    fn stages_are_scored_independently_except_for_prerequisites() {
+        let points = |failing_stage: usize| {
+            let grade_stage = |stage, should_shrink| {
+                assert_eq!(should_shrink, stage <= failing_stage);
+                Ok(if stage == failing_stage {
+                    Verdict::failed_with("a mistake")
+                } else {
+                    Verdict::Passed { states: 0 }
+                })
             };
-            let Ok(Verdict::Broken(broken)) = judge_stages(judge) else { panic!("a stage fails") };
-            broken.stages.iter().map(|mistake| u8::from(mistake.is_empty())).collect::<Vec<_>>()
+            let Ok(Verdict::Failed(failure)) = grade_stages(grade_stage) else { panic!("a stage fails") };
+            failure.stage_mistakes.iter().map(|mistake| u8::from(mistake.is_empty())).collect::<Vec<_>>()
         };
+
         assert_eq!([1, 2, 3, 4].map(points), [[0, 1, 1, 1, 1], [1, 0, 1, 1, 0], [1, 1, 0, 0, 1], [1, 1, 1, 0, 1]]);
     }
 
     #[test]
-    fn a_limit_of_the_machine_is_no_mistake() {
-        let is_mistake = |end, part| without_verdict(end, "", part).is_ok();
-        let ends = [End::TooLate, End::ByMachine, End::OutOfTime, End::ByItself];
-        assert_eq!(ends.map(|end| is_mistake(end, Part::Search)), [false, false, true, true]);
-        assert_eq!(ends.map(|end| is_mistake(end, Part::Stages { seed: 0 })), [false, false, false, true]);
+    fn machine_limits_are_not_blamed_on_the_answer() {
+        let is_mistake = |termination, kind| verdict_from_termination(termination, "", kind).is_ok();
+        let terminations =
+            [Termination::TimedOut, Termination::KilledExternally, Termination::CpuLimitExceeded, Termination::Exited];
+        assert_eq!(
+            terminations.map(|termination| is_mistake(termination, ProgramKind::Search)),
+            [false, false, true, true]
+        );
+        assert_eq!(
+            terminations.map(|termination| is_mistake(termination, ProgramKind::Stages { seed: 0 })),
+            [false, false, false, true]
+        );
     }
 
     #[test]
-    fn only_a_report_with_the_secret_counts() {
+    fn a_report_is_accepted_only_with_the_secret() {
         let report = |fields: [&str; 10]| fields.map(|field| format!("{field}\u{1e}")).concat() + "a later line";
         let passed = "a line of the student\n".to_owned() + &report(["key", "", "", "", "12", "", "", "", "", ""]);
-        assert!(matches!(parse(&passed, "key"), Some(Verdict::Passed { states: 12 })));
-        assert!(parse(&passed, "another key").is_none());
-        let broken = report(["key", "a mistake", "details", "", "1", "M1", "own", "script", "it shows", "drawing"]);
-        let Some(Verdict::Broken(broken)) = parse(&broken, "key") else { panic!("a mistake is reported") };
-        assert_eq!([broken.mistake, broken.known, broken.drawing], ["a mistake", "M1", "drawing"]);
+        assert!(matches!(parse_report(&passed, "key"), Some(Verdict::Passed { states: 12 })));
+        assert!(parse_report(&passed, "another key").is_none());
+
+        let failed = report(["key", "a mistake", "details", "", "1", "M1", "own", "script", "it shows", "drawing"]);
+        let Some(Verdict::Failed(failure)) = parse_report(&failed, "key") else { panic!("a mistake is reported") };
+        assert_eq!([failure.mistake, failure.known_mistake, failure.drawing], ["a mistake", "M1", "drawing"]);
     }
 
     #[test]
-    fn the_first_error_has_its_line() {
+    fn the_first_compiler_error_is_reported_with_its_line() {
         let message = |level: &str, line: u8| {
             let spans = format!("[{{\"is_primary\":true,\"line_start\":{line}}}]");
             format!("{{\"message\":{{\"level\":\"{level}\",\"message\":\"about {line}\",\"spans\":{spans}}}}}\n")
         };
+
         let messages = format!("text\n{}{}{}", message("warning", 1), message("error", 2), message("error", 3));
-        assert_eq!(first_error(&messages).as_deref(), Some("line 2: about 2"));
-        let in_judge =
+        assert_eq!(first_compiler_error(&messages).as_deref(), Some("line 2: about 2"));
+
+        let error_in_grader =
             message("error", 50).replace("\"is_primary", "\"file_name\":\"programs/judged.rs\",\"is_primary");
-        assert_eq!(first_error(&in_judge).as_deref(), Some("about 50"));
-        assert_eq!(first_error(r#"{"message":{"level":"error","message":"No space left","spans":[]}}"#), None);
+        assert_eq!(first_compiler_error(&error_in_grader).as_deref(), Some("about 50"));
+
+        assert_eq!(first_compiler_error(r#"{"message":{"level":"error","message":"No space left","spans":[]}}"#), None);
     }
 }

@@ -14,38 +14,40 @@ use alloc::{
     vec::Vec,
 };
 
-/// A known mistake.
+/// A known bug in a consensus protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Mistake {
-    /// The name, such as `M2b`.
+    /// The bug's identifier, such as `M2b`.
     pub name: &'static str,
-    /// A run that shows the mistake. The comment at its beginning explains the mistake.
+    /// A script for a run that demonstrates the bug. Its opening comment explains the bug.
     pub script: &'static str,
 }
 
 impl Mistake {
-    /// The name with the wrong rule, the explanation, and further facts, which only the catalogue in the book shows.
-    /// Each is a paragraph of the comment in the script. If the checker has found the script, it has added a last
-    /// paragraph, which is left out.
+    /// Returns the bug's full description, taken from the script's opening comment.
+    ///
+    /// The first paragraph gives the name and the incorrect rule, and the second gives the explanation. Any further
+    /// paragraphs add details that only the book's catalogue shows. If the model checker found the script, the
+    /// paragraph that it appended is left out.
     #[must_use]
     pub fn about(&self) -> String {
-        let comment = self.script.lines().map_while(|line| line.strip_prefix('#')).map(str::trim);
-        let comment = comment.collect::<Vec<_>>().join("\n");
+        let comment_lines = self.script.lines().map_while(|line| line.strip_prefix('#')).map(str::trim);
+        let comment = comment_lines.collect::<Vec<_>>().join("\n");
         comment.split(FOUND_BY_CHECKER).next().unwrap_or_default().to_string()
     }
 
-    /// The wrong rule, and the explanation, each as one line.
+    /// Returns the incorrect rule and its explanation, each as a single line.
     ///
     /// # Panics
     ///
-    /// If the script does not begin with an explanation.
+    /// Panics if the script doesn't start with an explanation.
     #[must_use]
     pub fn explanation(&self) -> (String, String) {
         let about = self.about();
-        let (first, rest) = about.split_once("\n\n").expect("a rule and its explanation");
-        let (_, rule) = first.split_once(": ").expect("a name, a colon and a rule");
-        let story = rest.split("\n\n").next().unwrap_or_default();
-        (rule.trim_end_matches('.').to_string(), story.replace('\n', " "))
+        let (title, rest) = about.split_once("\n\n").expect("a rule and its explanation");
+        let (_, rule) = title.split_once(": ").expect("a name, a colon and a rule");
+        let explanation = rest.split("\n\n").next().unwrap_or_default();
+        (rule.trim_end_matches('.').to_string(), explanation.replace('\n', " "))
     }
 }
 
@@ -53,6 +55,7 @@ impl Mistake {
 /// and [`Mistake::about`] looks for it, so the wording must not change.
 const FOUND_BY_CHECKER: &str = "\n\nA shortest run that violates ";
 
+/// Defines a [`Mistake`] constant for each name, using the script of the same name.
 macro_rules! mistakes {
     ($($name:ident)*) => {
         $(
@@ -76,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_paragraph_of_the_checker_is_not_part_of_the_explanation() {
+    fn the_description_omits_the_model_checker_paragraph() {
         let script = "# X1: a rule.\n#\n# A reason.\n#\n# A shortest run that violates Agreement.\nprotocol basic\n";
         assert_eq!(Mistake { name: "X1", script }.about(), "X1: a rule.\n\nA reason.");
     }

@@ -8,8 +8,8 @@
 //!
 //! 1. `roles.rs` runs the real acceptor, proposer and learner to find out what they do.
 //! 2. `run.rs` executes ballots one after another and writes their script. It also explains why this covers all runs.
-//! 3. `chosen.rs`, `propose.rs`, `arise.rs` and `broken.rs` generate the four kinds of problem.
-//! 4. `draw.rs` provides the random numbers, and `text.rs` formats lists and tables.
+//! 3. `chosen.rs`, `propose.rs`, `possible_votes.rs` and `faulty_step.rs` generate the four kinds of problem.
+//! 4. `random.rs` provides the random numbers, and `text.rs` formats lists and tables.
 //!
 //! `docs/src/exercises.md` includes some of the problems. Run `UPDATE_GOLDEN=1 cargo test -p paxos-problems` to
 //! regenerate them.
@@ -17,12 +17,12 @@
 mod roles;
 mod run;
 
-mod arise;
-mod broken;
 mod chosen;
+mod faulty_step;
+mod possible_votes;
 mod propose;
 
-mod draw;
+mod random;
 mod text;
 
 use std::{fs::File, io::Write as _, process::ExitCode};
@@ -34,23 +34,26 @@ use paxos_quick::{
 };
 use serde_json::json;
 
-use crate::{draw::Draw, roles::Protocol, run::Run};
+use crate::{random::ProblemRng, roles::Protocol, run::Run};
 
-/// Runs the command `problems`.
+/// Runs `paxos problems`, which writes the two sheets and their scripts to a directory.
 ///
 /// # Errors
 ///
-/// If the directory is not empty, or a file cannot be written.
+/// Returns an error if the directory isn't empty or a file can't be written.
 pub fn run(flags: &Problems) -> anyhow::Result<ExitCode> {
     let directory = OutputDirectory::new(Some(&flags.directory()), "--out", "", true)?;
     let mut paths = Vec::new();
-    for (name, text) in files(flags.seed) {
+    for (name, text) in generate_files(flags.seed) {
         let path = directory.path().join(name);
-        let written = File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes()));
-        written.with_context(|| format!("cannot write {}", path.display()))?;
+        let result = File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes()));
+        result.with_context(|| format!("cannot write {}", path.display()))?;
         paths.push(path.display().to_string());
     }
-    let (problems, answers, scripts) = (&paths[0], &paths[1], &paths[2..]);
+
+    let problems = &paths[0];
+    let answers = &paths[1];
+    let scripts = &paths[2..];
     tell(
         flags.json,
         &json!({"seed": flags.seed, "problems": problems, "answers": answers, "scripts": scripts}),
@@ -66,44 +69,50 @@ pub fn run(flags: &Problems) -> anyhow::Result<ExitCode> {
 struct Problem {
     question: String,
     answer: String,
-    /// The runs that the answer names, each with the name of its script.
+    /// The runs that the answer refers to, each with the file name of its script.
     runs: Vec<(String, Run)>,
 }
 
-/// The names and contents of the files: the problems, the answers, and then the scripts.
-fn files(seed: u64) -> Vec<(String, String)> {
-    // With the seed, a student could print the answers. So only their sheet names it.
-    let mut questions = format!("# Problems on Paxos\n\nGive a reason for each answer.\n\n{ASSUMPTIONS}");
+/// Returns the name and contents of each file: the problem sheet, the answer sheet and then the scripts.
+fn generate_files(seed: u64) -> Vec<(String, String)> {
+    // Only the answer sheet mentions the seed, because a student could use it to generate the answers.
+    let mut questions = format!("# Problems on Paxos\n\nGive a reason for each answer.\n\n{ASSUMPTIONS_TEXT}");
     let mut answers =
         format!("# Answers for seed {seed}\n\n`cargo paxos run FILE` replays any script in this directory.\n");
     let mut scripts = Vec::new();
-    for number in 1..=COUNT {
-        let (title, problem) = problem(seed, number);
+
+    for number in 1..=PROBLEM_COUNT {
+        let (title, problem) = generate_problem(seed, number);
         questions += &format!("\n## {number}. {title}\n\n{}\n", problem.question);
         answers += &format!("\n## {number}. {title}\n\n{}\n", problem.answer);
         scripts.extend(problem.runs.into_iter().map(|(name, run)| (name, run.script)));
     }
+
     [("problems.md".to_owned(), questions), ("answers.md".to_owned(), answers)].into_iter().chain(scripts).collect()
 }
 
-/// The title and the problem with this number. Odd numbers are about one decision, even ones about a log.
-fn problem(seed: u64, number: usize) -> (String, Problem) {
-    let (protocol, about) =
+/// Generates the problem with this number and returns it with its title. Odd-numbered problems are about Basic Paxos,
+/// and even-numbered ones are about Multi-Paxos.
+fn generate_problem(seed: u64, number: usize) -> (String, Problem) {
+    let (protocol, protocol_name) =
         if number % 2 == 1 { (Protocol::Basic, "Basic Paxos") } else { (Protocol::Log, "Multi-Paxos") };
-    let draw = &mut Draw::new(seed, number);
+    let rng = &mut ProblemRng::new(seed, number);
+
     let (title, problem) = match number {
-        1 | 2 => ("what is chosen?", chosen::problem(draw, protocol, number)),
-        3 => ("what must be proposed?", propose::for_one_decision(draw)),
-        4 => ("what must be proposed?", propose::for_a_log(draw)),
-        5 | 6 => ("can these votes arise?", arise::problem(draw, protocol, number)),
-        _ => ("which step breaks a rule?", broken::problem(draw, protocol)),
+        1 | 2 => ("what is chosen?", chosen::generate(rng, protocol, number)),
+        3 => ("what must be proposed?", propose::generate_basic(rng)),
+        4 => ("what must be proposed?", propose::generate_log(rng)),
+        5 | 6 => ("can these votes arise?", possible_votes::generate(rng, protocol, number)),
+        _ => ("which step breaks a rule?", faulty_step::generate(rng, protocol)),
     };
-    (format!("{about}: {title}"), problem)
+    (format!("{protocol_name}: {title}"), problem)
 }
 
-const COUNT: usize = 8;
+/// The number of problems on a sheet.
+const PROBLEM_COUNT: usize = 8;
 
-const ASSUMPTIONS: &str = "\
+/// The system model, which is printed at the top of the problem sheet.
+const ASSUMPTIONS_TEXT: &str = "\
 - A quorum is a majority of the acceptors. Each ballot has one proposer, and b1.1 < b1.2 < b1.3 and so on.
 - Messages can be lost, delayed or duplicated. Nodes can crash, but keep their promises and votes.
 - A vote also counts as a promise for its ballot.

@@ -6,7 +6,7 @@ use paxos_quick::{Laboratory, LaboratoryCommand};
 
 fn main() -> ExitCode {
     paxos_quick::run(&Laboratory {
-        run_command: |lens| match lens {
+        run_command: |command| match command {
             LaboratoryCommand::Problems(flags) => paxos_problems::run(&flags),
             other => (Laboratory::NONE.run_command)(other),
         },

@@ -1,95 +1,109 @@
-//! "A proposer has these promises. What must it propose?" The promises come from a run, so they can really arise.
+//! Generates the problem "A proposer has these promises. What must it propose?" The promises are taken from an actual
+//! run, so they are always consistent.
 
 use std::collections::BTreeSet;
 
 use crate::{
     Problem,
-    draw::{Draw, NEW},
+    random::{FRESH_VALUE, ProblemRng},
     roles::{NOOP, Promise, Protocol, Value},
     run::Run,
-    text::{self, NO_VOTE, list, table},
+    text::{self, NO_VOTE, join_with_and, markdown_table},
 };
 
-/// The same five promises arrive in three different orders.
-pub(crate) fn for_one_decision(draw: &mut Draw) -> Problem {
-    // Either counting the votes gives a wrong answer, or each order has another answer.
-    let needs_trap = 0 < draw.below(3);
-    let (run, cases) = draw.until(|draw| {
-        let run = Run::random(draw, Protocol::Basic, 1, 25);
-        let quorums = draw.shuffled(run.cluster.majorities());
-        let cases: Vec<Run> = quorums[..3].iter().map(|quorum| run.next_ballot(*quorum, &[NEW])).collect();
+/// Generates the Basic Paxos version, in which the same five promises arrive in three different orders.
+pub(crate) fn generate_basic(rng: &mut ProblemRng) -> Problem {
+    // Either one case is a trap, in which counting the votes gives the wrong value, or all three answers differ.
+    let needs_trap = rng.below(3) > 0;
+    let (run, cases) = rng.sample_until(|rng| {
+        let run = Run::random(rng, Protocol::Basic, 1, 25);
+        let quorums = rng.shuffled(run.cluster.majorities());
+        let cases: Vec<Run> = quorums[..3].iter().map(|quorum| run.with_next_ballot(*quorum, &[FRESH_VALUE])).collect();
         let answers: BTreeSet<_> = cases.iter().map(|case| case.proposed[0]).collect();
         let has_trap = cases.iter().any(|case| is_outnumbered(case, 0));
-        let is_worth_setting = if needs_trap { has_trap && 1 < answers.len() } else { answers.len() == 3 };
-        is_worth_setting.then_some((run, cases))
+        let is_good_exercise = if needs_trap { has_trap && answers.len() > 1 } else { answers.len() == 3 };
+        is_good_exercise.then_some((run, cases))
     });
-    let all = run.next_ballot(run.cluster.nodes, &[NEW]);
+
+    let full_run = run.with_next_ballot(run.cluster.nodes, &[FRESH_VALUE]);
     let mut question = format!(
-        "Five acceptors promise {} and report the votes below. The proposer's client asks for {NEW}.\n\n{}\n\n\
+        "Five acceptors promise {} and report the votes below. The proposer's client asks for {FRESH_VALUE}.\n\n{}\n\n\
          Which value must it propose if the first three promises come from the following acceptors?\n",
-        all.ballot,
-        promises(&all.promises, &["highest vote".to_owned()])
+        full_run.ballot,
+        promise_table(&full_run.promises, &["highest vote".to_owned()])
     );
+
     let mut answers = Vec::new();
     for (case, letter) in cases.iter().zip('a'..) {
-        question += &format!("\n- ({letter}) {}", list(case.quorum()));
-        answers.push(format!("- ({letter}) {}", reason(case, 0, "No vote is reported, so any value is safe.")));
+        question += &format!("\n- ({letter}) {}", join_with_and(case.quorum()));
+        answers
+            .push(format!("- ({letter}) {}", explain_proposal(case, 0, "No vote is reported, so any value is safe.")));
     }
     Problem { question, answer: answers.join("\n"), runs: Vec::new() }
 }
 
-/// The log has a hole, a slot with different values, and at least two commands.
-pub(crate) fn for_a_log(draw: &mut Draw) -> Problem {
-    let used = SLOTS - draw.below(3);
-    let (run, free) = draw.until(|draw| {
-        let run = Run::random(draw, Protocol::Log, used, 17);
-        let run = run.next_ballot(draw.one_of(&run.cluster.majorities()), &[NEW; SLOTS + 1]);
-        let free = run.proposed.iter().position(|value| *value == NEW)?;
-        let has_hole = (0..free).any(|slot| run.cause(slot).is_none());
-        let has_conflict = (0..free).any(|slot| reported(&run, slot).any(|value| value != run.proposed[slot]));
-        let commands = run.proposed[..free].iter().filter(|value| **value != NOOP).count();
-        (has_hole && has_conflict && 2 <= commands).then_some((run, free))
+/// Generates the Multi-Paxos version. Its log has a hole, a slot with conflicting votes and at least two commands.
+pub(crate) fn generate_log(rng: &mut ProblemRng) -> Problem {
+    let used_slots = SLOT_COUNT - rng.below(3);
+    let (run, first_free_slot) = rng.sample_until(|rng| {
+        let run = Run::random(rng, Protocol::Log, used_slots, 17);
+        let run = run.with_next_ballot(rng.pick(&run.cluster.majorities()), &[FRESH_VALUE; SLOT_COUNT + 1]);
+        let first_free_slot = run.proposed.iter().position(|value| *value == FRESH_VALUE)?;
+
+        let has_hole = (0..first_free_slot).any(|slot| run.highest_vote(slot).is_none());
+        let has_conflict =
+            (0..first_free_slot).any(|slot| reported_values(&run, slot).any(|value| value != run.proposed[slot]));
+        let commands = run.proposed[..first_free_slot].iter().filter(|value| **value != NOOP).count();
+        (has_hole && has_conflict && commands >= 2).then_some((run, first_free_slot))
     });
-    let slots: Vec<_> = (0..SLOTS).map(|slot| format!("s{slot}")).collect();
+
+    let slot_names: Vec<_> = (0..SLOT_COUNT).map(|slot| format!("s{slot}")).collect();
     let question = format!(
         "Three of five acceptors promise {} and report the votes below. Their new leader hasn't learned any slots.\n\
-         What must it propose in each slot? Which slot does the next command, {NEW}, get?\n\n{}",
+         What must it propose in each slot? Which slot does the next command, {FRESH_VALUE}, get?\n\n{}",
         run.ballot,
-        promises(&run.promises, &slots)
+        promise_table(&run.promises, &slot_names)
     );
-    let line = |slot| {
+
+    let explain_slot = |slot| {
         let is_hole = run.proposed[slot] == NOOP;
-        let without_vote = if is_hole { "No vote is reported, but a later slot has one." } else { FREE };
-        format!("- s{slot}: {}", reason(&run, slot, without_vote))
+        let no_vote_reason = if is_hole { "No vote is reported, but a later slot has one." } else { FREE_SLOT_REASON };
+        format!("- s{slot}: {}", explain_proposal(&run, slot, no_vote_reason))
     };
-    Problem { question, answer: (0..=free).map(line).collect::<Vec<_>>().join("\n"), runs: Vec::new() }
+    Problem {
+        question,
+        answer: (0..=first_free_slot).map(explain_slot).collect::<Vec<_>>().join("\n"),
+        runs: Vec::new(),
+    }
 }
 
-fn reason(run: &Run, slot: usize, without_vote: &str) -> String {
+/// States the value proposed in `slot` and the reason for it, which is `no_vote_reason` if no promise reports a vote.
+fn explain_proposal(run: &Run, slot: usize, no_vote_reason: &str) -> String {
     let value = run.proposed[slot];
-    let Some(cause) = run.cause(slot) else { return format!("**{value}.** {without_vote}") };
-    let more = if is_outnumbered(run, slot) { " It doesn't matter that another value has more votes." } else { "" };
-    format!("**{value}.** The highest reported vote is the one in {}.{more}", cause.ballot)
+    let Some(highest) = run.highest_vote(slot) else { return format!("**{value}.** {no_vote_reason}") };
+    let remark = if is_outnumbered(run, slot) { " It doesn't matter that another value has more votes." } else { "" };
+    format!("**{value}.** The highest reported vote is the one in {}.{remark}", highest.ballot)
 }
 
-/// Whether more promises report another value than the one that is proposed.
+/// Whether some other value is reported more often than the one that is proposed.
 fn is_outnumbered(run: &Run, slot: usize) -> bool {
-    let count = |value| reported(run, slot).filter(|other| *other == value).count();
-    reported(run, slot).any(|value| count(run.proposed[slot]) < count(value))
+    let count = |value| reported_values(run, slot).filter(|other| *other == value).count();
+    reported_values(run, slot).any(|value| count(value) > count(run.proposed[slot]))
 }
 
-fn reported(run: &Run, slot: usize) -> impl Iterator<Item = Value> {
+fn reported_values(run: &Run, slot: usize) -> impl Iterator<Item = Value> {
     run.promises.iter().filter_map(move |(_, report)| Some(report.get(&slot)?.value))
 }
 
-/// A row for each promise, and a column for each of these titles of slots.
-fn promises(promises: &[Promise], slots: &[String]) -> String {
+/// Formats a table with a row for each promise and a column for each slot.
+fn promise_table(promises: &[Promise], slot_titles: &[String]) -> String {
     let row = |(node, report): &Promise| {
-        let votes = (0..slots.len()).map(|slot| report.get(&slot).map_or(NO_VOTE.to_owned(), text::vote));
+        let votes = (0..slot_titles.len()).map(|slot| report.get(&slot).map_or(NO_VOTE.to_owned(), text::format_vote));
         [node.to_string()].into_iter().chain(votes).collect()
     };
-    table(["acceptor"].into_iter().chain(slots.iter().map(String::as_str)), promises.iter().map(row))
+    markdown_table(["acceptor"].into_iter().chain(slot_titles.iter().map(String::as_str)), promises.iter().map(row))
 }
 
-const SLOTS: usize = 5;
-const FREE: &str = "No vote is reported here or in a later slot.";
+/// The number of slots shown in the Multi-Paxos problem.
+const SLOT_COUNT: usize = 5;
+const FREE_SLOT_REASON: &str = "No vote is reported here or in a later slot.";

@@ -1,4 +1,5 @@
-//! The simulator checks the answers. It runs whole nodes, and shares no code with the searches of this crate.
+//! Checks the generated answers against the simulator, which runs complete nodes and shares no code with this crate's
+//! searches.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,123 +14,152 @@ use paxos_sim::{Bounds, Header, Random, Script, Scriptable, World};
 use paxos_small::{Reads, Replica};
 
 use crate::{
-    COUNT, Problem, arise, problem,
-    roles::{Cast, Cluster, Protocol, ballot},
+    PROBLEM_COUNT, Problem, generate_problem, possible_votes,
+    roles::{CastVote, Cluster, Protocol, nth_ballot},
     text,
 };
 
 #[test]
-fn each_script_reaches_the_votes_of_its_problem() {
-    let mut count = 0;
+fn each_script_produces_the_votes_shown_in_its_problem() {
+    let mut script_count = 0;
     for problem in SHEETS.iter().flatten() {
-        let named = problem.answer.split('`').filter(|word| word.ends_with(".script"));
-        assert_eq!(named.collect::<BTreeSet<_>>(), problem.runs.iter().map(|(name, _)| name.as_str()).collect());
+        let mentioned_scripts = problem.answer.split('`').filter(|word| word.ends_with(".script"));
+        assert_eq!(
+            mentioned_scripts.collect::<BTreeSet<_>>(),
+            problem.runs.iter().map(|(name, _)| name.as_str()).collect()
+        );
         assert!(!problem.answer.starts_with("**Yes") || problem.runs.len() == 1);
+
         for (name, run) in &problem.runs {
             let script = Script::parse(&run.script).unwrap();
-            let mut reached = match run.cluster.protocol {
-                Protocol::Basic => replay(&script, basic(&script.header), Protocol::Basic),
-                Protocol::Log => replay(&script, log(&script.header), Protocol::Log),
+            let mut cluster = match run.cluster.protocol {
+                Protocol::Basic => replay(&script, basic_world(&script.header), Protocol::Basic),
+                Protocol::Log => replay(&script, log_world(&script.header), Protocol::Log),
             };
-            // A script such as `2-s1-red.script` goes on, until one more ballot has chosen this value.
+
+            // A script such as `2-s1-red.script` continues with a fifth ballot, which chooses the value in its name.
             if let Some((_, value)) = name.trim_end_matches(".script").split_once('-') {
-                let later = reached.votes.extract_if(.., |cast| cast.vote.ballot == ballot(5));
-                let slot = |cast: &Cast| text::in_slot(reached.protocol, cast.slot).replace(" in ", "");
-                let later: Vec<_> = later.map(|cast| format!("{}-{}", slot(&cast), cast.vote.value)).collect();
-                assert!(later.len() == 3 && later.iter().all(|it| it.trim_start_matches('-') == value), "{name}");
+                let extra_votes = cluster.votes.extract_if(.., |cast| cast.vote.ballot == nth_ballot(5));
+                let slot_name = |cast: &CastVote| text::in_slot(cluster.protocol, cast.slot).replace(" in ", "");
+                let extra_votes: Vec<_> =
+                    extra_votes.map(|cast| format!("{}-{}", slot_name(&cast), cast.vote.value)).collect();
+                assert!(
+                    extra_votes.len() == 3 && extra_votes.iter().all(|vote| vote.trim_start_matches('-') == value),
+                    "{name}"
+                );
             }
-            assert!(problem.question.ends_with(&text::votes(&reached)), "{}\n{}", problem.question, run.script);
-            count += 1;
+
+            assert!(problem.question.ends_with(&text::vote_table(&cluster)), "{}\n{}", problem.question, run.script);
+            script_count += 1;
         }
     }
-    assert!(4 * SEEDS < count, "{count}");
+
+    assert!(script_count > 4 * SEED_COUNT, "{script_count}");
 }
 
-/// So "impossible" also holds for runs whose ballots overlap, with retries, crashes, and lost and repeated messages.
+/// This shows that an answer of "impossible" also holds for runs with overlapping ballots, retries, crashes, and lost
+/// or duplicated messages.
 #[test]
-fn the_search_finds_the_votes_of_any_run() {
+fn the_search_can_reproduce_the_votes_of_random_runs() {
     let header = Header::new("", 3).unwrap();
-    let (mut for_one, mut for_log) = (Vec::new(), Vec::new());
+    let mut basic_requests = Vec::new();
+    let mut log_requests = Vec::new();
     for (node, value) in NodeSet::first(3).iter().cycle().zip('a'..='x') {
-        for_one.push((node, single::Request::Propose(value.to_string())));
-        for_log.push((node, multi::Request::Propose(value.to_string())));
+        basic_requests.push((node, single::Request::Propose(value.to_string())));
+        log_requests.push((node, multi::Request::Propose(value.to_string())));
     }
-    let mut contested = [0, 0];
+
+    let mut contested_runs = [0, 0];
     for seed in 0..400 {
-        let one = random_votes(seed, basic(&header), &for_one[..6], Protocol::Basic);
-        let all = random_votes(seed, log(&header), &for_log, Protocol::Log);
-        for (table, contested) in [one, all].iter().zip(&mut contested) {
-            assert!(arise::search(table).is_ok(), "seed {seed}\n{}", text::votes(table));
-            let has_rival = |a: &Cast| table.votes.iter().any(|b| a.slot == b.slot && a.vote.value != b.vote.value);
-            *contested += usize::from(table.votes.iter().any(has_rival));
+        let basic_votes = random_votes(seed, basic_world(&header), &basic_requests[..6], Protocol::Basic);
+        let log_votes = random_votes(seed, log_world(&header), &log_requests, Protocol::Log);
+        for (table, count) in [basic_votes, log_votes].iter().zip(&mut contested_runs) {
+            assert!(possible_votes::find_run(table).is_ok(), "seed {seed}\n{}", text::vote_table(table));
+            let has_conflict =
+                |a: &CastVote| table.votes.iter().any(|b| a.slot == b.slot && a.vote.value != b.vote.value);
+            *count += usize::from(table.votes.iter().any(has_conflict));
         }
     }
-    assert!(contested.iter().all(|count| 10 <= *count), "too few runs have two values in a slot: {contested:?}");
+
+    assert!(
+        contested_runs.iter().all(|count| *count >= 10),
+        "too few runs have two values in a slot: {contested_runs:?}"
+    );
 }
 
 #[test]
-fn problems_differ_and_no_answer_is_worth_guessing() {
-    let share = |number: usize, words: &str| {
-        100 * SHEETS.iter().filter(|sheet| sheet[number - 1].answer.contains(words)).count() / SEEDS
+fn problems_vary_and_answers_cannot_be_guessed() {
+    // The percentage of sheets in which the answer to problem `number` contains `phrase`.
+    let percent_with = |number: usize, phrase: &str| {
+        100 * SHEETS.iter().filter(|sheet| sheet[number - 1].answer.contains(phrase)).count() / SEED_COUNT
     };
-    let mistakes = ["must report", "must propose", "must refuse", "must wait"];
-    for (numbers, answers, percent) in [
+
+    let violations = ["must report", "must propose", "must refuse", "must wait"];
+    for (numbers, phrases, expected_range) in [
         (&[1][..], &["have voted for it", "can't be chosen", "`.\n- If "][..], 20..=65),
         (&[2], &["No value is chosen in s0", "No value is chosen in s1"], 45..=85),
         (&[3], &["(a) **red", "(b) **green", "(c) **blue", "white"], 5..=45),
         (&[4], &["s0: **no-op", "s2: **no-op", "s3: **white", "s5: **white"], 15..=65),
         (&[5, 6], &["**Yes", "**No"], 35..=65),
-        (&[7, 8], &mistakes, 10..=45),
+        (&[7, 8], &violations, 10..=45),
     ] {
-        for (number, answer) in numbers.iter().flat_map(|number| answers.iter().map(move |it| (*number, it))) {
-            assert!(percent.contains(&share(number, answer)), "{number}, {answer}: {} %", share(number, answer));
+        for (number, phrase) in numbers.iter().flat_map(|number| phrases.iter().map(move |phrase| (*number, phrase))) {
+            assert!(
+                expected_range.contains(&percent_with(number, phrase)),
+                "{number}, {phrase}: {} %",
+                percent_with(number, phrase)
+            );
         }
     }
-    assert!((1..20).all(|step| [7, 8].iter().all(|number| share(*number, &format!("Step {step}.")) <= 30)));
-    for index in 0..COUNT {
-        let different: BTreeSet<_> = SHEETS.iter().map(|sheet| &sheet[index].question).collect();
-        assert!(SEEDS - 2 <= different.len(), "problem {}", index + 1);
+    assert!((1..20).all(|step| [7, 8].iter().all(|number| percent_with(*number, &format!("Step {step}.")) <= 30)));
+
+    for index in 0..PROBLEM_COUNT {
+        let distinct_questions: BTreeSet<_> = SHEETS.iter().map(|sheet| &sheet[index].question).collect();
+        assert!(distinct_questions.len() >= SEED_COUNT - 2, "problem {}", index + 1);
     }
 }
 
-/// This also shows that a seed gives the same problems on every machine.
+/// This also checks that a seed produces the same problems on every machine.
 #[test]
-fn the_book_shows_what_the_program_writes() {
-    let mut shown = String::new();
+fn the_problems_in_the_book_are_up_to_date() {
+    let mut expected = String::new();
     for number in [1, 3, 5] {
-        let (_, Problem { question, answer, .. }) = problem(BOOK_SEED, number);
-        shown += &format!(
+        let (_, Problem { question, answer, .. }) = generate_problem(BOOK_SEED, number);
+        expected += &format!(
             "**Problem {number}.** {question}\n\n<details><summary>Answer</summary>\n\n{answer}\n\n</details>\n\n"
         );
     }
+
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/src/exercises.md");
     let page = fs::read_to_string(file).unwrap();
     let start = page.find("**Problem").unwrap();
     let end = start + page[start..].find("## ").unwrap();
     assert!(page[..start].contains(&format!("`cargo paxos problems --seed {BOOK_SEED}`")));
+
     if env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(file, [&page[..start], &shown, &page[end..]].concat()).unwrap();
+        fs::write(file, [&page[..start], &expected, &page[end..]].concat()).unwrap();
     } else {
-        assert_eq!(page[start..end], shown, "UPDATE_GOLDEN=1 cargo test -p paxos-problems writes the page again");
+        assert_eq!(page[start..end], expected, "UPDATE_GOLDEN=1 cargo test -p paxos-problems writes the page again");
     }
 }
 
-fn basic(header: &Header) -> World<paxos_basic::Replica<String>> {
+fn basic_world(header: &Header) -> World<paxos_basic::Replica<String>> {
     World::new(header.setting(), |id| paxos_basic::Replica::new(id, header.quorums))
 }
 
-fn log(header: &Header) -> World<Reads<Replica<String>>> {
+fn log_world(header: &Header) -> World<Reads<Replica<String>>> {
     World::new(header.setting(), |id| Reads::new(Replica::new(id, header.quorums)))
 }
 
+/// Replays a script in the simulator and returns the votes that were cast.
 fn replay<P: Scriptable>(script: &Script, world: World<P>, protocol: Protocol) -> Cluster {
     let replayed = script.replay(world, &mut ()).unwrap();
     assert_eq!(replayed.violated, []);
-    votes(&replayed.world, protocol)
+    collect_votes(&replayed.world, protocol)
 }
 
-/// The votes in the three lowest ballots of a random run. These ballots get the names that the search expects.
-fn random_votes<P>(seed: u64, mut world: World<P>, requests: &[Asked<P>], protocol: Protocol) -> Cluster
+/// Returns the votes in the three lowest ballots of a random run, renumbering the ballots as the search expects.
+fn random_votes<P>(seed: u64, mut world: World<P>, requests: &[NodeRequest<P>], protocol: Protocol) -> Cluster
 where
     P: Observed<Decree: ToString> + Clone + Hash,
 {
@@ -137,27 +167,36 @@ where
         Bounds { fires: 20, duplicates: 9, drops: 20, crashes: 4, cuts: 20, ..Bounds::requests(requests.to_vec()) };
     let bounds = Bounds { may_crash: NodeSet::first(3), ahead: 3, ..faults };
     Random::new(seed).ticking().run(&mut world, &bounds, &[], 200, &mut Vec::new(), &mut ());
-    let mut table = votes(&world, protocol);
+
+    let mut table = collect_votes(&world, protocol);
     let ballots: BTreeSet<_> = table.votes.iter().map(|cast| cast.vote.ballot).collect();
-    let names: BTreeMap<_, _> = ballots.into_iter().zip((1..=3).map(ballot)).collect();
-    table.votes.retain_mut(|cast| names.get(&cast.vote.ballot).map(|name| cast.vote.ballot = *name).is_some());
+    let renumbered: BTreeMap<_, _> = ballots.into_iter().zip((1..=3).map(nth_ballot)).collect();
+    table.votes.retain_mut(|cast| {
+        let Some(new_ballot) = renumbered.get(&cast.vote.ballot) else { return false };
+        cast.vote.ballot = *new_ballot;
+        true
+    });
     table
 }
 
-type Asked<P> = (paxos_process::NodeId, <P as paxos_process::Process>::Request);
+/// A client request and the node that receives it.
+type NodeRequest<P> = (paxos_process::NodeId, <P as paxos_process::Process>::Request);
 
-fn votes<P: Observed<Decree: ToString> + Clone + Hash>(world: &World<P>, protocol: Protocol) -> Cluster {
+fn collect_votes<P: Observed<Decree: ToString> + Clone + Hash>(world: &World<P>, protocol: Protocol) -> Cluster {
     let mut table = Cluster { nodes: world.setting().quorums.members(), ..Cluster::new(protocol, 1) };
     for (slot, vote, voters) in world.history().votes() {
         let vote = Vote { ballot: vote.ballot, value: &*vote.value.to_string().leak() };
-        table.votes.extend(voters.iter().map(|node| Cast { slot: slot.0 as usize, vote: vote.clone(), node }));
+        table.votes.extend(voters.iter().map(|node| CastVote { slot: slot.0 as usize, vote: vote.clone(), node }));
     }
     table
 }
 
+/// One sheet of problems for each seed.
 static SHEETS: LazyLock<Vec<Vec<Problem>>> = LazyLock::new(|| {
-    (0..SEEDS as u64).map(|seed| (1..=COUNT).map(|number| problem(seed, number).1).collect()).collect()
+    (0..SEED_COUNT as u64)
+        .map(|seed| (1..=PROBLEM_COUNT).map(|number| generate_problem(seed, number).1).collect())
+        .collect()
 });
 
-const SEEDS: usize = 50;
+const SEED_COUNT: usize = 50;
 const BOOK_SEED: u64 = 1;

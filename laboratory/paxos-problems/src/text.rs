@@ -1,4 +1,4 @@
-//! Lists and tables, in Markdown.
+//! Formats the lists, votes and Markdown tables that appear in problems and answers.
 
 use std::{collections::BTreeSet, fmt::Display};
 
@@ -6,8 +6,8 @@ use paxos_messages::Vote;
 
 use crate::roles::{Cluster, Protocol, Value};
 
-/// `a`, `a and b`, or `a, b and c`.
-pub(crate) fn list(items: impl IntoIterator<Item: Display>) -> String {
+/// Joins items as in an English sentence: `a`, `a and b`, or `a, b and c`.
+pub(crate) fn join_with_and(items: impl IntoIterator<Item: Display>) -> String {
     let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
     match items.split_last() {
         Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
@@ -15,41 +15,53 @@ pub(crate) fn list(items: impl IntoIterator<Item: Display>) -> String {
     }
 }
 
-/// `red in b1.1`.
-pub(crate) fn vote(vote: &Vote<Value>) -> String {
+/// Formats a vote, such as `red in b1.1`.
+pub(crate) fn format_vote(vote: &Vote<Value>) -> String {
     format!("{} in {}", vote.value, vote.ballot)
 }
 
-/// ` in s0`, or nothing for one decision.
+/// Returns a phrase such as ` in s0` for a log, or an empty string for Basic Paxos, which has no slots.
 pub(crate) fn in_slot(protocol: Protocol, slot: usize) -> String {
     if protocol == Protocol::Log { format!(" in s{slot}") } else { String::new() }
 }
 
-/// A table with these titles of its columns. Its lines are aligned, so that it can also be read as plain text.
-pub(crate) fn table(titles: impl IntoIterator<Item: Display>, rows: impl IntoIterator<Item = Vec<String>>) -> String {
-    let mut all: Vec<Vec<String>> = vec![titles.into_iter().map(|title| title.to_string()).collect()];
-    all.extend(rows);
-    let width = |column: usize| all.iter().map(|row| row[column].chars().count()).fold(3, usize::max);
-    let widths: Vec<usize> = (0..all[0].len()).map(width).collect();
-    all.insert(1, widths.iter().map(|width| "-".repeat(*width)).collect());
-    let line = |row: &Vec<String>| {
+/// Formats a Markdown table. The columns are aligned, so that it is also readable as plain text.
+pub(crate) fn markdown_table(
+    titles: impl IntoIterator<Item: Display>,
+    rows: impl IntoIterator<Item = Vec<String>>,
+) -> String {
+    let mut all_rows: Vec<Vec<String>> = vec![titles.into_iter().map(|title| title.to_string()).collect()];
+    all_rows.extend(rows);
+
+    let width = |column: usize| all_rows.iter().map(|row| row[column].chars().count()).fold(3, usize::max);
+    let widths: Vec<usize> = (0..all_rows[0].len()).map(width).collect();
+    all_rows.insert(1, widths.iter().map(|width| "-".repeat(*width)).collect());
+
+    let format_row = |row: &Vec<String>| {
         let cells: Vec<_> = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}")).collect();
         format!("| {} |", cells.join(" | "))
     };
-    all.iter().map(line).collect::<Vec<_>>().join("\n")
+    all_rows.iter().map(format_row).collect::<Vec<_>>().join("\n")
 }
 
-/// All votes: a row for each slot and ballot, and a column for each acceptor.
-pub(crate) fn votes(cluster: &Cluster) -> String {
-    let skipped = usize::from(cluster.protocol == Protocol::Basic);
+/// Formats all of a cluster's votes as a table, with a row for each slot and ballot and a column for each acceptor.
+pub(crate) fn vote_table(cluster: &Cluster) -> String {
+    // Basic Paxos has no slot column.
+    let skipped_columns = usize::from(cluster.protocol == Protocol::Basic);
     let rows: BTreeSet<_> = cluster.votes.iter().map(|cast| (cast.slot, cast.vote.ballot)).collect();
-    let row = |(slot, ballot)| {
-        let cast = |node| cluster.votes.iter().find(|it| (it.slot, it.vote.ballot, it.node) == (slot, ballot, node));
-        let cells = cluster.nodes.iter().map(|node| cast(node).map_or(NO_VOTE, |cast| cast.vote.value).to_owned());
-        [format!("s{slot}"), ballot.to_string()].into_iter().chain(cells).skip(skipped).collect()
+    let to_row = |(slot, ballot)| {
+        let find_vote =
+            |node| cluster.votes.iter().find(|cast| (cast.slot, cast.vote.ballot, cast.node) == (slot, ballot, node));
+        let cells = cluster.nodes.iter().map(|node| find_vote(node).map_or(NO_VOTE, |cast| cast.vote.value).to_owned());
+        [format!("s{slot}"), ballot.to_string()].into_iter().chain(cells).skip(skipped_columns).collect()
     };
+
     let nodes = cluster.nodes.iter().map(|node| node.to_string());
-    table(["slot", "ballot"].map(String::from).into_iter().chain(nodes).skip(skipped), rows.into_iter().map(row))
+    markdown_table(
+        ["slot", "ballot"].map(String::from).into_iter().chain(nodes).skip(skipped_columns),
+        rows.into_iter().map(to_row),
+    )
 }
 
+/// The table cell for an acceptor that hasn't voted.
 pub(crate) const NO_VOTE: &str = "–";

@@ -1,24 +1,26 @@
-//! The command, as a teacher uses it.
+//! Tests `paxos problems` from the command line, the way a teacher uses it.
 
 use std::{fs, process::Command};
 
 use serde_json::Value;
 
 #[test]
-fn the_command_writes_two_sheets_and_overwrites_nothing() {
-    let place = tempfile::tempdir().unwrap();
-    let paxos = |line: &str| {
+fn the_command_writes_two_sheets_and_never_overwrites_files() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let paxos = |arguments: &str| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_paxos-problems"));
-        let output = command.args(line.split(' ')).current_dir(&place).output().unwrap();
+        let output = command.args(arguments.split(' ')).current_dir(&temp_dir).output().unwrap();
         (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
     };
-    let read = |file: &str| fs::read_to_string(place.path().join(file)).unwrap();
+    let read = |file: &str| fs::read_to_string(temp_dir.path().join(file)).unwrap();
 
+    // The problem sheet must not reveal the seed or any answers, which are in bold.
     let (code, json) = paxos("problems --seed 4711 --json");
     assert_eq!(code, 0, "{json}");
     let files: Value = serde_json::from_str(&json).unwrap();
     let [problems, answers] = ["problems", "answers"].map(|sheet| read(files[sheet].as_str().unwrap()));
     assert!(answers.contains("4711") && !problems.contains("4711") && !problems.contains("**"), "{problems}");
+
     for script in files["scripts"].as_array().unwrap() {
         let (code, output) = paxos(&format!("run {}", script.as_str().unwrap()));
         assert!(code == 0 && output.contains("held: every invariant"), "{output}");

@@ -1,56 +1,60 @@
-//! The requests of the clients with their answers, and the mistakes that they show.
+//! Records the clients' requests and responses in `paxos lab cluster`, and checks them for signs of a bug.
+//!
+//! The replicated state is a single string. A write appends one letter, and both reads and writes return the whole
+//! string.
 
 use std::{error::Error, fmt};
 
 use anyhow::bail;
 use paxos_judge::{Action, Before, Call, End, Verdict, judge};
 
-/// A mistake of the student's log, in a sentence without its full stop. Any other error is a failure of the command.
+/// A bug in the student's log, described in a sentence without a full stop. Any other error type means that the command
+/// itself failed.
 #[derive(Debug)]
-pub(super) struct Mistake(pub(super) String);
+pub(super) struct StudentBug(pub(super) String);
 
-impl fmt::Display for Mistake {
+impl fmt::Display for StudentBug {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl Error for Mistake {}
+impl Error for StudentBug {}
 
-/// A request with all its copies. Times are in nanoseconds.
+/// A client request, including all its retries. Times are in nanoseconds.
 pub(super) struct Request {
     pub(super) client: char,
-    /// The letter of a write. No other write has the same one. `None` for a read.
+    /// The letter to append, which is unique to this write. `None` for a read.
     pub(super) letter: Option<char>,
-    pub(super) sent: u64,
-    /// The time and the text of the answer.
-    pub(super) answer: Option<(u64, String)>,
+    pub(super) sent_at: u64,
+    /// When the response arrived, and its text.
+    pub(super) response: Option<(u64, String)>,
 }
 
-/// The requests that have ended.
+/// The requests that have completed or been abandoned.
 #[derive(Default)]
 pub(super) struct History(pub(super) Vec<Request>);
 
 impl History {
-    /// The number of writes with an answer.
-    pub(super) fn acknowledged(&self) -> usize {
-        self.writes().count()
+    pub(super) fn acknowledged_write_count(&self) -> usize {
+        self.acknowledged_writes().count()
     }
 
-    /// The letter of each acknowledged write, and the time of its answer.
-    fn writes(&self) -> impl Iterator<Item = (char, u64)> {
-        self.0.iter().filter_map(|request| Some((request.letter?, request.answer.as_ref()?.0)))
+    /// Returns the letter of each acknowledged write and the time of its response.
+    fn acknowledged_writes(&self) -> impl Iterator<Item = (char, u64)> {
+        self.0.iter().filter_map(|request| Some((request.letter?, request.response.as_ref()?.0)))
     }
 
-    /// Fails with a [`Mistake`] unless a single text could have given all answers. No request may be in progress.
+    /// Fails with a [`StudentBug`] unless the history is linearizable. Call this only while no request is in progress.
     pub(super) fn check(&self) -> anyhow::Result<()> {
-        if let Some(mistake) = self.0.iter().find_map(|request| self.plain_mistake(request)) {
-            bail!(Mistake(mistake));
+        if let Some(bug) = self.0.iter().find_map(|request| self.find_obvious_bug(request)) {
+            bail!(StudentBug(bug));
         }
-        match judge(&self.calls())? {
+
+        match judge(&self.to_calls())? {
             Verdict::Linearizable { .. } => Ok(()),
             Verdict::NotLinearizable(_) => {
-                bail!(Mistake(
+                bail!(StudentBug(
                     "the history is not linearizable: no order of the requests explains the responses".into()
                 ))
             }
@@ -58,44 +62,55 @@ impl History {
         }
     }
 
-    /// A mistake in an answer that a student can see without a search.
-    fn plain_mistake(&self, Request { client, letter, sent, answer }: &Request) -> Option<String> {
-        let (_, text) = answer.as_ref()?;
+    /// Describes a bug that is evident from this request's response, without a linearizability search.
+    fn find_obvious_bug(&self, Request { client, letter, sent_at, response }: &Request) -> Option<String> {
+        let (_, text) = response.as_ref()?;
         let mut letters = self.0.iter().filter_map(|request| request.letter);
-        let what = if let Some(twice) = letters.find(|letter| 1 < text.matches(*letter).count()) {
-            format!("the write of `{twice}` was executed more than once")
-        } else if let Some((lost, _)) = self.writes().find(|(letter, at)| at < sent && !text.contains(*letter)) {
+        let description = if let Some(duplicate) = letters.find(|letter| text.matches(*letter).count() > 1) {
+            format!("the write of `{duplicate}` was executed more than once")
+        } else if let Some((lost, _)) = self
+            .acknowledged_writes()
+            .find(|(letter, acknowledged_at)| acknowledged_at < sent_at && !text.contains(*letter))
+        {
             format!("the acknowledged write of `{lost}` is missing from a later response")
         } else {
             let letter = letter.filter(|letter| !text.ends_with(*letter))?;
             format!("the response to the write of `{letter}` does not end with that letter")
         };
-        Some(format!("{what}: client {client} received {}", shown(text)))
+        Some(format!("{description}: client {client} received {}", quote_truncated(text)))
     }
 
-    /// The history for `paxos-judge`, in which the text is the value of one key. An empty text is no value.
-    pub(super) fn calls(&self) -> Vec<Call> {
-        let value = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-        let call = |Request { client, letter, sent, answer }: &Request| {
-            let text = answer.as_ref().map(|(_, text)| text.as_str());
+    /// Converts the history for the linearizability checker, `paxos-judge`. The text becomes the value of a single key,
+    /// and an empty text means that the key is absent.
+    pub(super) fn to_calls(&self) -> Vec<Call> {
+        let to_value = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+        let to_call = |Request { client, letter, sent_at, response }: &Request| {
+            let text = response.as_ref().map(|(_, text)| text.as_str());
             let action = match *letter {
-                None => Action::Get { result: text.and_then(value) },
+                None => Action::Get { result: text.and_then(to_value) },
                 Some(letter) => {
-                    let value = text.map(|text| value(text.strip_suffix(letter).unwrap_or(text)));
+                    let value = text.map(|text| to_value(text.strip_suffix(letter).unwrap_or(text)));
                     Action::Append { suffix: letter.to_string(), before: Before { existed: None, value } }
                 }
             };
-            let end = answer.as_ref().map_or(End::Unknown, |(at, _)| End::Returned(*at));
-            Call { client: u64::from(*client) - u64::from('A') + 1, key: "text".to_owned(), action, invoke: *sent, end }
+            let end = response.as_ref().map_or(End::Unknown, |(time, _)| End::Returned(*time));
+            Call {
+                client: u64::from(*client) - u64::from('A') + 1,
+                key: "text".to_owned(),
+                action,
+                invoke: *sent_at,
+                end,
+            }
         };
-        self.0.iter().map(call).collect()
+
+        self.0.iter().map(to_call).collect()
     }
 }
 
-/// A text in quotes. A wrong rule can make it very long, so only its beginning is shown.
-pub(super) fn shown(text: &str) -> String {
-    let (first, rest) = text.split_at(text.floor_char_boundary(70));
-    format!("{first:?}{}", if rest.is_empty() { "" } else { "…" })
+/// Quotes a text for a message. An incorrect rule can make the text very long, so only its start is shown.
+pub(super) fn quote_truncated(text: &str) -> String {
+    let (prefix, rest) = text.split_at(text.floor_char_boundary(70));
+    format!("{prefix:?}{}", if rest.is_empty() { "" } else { "…" })
 }
 
 #[cfg(test)]
@@ -103,19 +118,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_wrong_answer_is_named() {
+    fn each_kind_of_incorrect_response_is_diagnosed() {
         // A client writes `a`, writes `b`, and reads.
-        let check = |answers: [&str; 3], expected: &str| {
-            let requests = [(1, Some('a')), (3, Some('b')), (5, None)].into_iter().zip(answers);
-            let requests = requests.map(|((sent, letter), text)| Request {
+        let check = |responses: [&str; 3], expected: &str| {
+            let requests = [(1, Some('a')), (3, Some('b')), (5, None)].into_iter().zip(responses);
+            let requests = requests.map(|((sent_at, letter), text)| Request {
                 client: 'A',
                 letter,
-                sent,
-                answer: Some((sent + 1, text.into())),
+                sent_at,
+                response: Some((sent_at + 1, text.into())),
             });
-            let found = History(requests.collect()).check().map_or_else(|error| error.to_string(), |()| "right".into());
-            assert!(found.starts_with(expected), "{answers:?}: {found}");
+            let diagnosis =
+                History(requests.collect()).check().map_or_else(|error| error.to_string(), |()| "right".into());
+            assert!(diagnosis.starts_with(expected), "{responses:?}: {diagnosis}");
         };
+
         check(["a", "ab", "ab"], "right");
         check(["a", "ab", "aba"], "the write of `a` was executed more than once");
         check(["a", "ab", "a"], "the acknowledged write of `b` is missing");

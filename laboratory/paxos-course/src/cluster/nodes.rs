@@ -1,4 +1,6 @@
-//! The three processes. They are killed when [`Nodes`] is dropped, and end by themselves if this program is killed.
+//! Starts, kills and queries the three node processes of `paxos lab cluster`.
+//!
+//! The processes are killed when [`Nodes`] is dropped, and they exit by themselves if this program is killed.
 
 use std::{
     collections::BTreeMap,
@@ -19,106 +21,129 @@ use paxos_node::{Client, free_addresses};
 use paxos_process::{NodeId, NodeSet};
 use paxos_server::cluster::ChildProcess;
 
-use super::history::Mistake;
+use super::history::StudentBug;
 use crate::{
-    limits::{Reader, limited, read},
-    verdict::{secret, without_report},
+    limits::{OutputCapture, capture_output, limited_command},
+    verdict::{explain_crash, random_secret},
 };
 
-/// The nodes of the cluster.
-pub(super) const ALL: NodeSet = NodeSet::first(3);
+pub(super) const ALL_NODES: NodeSet = NodeSet::first(3);
 
-/// The processes of a cluster. `paxos-lab-node` explains their input, their requests and their exit codes.
+/// The cluster's processes. `paxos-lab-node` documents their standard input, requests and exit codes.
 pub(super) struct Nodes {
-    program: PathBuf,
-    /// The folder with the data of all nodes.
-    place: PathBuf,
-    /// The name of the cluster. It is random, so that the nodes of two students on one machine refuse each other.
-    name: String,
+    executable: PathBuf,
+    /// The directory in which all the nodes store their data.
+    data_dir: PathBuf,
+    /// A random name, so that two students' nodes on the same machine reject each other's connections.
+    cluster_name: String,
     addresses: BTreeMap<NodeId, SocketAddr>,
-    patience: Duration,
+    /// How long [`Nodes::wait_for`] keeps trying.
+    timeout: Duration,
+    /// Set by Ctrl-C.
     stop: Arc<AtomicBool>,
-    running: Mutex<BTreeMap<NodeId, Running>>,
+    running: Mutex<BTreeMap<NodeId, NodeProcess>>,
 }
 
-struct Running {
+struct NodeProcess {
     process: ChildProcess,
-    /// The node ends when this is closed.
-    _input: ChildStdin,
-    errors: Reader,
+    /// Kept open because the node exits when its standard input closes.
+    _stdin: ChildStdin,
+    stderr: OutputCapture,
 }
 
 impl Nodes {
-    /// Selects the ports, and starts no process.
-    pub(super) fn new(program: PathBuf, place: &Path, patience: Duration, stop: Arc<AtomicBool>) -> io::Result<Self> {
-        let (place, name, addresses) = (place.to_owned(), secret(), free_addresses(ALL)?);
-        Ok(Self { program, place, name, addresses, patience, stop, running: Mutex::default() })
+    /// Picks free ports for the nodes, without starting them.
+    pub(super) fn new(
+        executable: PathBuf,
+        data_dir: &Path,
+        timeout: Duration,
+        stop: Arc<AtomicBool>,
+    ) -> io::Result<Self> {
+        Ok(Self {
+            executable,
+            data_dir: data_dir.to_owned(),
+            cluster_name: random_secret(),
+            addresses: free_addresses(ALL_NODES)?,
+            timeout,
+            stop,
+            running: Mutex::default(),
+        })
     }
 
-    /// Starts a node with what is on its disk. Returns its process ID and its address.
+    /// Starts a node, which recovers any data on its disk. Returns its process ID and address.
     pub(super) fn start(&self, node: NodeId) -> anyhow::Result<(u32, SocketAddr)> {
-        let mut command = limited(&self.program, None);
-        command.current_dir(&self.place).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
+        let mut command = limited_command(&self.executable, None);
+        command.current_dir(&self.data_dir).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
         let mut process = ChildProcess::spawn(&mut command)?;
-        let (id, mut input, errors) = (process.id(), process.take_stdin(), read(Some(process.take_output())));
+        let pid = process.id();
+        let mut stdin = process.take_stdin();
+        let stderr = capture_output(Some(process.take_output()));
+
         let addresses: Vec<String> = self.addresses.values().map(SocketAddr::to_string).collect();
-        writeln!(input, "{} {} {}", self.name, node.0, addresses.join(" ")).context("cannot start a node")?;
-        lock(&self.running).insert(node, Running { process, _input: input, errors });
-        Ok((id, self.addresses[&node]))
+        writeln!(stdin, "{} {} {}", self.cluster_name, node.0, addresses.join(" ")).context("cannot start a node")?;
+        lock(&self.running).insert(node, NodeProcess { process, _stdin: stdin, stderr });
+        Ok((pid, self.addresses[&node]))
     }
 
-    /// Kills a node without a warning, and waits for its end. Returns its process ID.
+    /// Kills a node without warning and waits for it to exit. Returns its process ID.
     pub(super) fn kill(&self, node: NodeId) -> anyhow::Result<u32> {
-        self.check()?;
+        self.check_health()?;
+        // Dropping the process kills it.
         Ok(lock(&self.running).remove(&node).context("cannot kill a node that isn't running")?.process.id())
     }
 
-    /// Sends a request once. `None` if the node refuses it, or does not answer soon.
-    pub(super) fn ask(&self, node: NodeId, request: &str) -> Option<String> {
-        let deadline = Instant::now() + ATTEMPT.min(self.patience);
-        Client::connect(self.addresses[&node], &self.name, None, deadline).ok()?.ask(&request, deadline).ok()?
+    /// Sends a request once. Returns `None` if the node rejects it or doesn't respond in time.
+    pub(super) fn try_request(&self, node: NodeId, request: &str) -> Option<String> {
+        let deadline = Instant::now() + ATTEMPT_TIMEOUT.min(self.timeout);
+        Client::connect(self.addresses[&node], &self.cluster_name, None, deadline).ok()?.ask(&request, deadline).ok()?
     }
 
-    /// Repeats `attempt` until it has a result. If this takes too long, the mistake begins with `missing`.
-    pub(super) fn wait<T>(&self, missing: &str, mut attempt: impl FnMut() -> Option<T>) -> anyhow::Result<T> {
-        let end = Instant::now() + self.patience;
-        self.check()?;
-        while Instant::now() < end {
+    /// Retries `attempt` until it returns a value. On a timeout, fails with a [`StudentBug`] whose description starts
+    /// with `symptom`.
+    pub(super) fn wait_for<T>(&self, symptom: &str, mut attempt: impl FnMut() -> Option<T>) -> anyhow::Result<T> {
+        let deadline = Instant::now() + self.timeout;
+        self.check_health()?;
+        while Instant::now() < deadline {
             if let Some(result) = attempt() {
                 return Ok(result);
             }
-            thread::sleep(PAUSE);
-            self.check()?;
+            thread::sleep(RETRY_DELAY);
+            self.check_health()?;
         }
+
         let running: NodeSet = lock(&self.running).keys().copied().collect();
-        let why = match running.iter().find(|node| self.ask(*node, "show").is_none()) {
+        let diagnosis = match running.iter().find(|node| self.try_request(*node, "show").is_none()) {
             Some(node) => format!("{node} is not responding at all, so one of your functions may never return"),
             None => "the nodes are running, but the log is making no progress".to_owned(),
         };
-        bail!(Mistake(format!("{missing} after {} s: {why}", self.patience.as_secs())))
+        bail!(StudentBug(format!("{symptom} after {} s: {diagnosis}", self.timeout.as_secs())))
     }
 
-    /// Fails after Ctrl-C, and if a node has ended by itself.
-    fn check(&self) -> anyhow::Result<()> {
+    /// Fails if the user has pressed Ctrl-C or a node has exited unexpectedly.
+    fn check_health(&self) -> anyhow::Result<()> {
         ensure!(!self.stop.load(Relaxed), "the cluster was stopped with Ctrl-C");
-        for (node, Running { process, errors, .. }) in lock(&self.running).iter_mut() {
+
+        for (node, NodeProcess { process, stderr, .. }) in lock(&self.running).iter_mut() {
             let Some(status) = process.ends_by(Instant::now()) else { continue };
-            let errors = errors.finish();
-            let last = errors.lines().last().unwrap_or_default();
-            ensure!(status.code() != Some(CANNOT_RUN), "cannot run {node}: {last}");
-            let why = if last.starts_with("panicked") { format!("it {last}") } else { without_report(&errors) };
-            bail!(Mistake(format!("{node} stopped: {why}")));
+            let stderr = stderr.finish();
+            let last_line = stderr.lines().last().unwrap_or_default();
+            ensure!(status.code() != Some(IO_ERROR_EXIT_CODE), "cannot run {node}: {last_line}");
+
+            let reason =
+                if last_line.starts_with("panicked") { format!("it {last_line}") } else { explain_crash(&stderr) };
+            bail!(StudentBug(format!("{node} stopped: {reason}")));
         }
         Ok(())
     }
 }
 
-pub(super) fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
+/// Locks a mutex, ignoring poisoning.
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The time after which a client sends its request again.
-const ATTEMPT: Duration = Duration::from_secs(2);
-const PAUSE: Duration = Duration::from_millis(10);
-/// The exit code of a node whose disk or port has failed. This is no mistake of the student.
-const CANNOT_RUN: i32 = 74;
+/// How long a client waits for a response before it retries.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
+const RETRY_DELAY: Duration = Duration::from_millis(10);
+/// A node exits with this code if its disk or port fails, which isn't the student's fault.
+const IO_ERROR_EXIT_CODE: i32 = 74;

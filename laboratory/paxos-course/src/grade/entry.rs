@@ -1,124 +1,143 @@
-//! The files in a folder of answers: the lab of each, and why it may be no answer.
+//! Lists the files in a folder of submissions, and works out which lab each is for and whether it can be graded.
 
 use std::{
     fs, io,
     path::{Path, PathBuf},
 };
 
-use super::name::{Format, Name};
+use super::name::{Format, ParsedName};
 use crate::{
-    course::{self, Course},
+    course::{self, Lab},
     encoding::decode,
-    folder::is_own,
+    folder::is_lab_folder,
 };
 
-/// A file, or something else that a student may have meant as an answer.
+/// Something that a student may have meant as an answer. It is usually a file, but can be a link or an empty folder.
 pub(super) struct Entry {
     pub(super) path: PathBuf,
-    pub(super) name: Name,
-    /// The lab that its name or its imports show.
-    pub(super) course: Option<&'static Course>,
-    /// Why it is not read as an answer.
-    pub(super) obstacle: Option<&'static str>,
+    pub(super) name: ParsedName,
+    /// The lab that the entry's name or imports indicate.
+    pub(super) lab: Option<&'static Lab>,
+    /// Why the entry can't be graded, if it can't.
+    pub(super) problem: Option<&'static str>,
 }
 
-/// All entries of a folder.
-pub(super) fn entries(folder: &Path) -> io::Result<Vec<Entry>> {
+/// Lists the entries in `folder` and its subfolders.
+pub(super) fn list_entries(folder: &Path) -> io::Result<Vec<Entry>> {
     let mut paths = Vec::new();
-    list(folder, DEPTH, &mut paths)?;
-    let mut entries: Vec<Entry> =
-        paths.into_iter().map(|(path, obstacle)| Entry::new(folder, path, obstacle)).collect();
-    // In a class without answers to lab 13, `project.pdf` is only a document.
-    let answered: Vec<u8> =
-        entries.iter().filter(|it| it.obstacle != Some(NOT_RUST)).filter_map(|it| Some(it.course?.number)).collect();
+    collect_paths(folder, MAX_FOLDER_DEPTH, &mut paths)?;
+    let mut entries: Vec<Entry> = paths.into_iter().map(|(path, problem)| Entry::new(folder, path, problem)).collect();
+
+    // Ignore labs that only documents refer to. If nobody answered lab 13, `project.pdf` is an unrelated file.
+    let answered_labs: Vec<u8> = entries
+        .iter()
+        .filter(|entry| entry.problem != Some(NOT_RUST_ERROR))
+        .filter_map(|entry| Some(entry.lab?.number))
+        .collect();
     for entry in &mut entries {
-        entry.course = entry.course.filter(|course| answered.is_empty() || answered.contains(&course.number));
+        entry.lab = entry.lab.filter(|lab| answered_labs.is_empty() || answered_labs.contains(&lab.number));
     }
     Ok(entries)
 }
 
 impl Entry {
-    fn new(root: &Path, path: PathBuf, obstacle: Option<&'static str>) -> Self {
+    fn new(root: &Path, path: PathBuf, problem: Option<&'static str>) -> Self {
         let relative = path.strip_prefix(root).unwrap_or(&path);
-        // An empty folder counts as a file in this folder.
-        let name = Name::of(&if obstacle == Some(EMPTY) { relative.join("-") } else { relative.to_owned() });
-        let is_source = obstacle.is_none() && matches!(name.format, Format::Rust | Format::Text);
-        let imported = is_source.then(|| read(&path).ok()).flatten().and_then(|text| imported_lab(&text));
-        let is_rust = name.format == Format::Rust || imported.is_some();
-        // In `vote-notes.pdf`, the name of a lab is only a word.
-        let named = name.course.filter(|_| is_rust || name.format == Format::Archive || name.upload().is_some());
-        let course = if name.upload().is_some() { named } else { imported.or(named) };
-        let obstacle = obstacle.or(match name.format {
-            Format::Archive => Some(ARCHIVE),
-            _ if !is_rust => Some(NOT_RUST),
-            _ => course.is_none().then_some(NO_LAB),
+        // Parse an empty folder's path as if the folder contained a file.
+        let name = ParsedName::parse(&if problem == Some(EMPTY_FOLDER_ERROR) {
+            relative.join("-")
+        } else {
+            relative.to_owned()
         });
-        Self { path, name, course, obstacle }
+
+        let may_be_source = problem.is_none() && matches!(name.format, Format::Rust | Format::Text);
+        let lab_from_imports =
+            if may_be_source { read_source(&path).ok().and_then(|text| imported_lab(&text)) } else { None };
+        let is_rust = name.format == Format::Rust || lab_from_imports.is_some();
+
+        // In a name such as `vote-notes.pdf`, "vote" is just a word and doesn't identify the lab.
+        let lab_from_name =
+            name.lab.filter(|_| is_rust || name.format == Format::Archive || name.upload_number().is_some());
+        let lab = if name.upload_number().is_some() { lab_from_name } else { lab_from_imports.or(lab_from_name) };
+
+        let problem = problem.or(match name.format {
+            Format::Archive => Some(ARCHIVE_ERROR),
+            _ if !is_rust => Some(NOT_RUST_ERROR),
+            _ => lab.is_none().then_some(UNKNOWN_LAB_ERROR),
+        });
+        Self { path, name, lab, problem }
     }
 
-    /// Whether words follow the name of the lab, as in `vote-old.rs`.
-    pub(super) fn is_worded(&self) -> bool {
-        self.name.course.is_some() && self.name.upload().is_none()
+    /// Whether the lab's name is followed by words rather than an upload number, as in `vote-old.rs`.
+    pub(super) fn has_word_suffix(&self) -> bool {
+        self.name.lab.is_some() && self.name.upload_number().is_none()
     }
 }
 
-/// Adds all files of a folder and of the folders in it, down to `depth`. In a folder of `paxos lab`, only `src` has
-/// answers. Also adds what it does not read, with the cause.
-fn list(folder: &Path, depth: u8, paths: &mut Vec<(PathBuf, Option<&'static str>)>) -> io::Result<()> {
-    // A student can also hand in only a part of such a folder.
-    let has = |part: &str| folder.join(part).is_dir();
-    let is_lab = is_own(folder) || has("src") && (has("judge") || has("passed"));
+/// Adds the files under `folder` to `paths`, descending at most `depth` levels. Anything that can't be read is added
+/// with the reason. In a folder created by `paxos lab`, only `src` is searched.
+fn collect_paths(folder: &Path, depth: u8, paths: &mut Vec<(PathBuf, Option<&'static str>)>) -> io::Result<()> {
+    // A student may submit only part of their lab folder.
+    let has_dir = |name: &str| folder.join(name).is_dir();
+    let is_from_lab = is_lab_folder(folder) || (has_dir("src") && (has_dir("judge") || has_dir("passed")));
+
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
-        let (path, kind) = (entry.path(), entry.file_type()?);
-        // Cargo marks its folder `target` with this file.
-        let is_litter = name.starts_with('.') || LITTER.contains(&&*name) || path.join("CACHEDIR.TAG").exists();
-        if is_litter || is_lab && name != "src" {
+        let path = entry.path();
+        let kind = entry.file_type()?;
+
+        // `CACHEDIR.TAG` identifies cargo's `target` directory.
+        let is_ignored = name.starts_with('.') || IGNORED_NAMES.contains(&&*name) || path.join("CACHEDIR.TAG").exists();
+        if is_ignored || (is_from_lab && name != "src") {
             continue;
         }
-        let before = paths.len();
-        let obstacle = match kind {
+
+        let len_before = paths.len();
+        let problem = match kind {
             _ if kind.is_file() => None,
-            _ if !kind.is_dir() => Some(LINK),
-            _ if depth == 0 => Some(TOO_DEEP),
-            _ if list(&path, depth - 1, paths).is_err() => Some(UNREADABLE),
-            _ if paths.len() == before => Some(EMPTY),
+            _ if !kind.is_dir() => Some(SPECIAL_FILE_ERROR),
+            _ if depth == 0 => Some(TOO_DEEP_ERROR),
+            _ if collect_paths(&path, depth - 1, paths).is_err() => Some(UNREADABLE_ERROR),
+            _ if paths.len() == len_before => Some(EMPTY_FOLDER_ERROR),
             _ => continue,
         };
-        paths.push((path, obstacle));
+        paths.push((path, problem));
     }
     Ok(())
 }
 
-pub(super) fn read(file: &Path) -> Result<String, String> {
-    let unreadable = |error| format!("{UNREADABLE}: {error}");
-    if LONGEST < fs::metadata(file).map_err(unreadable)?.len() {
-        return Err(format!("is larger than {} MiB", LONGEST >> 20));
+/// Reads and decodes a submitted file. The error message is meant to follow the file's name.
+pub(super) fn read_source(file: &Path) -> Result<String, String> {
+    let unreadable = |error| format!("{UNREADABLE_ERROR}: {error}");
+    if fs::metadata(file).map_err(unreadable)?.len() > MAX_ANSWER_BYTES {
+        return Err(format!("is larger than {} MiB", MAX_ANSWER_BYTES >> 20));
     }
     decode(&fs::read(file).map_err(unreadable)?).map_err(str::to_owned)
 }
 
-/// The lab whose types an answer imports, if there is only one.
-pub(super) fn imported_lab(answer: &str) -> Option<&'static Course> {
-    let module = |course: &Course| {
-        let import = course.starter.lines().find(|line| line.starts_with("use paxos_"))?;
+/// Returns the lab whose types `answer` imports, provided that exactly one lab matches.
+pub(super) fn imported_lab(answer: &str) -> Option<&'static Lab> {
+    let import_prefix = |lab: &Lab| {
+        let import = lab.starter.lines().find(|line| line.starts_with("use paxos_"))?;
         import.rsplit_once("::").map(|(module, _)| format!("{module}::"))
     };
-    let is_imported = |module: String| answer.lines().any(|line| line.starts_with(&module));
-    let mut labs = course::all().iter().filter(|course| module(course).is_some_and(is_imported));
+    let is_imported = |prefix: String| answer.lines().any(|line| line.starts_with(&prefix));
+    let mut labs = course::all_labs().iter().filter(|lab| import_prefix(lab).is_some_and(is_imported));
+
     labs.next().filter(|_| labs.next().is_none())
 }
 
-pub(super) const ARCHIVE: &str = "is an archive. Unpack it into a folder first";
-pub(super) const EMPTY: &str = "is an empty folder";
-const LINK: &str = "is a symbolic link or a device, which the grader doesn't read";
-pub(super) const NO_LAB: &str = "can't be matched to a lab by its name or its imports";
-pub(super) const NOT_RUST: &str = "is not a Rust file";
-const TOO_DEEP: &str = "is nested too deeply (the limit is four folders)";
-const UNREADABLE: &str = "cannot be read";
-/// What operating systems add to folders and archives, besides hidden files.
-const LITTER: [&str; 3] = ["__MACOSX", "Thumbs.db", "desktop.ini"];
-const DEPTH: u8 = 4;
-/// The bytes of the longest answer.
-const LONGEST: u64 = 16 << 20;
+// The reasons why an entry can't be graded. Each is meant to follow the entry's name.
+pub(super) const ARCHIVE_ERROR: &str = "is an archive. Unpack it into a folder first";
+pub(super) const EMPTY_FOLDER_ERROR: &str = "is an empty folder";
+const SPECIAL_FILE_ERROR: &str = "is a symbolic link or a device, which the grader doesn't read";
+pub(super) const UNKNOWN_LAB_ERROR: &str = "can't be matched to a lab by its name or its imports";
+pub(super) const NOT_RUST_ERROR: &str = "is not a Rust file";
+const TOO_DEEP_ERROR: &str = "is nested too deeply (the limit is four folders)";
+const UNREADABLE_ERROR: &str = "cannot be read";
+
+/// Files that operating systems add to folders and archives. Hidden files are ignored too.
+const IGNORED_NAMES: [&str; 3] = ["__MACOSX", "Thumbs.db", "desktop.ini"];
+const MAX_FOLDER_DEPTH: u8 = 4;
+const MAX_ANSWER_BYTES: u64 = 16 << 20;

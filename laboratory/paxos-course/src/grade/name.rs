@@ -1,96 +1,109 @@
-//! What the name of a file says: its student, its lab, and which upload it is.
+//! Parses the path of a submitted file to find its lab, its upload number and the parts that may name a student.
 
 use std::path::Path;
 
 use crate::{
-    course::{self, Course},
-    encoding::utf8_or_latin1,
+    course::{self, Lab},
+    encoding::decode_utf8_or_latin1,
 };
 
 /// The parts of a path such as `class/ada-project (2).rs`.
 #[derive(Debug)]
-pub(super) struct Name {
-    /// The folders, without those that `paxos lab` creates.
+pub(super) struct ParsedName {
+    /// The containing folders, except for those that `paxos lab` creates.
     pub(super) folder: String,
-    /// The name without its extensions.
+    /// The file name without its extensions.
     pub(super) stem: String,
-    pub(super) course: Option<&'static Course>,
-    /// The texts before and after the name of the lab.
-    pub(super) before: String,
-    pub(super) after: String,
+    /// The lab that the stem mentions, or the last one if it mentions several.
+    pub(super) lab: Option<&'static Lab>,
+    /// The part of the stem before the lab's name.
+    pub(super) prefix: String,
+    /// The part of the stem after the lab's name.
+    pub(super) suffix: String,
     pub(super) format: Format,
-    /// Whether it ends with the name of the lab and `.rs`, in lower case.
+    /// Whether the file name ends with exactly the lab's name and `.rs`, in lower case.
     pub(super) is_exact: bool,
 }
 
+/// The type of a file, according to its extensions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Format {
     Rust,
-    /// It ends with `.txt` or has no extension, so only its content can show that it is an answer.
+    /// `.txt` or no extension. Only the contents can show whether the file is an answer.
     Text,
     Archive,
     Other,
 }
 
-impl Name {
-    /// `path` begins in the folder of the answers.
-    pub(super) fn of(path: &Path) -> Self {
-        let path = as_text(path);
+impl ParsedName {
+    /// Parses a path that is relative to the folder of submissions.
+    pub(super) fn parse(path: &Path) -> Self {
+        let path = path_to_string(path);
         let (folder, file) = path.rsplit_once('/').unwrap_or(("", &path));
-        let (stem, format) = split(file);
-        let lower = stem.to_ascii_lowercase();
+        let (stem, format) = split_extensions(file);
+
+        let lowercase_stem = stem.to_ascii_lowercase();
         let is_word = |start: usize, end: usize| {
-            !lower[..start].ends_with(char::is_alphanumeric) && !lower[end..].starts_with(char::is_alphabetic)
+            !lowercase_stem[..start].ends_with(char::is_alphanumeric)
+                && !lowercase_stem[end..].starts_with(char::is_alphabetic)
         };
-        let last = |course: &'static Course| {
-            let mut starts = lower.rmatch_indices(course.name).map(|(start, _)| start);
-            starts.find(|start| is_word(*start, start + course.name.len())).map(|start| (start, course))
+        let last_mention = |lab: &'static Lab| {
+            let mut starts = lowercase_stem.rmatch_indices(lab.name).map(|(start, _)| start);
+            starts.find(|start| is_word(*start, start + lab.name.len())).map(|start| (start, lab))
         };
-        let found = course::all().iter().filter_map(last).max_by_key(|(start, _)| *start);
-        let part = |text: &str| text.trim_matches(['-', '_', ' ', '.']).to_owned();
+        let mention = course::all_labs().iter().filter_map(last_mention).max_by_key(|(start, _)| *start);
+
+        let trim_separators = |text: &str| text.trim_matches(['-', '_', ' ', '.']).to_owned();
         Self {
             folder: folder
                 .split('/')
                 .filter(|part| !["paxos-labs", "src"].contains(part))
                 .collect::<Vec<_>>()
                 .join("/"),
-            course: found.map(|(_, course)| course),
-            before: found.map(|(start, _)| part(&stem[..start])).unwrap_or_default(),
-            after: found.map(|(start, course)| part(&stem[start + course.name.len()..])).unwrap_or_default(),
+            lab: mention.map(|(_, lab)| lab),
+            prefix: mention.map(|(start, _)| trim_separators(&stem[..start])).unwrap_or_default(),
+            suffix: mention.map(|(start, lab)| trim_separators(&stem[start + lab.name.len()..])).unwrap_or_default(),
             format,
-            is_exact: found.is_some_and(|(start, course)| file[start..] == format!("{}.rs", course.name)),
+            is_exact: mention.is_some_and(|(start, lab)| file[start..] == format!("{}.rs", lab.name)),
             stem,
         }
     }
 
-    /// The number that a browser, a platform or a student has given to a later upload. It is 0 for the first one, and
-    /// `None` if words follow the name of the lab.
-    pub(super) fn upload(&self) -> Option<u64> {
-        let number = self.after.trim_matches(['(', ')', '[', ']']).trim_start_matches(['v', 'V']);
-        self.course.and(if self.after.is_empty() { Some(0) } else { number.parse().ok() })
+    /// Returns the number that a browser, a platform or the student added to a repeated upload, or 0 for the first
+    /// upload. Returns `None` if the lab's name is missing or is followed by words.
+    pub(super) fn upload_number(&self) -> Option<u64> {
+        let number = self.suffix.trim_matches(['(', ')', '[', ']']).trim_start_matches(['v', 'V']);
+        self.lab.and(if self.suffix.is_empty() { Some(0) } else { number.parse().ok() })
     }
 }
 
-/// A path with `/` between its parts. Names from an archive can be in another encoding, and must stay different.
-pub(super) fn as_text(path: &Path) -> String {
-    utf8_or_latin1(path.as_os_str().as_encoded_bytes()).replace('\\', "/")
+/// Converts a path to text with `/` as the separator. Names from an archive may not be UTF-8, and a lossy conversion
+/// could make two of them equal.
+pub(super) fn path_to_string(path: &Path) -> String {
+    decode_utf8_or_latin1(path.as_os_str().as_encoded_bytes()).replace('\\', "/")
 }
 
-/// The name of a file without its extensions. The number of an upload can follow one of them, as in `vote.rs (1).txt`.
-fn split(file: &str) -> (String, Format) {
+/// Splits a file name into its stem and format. An upload number stays in the stem even if it follows an extension, as
+/// in `vote.rs (1).txt`.
+fn split_extensions(file: &str) -> (String, Format) {
     let mut parts = file.split('.');
     let mut stem = parts.next().unwrap_or_default().to_owned();
     let mut format = Format::Text;
+
     let mut parts = parts.peekable();
     while let Some(part) = parts.next() {
-        let (letters, rest) = part.split_at(part.find(|it: char| !it.is_ascii_alphanumeric()).unwrap_or(part.len()));
+        let (word, rest) =
+            part.split_at(part.find(|character: char| !character.is_ascii_alphanumeric()).unwrap_or(part.len()));
         let is_number = part.bytes().all(|byte| byte.is_ascii_digit());
-        match letters.to_ascii_lowercase().as_str() {
-            // In `ada.lovelace-vote.rs`, the first dot begins no extension.
+        match word.to_ascii_lowercase().as_str() {
+            // In `ada.lovelace-vote.rs`, the first dot doesn't start an extension.
             _ if rest.contains(char::is_alphabetic) && parts.peek().is_some() => stem = format!("{stem}.{part}"),
-            "rs" => (stem, format) = (stem + rest, Format::Rust),
+            "rs" => {
+                stem += rest;
+                format = Format::Rust;
+            }
             "txt" => stem += rest,
-            extension if ARCHIVES.contains(&extension) => format = Format::Archive,
+            extension if ARCHIVE_EXTENSIONS.contains(&extension) => format = Format::Archive,
             _ if is_number || parts.peek().is_some() => stem = format!("{stem}.{part}"),
             _ => format = Format::Other,
         }
@@ -98,4 +111,4 @@ fn split(file: &str) -> (String, Format) {
     (stem, format)
 }
 
-const ARCHIVES: [&str; 9] = ["7z", "bz2", "crate", "gz", "rar", "tar", "tgz", "xz", "zip"];
+const ARCHIVE_EXTENSIONS: [&str; 9] = ["7z", "bz2", "crate", "gz", "rar", "tar", "tgz", "xz", "zip"];

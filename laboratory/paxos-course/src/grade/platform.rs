@@ -1,47 +1,53 @@
-//! The students in a download of Moodle or Canvas. These platforms put the student before the name of each file.
+//! Identifies the students in a bulk download from Moodle or Canvas. Both platforms prefix each file's name with the
+//! student who submitted it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
 };
 
-use super::name::as_text;
+use super::name::path_to_string;
 use crate::course;
 
-/// The student of each path that a platform has named. All `paths` are in the folder `root`.
-pub(super) fn students<'a>(root: &Path, paths: impl Iterator<Item = &'a Path>) -> BTreeMap<PathBuf, String> {
-    let text = |path: &Path| as_text(path.strip_prefix(root).unwrap_or(path));
-    let paths: Vec<(&Path, String)> = paths.map(|path| (path, text(path))).collect();
-    // Canvas gives each file of a student another name. Otherwise the numbers mean something else, as in
-    // `cs_101_7_vote.rs`.
+/// Maps each path that follows a platform's naming scheme to its student. All `paths` must be inside `root`.
+pub(super) fn students_by_path<'a>(root: &Path, paths: impl Iterator<Item = &'a Path>) -> BTreeMap<PathBuf, String> {
+    let relative_name = |path: &Path| path_to_string(path.strip_prefix(root).unwrap_or(path));
+    let paths: Vec<(&Path, String)> = paths.map(|path| (path, relative_name(path))).collect();
+
+    // In a Canvas download, each of a student's files has a different name. If there are duplicates, the numbers must
+    // mean something else, as in `cs_101_7_vote.rs`.
     let mut seen = BTreeSet::new();
-    let is_canvas = paths.iter().filter_map(|(_, text)| canvas(text)).all(|file| seen.insert(file));
-    let student = |(path, text): &(&Path, String)| {
-        let student = moodle(text).or_else(|| canvas(text).filter(|_| is_canvas).map(|(student, _)| student))?;
+    let is_canvas = paths.iter().filter_map(|(_, name)| parse_canvas_path(name)).all(|file| seen.insert(file));
+
+    let with_student = |(path, name): &(&Path, String)| {
+        let student = parse_moodle_path(name)
+            .or_else(|| parse_canvas_path(name).filter(|_| is_canvas).map(|(student, _)| student))?;
         Some((path.to_path_buf(), student.to_owned()))
     };
-    paths.iter().filter_map(student).collect()
+    paths.iter().filter_map(with_student).collect()
 }
 
-/// The student of `Ada_12_assignsubmission_file_/vote.rs`, or of the same name without a folder.
-fn moodle(path: &str) -> Option<&str> {
-    let end = path.find(MOODLE)? + MOODLE.len();
+/// Extracts the student from a Moodle path such as `Ada_12_assignsubmission_file_/vote.rs`. The same prefix may also be
+/// part of the file name instead of a folder.
+fn parse_moodle_path(path: &str) -> Option<&str> {
+    let end = path.find(MOODLE_MARKER)? + MOODLE_MARKER.len();
     let is_folder = path[end..].starts_with("_/") || &path[end..] == "_";
     Some(&path[..end + usize::from(is_folder)])
 }
 
-/// The student and the own name of `ada_12_345_vote.rs` or `ada_LATE_12_345_vote.rs`. The second number is that of the
-/// file.
-fn canvas(path: &str) -> Option<(&str, &str)> {
+/// Extracts the student and the original file name from a Canvas name such as `ada_12_345_vote.rs` or
+/// `ada_LATE_12_345_vote.rs`. The second number identifies the file.
+fn parse_canvas_path(path: &str) -> Option<(&str, &str)> {
     let file = path.rsplit('/').next()?;
     let (_, rest) = file.split_once('_')?;
     let rest = rest.strip_prefix("LATE_").or_else(|| rest.strip_prefix("late_")).unwrap_or(rest);
-    let (user, rest) = rest.split_once('_')?;
-    let (number, own) = rest.split_once('_')?;
-    let has_numbers = [user, number].iter().all(|it| it.parse::<u64>().is_ok());
-    // The name of a student comes first, so `ada/vote_1_2_old.rs` is no such name.
-    let begins_with_lab = course::all().iter().any(|course| file.starts_with(&format!("{}_", course.name)));
-    (has_numbers && !begins_with_lab).then(|| (&path[..path.len() - rest.len() - 1], own))
+    let (user_id, rest) = rest.split_once('_')?;
+    let (file_id, original_name) = rest.split_once('_')?;
+
+    let has_numeric_ids = [user_id, file_id].iter().all(|id| id.parse::<u64>().is_ok());
+    // Canvas puts the student's name first, so `ada/vote_1_2_old.rs` isn't a Canvas name.
+    let starts_with_lab = course::all_labs().iter().any(|lab| file.starts_with(&format!("{}_", lab.name)));
+    (has_numeric_ids && !starts_with_lab).then(|| (&path[..path.len() - rest.len() - 1], original_name))
 }
 
-const MOODLE: &str = "_assignsubmission_file";
+const MOODLE_MARKER: &str = "_assignsubmission_file";

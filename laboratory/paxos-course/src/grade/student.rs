@@ -1,100 +1,105 @@
-//! Whose file is this? The first of the [`RULES`] that names a student decides.
+//! Works out which student submitted a file, based on its path. The [`RULES`] are tried in order, and the first one
+//! that finds a student wins.
 
-use super::entry::{ARCHIVE, Entry};
+use super::entry::{ARCHIVE_ERROR, Entry};
 
-/// An entry, and what is known about the others.
-pub(super) struct Question<'a> {
+/// The entry to attribute, and what is known about the other entries.
+pub(super) struct Context<'a> {
     pub(super) entry: &'a Entry,
-    /// The students of all entries with clearer names, in alphabetical order.
-    pub(super) students: &'a [&'a str],
-    /// Whether another entry [is like](is_like) this one.
-    pub(super) has_twin: bool,
+    /// The students already identified from entries with clearer names, in alphabetical order.
+    pub(super) known_students: &'a [&'a str],
+    /// Whether another entry [differs only in its suffix](differ_only_in_suffix).
+    pub(super) has_similar_entry: bool,
 }
 
-const RULES: [fn(&Question<'_>) -> Option<String>; 6] =
-    [exact_name, folder_of_a_student, words_before_the_lab, own_folder, words_after_the_lab, whole_name];
+const RULES: [fn(&Context<'_>) -> Option<String>; 6] =
+    [by_exact_name, by_known_student_folder, by_prefix, by_folder, by_suffix, by_stem];
 
-/// `None` if the entry seems to be from no student.
-pub(super) fn student(question: &Question<'_>) -> Option<String> {
-    RULES.iter().find_map(|rule| rule(question))
+/// Returns the student who submitted the entry, or `None` if it doesn't seem to come from a student.
+pub(super) fn identify_student(context: &Context<'_>) -> Option<String> {
+    RULES.iter().find_map(|rule| rule(context))
 }
 
-/// `ada/vote.rs` and `ada-vote.rs` are from `ada`.
-fn exact_name(question: &Question<'_>) -> Option<String> {
-    let Entry { name, obstacle, .. } = question.entry;
-    (name.is_exact && obstacle.is_none()).then(|| question.in_folder(&name.before))
+/// Attributes `ada/vote.rs` and `ada-vote.rs` to `ada`.
+fn by_exact_name(context: &Context<'_>) -> Option<String> {
+    let Entry { name, problem, .. } = context.entry;
+    (name.is_exact && problem.is_none()).then(|| context.qualified_name(&name.prefix))
 }
 
-/// If `ada` is a student, `ada/old/notes.rs` is hers too. So is `ada/vote (2).rs`, even if her folder has other
-/// students in it.
-fn folder_of_a_student(question: &Question<'_>) -> Option<String> {
-    let name = &question.entry.name;
-    let is_plain_upload = name.upload().is_some() && name.before.is_empty();
+/// Attributes `ada/old/notes.rs` to `ada` if she is already known. If her folder also contains other students, this
+/// rule matches only plain uploads such as `ada/vote (2).rs`.
+fn by_known_student_folder(context: &Context<'_>) -> Option<String> {
+    let name = &context.entry.name;
+    let is_plain_upload = name.upload_number().is_some() && name.prefix.is_empty();
     let is_owner = |student: &&&str| {
-        let is_here = **student == name.folder && !name.folder.is_empty();
-        if question.is_of_a_class(student) {
-            is_here && is_plain_upload
+        let is_same_folder = **student == name.folder && !name.folder.is_empty();
+        if context.is_class_folder(student) {
+            is_same_folder && is_plain_upload
         } else {
-            is_here || is_below(&name.folder, student)
+            is_same_folder || is_inside(&name.folder, student)
         }
     };
-    question.students.iter().find(is_owner).map(|student| (*student).to_owned())
+    context.known_students.iter().find(is_owner).map(|student| (*student).to_owned())
 }
 
-/// `Ada-vote (1).rs` is from `Ada`, or from `ada` if she is known. But in `lab2-vote-ada.rs` and `lab2-vote-bob.rs`,
-/// the student follows the lab.
-fn words_before_the_lab(question: &Question<'_>) -> Option<String> {
-    let name = &question.entry.name;
-    if !question.names_its_lab() || name.before.is_empty() {
+/// Attributes `Ada-vote (1).rs` to `Ada`, or to `ada` if she is already known. However, files such as
+/// `lab2-vote-ada.rs` and `lab2-vote-bob.rs` share their prefix, so the whole stem is used to tell them apart.
+fn by_prefix(context: &Context<'_>) -> Option<String> {
+    let name = &context.entry.name;
+    if !context.name_mentions_lab() || name.prefix.is_empty() {
         return None;
     }
-    let named = question.in_folder(&name.before);
-    if let Some(known) = question.students.iter().find(|student| student.to_lowercase() == named.to_lowercase()) {
-        return Some((*known).to_owned());
+
+    let candidate = context.qualified_name(&name.prefix);
+    if let Some(student) =
+        context.known_students.iter().find(|student| student.to_lowercase() == candidate.to_lowercase())
+    {
+        return Some((*student).to_owned());
     }
-    Some(if question.has_twin { question.in_folder(&name.stem) } else { named })
+    Some(if context.has_similar_entry { context.qualified_name(&name.stem) } else { candidate })
 }
 
-/// `eve/all.zip` is from `eve`.
-fn own_folder(question: &Question<'_>) -> Option<String> {
-    let folder = &question.entry.name.folder;
-    (!question.is_of_a_class(folder)).then(|| folder.clone())
+/// Attributes `eve/all.zip` to `eve`.
+fn by_folder(context: &Context<'_>) -> Option<String> {
+    let folder = &context.entry.name.folder;
+    (!context.is_class_folder(folder)).then(|| folder.clone())
 }
 
-/// `vote-ada.rs` is from `ada`.
-fn words_after_the_lab(question: &Question<'_>) -> Option<String> {
-    question.names_its_lab().then(|| question.in_folder(&question.entry.name.after))
+/// Attributes `vote-ada.rs` to `ada`.
+fn by_suffix(context: &Context<'_>) -> Option<String> {
+    context.name_mentions_lab().then(|| context.qualified_name(&context.entry.name.suffix))
 }
 
-/// `bob.zip` is from `bob`. So is `bob.rs`, if its imports show a lab.
-fn whole_name(question: &Question<'_>) -> Option<String> {
-    let Entry { name, course, obstacle, .. } = question.entry;
-    (course.is_some() || *obstacle == Some(ARCHIVE)).then(|| question.in_folder(&name.stem))
+/// Attributes `bob.zip` to `bob`, and likewise `bob.rs` if its imports identify a lab.
+fn by_stem(context: &Context<'_>) -> Option<String> {
+    let Entry { name, lab, problem, .. } = context.entry;
+    (lab.is_some() || *problem == Some(ARCHIVE_ERROR)).then(|| context.qualified_name(&name.stem))
 }
 
-impl Question<'_> {
-    /// Students with one name in different folders are different students.
-    fn in_folder(&self, name: &str) -> String {
+impl Context<'_> {
+    /// Prefixes `name` with the entry's folder, because namesakes in different folders are different students.
+    fn qualified_name(&self, name: &str) -> String {
         [&self.entry.name.folder, name].join("/").trim_matches('/').to_owned()
     }
 
-    /// A folder with students in it is that of a class, also if the teacher has left an answer there.
-    fn is_of_a_class(&self, folder: &str) -> bool {
-        folder.is_empty() || self.students.iter().any(|student| is_below(student, folder))
+    /// Whether `folder` holds a whole class: it is the root or contains students. This applies even if the teacher has
+    /// left an answer of their own in it.
+    fn is_class_folder(&self, folder: &str) -> bool {
+        folder.is_empty() || self.known_students.iter().any(|student| is_inside(student, folder))
     }
 
-    const fn names_its_lab(&self) -> bool {
-        self.entry.name.course.is_some() && self.entry.course.is_some()
+    const fn name_mentions_lab(&self) -> bool {
+        self.entry.name.lab.is_some() && self.entry.lab.is_some()
     }
 }
 
-/// Whether two paths differ only in the words after the lab.
-pub(super) fn is_like(one: &Entry, other: &Entry) -> bool {
-    let lab = |entry: &Entry| entry.course.filter(|_| entry.is_worded()).map(|course| course.number);
-    let has_same_beginning = one.name.folder == other.name.folder && one.name.before == other.name.before;
-    lab(one).is_some() && lab(one) == lab(other) && has_same_beginning
+/// Whether two entries' paths differ only in the words after the lab's name.
+pub(super) fn differ_only_in_suffix(a: &Entry, b: &Entry) -> bool {
+    let lab_number = |entry: &Entry| entry.lab.filter(|_| entry.has_word_suffix()).map(|lab| lab.number);
+    let has_same_start = a.name.folder == b.name.folder && a.name.prefix == b.name.prefix;
+    lab_number(a).is_some() && lab_number(a) == lab_number(b) && has_same_start
 }
 
-fn is_below(lower: &str, upper: &str) -> bool {
-    lower.strip_prefix(upper).is_some_and(|rest| rest.starts_with('/'))
+fn is_inside(path: &str, folder: &str) -> bool {
+    path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'))
 }

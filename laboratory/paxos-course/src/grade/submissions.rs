@@ -1,10 +1,10 @@
-//! Finds the submissions in a folder, as a platform or a mail program has left it:
+//! Finds the students' submissions in a folder of files downloaded from a learning platform or saved from email:
 //!
-//! 1. `entry.rs` lists the files, each with its lab.
-//! 2. `platform.rs` or else `student.rs` says whose each file is.
-//! 3. Of the files of one student for one lab, the one with the highest [`Preference`] is graded.
+//! 1. `entry.rs` lists the files and works out which lab each is for.
+//! 2. `platform.rs` identifies each file's student, with `student.rs` as the fallback.
+//! 3. If a student has several files for one lab, the one with the highest [`Preference`] is graded.
 //!
-//! Each student gets one submission for each lab, also if no file can be graded. So no student is lost without a word.
+//! A student gets a submission even if none of their files can be graded, so that nobody is silently left out.
 
 use std::{
     cmp::Reverse,
@@ -14,178 +14,202 @@ use std::{
 };
 
 use super::{
-    entry::{EMPTY, Entry, NO_LAB, NOT_RUST, entries, read},
+    entry::{EMPTY_FOLDER_ERROR, Entry, NOT_RUST_ERROR, UNKNOWN_LAB_ERROR, list_entries, read_source},
     platform,
-    student::{Question, is_like, student},
+    student::{Context, differ_only_in_suffix, identify_student},
 };
-use crate::course::{self, Course};
+use crate::course::{self, Lab};
 
-/// All that a folder contains.
+/// The result of scanning a folder.
 #[derive(Debug, Default)]
-pub(super) struct Found {
+pub(super) struct Scan {
     pub(super) submissions: Vec<Submission>,
-    /// The files that belong to no submission, each with the cause.
-    pub(super) others: Vec<Unused>,
+    /// The files that aren't part of any submission.
+    pub(super) ungraded_files: Vec<UngradedFile>,
 }
 
-/// What a student has handed in for one lab.
+/// What a student has submitted for one lab.
 #[derive(Debug)]
 pub(super) struct Submission {
     pub(super) student: String,
-    /// `None` if nothing shows the lab.
-    pub(super) course: Option<&'static Course>,
+    /// `None` if the lab couldn't be determined.
+    pub(super) lab: Option<&'static Lab>,
     pub(super) file: PathBuf,
-    /// The answer, or why there is none.
+    /// The answer's source code, or the reason why there is none.
     pub(super) text: Result<String, String>,
-    /// Which file was taken, if its name or other files leave a doubt.
+    /// Tells the teacher which file was used, if an unusual name or other files leave room for doubt.
     pub(super) note: Option<String>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Unused {
+pub(super) struct UngradedFile {
     pub(super) file: PathBuf,
-    /// It continues a sentence that begins with the file.
-    pub(super) cause: &'static str,
+    /// Why the file wasn't graded, phrased to follow its name.
+    pub(super) reason: &'static str,
 }
 
-/// Which file is graded. The first field in which two files differ decides.
+/// Ranks the files that a student submitted for one lab. The fields are compared in order, and the greatest value wins.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Preference {
-    is_answer: bool,
-    /// An archive says more about a missing answer than a document does.
-    is_no_document: bool,
-    /// `vote.rs` and `vote (2).rs` come before `vote-old.rs`, and this comes before a file that only imports the lab.
-    is_upload: bool,
-    is_worded: bool,
-    /// `vote.rs` comes before `old/vote.rs`.
-    folders: Reverse<usize>,
-    /// The last upload wins.
-    upload: Option<Upload>,
+    is_gradable: bool,
+    /// An archive explains a missing answer better than a document does.
+    is_not_document: bool,
+    /// `vote.rs` and `vote (2).rs` beat `vote-old.rs`.
+    is_plain_upload: bool,
+    /// `vote-old.rs` beats a file that is matched to the lab only by its imports.
+    has_word_suffix: bool,
+    /// `vote.rs` beats `old/vote.rs`.
+    depth: Reverse<usize>,
+    /// The latest upload wins.
+    upload: Option<UploadRank>,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Upload {
+struct UploadRank {
     number: u64,
-    /// `vote.rs` comes before `Vote.rs.txt`, and before `test_vote.rs`.
+    /// `vote.rs` beats `Vote.rs.txt`.
     is_exact: bool,
-    is_bare: bool,
+    /// `vote.rs` beats `test_vote.rs`.
+    has_no_prefix: bool,
 }
 
 impl Preference {
     fn of(entry: &Entry) -> Self {
-        let Entry { name, obstacle, .. } = entry;
+        let Entry { name, problem, .. } = entry;
         Self {
-            is_answer: obstacle.is_none(),
-            is_no_document: *obstacle != Some(NOT_RUST),
-            is_upload: name.upload().is_some(),
-            is_worded: entry.is_worded(),
-            folders: Reverse(Path::new(&name.folder).components().count()),
-            upload: name.upload().map(|number| Upload {
+            is_gradable: problem.is_none(),
+            is_not_document: *problem != Some(NOT_RUST_ERROR),
+            is_plain_upload: name.upload_number().is_some(),
+            has_word_suffix: entry.has_word_suffix(),
+            depth: Reverse(Path::new(&name.folder).components().count()),
+            upload: name.upload_number().map(|number| UploadRank {
                 number,
                 is_exact: name.is_exact,
-                is_bare: name.before.is_empty(),
+                has_no_prefix: name.prefix.is_empty(),
             }),
         }
     }
 }
 
-/// Reads a folder. With `has_one_student`, all its files belong to one student with an empty name.
-pub(super) fn find(folder: &Path, has_one_student: bool) -> io::Result<Found> {
-    let mut entries = entries(folder)?;
-    // The clearest names come first, because they show who the students are.
-    entries.sort_by_key(|it| {
-        let depth = it.path.components().count();
-        (!it.name.is_exact, it.obstacle.is_some(), depth, it.name.upload().is_none(), it.path.clone())
+/// Finds the submissions in `folder`. If `has_one_student` is set, all files are attributed to a single student with an
+/// empty name.
+pub(super) fn scan_folder(folder: &Path, has_one_student: bool) -> io::Result<Scan> {
+    let mut entries = list_entries(folder)?;
+    // Process the clearest names first, because they establish who the students are.
+    entries.sort_by_key(|entry| {
+        let depth = entry.path.components().count();
+        (!entry.name.is_exact, entry.problem.is_some(), depth, entry.name.upload_number().is_none(), entry.path.clone())
     });
-    let mut of_platform = platform::students(folder, entries.iter().map(|entry| entry.path.as_path()));
-    let mut found = Found::default();
-    let mut by_student: BTreeMap<String, Vec<&Entry>> = BTreeMap::new();
+
+    let mut platform_students = platform::students_by_path(folder, entries.iter().map(|entry| entry.path.as_path()));
+    let mut scan = Scan::default();
+    let mut entries_by_student: BTreeMap<String, Vec<&Entry>> = BTreeMap::new();
     for entry in &entries {
-        let students: Vec<&str> = by_student.keys().map(String::as_str).collect();
-        let has_twin = entries.iter().any(|other| other.path != entry.path && is_like(entry, other));
-        let given = if has_one_student { Some(String::new()) } else { of_platform.remove(&entry.path) };
-        match given.or_else(|| student(&Question { entry, students: &students, has_twin })) {
-            Some(student) => by_student.entry(student).or_default().push(entry),
-            None => found.others.push(Unused::of(entry)),
+        let known_students: Vec<&str> = entries_by_student.keys().map(String::as_str).collect();
+        let has_similar_entry =
+            entries.iter().any(|other| other.path != entry.path && differ_only_in_suffix(entry, other));
+        let known_owner = if has_one_student { Some(String::new()) } else { platform_students.remove(&entry.path) };
+        match known_owner
+            .or_else(|| identify_student(&Context { entry, known_students: &known_students, has_similar_entry }))
+        {
+            Some(student) => entries_by_student.entry(student).or_default().push(entry),
+            None => scan.ungraded_files.push(UngradedFile::from_entry(entry)),
         }
     }
-    for (student, entries) in by_student {
-        found.add(&student, &entries);
+
+    for (student, entries) in entries_by_student {
+        scan.add_student(&student, &entries);
     }
-    // If the class has only one lab, each submission is for it.
-    let mut labs = found.submissions.iter().filter_map(|submission| submission.course);
-    if let Some(only) = labs.next().filter(|first| labs.all(|course| course.name == first.name)) {
-        found.submissions.iter_mut().for_each(|submission| submission.course = Some(only));
+
+    // If all recognised submissions are for the same lab, assume that the others are too.
+    let mut labs = scan.submissions.iter().filter_map(|submission| submission.lab);
+    if let Some(only_lab) = labs.next()
+        && labs.all(|lab| lab.name == only_lab.name)
+    {
+        for submission in &mut scan.submissions {
+            submission.lab = Some(only_lab);
+        }
     }
-    found.submissions.sort_by(|one, other| one.file.cmp(&other.file));
-    found.others.sort_by(|one, other| one.file.cmp(&other.file));
-    Ok(found)
+
+    scan.submissions.sort_by(|a, b| a.file.cmp(&b.file));
+    scan.ungraded_files.sort_by(|a, b| a.file.cmp(&b.file));
+    Ok(scan)
 }
 
-impl Found {
-    /// Adds a submission for each lab of a student. A student without a lab gets one for the other files.
-    fn add(&mut self, student: &str, entries: &[&Entry]) {
-        let of_lab = |lab: Option<u8>| -> Vec<&Entry> {
-            entries.iter().copied().filter(|entry| entry.course.map(|course| course.number) == lab).collect()
+impl Scan {
+    /// Adds a submission for each lab that the student has files for. If none of the files matches a lab, adds a single
+    /// submission without a lab.
+    fn add_student(&mut self, student: &str, entries: &[&Entry]) {
+        let entries_for = |number: Option<u8>| -> Vec<&Entry> {
+            entries.iter().copied().filter(|entry| entry.lab.map(|lab| lab.number) == number).collect()
         };
-        for course in course::all() {
-            self.submissions.extend(Submission::of(student, &of_lab(Some(course.number))));
+        for lab in course::all_labs() {
+            self.submissions.extend(Submission::from_entries(student, &entries_for(Some(lab.number))));
         }
-        let rest = of_lab(None);
-        if rest.len() == entries.len() {
-            self.submissions.extend(Submission::of(student, &rest));
+
+        let unmatched = entries_for(None);
+        if unmatched.len() == entries.len() {
+            self.submissions.extend(Submission::from_entries(student, &unmatched));
         } else {
-            let may_be_answer = |entry: &&Entry| ![Some(NOT_RUST), Some(EMPTY)].contains(&entry.obstacle);
-            self.others.extend(rest.into_iter().filter(may_be_answer).map(Unused::of));
+            let may_be_answer =
+                |entry: &&Entry| ![Some(NOT_RUST_ERROR), Some(EMPTY_FOLDER_ERROR)].contains(&entry.problem);
+            self.ungraded_files.extend(unmatched.into_iter().filter(may_be_answer).map(UngradedFile::from_entry));
         }
     }
 }
 
 impl Submission {
-    /// Selects one of the entries for a lab. `None` if there are none.
-    fn of(student: &str, entries: &[&Entry]) -> Option<Self> {
+    /// Creates a submission from the best of a student's entries for one lab. Returns `None` if there are no entries.
+    fn from_entries(student: &str, entries: &[&Entry]) -> Option<Self> {
         let best = *entries.iter().min_by_key(|entry| Reverse(Preference::of(entry)))?;
         let others: Vec<&Entry> = entries.iter().copied().filter(|entry| entry.path != best.path).collect();
         let file = best.path.display();
-        let text = answer(best, &others).map_err(|cause| format!("{file} {cause}"));
+        let text = read_best_answer(best, &others).map_err(|reason| format!("{file} {reason}"));
+
         let note = match (text.is_ok(), others.is_empty()) {
             (true, true) => (!best.name.is_exact).then(|| format!("{file} was used")),
-            (true, false) => Some(format!("{file} was used instead of {}", names(&others))),
+            (true, false) => Some(format!("{file} was used instead of {}", join_paths(&others))),
             (false, true) => None,
-            (false, false) => Some(format!("also submitted: {}", names(&others[..others.len().min(NAMED)]))),
+            (false, false) => {
+                Some(format!("also submitted: {}", join_paths(&others[..others.len().min(MAX_LISTED_FILES)])))
+            }
         };
-        Some(Self { student: student.to_owned(), course: best.course, file: best.path.clone(), text, note })
+        Some(Self { student: student.to_owned(), lab: best.lab, file: best.path.clone(), text, note })
     }
 }
 
-impl Unused {
-    fn of(entry: &Entry) -> Self {
-        Self { file: entry.path.clone(), cause: entry.obstacle.unwrap_or(NO_LAB) }
+impl UngradedFile {
+    fn from_entry(entry: &Entry) -> Self {
+        Self { file: entry.path.clone(), reason: entry.problem.unwrap_or(UNKNOWN_LAB_ERROR) }
     }
 }
 
-/// The text of the best file. If an equally good file has another text, the teacher must decide.
-fn answer(best: &Entry, others: &[&Entry]) -> Result<String, String> {
-    if let Some(obstacle) = best.obstacle {
-        return Err(obstacle.to_owned());
+/// Reads the best file. Fails if an equally ranked file has different contents, because the teacher has to choose.
+fn read_best_answer(best: &Entry, others: &[&Entry]) -> Result<String, String> {
+    if let Some(problem) = best.problem {
+        return Err(problem.to_owned());
     }
-    let text = read(&best.path);
-    let is_rival = |other: &&Entry| {
-        Preference::of(other) == Preference::of(best) && read(&other.path).ok().as_ref() != text.as_ref().ok()
+
+    let text = read_source(&best.path);
+    let is_conflicting = |other: &&Entry| {
+        Preference::of(other) == Preference::of(best) && read_source(&other.path).ok().as_ref() != text.as_ref().ok()
     };
-    let rivals: Vec<&Entry> = others.iter().copied().filter(is_rival).collect();
-    if rivals.is_empty() {
+    let conflicts: Vec<&Entry> = others.iter().copied().filter(is_conflicting).collect();
+    if conflicts.is_empty() {
         return text;
     }
-    Err(format!("differs from {}, and the names don't show which is the latest upload. Keep only one", names(&rivals)))
+    Err(format!(
+        "differs from {}, and the names don't show which is the latest upload. Keep only one",
+        join_paths(&conflicts)
+    ))
 }
 
-fn names(entries: &[&Entry]) -> String {
+fn join_paths(entries: &[&Entry]) -> String {
     entries.iter().map(|entry| entry.path.display().to_string()).collect::<Vec<_>>().join(", ")
 }
 
-/// The number of other files that the note of a submission without an answer names.
-const NAMED: usize = 5;
+/// How many other files are listed in the note for a submission that can't be graded.
+const MAX_LISTED_FILES: usize = 5;
 
 #[cfg(test)]
 mod tests {
@@ -193,34 +217,38 @@ mod tests {
 
     use super::*;
     use crate::grade::{
-        entry::{ARCHIVE, imported_lab},
-        name::Name,
+        entry::{ARCHIVE_ERROR, imported_lab},
+        name::ParsedName,
     };
 
-    const PROJECT: &str = "use paxos_project::{Node, Out};";
+    const PROJECT_IMPORT: &str = "use paxos_project::{Node, Out};";
 
-    /// A line for each submission and each other file. A file has its path as its text, unless `=` and a text follow.
-    fn found(files: &[&str]) -> Vec<String> {
-        let place = tempfile::tempdir().expect("a folder");
+    /// Creates `files` in a temporary folder, scans it, and returns a line for each submission and ungraded file.
+    /// `path=text` sets a file's contents, which default to its path. A trailing `/` creates an empty folder.
+    fn scan_files(files: &[&str]) -> Vec<String> {
+        let temp_dir = tempfile::tempdir().expect("a folder");
         for file in files {
             let (path, text) = file.split_once('=').unwrap_or((file, file));
             match path.strip_suffix('/') {
-                Some(folder) => fs::create_dir_all(place.path().join(folder)).expect("a folder"),
-                None => crate::files::write(&place.path().join(path), text).expect("a file"),
+                Some(folder) => fs::create_dir_all(temp_dir.path().join(folder)).expect("a folder"),
+                None => crate::files::write_file(&temp_dir.path().join(path), text).expect("a file"),
             }
         }
-        let found = find(place.path(), false).expect("the folder can be read");
-        let submissions = found.submissions.iter().map(|it| {
-            let result = it.text.clone().map_or_else(|cause| cause, |_| it.file.display().to_string());
-            format!("{}, {}: {result}", it.student, it.course.map_or("no lab", |course| course.name))
+
+        let scan = scan_folder(temp_dir.path(), false).expect("the folder can be read");
+        let submissions = scan.submissions.iter().map(|submission| {
+            let result =
+                submission.text.clone().map_or_else(|reason| reason, |_| submission.file.display().to_string());
+            format!("{}, {}: {result}", submission.student, submission.lab.map_or("no lab", |lab| lab.name))
         });
-        let others = found.others.iter().map(|it| format!("{} {}", it.file.display(), it.cause));
-        let root = format!("{}/", place.path().display()).replace('\\', "/");
-        submissions.chain(others).map(|line| line.replace('\\', "/").replace(&root, "")).collect()
+        let ungraded_files =
+            scan.ungraded_files.iter().map(|ungraded| format!("{} {}", ungraded.file.display(), ungraded.reason));
+        let root = format!("{}/", temp_dir.path().display()).replace('\\', "/");
+        submissions.chain(ungraded_files).map(|line| line.replace('\\', "/").replace(&root, "")).collect()
     }
 
     #[test]
-    fn a_file_belongs_to_a_student_and_a_lab() {
+    fn the_path_identifies_the_student_and_the_lab() {
         for (file, student, lab) in [
             ("ada/promise.rs", "ada", "promise"),
             ("ada/paxos-labs/src/promise.rs", "ada", "promise"),
@@ -242,51 +270,52 @@ mod tests {
             ("ada-project-final.rs", "ada", "project"),
             ("project_ada.rs", "ada", "project"),
         ] {
-            assert_eq!(found(&[file]), [format!("{student}, {lab}: {file}")]);
+            assert_eq!(scan_files(&[file]), [format!("{student}, {lab}: {file}")]);
         }
-        assert_eq!(found(&["compromise.rs"]), [format!("compromise.rs {NO_LAB}")]);
+        assert_eq!(scan_files(&["compromise.rs"]), [format!("compromise.rs {UNKNOWN_LAB_ERROR}")]);
     }
 
     #[test]
-    fn the_imports_show_the_lab_of_another_name() {
+    fn imports_identify_the_lab_of_a_misnamed_file() {
         for file in ["ada/lab13.rs", "ada/src/main.rs", "ada.rs", "ada/project.txt", "ada/read_me_first.rs"] {
-            assert_eq!(found(&[&format!("{file}={PROJECT}")]), [format!("ada, project: {file}")]);
+            assert_eq!(scan_files(&[&format!("{file}={PROJECT_IMPORT}")]), [format!("ada, project: {file}")]);
         }
-        for course in course::all().iter().filter(|course| course.name != "catch") {
-            assert_eq!(imported_lab(course.starter).map(|found| found.name), Some(course.name));
+        for lab in course::all_labs().iter().filter(|lab| lab.name != "catch") {
+            assert_eq!(imported_lab(lab.starter).map(|matched| matched.name), Some(lab.name));
         }
     }
 
     #[test]
-    fn the_last_upload_is_taken() {
+    fn the_latest_upload_is_graded() {
         let uploads = ["ada/vote.rs", "ada/vote (2).rs", "ada/vote (10).rs", "ada/vote-old.rs", "ada/old/vote-11.rs"];
-        assert_eq!(found(&uploads), ["ada, vote: ada/vote (10).rs"]);
-        assert_eq!(found(&["ada-vote.rs", "ada-vote-1.rs", "ada-vote.zip"]), ["ada, vote: ada-vote-1.rs"]);
-        assert_eq!(found(&["ada/vote.rs", "ada/vote.rs.txt", "ada/vote.rs.bak"]), ["ada, vote: ada/vote.rs"]);
-        assert_eq!(found(&["ada/vote-a.rs=same", "ada/vote-b.rs=same"]), ["ada, vote: ada/vote-a.rs"]);
-        let unclear = found(&["ada/vote-a.rs", "ada/vote-b.rs"]);
-        assert!(unclear.len() == 1 && unclear[0].contains("differs from ada/vote-b.rs"), "{unclear:?}");
+        assert_eq!(scan_files(&uploads), ["ada, vote: ada/vote (10).rs"]);
+        assert_eq!(scan_files(&["ada-vote.rs", "ada-vote-1.rs", "ada-vote.zip"]), ["ada, vote: ada-vote-1.rs"]);
+        assert_eq!(scan_files(&["ada/vote.rs", "ada/vote.rs.txt", "ada/vote.rs.bak"]), ["ada, vote: ada/vote.rs"]);
+        assert_eq!(scan_files(&["ada/vote-a.rs=same", "ada/vote-b.rs=same"]), ["ada, vote: ada/vote-a.rs"]);
+
+        let ambiguous = scan_files(&["ada/vote-a.rs", "ada/vote-b.rs"]);
+        assert!(ambiguous.len() == 1 && ambiguous[0].contains("differs from ada/vote-b.rs"), "{ambiguous:?}");
     }
 
     #[test]
-    fn a_student_without_an_answer_has_a_submission_with_the_cause() {
+    fn a_student_without_a_gradable_file_is_listed_with_the_reason() {
         let files =
             ["ada/vote.rs", "bob.tar.gz", "eve/all.zip", "eve/a.pdf", "kim/", "lea/vote.pdf", "max/src/main.rs"];
         let expected = [
             "ada, vote: ada/vote.rs".to_owned(),
-            format!("bob, vote: bob.tar.gz {ARCHIVE}"),
-            format!("eve, vote: eve/all.zip {ARCHIVE}"),
-            format!("kim, vote: kim {EMPTY}"),
-            format!("lea, vote: lea/vote.pdf {NOT_RUST}"),
-            format!("max, vote: max/src/main.rs {NO_LAB}"),
+            format!("bob, vote: bob.tar.gz {ARCHIVE_ERROR}"),
+            format!("eve, vote: eve/all.zip {ARCHIVE_ERROR}"),
+            format!("kim, vote: kim {EMPTY_FOLDER_ERROR}"),
+            format!("lea, vote: lea/vote.pdf {NOT_RUST_ERROR}"),
+            format!("max, vote: max/src/main.rs {UNKNOWN_LAB_ERROR}"),
         ];
-        assert_eq!(found(&files), expected);
-        assert_eq!(found(&["ada.zip"]), [format!("ada, no lab: ada.zip {ARCHIVE}")]);
+        assert_eq!(scan_files(&files), expected);
+        assert_eq!(scan_files(&["ada.zip"]), [format!("ada, no lab: ada.zip {ARCHIVE_ERROR}")]);
     }
 
     #[test]
-    fn no_student_is_invented() {
-        let litter = [
+    fn unrelated_files_do_not_create_students() {
+        let ignored = [
             "__MACOSX/ada/._vote.rs",
             "ada/._vote.rs",
             ".git/vote.rs",
@@ -296,53 +325,54 @@ mod tests {
         let extras = ["ada/vote.rs", "ada/docs/report.pdf", "ada/empty/", "ada/tests/all.rs", "Vote_ada_attempt.txt"];
         let expected = [
             "ada, vote: ada/vote.rs".to_owned(),
-            format!("Vote_ada_attempt.txt {NOT_RUST}"),
-            format!("ada/tests/all.rs {NO_LAB}"),
+            format!("Vote_ada_attempt.txt {NOT_RUST_ERROR}"),
+            format!("ada/tests/all.rs {UNKNOWN_LAB_ERROR}"),
         ];
-        assert_eq!(found(&[litter, extras].concat()), expected);
+        assert_eq!(scan_files(&[ignored, extras].concat()), expected);
     }
 
     #[test]
-    fn all_files_that_a_platform_has_named_for_a_student_are_from_this_student() {
+    fn moodle_and_canvas_prefixes_identify_the_student() {
         let ada = "Ada_1_assignsubmission_file_";
         let moodle = ["vote.rs", "test_vote.rs", "old/vote-2.rs"].map(|file| format!("{ada}/{file}"));
-        assert_eq!(found(&moodle.each_ref().map(String::as_str)), [format!("{ada}, vote: {ada}/vote.rs")]);
+        assert_eq!(scan_files(&moodle.each_ref().map(String::as_str)), [format!("{ada}, vote: {ada}/vote.rs")]);
+
         let canvas = ["ada_1_70_vote.rs", "ada_1_71_count.rs", "ada_1_72_vote-1.rs", "bob_LATE_2_73_lab.pdf"];
         let expected = [
             "ada_1, count: ada_1_71_count.rs".to_owned(),
             "ada_1, vote: ada_1_72_vote-1.rs".to_owned(),
-            format!("bob_LATE_2, no lab: bob_LATE_2_73_lab.pdf {NOT_RUST}"),
+            format!("bob_LATE_2, no lab: bob_LATE_2_73_lab.pdf {NOT_RUST_ERROR}"),
         ];
-        assert_eq!(found(&canvas), expected);
+        assert_eq!(scan_files(&canvas), expected);
     }
 
     #[test]
-    fn two_students_do_not_become_one() {
+    fn different_students_are_not_merged() {
         for files in [
             &["cs_101_7_vote.rs", "cs_101_8_vote.rs"][..],
             &["lab2-vote-ada.rs", "lab2-vote-bob.rs"],
             &["all/vote.rs", "all/ada/vote.rs", "all/bob/Vote.rs", "all/eve-vote (1).rs", "all/kim.zip"],
         ] {
-            assert_eq!(found(files).len(), files.len(), "{:?}", found(files));
+            assert_eq!(scan_files(files).len(), files.len(), "{:?}", scan_files(files));
         }
-        assert_eq!(found(&["ada-vote.rs", "Ada-vote (1).rs", "ada-vote-old.rs"]), ["ada, vote: Ada-vote (1).rs"]);
+        assert_eq!(scan_files(&["ada-vote.rs", "Ada-vote (1).rs", "ada-vote-old.rs"]), ["ada, vote: Ada-vote (1).rs"]);
     }
 
     #[test]
     #[cfg(unix)]
     fn a_name_can_be_in_latin_1() {
         let path = <std::ffi::OsStr as std::os::unix::ffi::OsStrExt>::from_bytes(b"M\xfcller/vote.rs");
-        assert_eq!(Name::of(Path::new(path)).folder, "Müller");
+        assert_eq!(ParsedName::parse(Path::new(path)).folder, "Müller");
     }
 
     #[test]
     fn a_document_does_not_add_a_lab() {
-        assert_eq!(found(&["ada/vote.rs", "ada/project.pdf"]), ["ada, vote: ada/vote.rs"]);
+        assert_eq!(scan_files(&["ada/vote.rs", "ada/project.pdf"]), ["ada, vote: ada/vote.rs"]);
     }
 
     #[test]
-    fn only_the_answers_in_a_folder_of_a_student_are_graded() {
+    fn only_src_is_graded_in_a_submitted_lab_folder() {
         let files = ["ada/src/vote.rs", "ada/judge/programs/vote.rs", "bob/src/vote.rs", "bob/passed/vote.rs"];
-        assert_eq!(found(&files), ["ada, vote: ada/src/vote.rs", "bob, vote: bob/src/vote.rs"]);
+        assert_eq!(scan_files(&files), ["ada, vote: ada/src/vote.rs", "bob, vote: bob/src/vote.rs"]);
     }
 }

@@ -1,5 +1,5 @@
-//! Builds a program with the answer of a student. Neither the times of files nor the settings of cargo may change the
-//! result.
+//! Runs cargo to build a program that contains a student's answer. The result must not depend on file modification
+//! times or on the user's cargo configuration.
 
 use std::{
     env, fs,
@@ -16,61 +16,73 @@ use paxos_quick::{
 };
 use serde_json::Value;
 
-use super::{BUILD, COPY, FIRST_BUILD, JUDGED, NO_CARGO, Part, Program, Verdict};
+use super::{
+    ANSWER_COPY_PATH, FULL_BUILD_TIMEOUT, GRADER_BINARY, NO_CARGO_ERROR, Program, ProgramKind,
+    SUBMISSION_BUILD_TIMEOUT, Verdict,
+};
 use crate::{
-    files::{hash_files, remove, without_dots, write},
-    limits::{begin_group, read, wait},
+    files::{hash_files, normalise_path, remove_files, write_file},
+    limits::{capture_output, use_new_process_group, wait_or_kill},
 };
 
-/// Builds a program, and returns its file. Returns the verdict if the answer cannot be built.
+/// Builds a program and returns the path of its executable, or a verdict if the answer doesn't compile.
 pub(crate) fn build(program: &Program) -> anyhow::Result<Result<PathBuf, Verdict>> {
-    let Program { package, lab, part, is_graded, stop, .. } = program;
-    let (target, features, first_use) = program.settings();
-    let (name, library) = match part {
-        Part::Node => ("node", "paxos_lab_node"),
-        Part::Comparison => ("comparison", "paxos_bench"),
-        Part::Stages { .. } | Part::Replay => (JUDGED, "paxos_project"),
-        Part::Search | Part::Suite | Part::Page => (JUDGED, "paxos_labs"),
+    let Program { package_dir, lab_name, kind, is_submission, stop, .. } = program;
+    let (target_dir, features, first_build_message) = program.build_settings();
+    let (binary, library) = match kind {
+        ProgramKind::Node => ("node", "paxos_lab_node"),
+        ProgramKind::Comparison => ("comparison", "paxos_bench"),
+        ProgramKind::Stages { .. } | ProgramKind::Replay => (GRADER_BINARY, "paxos_project"),
+        ProgramKind::Search | ProgramKind::Suite | ProgramKind::Page => (GRADER_BINARY, "paxos_labs"),
     };
-    let mark = without_dots(&package.join(target)).join(format!(".built-{features}"));
-    let is_first = !mark.exists();
-    fetch(program, features)?;
-    forget_other_sources(program, target)?;
-    if is_first {
-        on_stderr(first_use);
+
+    let built_marker = normalise_path(&package_dir.join(target_dir)).join(format!(".built-{features}"));
+    let is_first_build = !built_marker.exists();
+    fetch_dependencies(program, features)?;
+    clean_if_sources_changed(program, target_dir)?;
+    if is_first_build {
+        on_stderr(first_build_message);
     }
-    let mut build = cargo_for(program, "rustc");
-    build.args(["--release", "--offline", "--locked", "--bin", name, "--target-dir", target]);
-    build.args(["--no-default-features", "--features", features]);
-    // Cargo lists what it has built on its output. It shows the errors to a student as text.
-    build.arg(if *is_graded { "--message-format=json" } else { "--message-format=json-render-diagnostics" });
-    build.args((!is_first).then_some("--quiet")).stdin(Stdio::null()).stdout(Stdio::piped());
-    // With the checks, a subtraction such as `slot - alpha` names its line instead of giving a huge number.
-    build.args(["--", "-Coverflow-checks=on"]).args(lab.map(|lab| format!("--remap-path-prefix={COPY}=src/{lab}.rs")));
-    if *part == Part::Replay {
-        build.args(["-Copt-level=0", "-Cdebuginfo=2", "-Cstrip=none"]);
+
+    let mut command = cargo_command(program, "rustc");
+    command.args(["--release", "--offline", "--locked", "--bin", binary, "--target-dir", target_dir]);
+    command.args(["--no-default-features", "--features", features]);
+    // Cargo lists what it has built as JSON on standard output. Students get the errors as ordinary text.
+    command.arg(if *is_submission { "--message-format=json" } else { "--message-format=json-render-diagnostics" });
+    command.args((!is_first_build).then_some("--quiet")).stdin(Stdio::null()).stdout(Stdio::piped());
+    // With overflow checks, a subtraction such as `slot - alpha` panics with its line number instead of wrapping
+    // around.
+    command
+        .args(["--", "-Coverflow-checks=on"])
+        .args(lab_name.map(|name| format!("--remap-path-prefix={ANSWER_COPY_PATH}=src/{name}.rs")));
+    if *kind == ProgramKind::Replay {
+        command.args(["-Copt-level=0", "-Cdebuginfo=2", "-Cstrip=none"]);
     }
-    if *is_graded {
-        build.stderr(Stdio::null());
-        begin_group(&mut build);
+    if *is_submission {
+        command.stderr(Stdio::null());
+        use_new_process_group(&mut command);
     }
-    let mut child = build.spawn().context(NO_CARGO)?;
-    let built = read(child.stdout.take());
-    let limit = if *is_graded { BUILD } else { FIRST_BUILD };
-    let Some(status) = wait(&mut child, limit, stop)? else {
-        let seconds = limit.as_secs();
+
+    let mut child = command.spawn().context(NO_CARGO_ERROR)?;
+    let stdout = capture_output(child.stdout.take());
+    let timeout = if *is_submission { SUBMISSION_BUILD_TIMEOUT } else { FULL_BUILD_TIMEOUT };
+    let Some(status) = wait_or_kill(&mut child, timeout, stop)? else {
+        let seconds = timeout.as_secs();
         bail!("the compiler did not finish within {seconds} seconds. If the machine is busy, try again later");
     };
-    let messages = built.finish();
+
+    let messages = stdout.finish();
+    // If cargo's messages don't mention the lab's library, the build failed before it reached the answer.
     if !status.success() && !messages.contains(&format!("\"name\":\"{library}\"")) {
-        // With `grade`, cargo's errors are hidden, and this error goes into a table.
-        let help = if *is_graded { "" } else { "\nhelp: see cargo's errors above" };
+        // `grade` hides cargo's errors and puts this message in a table, so the hint wouldn't help there.
+        let help = if *is_submission { "" } else { "\nhelp: see cargo's errors above" };
         bail!("cannot build the libraries that the lab needs, so the answer was not compiled{help}");
     }
-    write(&mark, "")?;
+    write_file(&built_marker, "")?;
+
     if !status.success() {
-        let error = first_error(&messages);
-        if *is_graded && error.is_none() {
+        let error = first_compiler_error(&messages);
+        if *is_submission && error.is_none() {
             bail!("the compiler failed without reporting an error in the answer. Check for a full disk or low memory");
         }
         return Ok(Err(Verdict::NotCompiled(error)));
@@ -78,60 +90,67 @@ pub(crate) fn build(program: &Program) -> anyhow::Result<Result<PathBuf, Verdict
     built_executable(&messages).map(Ok).context("cargo did not report the path of the program that it built")
 }
 
-/// The first error of the compiler in the messages of cargo, with its line. An error of the linker or the disk has no
-/// line.
-pub(super) fn first_error(messages: &str) -> Option<String> {
-    let message = |line| Some(serde_json::from_str::<Value>(line).ok()?["message"].take());
-    messages.lines().filter_map(message).filter(|message| message["level"] == "error").find_map(|error| {
-        let place = error["spans"].as_array()?.iter().find(|span| span["is_primary"] == true)?;
+/// Extracts the first compiler error and its line number from cargo's JSON messages. Skips errors that have no source
+/// location, such as linker and disk errors.
+pub(super) fn first_compiler_error(messages: &str) -> Option<String> {
+    let parse_message = |line| Some(serde_json::from_str::<Value>(line).ok()?["message"].take());
+    messages.lines().filter_map(parse_message).filter(|message| message["level"] == "error").find_map(|error| {
+        let span = error["spans"].as_array()?.iter().find(|span| span["is_primary"] == true)?;
         let text = error["message"].as_str()?;
-        // If a function is missing, the line is one of the judge.
-        let is_in_judge = place["file_name"].as_str().is_some_and(|file| file.ends_with(&format!("{JUDGED}.rs")));
-        Some(if is_in_judge { text.to_owned() } else { format!("line {}: {text}", place["line_start"]) })
+        // If the answer lacks a function, the error is in the grader's code, and its line number would be misleading.
+        let is_in_grader =
+            span["file_name"].as_str().is_some_and(|file| file.ends_with(&format!("{GRADER_BINARY}.rs")));
+        Some(if is_in_grader { text.to_owned() } else { format!("line {}: {text}", span["line_start"]) })
     })
 }
 
-/// A command of cargo without the settings of this machine. They could turn a warning into an error or a panic into a
-/// crash, build for another system, or keep the programs of several students in one folder. Variables take precedence
-/// over the files of cargo.
-fn cargo_for(program: &Program, command: &str) -> Command {
+/// Returns a cargo command that overrides this machine's configuration, which could otherwise turn warnings into
+/// errors, abort on panics, build for another target or put several students' programs in one directory. The overrides
+/// are environment variables, which take precedence over cargo's configuration files.
+fn cargo_command(program: &Program, subcommand: &str) -> Command {
     let mut cargo = cargo();
     let names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     for name in names.filter(|name| name.starts_with("CARGO_PROFILE_")) {
         cargo.env_remove(name);
     }
-    let (target, ..) = program.settings();
+
+    let (target_dir, ..) = program.build_settings();
     cargo.envs([
         ("CARGO_ENCODED_RUSTFLAGS", "-Cdebug-assertions=off"),
         ("CARGO_BUILD_WARNINGS", "warn"),
-        ("CARGO_BUILD_BUILD_DIR", &format!("{{workspace-root}}/{target}")),
+        ("CARGO_BUILD_BUILD_DIR", &format!("{{workspace-root}}/{target_dir}")),
         ("CARGO_PROFILE_RELEASE_PANIC", "unwind"),
         ("CARGO_PROFILE_RELEASE_OVERFLOW_CHECKS", "false"),
     ]);
-    // The limits of the judge for time and stacks are made for the level in its manifest.
-    if program.lab.is_some() {
+    // The grader's time and stack limits are tuned for the optimisation level in its manifest.
+    if program.lab_name.is_some() {
         cargo.env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "1");
     }
-    cargo.arg(command).args(HOST.iter().flat_map(|host| ["--target", host])).current_dir(&program.package);
+
+    cargo
+        .arg(subcommand)
+        .args(HOST_TARGET.iter().flat_map(|host| ["--target", host]))
+        .current_dir(&program.package_dir);
     cargo
 }
 
-/// The name of this system. `None` if cargo does not start. An old cargo does not know the word `host-tuple`, and would
-/// complain about this word instead of its own version.
-static HOST: LazyLock<Option<String>> = LazyLock::new(|| {
+/// This machine's target triple, or `None` if cargo can't be started. Passing `host-tuple` would be simpler, but an old
+/// cargo would complain about that word instead of reporting that its version is too old.
+static HOST_TARGET: LazyLock<Option<String>> = LazyLock::new(|| {
     let version = cargo().arg("-vV").output().ok()?.stdout;
     String::from_utf8_lossy(&version).lines().find_map(|line| Some(line.strip_prefix("host: ")?.to_owned()))
 });
 
-/// `cargo fetch` would also need the crates of other systems and other labs. Those of this build are usually here
-/// already.
-fn fetch(program: &Program, features: &str) -> anyhow::Result<()> {
-    let fetch = |options: &[&str], errors: Stdio| {
-        let mut tree = cargo_for(program, "tree");
-        tree.args(["--quiet", "--edges=normal,build", "--no-default-features", "--features", features]);
-        tree.args(options).stdout(Stdio::null()).stderr(errors).status().context(NO_CARGO)
+/// Downloads the build's dependencies unless they are cached, as they usually are. Uses `cargo tree`, because
+/// `cargo fetch` would also download the crates for other platforms and other labs.
+fn fetch_dependencies(program: &Program, features: &str) -> anyhow::Result<()> {
+    let run_cargo_tree = |options: &[&str], stderr: Stdio| {
+        let mut command = cargo_command(program, "tree");
+        command.args(["--quiet", "--edges=normal,build", "--no-default-features", "--features", features]);
+        command.args(options).stdout(Stdio::null()).stderr(stderr).status().context(NO_CARGO_ERROR)
     };
-    if !fetch(&["--offline"], Stdio::null())?.success() && !fetch(&[], Stdio::inherit())?.success() {
+
+    if !run_cargo_tree(&["--offline"], Stdio::null())?.success() && !run_cargo_tree(&[], Stdio::inherit())?.success() {
         bail!(
             "cannot fetch the crates that the lab needs. See cargo's errors above, and check your network connection"
         );
@@ -139,31 +158,36 @@ fn fetch(program: &Program, features: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Cargo compares only the times of files. If the clock has gone back, it would keep the program with an earlier
-/// answer.
-fn forget_other_sources(program: &Program, target: &str) -> anyhow::Result<()> {
-    let (name, sources) = match program.part {
-        Part::Node => ("node", "src"),
-        Part::Comparison => ("comparison", "src"),
-        Part::Search | Part::Suite | Part::Page | Part::Stages { .. } | Part::Replay => {
-            ("paxos-labs-answers", "judge/programs")
-        }
+/// Removes the previous build if the hash of its source files has changed. Cargo compares only modification times, so
+/// after the clock has gone back it would reuse the program built from an earlier answer.
+fn clean_if_sources_changed(program: &Program, target_dir: &str) -> anyhow::Result<()> {
+    let (package_name, source_dir) = match program.kind {
+        ProgramKind::Node => ("node", "src"),
+        ProgramKind::Comparison => ("comparison", "src"),
+        ProgramKind::Search
+        | ProgramKind::Suite
+        | ProgramKind::Page
+        | ProgramKind::Stages { .. }
+        | ProgramKind::Replay => ("paxos-labs-answers", "judge/programs"),
     };
+
     let mut hasher = DefaultHasher::new();
-    hash_files(&program.package.join(sources), &mut hasher);
+    hash_files(&program.package_dir.join(source_dir), &mut hasher);
     let hash = format!("{:016x}\n", hasher.finish());
-    let mark = without_dots(&program.package.join(target)).join(".sources");
-    if fs::read_to_string(&mark).is_ok_and(|built| built == hash) {
+    let hash_file = normalise_path(&program.package_dir.join(target_dir)).join(".sources");
+    if fs::read_to_string(&hash_file).is_ok_and(|previous_hash| previous_hash == hash) {
         return Ok(());
     }
-    remove(std::slice::from_ref(&mark))?;
-    // Newer versions of cargo clean only a folder with this file, but do not add it to a folder that exists.
-    write(&mark.with_file_name("CACHEDIR.TAG"), "Signature: 8a477f597d28d172789f06886806bc55\n")?;
-    let mut clean = cargo_for(program, "clean");
-    clean.args(["--release", "--offline", "--package", name, "--target-dir", target]);
-    let cleaned = clean.output().context(NO_CARGO)?;
-    if !cleaned.status.success() {
-        bail!("cannot remove the previous build with `cargo clean`: {}", String::from_utf8_lossy(&cleaned.stderr));
+
+    remove_files(std::slice::from_ref(&hash_file))?;
+    // Recent versions of cargo clean only directories that contain this file, but don't add it to an existing one.
+    write_file(&hash_file.with_file_name("CACHEDIR.TAG"), "Signature: 8a477f597d28d172789f06886806bc55\n")?;
+    let mut command = cargo_command(program, "clean");
+    command.args(["--release", "--offline", "--package", package_name, "--target-dir", target_dir]);
+    let output = command.output().context(NO_CARGO_ERROR)?;
+    if !output.status.success() {
+        bail!("cannot remove the previous build with `cargo clean`: {}", String::from_utf8_lossy(&output.stderr));
     }
-    write(&mark, hash)
+
+    write_file(&hash_file, hash)
 }

@@ -1,7 +1,8 @@
-//! `paxos lab cluster` with real processes.
+//! Tests `paxos lab cluster` with real processes.
 //!
-//! These tests save the time to build the node, which `labs.rs` does. Cargo only resolves its package, and a script
-//! then names this test program as the built node. The variable `RULES` selects its rules.
+//! To save time, these tests don't build the node (`labs.rs` covers that). A fake `cargo` script lets the real cargo
+//! resolve the package, but reports this test executable as the built node. The `RULES` environment variable selects
+//! the node's rules.
 
 #[allow(unreachable_pub, reason = "students write `pub`")]
 #[path = "../../../paxos-project/labs/13-project/solution.rs"]
@@ -18,29 +19,32 @@ use crate::{
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
-fn the_solutions_pass_and_wrong_rules_fail() {
-    let place = tempfile::tempdir().expect("a folder");
-    follow_in(place.path(), "cluster", &[("CARGO", &quick_cargo(place.path()))]);
-    assert_eq!(processes_of(place.path()), [""; 0]);
+fn the_solutions_pass_and_incorrect_rules_fail() {
+    let temp_dir = tempfile::tempdir().expect("a folder");
+    follow_in(temp_dir.path(), "cluster", &[("CARGO", &install_fake_cargo(temp_dir.path()))]);
+    assert_eq!(processes_of(temp_dir.path()), [""; 0]);
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
 fn no_node_outlives_the_command() {
-    let place = tempfile::tempdir().expect("a folder");
+    let temp_dir = tempfile::tempdir().expect("a folder");
     let mut command = paxos("lab cluster --solutions --patience 600");
-    command.current_dir(&place).env("CARGO", quick_cargo(place.path())).env("RULES", "endless");
+    command.current_dir(&temp_dir).env("CARGO", install_fake_cargo(temp_dir.path())).env("RULES", "endless");
+
     for (signal, code) in [("INT", Some(4)), ("KILL", None)] {
         let mut cluster = Guard::spawn(&mut command);
-        let nodes = || processes_of(&place.path().join("node")).len();
+        let node_count = || processes_of(&temp_dir.path().join("node")).len();
         while !cluster.line().expect("the nodes start").starts_with("n3 starts") {}
-        eventually("three nodes run", || nodes() == 3);
+        eventually("three nodes run", || node_count() == 3);
+
         cluster.signal(signal);
         assert_eq!(cluster.exit_code(), code);
-        eventually("the nodes end", || nodes() == 0);
+        eventually("the nodes end", || node_count() == 0);
     }
 }
 
+/// The node's entry point. The script written by [`install_fake_cargo`] runs it by name.
 #[test]
 #[ignore = "the other tests start it as a node"]
 fn node() {
@@ -48,6 +52,7 @@ fn node() {
     if rules == "project" {
         paxos_lab_node::run_project(paxos_project::Design::of::<project::Replica>());
     }
+
     paxos_lab_node::run(move || match rules.as_str() {
         "" => Rules::correct(),
         "panics" => Rules::correct().takeover(|_, _| panic!("no plan")),
@@ -61,16 +66,21 @@ fn node() {
     })
 }
 
-/// Writes the scripts `cargo` and `node`, and returns the first one.
-fn quick_cargo(place: &Path) -> String {
-    let (this, node) = (env::current_exe().expect("this program"), place.join("node"));
-    let cargo = format!("test $1 = rustc || exec {:?} \"$@\"\necho '{{\"executable\": {node:?}}}'", env!("CARGO"));
-    // With `$0` in its arguments, a test can find the process.
-    let node = format!("export RULES=$RULES\nexec {this:?} --ignored --nocapture --exact cluster::node \"$0\"");
-    for (name, script) in [("cargo", cargo), ("node", node)] {
-        // A child of another test could inherit the open file, and Linux would not execute it. So a program copies it.
-        fs::write(place.join("script"), format!("#!/bin/sh\n{script}\n")).expect("a script");
-        succeeds(Command::new("install").args(["script", name]).current_dir(place));
+/// Writes the `cargo` and `node` scripts to `dir` and returns the path of `cargo`.
+fn install_fake_cargo(dir: &Path) -> String {
+    let test_executable = env::current_exe().expect("this program");
+    let node_path = dir.join("node");
+    let cargo_script =
+        format!("test $1 = rustc || exec {:?} \"$@\"\necho '{{\"executable\": {node_path:?}}}'", env!("CARGO"));
+    // Passing `$0` puts the script's path in the process's arguments, which is how the tests find it.
+    let node_script =
+        format!("export RULES=$RULES\nexec {test_executable:?} --ignored --nocapture --exact cluster::node \"$0\"");
+
+    for (name, script) in [("cargo", cargo_script), ("node", node_script)] {
+        // Let `install` create the executable. If this process wrote it, another test's child could inherit the open
+        // file, and Linux would refuse to execute it.
+        fs::write(dir.join("script"), format!("#!/bin/sh\n{script}\n")).expect("a script");
+        succeeds(Command::new("install").args(["script", name]).current_dir(dir));
     }
-    place.join("cargo").display().to_string()
+    dir.join("cargo").display().to_string()
 }

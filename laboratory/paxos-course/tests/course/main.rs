@@ -1,8 +1,8 @@
-//! Tests of `paxos lab`, as students and teachers use it.
+//! Integration tests that run `paxos lab` the way students and teachers do.
 
 mod cluster;
 mod labs;
-// Only `paxos-cluster-tests` uses everything in these two files.
+// These two files are shared with `paxos-cluster-tests`, and this crate uses only parts of them.
 #[allow(dead_code)]
 #[path = "../../../paxos-cluster-tests/tests/cluster/support.rs"]
 mod support;
