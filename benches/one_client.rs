@@ -34,66 +34,99 @@ use tokio::{
 };
 
 fn main() {
-    let scratch = Path::new(env!("CARGO_TARGET_TMPDIR"));
-    let folder = tempfile::tempdir_in(scratch).expect("cannot create a temporary directory");
-    let program = Program::new(&scratch.join(".."), folder.path());
-    let store = |options| {
-        let load = program.load(options, &format!("--clients 1 --puts --value-size 256 --seconds {SECONDS}"));
-        let result: Value = serde_json::from_str(&load).expect("`kv load` should print JSON");
+    let target_tmpdir = Path::new(env!("CARGO_TARGET_TMPDIR"));
+    let work_dir = tempfile::tempdir_in(target_tmpdir).expect("cannot create a temporary directory");
+    let program = Program::new(&target_tmpdir.join(".."), work_dir.path());
+
+    let store_throughput = |cluster_options| {
+        let json = program
+            .load(cluster_options, &format!("--clients 1 --puts --value-size 256 --seconds {SECONDS_PER_MEASUREMENT}"));
+        let result: Value = serde_json::from_str(&json).expect("`kv load` should print JSON");
         result["operations_per_second"].as_f64().expect("the result should include the throughput")
     };
-    let round = |_| {
-        let [one, two, three] = [1, 2, 3].map(|syncs| bare(syncs, folder.path()));
-        [one, two, three, store(""), store("--thrifty")]
+
+    let measure_round = |_| {
+        let [one_sync, two_syncs, three_syncs] = [1, 2, 3].map(|syncs| bare_throughput(syncs, work_dir.path()));
+        [one_sync, two_syncs, three_syncs, store_throughput(""), store_throughput("--thrifty")]
     };
-    let rounds: Vec<_> = (0..ROUNDS).map(round).collect();
+    let rounds: Vec<_> = (0..ROUNDS).map(measure_round).collect();
+
     println!("{:20} {:>8}   relative to one, two and three syncs", "", "writes/s");
     for (row, name) in ["one sync", "two syncs", "three syncs", "the store", "with --thrifty"].iter().enumerate() {
-        let median = |of: &dyn Fn(&[f64; 5]) -> f64| quantile(rounds.iter().map(of).collect(), 0.5);
-        let [one, two, three] = [0, 1, 2].map(|bare| median(&|rates| 100.0 * rates[row] / rates[bare]));
-        println!("{name:20} {:8.0}   {one:3.0}%  {two:3.0}%  {three:3.0}%", median(&|rates| rates[row]));
+        let median = |statistic: &dyn Fn(&[f64; 5]) -> f64| quantile(rounds.iter().map(statistic).collect(), 0.5);
+        // The first three rows are the bare-bones programs. Express this row's rate as a percentage of each.
+        let [of_one_sync, of_two_syncs, of_three_syncs] =
+            [0, 1, 2].map(|baseline| median(&|rates| 100.0 * rates[row] / rates[baseline]));
+        println!(
+            "{name:20} {:8.0}   {of_one_sync:3.0}%  {of_two_syncs:3.0}%  {of_three_syncs:3.0}%",
+            median(&|rates| rates[row])
+        );
     }
     println!("medians of {ROUNDS} rounds; load average: {}", load_average());
 }
 
-/// Measures the throughput of a bare-bones program in requests per second. Each node is a thread.
-fn bare(syncs: u8, folder: &Path) -> f64 {
-    let file = |name: &str| File::create(folder.join(name)).expect("cannot create a file");
-    let ((mut client, at_leader), (first, at_first), (second, at_second)) = (pair(), pair(), pair());
+/// Measures the throughput, in requests per second, of the bare-bones program in which `syncs` nodes sync each request.
+/// Each node is a thread.
+fn bare_throughput(syncs: u8, directory: &Path) -> f64 {
+    let create_file = |name: &str| File::create(directory.join(name)).expect("cannot create a file");
+    let (mut client, from_client) = connected_pair();
+    let (to_first_follower, first_follower_end) = connected_pair();
+    let (to_second_follower, second_follower_end) = connected_pair();
+
     thread::scope(|scope| {
         // Each node exits with an error when its incoming connection is closed.
-        scope.spawn(|| follow(at_first, file("first")));
-        scope.spawn(|| follow(at_second, file("second")));
-        scope.spawn(|| lead(at_leader, [first, second], (1 < syncs).then(|| file("leader")), 2 < syncs));
-        let (start, mut requests) = (Instant::now(), 0);
-        while start.elapsed() < Duration::from_secs(SECONDS) {
+        scope.spawn(|| run_follower(first_follower_end, create_file("first")));
+        scope.spawn(|| run_follower(second_follower_end, create_file("second")));
+        scope.spawn(|| {
+            let leader_file = (syncs > 1).then(|| create_file("leader"));
+            let sends_to_both = syncs > 2;
+            run_leader(from_client, [to_first_follower, to_second_follower], leader_file, sends_to_both)
+        });
+
+        let start = Instant::now();
+        let mut requests = 0;
+        while start.elapsed() < Duration::from_secs(SECONDS_PER_MEASUREMENT) {
             client
-                .write_all(&[7; REQUEST])
+                .write_all(&[7; REQUEST_BYTES])
                 .and_then(|()| client.read_exact(&mut [0]))
                 .expect("the leader did not respond");
             requests += 1;
         }
+
         drop(client);
         f64::from(requests) / start.elapsed().as_secs_f64()
     })
 }
 
-/// Without a file, the leader does not sync.
-fn lead(client: TcpStream, followers: [TcpStream; 2], mut file: Option<File>, asks_both: bool) -> io::Result<()> {
+/// Forwards each request to the first follower, or to both, and responds to the client once a follower has acknowledged
+/// it. If the leader has a `file`, it also appends the request to that file and syncs it.
+fn run_leader(
+    client: TcpStream,
+    followers: [TcpStream; 2],
+    mut file: Option<File>,
+    sends_to_both: bool,
+) -> io::Result<()> {
     Builder::new_current_thread().enable_io().build()?.block_on(async {
-        let of_tokio = |stream: TcpStream| stream.set_nonblocking(true).and_then(|()| stream.try_into());
-        let [first, second] = followers.map(of_tokio);
-        let (mut client, mut first, mut second): (tokio::net::TcpStream, _, _) = (of_tokio(client)?, first?, second?);
-        let (mut request, mut votes) = ([0; REQUEST], [0_u64; 2]);
+        let into_async = |stream: TcpStream| stream.set_nonblocking(true).and_then(|()| stream.try_into());
+        let [first, second] = followers.map(into_async);
+        let mut client: tokio::net::TcpStream = into_async(client)?;
+        let mut first = first?;
+        let mut second = second?;
+
+        let mut request = [0; REQUEST_BYTES];
+        // The number of requests that each follower has acknowledged.
+        let mut votes = [0_u64; 2];
         for slot in 1.. {
             client.read_exact(&mut request).await?;
             first.write_all(&request).await?;
-            if asks_both {
+            if sends_to_both {
                 second.write_all(&request).await?;
             }
+
             if let Some(file) = &mut file {
                 file.write_all(&request).and_then(|()| file.sync_data())?;
             }
+
             while !votes.contains(&slot) {
                 tokio::select! {
                     vote = first.read_u8() => votes[0] += u64::from(vote?),
@@ -106,27 +139,34 @@ fn lead(client: TcpStream, followers: [TcpStream; 2], mut file: Option<File>, as
     })
 }
 
-/// Like a real node, a follower that has fallen behind covers all the requests that have arrived with a single sync.
-fn follow(mut leader: TcpStream, mut file: File) -> io::Result<()> {
-    let (mut requests, mut bytes) = (vec![0; 64 * REQUEST], 0);
-    while let length @ 1.. = leader.read(&mut requests)? {
-        file.write_all(&requests[..length]).and_then(|()| file.sync_data())?;
-        leader.write_all(&[1; 65][..(bytes + length) / REQUEST])?;
-        bytes = (bytes + length) % REQUEST;
+/// Appends the leader's requests to `file`, syncs it, and acknowledges each complete request with one byte. Like a real
+/// node, a follower that has fallen behind covers all the requests that have arrived with a single sync.
+fn run_follower(mut leader: TcpStream, mut file: File) -> io::Result<()> {
+    let mut buffer = vec![0; 64 * REQUEST_BYTES];
+    // The bytes received so far of a request that is still incomplete.
+    let mut partial_bytes = 0;
+
+    while let length @ 1.. = leader.read(&mut buffer)? {
+        file.write_all(&buffer[..length]).and_then(|()| file.sync_data())?;
+
+        let complete_requests = (partial_bytes + length) / REQUEST_BYTES;
+        leader.write_all(&[1; 65][..complete_requests])?;
+        partial_bytes = (partial_bytes + length) % REQUEST_BYTES;
     }
     Ok(())
 }
 
 /// Returns both ends of a loopback connection.
-fn pair() -> (TcpStream, TcpStream) {
+fn connected_pair() -> (TcpStream, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("cannot listen on 127.0.0.1");
-    let one = listener.local_addr().and_then(TcpStream::connect).expect("cannot connect to the listener");
-    let (other, _) = listener.accept().expect("cannot accept the connection");
-    one.set_nodelay(true).and_then(|()| other.set_nodelay(true)).expect("cannot set TCP_NODELAY");
-    (one, other)
+    let client_end = listener.local_addr().and_then(TcpStream::connect).expect("cannot connect to the listener");
+    let (server_end, _) = listener.accept().expect("cannot accept the connection");
+    client_end.set_nodelay(true).and_then(|()| server_end.set_nodelay(true)).expect("cannot set TCP_NODELAY");
+    (client_end, server_end)
 }
 
-/// The size of a request in bytes: a 256-byte value plus roughly the overhead that the store adds.
-const REQUEST: usize = 384;
+/// The size of a request: a 256-byte value plus roughly the overhead that the store adds.
+const REQUEST_BYTES: usize = 384;
+/// How many times each program is measured.
 const ROUNDS: usize = 11;
-const SECONDS: u64 = 1;
+const SECONDS_PER_MEASUREMENT: u64 = 1;

@@ -16,14 +16,14 @@ use paxos_messages::{Ballot, Slot, Vote};
 use paxos_process::{EffectsOf, Event, EventOf, NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
 
-/// The number of ballots or slots in a list of events.
-const MANY: u64 = 64;
+/// The approximate number of events that each benchmark feeds to its role.
+const EVENT_COUNT: u64 = 64;
 /// The number of nodes in the largest possible cluster.
-const MOST: u8 = NodeId::LIMIT - 1;
+const MAX_NODES: u8 = NodeId::LIMIT - 1;
 const N1: NodeId = NodeId(1);
 const N2: NodeId = NodeId(2);
 /// n1's first ballot.
-const FIRST: Ballot = ballot(1);
+const FIRST_BALLOT: Ballot = ballot(1);
 
 mod single {
     use paxos_acceptor::single::Acceptor;
@@ -33,38 +33,51 @@ mod single {
 
     use super::*;
 
-    /// Each ballot is higher than the previous one, so the acceptor never refuses.
+    /// Measures promises and votes. Each ballot is higher than the previous one, so the acceptor never refuses.
     pub(super) fn acceptor(criterion: &mut Criterion) {
         let prepare = |round| receive(N1, Message::Prepare { ballot: ballot(round) });
         let accept = |round| receive(N1, Message::Accept { ballot: ballot(round), value: round });
-        let both = (1..=MANY / 2).flat_map(|round| [prepare(round), accept(round)]).collect();
-        let out = measure(criterion, "acceptor", "prepare, accept, higher ballots", Acceptor::new(), both);
-        assert_eq!(out.records.len() as u64, MANY);
 
+        let prepares_and_accepts = (1..=EVENT_COUNT / 2).flat_map(|round| [prepare(round), accept(round)]).collect();
         let out =
-            measure(criterion, "acceptor", "accept, higher ballots", Acceptor::new(), (1..=MANY).map(accept).collect());
-        assert_eq!(out.records.len() as u64, MANY);
+            measure(criterion, "acceptor", "prepare, accept, higher ballots", Acceptor::new(), prepares_and_accepts);
+        assert_eq!(out.records.len() as u64, EVENT_COUNT);
+
+        let out = measure(
+            criterion,
+            "acceptor",
+            "accept, higher ballots",
+            Acceptor::new(),
+            (1..=EVENT_COUNT).map(accept).collect(),
+        );
+        assert_eq!(out.records.len() as u64, EVENT_COUNT);
     }
 
-    /// The election requires promises from all nodes, and the last one never arrives. Half of the promises report a
-    /// vote.
+    /// Measures counting promises. The election requires promises from all nodes, and the last one never arrives. Half
+    /// of the promises report a vote.
     pub(super) fn proposer(criterion: &mut Criterion) {
-        let quorums = Quorums::flexible(NodeSet::first(MOST), MOST, 1).expect("these quorums overlap");
+        let quorums = Quorums::flexible(NodeSet::first(MAX_NODES), MAX_NODES, 1).expect("these quorums overlap");
         let mut proposer = Proposer::new(N1, quorums);
         proposer.step(Event::Request(Request::Propose(7)), &mut Effects::new());
+
         let promise = |node: u8| {
             let vote = Vote { ballot: Ballot { round: 0, node: NodeId(node) }, value: 7 };
-            receive(NodeId(node), Message::Promise { ballot: FIRST, accepted: node.is_multiple_of(2).then_some(vote) })
+            receive(
+                NodeId(node),
+                Message::Promise { ballot: FIRST_BALLOT, accepted: node.is_multiple_of(2).then_some(vote) },
+            )
         };
-        let out = measure(criterion, "proposer", "a promise counted", proposer, (1..MOST).map(promise).collect());
+
+        let out = measure(criterion, "proposer", "a promise counted", proposer, (1..MAX_NODES).map(promise).collect());
         assert!(out.is_empty());
     }
 
-    /// The decision requires votes from all nodes, and the last one never arrives.
+    /// Measures counting votes. The decision requires votes from all nodes, and the last one never arrives.
     pub(super) fn learner(criterion: &mut Criterion) {
-        let quorums = Quorums::flexible(NodeSet::first(MOST), 1, MOST).expect("these quorums overlap");
-        let votes =
-            (1..MOST).map(|node| receive(NodeId(node), Message::Accepted { ballot: FIRST, value: 7 })).collect();
+        let quorums = Quorums::flexible(NodeSet::first(MAX_NODES), 1, MAX_NODES).expect("these quorums overlap");
+        let votes = (1..MAX_NODES)
+            .map(|node| receive(NodeId(node), Message::Accepted { ballot: FIRST_BALLOT, value: 7 }))
+            .collect();
         let out = measure(criterion, "learner", "a vote counted", Learner::new(N1, quorums), votes);
         assert!(out.is_empty());
     }
@@ -78,45 +91,54 @@ mod multi {
 
     use super::*;
 
+    /// Measures voting in one slot after another.
     pub(super) fn acceptor(criterion: &mut Criterion) {
-        let proposals = (0..MANY).map(accept).collect();
+        let proposals = (0..EVENT_COUNT).map(accept).collect();
         let out = measure(criterion, "acceptor of a log", "a vote in the next slot", Acceptor::new(), proposals);
-        assert_eq!(out.records.len() as u64, MANY);
+        assert_eq!(out.records.len() as u64, EVENT_COUNT);
     }
 
-    /// The proposer is elected once for all slots, before the measurement starts.
+    /// Measures proposing commands. The proposer is elected once for all slots, before the measurement starts.
     pub(super) fn proposer(criterion: &mut Criterion) {
-        let mut proposer = Proposer::new(N1, three_nodes(), MANY);
-        let promise =
-            Message::Promise { ballot: FIRST, from: Slot(0), until: Until::End, chosen: Slot(0), accepted: None };
+        let mut proposer = Proposer::new(N1, majority_of_three(), EVENT_COUNT);
+        let promise = Message::Promise {
+            ballot: FIRST_BALLOT,
+            from: Slot(0),
+            until: Until::End,
+            chosen: Slot(0),
+            accepted: None,
+        };
         let election = [Event::Request(Request::Campaign), receive(N1, promise.clone()), receive(N2, promise)];
         proposer.step_all(election, &mut Effects::new());
 
-        let commands = (0..MANY).map(|command| Event::Request(Request::Propose(command))).collect();
+        let commands = (0..EVENT_COUNT).map(|command| Event::Request(Request::Propose(command))).collect();
         let out = measure(criterion, "proposer of a log", "a command proposed", proposer, commands);
-        assert_eq!(out.sends.len() as u64, MANY);
+        assert_eq!(out.sends.len() as u64, EVENT_COUNT);
     }
 
-    /// A follower takes one step per command, because the next proposal confirms the previous one. The leader takes
-    /// three.
+    /// Measures learning commands. A follower takes one step per command, because the next proposal confirms the
+    /// previous one. The leader takes three.
     pub(super) fn learner(criterion: &mut Criterion) {
-        let learner = Learner::new(three_nodes(), 0);
-        let proposals = (0..MANY).map(accept).collect();
+        let learner = Learner::new(majority_of_three(), 0);
+        let proposals = (0..EVENT_COUNT).map(accept).collect();
         let out = measure(criterion, "learner of a log", "a follower: proposal", learner.clone(), proposals);
-        assert_eq!(out.outputs.len() as u64, MANY - 1);
+        assert_eq!(out.outputs.len() as u64, EVENT_COUNT - 1);
 
-        let vote = |from, slot| receive(from, Message::Accepted { ballot: FIRST, slot: Slot(slot) });
-        let events = (0..MANY / 3).flat_map(|slot| [accept(slot), vote(N1, slot), vote(N2, slot)]).collect();
+        let vote = |from, slot| receive(from, Message::Accepted { ballot: FIRST_BALLOT, slot: Slot(slot) });
+        let events = (0..EVENT_COUNT / 3).flat_map(|slot| [accept(slot), vote(N1, slot), vote(N2, slot)]).collect();
         let out = measure(criterion, "learner of a log", "the leader: proposal, two votes", learner, events);
-        assert_eq!(out.outputs.len() as u64, MANY / 3);
+        assert_eq!(out.outputs.len() as u64, EVENT_COUNT / 3);
     }
 
-    /// n1's proposal for `slot`, at a point when all earlier slots are chosen.
+    /// Returns n1's proposal for `slot`, sent when all earlier slots are chosen.
     fn accept(slot: u64) -> Event<u64> {
-        receive(N1, Message::Accept { ballot: FIRST, slot: Slot(slot), value: Entry::Command(7), chosen: Slot(slot) })
+        receive(
+            N1,
+            Message::Accept { ballot: FIRST_BALLOT, slot: Slot(slot), value: Entry::Command(7), chosen: Slot(slot) },
+        )
     }
 
-    fn three_nodes() -> Quorums {
+    fn majority_of_three() -> Quorums {
         Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities")
     }
 }
@@ -125,26 +147,28 @@ mod multi {
 /// the role did the expected work.
 fn measure<P: Process + Clone>(
     criterion: &mut Criterion,
-    title: &str,
+    group_name: &str,
     name: &str,
     mut role: P,
     mut events: Vec<EventOf<P>>,
 ) -> EffectsOf<P> {
     let mut out = EffectsOf::<P>::new();
-    let mut group = criterion.benchmark_group(title);
+
+    let mut group = criterion.benchmark_group(group_name);
     group.throughput(Throughput::Elements(events.len() as u64));
     group.bench_function(name, |bencher| {
-        let not_measured = || (role.clone(), events.clone());
-        let measured = |(role, events): &mut (P, Vec<_>)| run(role, events, &mut out);
-        bencher.iter_batched_ref(not_measured, measured, BatchSize::NumIterations(16));
+        let set_up = || (role.clone(), events.clone());
+        let routine = |(role, events): &mut (P, Vec<_>)| handle_events(role, events, &mut out);
+        bencher.iter_batched_ref(set_up, routine, BatchSize::NumIterations(16));
     });
     group.finish();
-    run(&mut role, &mut events, &mut out);
+
+    handle_events(&mut role, &mut events, &mut out);
     out
 }
 
-/// Collects the effects of many steps in one buffer, as a driver does under load.
-fn run<P: Process>(role: &mut P, events: &mut Vec<EventOf<P>>, out: &mut EffectsOf<P>) {
+/// Feeds `events` to `role` and collects all the effects in one buffer, as a driver does under load.
+fn handle_events<P: Process>(role: &mut P, events: &mut Vec<EventOf<P>>, out: &mut EffectsOf<P>) {
     out.clear();
     for event in events.drain(..) {
         role.step(event, out);
@@ -156,6 +180,7 @@ const fn receive<M, T, R>(from: NodeId, message: M) -> Event<M, T, R> {
     Event::Receive { from, message }
 }
 
+/// Returns n1's ballot for `round`.
 const fn ballot(round: u64) -> Ballot {
     Ballot { round, node: N1 }
 }

@@ -33,59 +33,73 @@ struct Options {
 
 fn main() {
     let options = Options::parse();
-    let (rounds, syncs) = match (options.bench, options.quick) {
+    let (rounds, syncs_per_round) = match (options.bench, options.quick) {
         (true, false) => (15, 100),
         (true, true) => (5, 30),
         (false, _) => (1, 2),
     };
+
     // Use the target directory, because the system's temporary directory may be held in memory.
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("cannot create a temporary directory");
     println!("directory: {}", dir.path().display());
-    println!("rounds: {rounds}; syncs per round: {syncs}; load average: {}", load_average());
+    println!("rounds: {rounds}; syncs per round: {syncs_per_round}; load average: {}", load_average());
     println!("{:>6} {:>14} {:>14} {:>7}", "group", "wal records/s", "bare records/s", "ratio");
-    for group in [1, 8, 64, 512] {
-        let [wal, bare, ratio] = compare(&dir.path().join(group.to_string()), group, rounds, syncs);
-        println!("{group:>6} {wal:>14.0} {bare:>14.0} {:>6.1}%", ratio * 100.0);
+
+    for group_size in [1, 8, 64, 512] {
+        let [wal_rate, bare_rate, ratio] =
+            compare_throughput(&dir.path().join(group_size.to_string()), group_size, rounds, syncs_per_round);
+        println!("{group_size:>6} {wal_rate:>14.0} {bare_rate:>14.0} {:>6.1}%", ratio * 100.0);
     }
     println!("load average: {}", load_average());
 }
 
 /// Returns the median throughput of the log and of the plain file in records per second, and the median of the
 /// per-round ratios.
-fn compare(dir: &Path, group: usize, rounds: usize, syncs: usize) -> [f64; 3] {
+fn compare_throughput(dir: &Path, group_size: usize, rounds: usize, syncs_per_round: usize) -> [f64; 3] {
+    // Append one record to find out how many bytes it takes up in the log, including its framing.
     let (mut wal, _) = Wal::open(dir.join("wal")).expect("cannot create the log");
-    let empty = wal.len_bytes();
+    let empty_len = wal.len_bytes();
     wal.append(&RECORD).expect("cannot append a record");
     wal.sync().expect("cannot sync the log");
-    let first = wal.len_bytes();
-    let framed = usize::try_from(first - empty).expect("a record is short");
-    let mut bare =
+    let start_len = wal.len_bytes();
+    let framed_record_len = usize::try_from(start_len - empty_len).expect("a record is short");
+
+    let mut bare_file =
         File::options().append(true).create_new(true).open(dir.join("bare")).expect("cannot create the plain file");
-    let bytes = vec![7; framed * group];
+    let group_bytes = vec![7; framed_record_len * group_size];
 
     let mut write_wal = || {
-        (0..group).for_each(|_| wal.append(&RECORD).expect("cannot append a record"));
+        for _ in 0..group_size {
+            wal.append(&RECORD).expect("cannot append a record");
+        }
         wal.sync().expect("cannot sync the log");
     };
     let mut write_bare = || {
-        bare.write_all(&bytes).expect("cannot write to the plain file");
-        bare.sync_data().expect("cannot sync the plain file");
+        bare_file.write_all(&group_bytes).expect("cannot write to the plain file");
+        bare_file.sync_data().expect("cannot sync the plain file");
     };
-    let writes: [&mut dyn FnMut(); 2] = [&mut write_wal, &mut write_bare];
+
+    let writers: [&mut dyn FnMut(); 2] = [&mut write_wal, &mut write_bare];
     let mut results = Vec::new();
     for round in 0..rounds {
         // Alternate between the two after each group, and also alternate which one starts a round.
         let mut times = [Duration::ZERO; 2];
-        for turn in 0..2 * syncs {
-            let (which, start) = ((round + turn) % 2, Instant::now());
-            writes[which]();
-            times[which] += start.elapsed();
+        for turn in 0..2 * syncs_per_round {
+            let writer = (round + turn) % 2;
+            let start = Instant::now();
+            writers[writer]();
+            times[writer] += start.elapsed();
         }
-        let [of_wal, of_bare] = times.map(|time| (group * syncs) as f64 / time.as_secs_f64());
-        results.push([of_wal, of_bare, of_wal / of_bare]);
+        let [wal_rate, bare_rate] = times.map(|time| (group_size * syncs_per_round) as f64 / time.as_secs_f64());
+        results.push([wal_rate, bare_rate, wal_rate / bare_rate]);
     }
-    let written = fs::metadata(dir.join("bare")).expect("cannot read the plain file's size").len();
-    assert_eq!(wal.len_bytes() - first, written, "the log and the plain file should grow by the same number of bytes");
+
+    let bare_len = fs::metadata(dir.join("bare")).expect("cannot read the plain file's size").len();
+    assert_eq!(
+        wal.len_bytes() - start_len,
+        bare_len,
+        "the log and the plain file should grow by the same number of bytes"
+    );
     [0, 1, 2].map(|column| quantile(results.iter().map(|round| round[column]).collect(), 0.5))
 }
 

@@ -10,7 +10,7 @@ use paxos_quorums::Quorums;
 use crate::cluster::{Cluster, MAX_HEARTBEATS, Timers};
 use crate::{Group, VALUE};
 
-/// How to ask a family of protocols for a decision, and how to recognise the decision in its output.
+/// Describes how to request a decision from a family of protocols, and how to recognise the decision in their outputs.
 pub(crate) struct Task<Request, Output> {
     requests: Vec<Request>,
     is_decision: fn(&Output) -> bool,
@@ -21,23 +21,23 @@ pub(crate) struct Task<Request, Output> {
 impl<Request, Output> Task<Request, Output> {
     /// Whether the decision appears in the outputs of every node that should learn it.
     fn is_done(&self, outputs: &[Vec<Output>]) -> bool {
-        let learners = if self.has_learners { outputs } else { &outputs[..1] };
-        learners.iter().all(|outputs| outputs.iter().any(self.is_decision))
+        let learner_outputs = if self.has_learners { outputs } else { &outputs[..1] };
+        learner_outputs.iter().all(|node_outputs| node_outputs.iter().any(self.is_decision))
     }
 }
 
-/// Adds the benchmark `name` to `group`. `make` creates a node.
+/// Adds a benchmark called `name` to `group`, which times `task` on a fresh cluster of nodes created by `new_node`.
 pub(crate) fn decide<P: Process<Timer: Timers>>(
     group: &mut Group<'_>,
     name: &str,
     quorums: Quorums,
-    make: fn(NodeId, Quorums) -> P,
+    new_node: fn(NodeId, Quorums) -> P,
     task: Task<P::Request, P::Output>,
 ) {
-    let not_measured = || Cluster::new(quorums, make);
-    let measured = |cluster: &mut Cluster<P>| {
+    let set_up = || Cluster::new(quorums, new_node);
+    let reach_decision = |cluster: &mut Cluster<P>| {
         for request in &task.requests {
-            cluster.run([request.clone()]);
+            cluster.submit([request.clone()]);
         }
 
         // Basic Paxos announces a decision at once, whereas followers only hear of it in their leader's next message.
@@ -45,11 +45,12 @@ pub(crate) fn decide<P: Process<Timer: Timers>>(
         while !task.is_done(&cluster.outputs) {
             assert!(heartbeats < MAX_HEARTBEATS, "a node never learned the chosen value");
             heartbeats += 1;
-            cluster.heartbeat();
+            cluster.fire_heartbeat();
         }
     };
+
     group
-        .bench_function(name, |bencher| bencher.iter_batched_ref(not_measured, measured, BatchSize::NumIterations(16)));
+        .bench_function(name, |bencher| bencher.iter_batched_ref(set_up, reach_decision, BatchSize::NumIterations(16)));
 }
 
 /// The task for Basic Paxos and Fast Paxos.
@@ -72,10 +73,10 @@ pub(crate) fn log() -> Task<multi::Request<String>, multi::Output<String>> {
 }
 
 /// A CASPaxos node whose registers keep a history of all their changes.
-pub(crate) type Register = paxos_cas::Replica<char, Edit, Vec<Edit>>;
+pub(crate) type CasReplica = paxos_cas::Replica<char, Edit, Vec<Edit>>;
 
 /// The task for CASPaxos. Every acceptor votes, but only the proposer finds out that the value was chosen.
-pub(crate) fn register() -> TaskOf<Register> {
+pub(crate) fn cas() -> TaskOf<CasReplica> {
     Task {
         requests: vec![paxos_cas::Request::Change('k', Edit::Put(VALUE.into()))],
         is_decision: |output| matches!(output, paxos_cas::Output::Changed { .. }),
@@ -84,7 +85,7 @@ pub(crate) fn register() -> TaskOf<Register> {
 }
 
 /// The task for Egalitarian Paxos.
-pub(crate) fn graph() -> TaskOf<paxos_epaxos::Replica<Note>> {
+pub(crate) fn epaxos() -> TaskOf<paxos_epaxos::Replica<Note>> {
     Task {
         requests: vec![paxos_epaxos::Request::Propose(Note::Append('k', VALUE.into()))],
         is_decision: |output| matches!(output, paxos_epaxos::Output::Executed { .. }),
@@ -92,4 +93,5 @@ pub(crate) fn graph() -> TaskOf<paxos_epaxos::Replica<Note>> {
     }
 }
 
+/// The [`Task`] with the request and output types of the process `P`.
 type TaskOf<P> = Task<<P as Process>::Request, <P as Process>::Output>;

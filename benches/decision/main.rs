@@ -43,7 +43,7 @@ use crate::results::{Comparison, Group};
 use crate::{cluster::Timers, first::decide, writes::Writes};
 
 fn main() {
-    let home = results::criterion_home();
+    let results_dir = results::criterion_home();
     let mut criterion = Criterion::default()
         .warm_up_time(Duration::from_millis(500))
         .measurement_time(Duration::from_secs(2))
@@ -52,49 +52,57 @@ fn main() {
         .nresamples(10_000)
         .configure_from_args();
 
-    let mut comparisons = decisions(&mut criterion, &home);
-    comparisons.extend(commands(&mut criterion, &home));
+    let mut comparisons = decisions(&mut criterion, &results_dir);
+    comparisons.extend(commands(&mut criterion, &results_dir));
     criterion.final_summary();
-    table::print(&comparisons, &home);
+    table::print(&comparisons, &results_dir);
 }
 
-fn decisions(criterion: &mut Criterion, home: &Path) -> Vec<Comparison> {
+/// Measures a new cluster's first decision for every variant and cluster size.
+fn decisions(criterion: &mut Criterion, results_dir: &Path) -> Vec<Comparison> {
     let mut comparisons = Vec::new();
     for nodes in [3, 5] {
-        let [majority, fast, flexible] = quorums(nodes);
-        let mut group = Group::new(criterion, home, &format!("decision, {nodes} nodes"), nodes, table::FIRST_DECISION);
+        let [majority, fast, flexible] = quorum_systems(nodes);
+        let mut group =
+            Group::new(criterion, results_dir, &format!("decision, {nodes} nodes"), nodes, table::FIRST_DECISION);
+
         decide(&mut group, "basic", majority, paxos_basic::Replica::new, first::single());
         decide(&mut group, "multi", majority, multi, first::log());
         decide(&mut group, "thrifty", majority, thrifty, first::log());
         decide(&mut group, "flexible-only", flexible, multi, first::log());
-        decide(&mut group, flexible_thrifty(), flexible, thrifty, first::log());
+        decide(&mut group, flexible_thrifty_name(), flexible, thrifty, first::log());
         decide(&mut group, "fast", fast, paxos_fast::Replica::new, first::single());
         decide(&mut group, "raft", majority, raft, first::log());
-        decide(&mut group, "cas", majority, first::Register::new, first::register());
-        decide(&mut group, "epaxos", majority, paxos_epaxos::Replica::new, first::graph());
+        decide(&mut group, "cas", majority, first::CasReplica::new, first::cas());
+        decide(&mut group, "epaxos", majority, paxos_epaxos::Replica::new, first::epaxos());
+
         comparisons.push(group.finish());
     }
     comparisons
 }
 
-fn commands(criterion: &mut Criterion, home: &Path) -> Vec<Comparison> {
+/// Measures writes to a running store for every variant, cluster size and batch size.
+fn commands(criterion: &mut Criterion, results_dir: &Path) -> Vec<Comparison> {
     let mut comparisons = Vec::new();
-    for (nodes, together) in [(3, 1), (3, 64), (5, 1), (5, 64)] {
-        let [majority, fast, flexible] = quorums(nodes);
-        let load = if together == 1 { String::new() } else { format!(", {together} together") };
+    for (nodes, batch_size) in [(3, 1), (3, 64), (5, 1), (5, 64)] {
+        let [majority, fast, flexible] = quorum_systems(nodes);
+        let id_suffix = if batch_size == 1 { String::new() } else { format!(", {batch_size} together") };
         let workload =
-            if together == 1 { table::SINGLE_WRITE.to_owned() } else { format!("{together} writes at once") };
-        let mut group = Group::new(criterion, home, &format!("command, {nodes} nodes{load}"), nodes, &workload);
-        let mut writes = Writes { group: &mut group, together };
+            if batch_size == 1 { table::SINGLE_WRITE.to_owned() } else { format!("{batch_size} writes at once") };
+        let mut group =
+            Group::new(criterion, results_dir, &format!("command, {nodes} nodes{id_suffix}"), nodes, &workload);
+
+        let mut writes = Writes { group: &mut group, batch_size };
         writes.measure("basic", majority, |id, quorums| store(OfBasic::new(id, quorums, Options::default())));
         writes.measure("multi", majority, |id, quorums| store(multi(id, quorums)));
         writes.measure("thrifty", majority, |id, quorums| store(thrifty(id, quorums)));
         writes.measure("flexible-only", flexible, |id, quorums| store(multi(id, quorums)));
-        writes.measure(flexible_thrifty(), flexible, |id, quorums| store(thrifty(id, quorums)));
+        writes.measure(flexible_thrifty_name(), flexible, |id, quorums| store(thrifty(id, quorums)));
         writes.measure("fast", fast, |id, quorums| store(OfFast::new(id, quorums, Options::default())));
         writes.measure("raft", majority, |id, quorums| store(raft(id, quorums)));
         writes.measure("cas", majority, Registers::new);
-        writes.measure("epaxos", majority, egalitarian);
+        writes.measure("epaxos", majority, egalitarian_store);
+
         comparisons.push(group.finish());
     }
     comparisons
@@ -105,23 +113,26 @@ fn commands(criterion: &mut Criterion, home: &Path) -> Vec<Comparison> {
 /// Scripts may also select this row as `flexible`. Most such filters match the longer name too, but an anchored filter
 /// would silently select nothing, so in that case the row gets the short name. No other row may use that name, because
 /// saved baselines refer to it.
-fn flexible_thrifty() -> &'static str {
+fn flexible_thrifty_name() -> &'static str {
     let is_anchored = env::args().any(|argument| argument == "--exact" || argument.contains('$'));
     let has_long_name = env::args().any(|argument| argument.contains("flexible-"));
     if is_anchored && !has_long_name { "flexible" } else { "flexible-thrifty" }
 }
 
-/// Returns the quorums for most variants, for Fast Paxos, and for Flexible Paxos with two votes to choose a value.
-fn quorums(nodes: u8) -> [Quorums; 3] {
+/// Returns three quorum systems: majorities, Fast Paxos quorums, and Flexible Paxos quorums in which two votes choose a
+/// value.
+fn quorum_systems(nodes: u8) -> [Quorums; 3] {
     let members = NodeSet::first(nodes);
-    let all = [Quorums::majority(members), Quorums::fast(members), Quorums::flexible(members, nodes - 1, 2)];
-    all.map(|quorums| quorums.expect("these quorums overlap"))
+    let systems = [Quorums::majority(members), Quorums::fast(members), Quorums::flexible(members, nodes - 1, 2)];
+    systems.map(|quorums| quorums.expect("these quorums overlap"))
 }
 
+/// Creates a Multi-Paxos replica.
 fn multi<V: Value>(id: NodeId, quorums: Quorums) -> paxos_multi::Replica<V> {
     paxos_multi::Replica::new(id, quorums, Options::default())
 }
 
+/// Creates a Multi-Paxos replica that, as the leader, sends each proposal to only one quorum.
 fn thrifty<V: Value>(id: NodeId, quorums: Quorums) -> paxos_multi::Replica<V> {
     multi(id, quorums).thrifty(true)
 }
@@ -130,13 +141,13 @@ fn raft<V: Value>(id: NodeId, quorums: Quorums) -> paxos_raft::Replica<V> {
     paxos_raft::Replica::new(id, quorums, Options::default())
 }
 
-/// The key-value store on top of a log. Commands that arrive together are batched into one slot.
+/// Builds the key-value store on top of `log`. Commands that arrive together are batched into one slot.
 fn store<L: paxos_kv::Log>(log: L) -> Service<L> {
     Service::new(log, paxos_kv::Options::default())
 }
 
-/// The same store on top of Egalitarian Paxos, with the same batch limits.
-fn egalitarian(id: NodeId, quorums: Quorums) -> Egalitarian {
+/// Builds the same store on top of Egalitarian Paxos, with the same batch limits.
+fn egalitarian_store(id: NodeId, quorums: Quorums) -> Egalitarian {
     let limits = paxos_kv::Options::default();
     Egalitarian::new(id, quorums).pipelining(limits.pipeline, limits.batch_commands).sending_once(Egalitarian::LONG)
 }

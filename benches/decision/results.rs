@@ -33,23 +33,24 @@ pub(crate) struct Group<'a> {
 }
 
 impl<'a> Group<'a> {
-    /// Creates the group that criterion calls `id`, with its results in `home`. `workload` is its heading in the table.
-    pub(crate) fn new(criterion: &'a mut Criterion, home: &Path, id: &str, nodes: u8, workload: &str) -> Self {
+    /// Creates the group that criterion calls `id`, with its results in `results_dir`. `workload` is its heading in the
+    /// table.
+    pub(crate) fn new(criterion: &'a mut Criterion, results_dir: &Path, id: &str, nodes: u8, workload: &str) -> Self {
         let mut group = criterion.benchmark_group(id);
         group.throughput(Throughput::Elements(1));
 
         let workload = workload.to_owned();
         let comparison = Comparison { nodes, workload, times: Vec::new(), plot: None, has_earlier_results: false };
-        Self { group, directory: home.join(id), comparison }
+        Self { group, directory: results_dir.join(id), comparison }
     }
 
     /// Runs the benchmark for the variant `name`, unless criterion's options exclude it.
     pub(crate) fn bench_function(&mut self, name: &str, routine: impl FnMut(&mut Bencher<'_>)) {
-        let earlier = self.estimates(name);
+        let old_estimates = self.saved_estimates(name);
         self.group.bench_function(name, routine);
 
-        match self.estimates(name) {
-            Some(estimates) if earlier.as_ref() != Some(&estimates) => {
+        match self.saved_estimates(name) {
+            Some(estimates) if old_estimates.as_ref() != Some(&estimates) => {
                 self.comparison.times.push((name.to_owned(), typical_time(&estimates)));
             }
             Some(_) => self.comparison.has_earlier_results = true,
@@ -60,28 +61,28 @@ impl<'a> Group<'a> {
     /// Lets criterion draw the group's plot, and returns the results.
     pub(crate) fn finish(self) -> Comparison {
         let plot = self.directory.join("report").join("violin.svg");
-        let earlier = fs::read(&plot).ok();
+        let old_plot = fs::read(&plot).ok();
         self.group.finish();
 
-        let is_drawn = fs::read(&plot).ok() != earlier;
-        Comparison { plot: is_drawn.then_some(plot), ..self.comparison }
+        let was_drawn = fs::read(&plot).ok() != old_plot;
+        Comparison { plot: was_drawn.then_some(plot), ..self.comparison }
     }
 
-    /// The latest saved estimates for the variant `name`. This searches for the name inside the files, because
+    /// Returns the latest saved estimates for the variant `name`. This searches for the name inside the files, because
     /// criterion replaces some characters when it names a directory.
-    fn estimates(&self, name: &str) -> Option<Value> {
+    fn saved_estimates(&self, name: &str) -> Option<Value> {
         for entry in fs::read_dir(&self.directory).ok()?.flatten() {
-            let latest = entry.path().join("new");
-            if read_json(&latest.join("benchmark.json")).is_some_and(|benchmark| benchmark["function_id"] == name) {
-                return read_json(&latest.join("estimates.json"));
+            let latest_run = entry.path().join("new");
+            if read_json(&latest_run.join("benchmark.json")).is_some_and(|benchmark| benchmark["function_id"] == name) {
+                return read_json(&latest_run.join("estimates.json"));
             }
         }
         None
     }
 }
 
-/// The directory in which criterion saves its results. This follows the same rules as criterion, which doesn't expose
-/// the path.
+/// Returns the directory in which criterion saves its results. This follows the same rules as criterion, which doesn't
+/// expose the path.
 pub(crate) fn criterion_home() -> PathBuf {
     let home = match env::var_os("CRITERION_HOME") {
         Some(home) => PathBuf::from(home),
@@ -91,17 +92,19 @@ pub(crate) fn criterion_home() -> PathBuf {
     path::absolute(&home).unwrap_or(home)
 }
 
+/// Returns cargo's build directory, taken from the environment or else from `cargo metadata`.
 fn target_directory() -> Option<PathBuf> {
     if let Some(directory) = env::var_os("CARGO_TARGET_DIR") {
         return Some(directory.into());
     }
+
     let mut cargo = Command::new(env::var_os("CARGO")?);
     let output = cargo.args(["metadata", "--format-version=1", "--no-deps"]).output().ok()?;
     let metadata: Value = serde_json::from_slice(&output.stdout).ok()?;
     metadata["target_directory"].as_str().map(PathBuf::from)
 }
 
-/// The estimate that criterion prints in the middle of its `time` line, in nanoseconds: the slope of its linear
+/// Returns the estimate that criterion prints in the middle of its `time` line, in nanoseconds: the slope of its linear
 /// regression if it has made one, and otherwise the mean.
 fn typical_time(estimates: &Value) -> f64 {
     let statistic = if estimates["slope"].is_null() { "mean" } else { "slope" };

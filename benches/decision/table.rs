@@ -15,7 +15,7 @@ const CELL_WIDTH: usize = 17;
 
 /// Prints one row for each cluster size and variant, and one column for each workload. Prints nothing if this run has
 /// no results.
-pub(crate) fn print(comparisons: &[Comparison], home: &Path) {
+pub(crate) fn print(comparisons: &[Comparison], results_dir: &Path) {
     let comparisons: Vec<_> = comparisons.iter().filter(|comparison| !comparison.times.is_empty()).collect();
     if comparisons.is_empty() {
         return;
@@ -25,14 +25,15 @@ pub(crate) fn print(comparisons: &[Comparison], home: &Path) {
     print_rows(&comparisons);
     println!();
     print_notes(&comparisons);
-    print_plot(&comparisons, home);
+    print_plot(&comparisons, results_dir);
 }
 
 fn print_rows(comparisons: &[&Comparison]) {
     let workloads = distinct(comparisons.iter().map(|comparison| &comparison.workload));
-    let sizes = distinct(comparisons.iter().map(|comparison| comparison.nodes));
+    let cluster_sizes = distinct(comparisons.iter().map(|comparison| comparison.nodes));
     let variants = distinct(comparisons.iter().flat_map(|comparison| &comparison.times).map(|(name, _)| name));
     let name_width = variants.iter().map(|name| name.chars().count()).fold("variant".len(), usize::max);
+
     let print_row = |nodes: &str, variant: &str, cells: &[String]| {
         let mut line = format!("{nodes:>5}  {variant:name_width$}");
         for cell in cells {
@@ -42,12 +43,13 @@ fn print_rows(comparisons: &[&Comparison]) {
     };
 
     print_row("nodes", "variant", &Vec::from_iter(workloads.iter().map(|workload| workload.to_string())));
-    for nodes in sizes {
+    for nodes in cluster_sizes {
         for variant in &variants {
             let mut cells = Vec::new();
             for &workload in &workloads {
-                let comparison = comparisons.iter().find(|it| it.nodes == nodes && it.workload == *workload);
-                cells.push(comparison.map_or_else(String::new, |comparison| cell(comparison, variant)));
+                let comparison =
+                    comparisons.iter().find(|candidate| candidate.nodes == nodes && candidate.workload == *workload);
+                cells.push(comparison.map_or_else(String::new, |comparison| format_cell(comparison, variant)));
             }
             if cells.iter().any(|cell| !cell.is_empty()) {
                 print_row(&nodes.to_string(), variant, &cells);
@@ -56,8 +58,9 @@ fn print_rows(comparisons: &[&Comparison]) {
     }
 }
 
-/// A variant's time and ratio, or an empty string if this run hasn't measured it.
-fn cell(comparison: &Comparison, variant: &str) -> String {
+/// Formats a variant's time and its ratio to the baseline. Returns an empty string if this run hasn't measured the
+/// variant.
+fn format_cell(comparison: &Comparison, variant: &str) -> String {
     let Some(time) = time_of(comparison, variant) else { return String::new() };
     let ratio = match time_of(comparison, BASELINE) {
         Some(baseline) => format!("{:.2}×", time / baseline),
@@ -80,28 +83,29 @@ fn print_notes(comparisons: &[&Comparison]) {
 }
 
 /// Prints the path of one plot, preferring the single write because it shows the protocols' steady state.
-fn print_plot(comparisons: &[&Comparison], home: &Path) {
-    let comparison = comparisons.iter().find(|it| it.workload == SINGLE_WRITE).unwrap_or(&comparisons[0]);
+fn print_plot(comparisons: &[&Comparison], results_dir: &Path) {
+    let comparison = comparisons.iter().find(|candidate| candidate.workload == SINGLE_WRITE).unwrap_or(&comparisons[0]);
     let Some(plot) = &comparison.plot else { return };
 
     if comparisons.iter().any(|comparison| comparison.has_earlier_results) {
         println!("Unlike this table, criterion's plots also show skipped variants from earlier runs.");
     }
-    println!("\nAll plots: {}", home.join("report").join("index.html").display());
+    println!("\nAll plots: {}", results_dir.join("report").join("index.html").display());
     println!("Comparison plot ({}, {} nodes): {}", comparison.workload, comparison.nodes, plot.display());
 }
 
+/// Returns the time of `variant` in nanoseconds, if this run has measured it.
 fn time_of(comparison: &Comparison, variant: &str) -> Option<f64> {
     comparison.times.iter().find(|(name, _)| name == variant).map(|(_, time)| *time)
 }
 
-/// The different items, in the order of their first appearance.
+/// Removes duplicates, keeping the items in the order of their first appearance.
 fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
-    let mut seen = Vec::new();
+    let mut unique = Vec::new();
     for item in items {
-        if !seen.contains(&item) {
-            seen.push(item);
+        if !unique.contains(&item) {
+            unique.push(item);
         }
     }
-    seen
+    unique
 }

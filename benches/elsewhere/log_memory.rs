@@ -1,5 +1,5 @@
-//! Runs the benchmark of the same name in `laboratory/rivals`, passing on the arguments. That benchmark lives in a
-//! separate package because it depends on other libraries.
+//! Runs the `log_memory` benchmark in `laboratory/rivals`, passing on the arguments. It compares the CPU time per
+//! command of our logs and other libraries, and lives in a separate package because it depends on those libraries.
 
 use std::process::ExitCode;
 

@@ -11,9 +11,9 @@ use std::{
 fn main() -> io::Result<ExitCode> {
     // This program is `TARGET_DIRECTORY/PROFILE/plain`, except that the `dev` profile builds into `debug`.
     let program = env::current_exe()?;
-    let directory = program.parent().expect("a program is in a directory");
-    let target_directory = directory.parent().expect("cargo builds each profile in a subdirectory");
-    let profile = directory.file_name().filter(|name| *name != "debug").unwrap_or("dev".as_ref());
+    let profile_directory = program.parent().expect("a program is in a directory");
+    let target_directory = profile_directory.parent().expect("cargo builds each profile in a subdirectory");
+    let profile = profile_directory.file_name().filter(|name| *name != "debug").unwrap_or("dev".as_ref());
 
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     cargo.args(["run", "--package", "paxos-quick"]);
@@ -22,17 +22,18 @@ fn main() -> io::Result<ExitCode> {
     }
     cargo.arg("--target-dir").arg(target_directory).arg("--profile").arg(profile);
     cargo.arg("--").args(env::args_os().skip(1));
-    run(cargo)
+    exec(cargo)
 }
 
-/// Replaces this process, so that signals reach the real program.
+/// Replaces this process with `cargo`, so that signals reach the real program.
 #[cfg(unix)]
-fn run(mut cargo: Command) -> io::Result<ExitCode> {
+fn exec(mut cargo: Command) -> io::Result<ExitCode> {
     Err(std::os::unix::process::CommandExt::exec(&mut cargo))
 }
 
+/// Runs `cargo` as a child process and passes on its exit code.
 #[cfg(not(unix))]
-fn run(mut cargo: Command) -> io::Result<ExitCode> {
+fn exec(mut cargo: Command) -> io::Result<ExitCode> {
     let code = cargo.status()?.code().and_then(|code| u8::try_from(code).ok());
     Ok(code.map_or(ExitCode::FAILURE, ExitCode::from))
 }

@@ -17,9 +17,10 @@ use std::{
 ///
 /// If cargo can't be started.
 pub fn rivals(bench: &str) -> ExitCode {
-    let action = if env::args_os().any(|argument| argument == "--bench") { "bench" } else { "test" };
-    let rivals = workspace::root().expect("benches/ is a folder of the workspace").join("laboratory/rivals/Cargo.toml");
-    cargo(&[action, "--manifest-path", &rivals.to_string_lossy(), "--bench", bench, "--"])
+    let subcommand = if env::args_os().any(|argument| argument == "--bench") { "bench" } else { "test" };
+    let manifest =
+        workspace::root().expect("benches/ is a folder of the workspace").join("laboratory/rivals/Cargo.toml");
+    run_cargo(&[subcommand, "--manifest-path", &manifest.to_string_lossy(), "--bench", bench, "--"])
 }
 
 /// Measures a three-process store with `paxos bench compare`. `setting` is passed to `--set` and may list several
@@ -29,13 +30,16 @@ pub fn rivals(bench: &str) -> ExitCode {
 ///
 /// If cargo can't be started.
 pub fn store(setting: &str) -> ExitCode {
-    let program = ["run", "--release", "--package", "paxos-cli", "--", "bench", "compare", "--protocols", "multi"];
-    cargo(&[&program[..], &["--on", "processes", "--set", "value=256", "--set", setting]].concat())
+    let compare_command =
+        ["run", "--release", "--package", "paxos-cli", "--", "bench", "compare", "--protocols", "multi"];
+    run_cargo(&[&compare_command[..], &["--on", "processes", "--set", "value=256", "--set", setting]].concat())
 }
 
-fn cargo(arguments: &[&str]) -> ExitCode {
+/// Runs cargo with `arguments` followed by this program's own arguments (except `--bench`), and returns its exit code.
+fn run_cargo(arguments: &[&str]) -> ExitCode {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(arguments).args(env::args_os().skip(1).filter(|argument| argument != "--bench"));
+
     let status = command.status().expect("cannot run cargo");
     ExitCode::from(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
 }

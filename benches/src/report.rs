@@ -1,20 +1,20 @@
-//! Helpers for reporting benchmark results.
+//! Computes the values that several benchmarks print: quantiles, whether a target was met, and the machine's load.
 
 use std::fs;
 
-/// Returns a quantile of `values`. `part` ranges from 0 to 1, and 0.5 gives the median.
+/// Returns a quantile of `values`. `fraction` ranges from 0 to 1, and 0.5 gives the median.
 ///
 /// # Panics
 ///
 /// If `values` is empty.
-pub fn quantile(mut values: Vec<f64>, part: f64) -> f64 {
+pub fn quantile(mut values: Vec<f64>, fraction: f64) -> f64 {
     values.sort_by(f64::total_cmp);
-    values[((values.len() - 1) as f64 * part).round() as usize]
+    values[((values.len() - 1) as f64 * fraction).round() as usize]
 }
 
 /// Returns the label that shows whether a target was met or missed.
-pub const fn verdict(met: bool) -> &'static str {
-    if met { "met" } else { "missed" }
+pub const fn verdict(is_met: bool) -> &'static str {
+    if is_met { "met" } else { "missed" }
 }
 
 /// Returns the machine's load averages, or `unknown`. Results mean little without them, because other programs may have

@@ -16,44 +16,58 @@ use benches::report::{load_average, quantile, verdict};
 use paxos_check::{Bounds, Limits, Verdict, check};
 
 fn main() {
-    assert_eq!(ours(2, false), (true, 16_668), "the state count should match the test in stateright's example");
-    assert!(!ours(2, true).0, "the checker should catch the buggy server");
+    // Check the model with two clients, first with correct servers and then with buggy ones.
+    assert_eq!(
+        run_our_checker(2, false),
+        (true, 16_668),
+        "the state count should match the test in stateright's example"
+    );
+    let (buggy_is_linearizable, _) = run_our_checker(2, true);
+    assert!(!buggy_is_linearizable, "the checker should catch the buggy server");
+
+    // Under `cargo test`, which doesn't pass `--bench`, only the checks above run.
     if !env::args().any(|argument| argument == "--bench") {
         return;
     }
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("stateright");
+
+    let install_dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("stateright");
     let mut install = Command::new(env!("CARGO"));
-    install.args(["install", "stateright@0.31.0", "--example", "paxos", "--root"]).arg(&folder);
+    install.args(["install", "stateright@0.31.0", "--example", "paxos", "--root"]).arg(&install_dir);
     // Use the same compiler options as this benchmark's profile.
     install.env("CARGO_PROFILE_RELEASE_LTO", "fat").env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "1");
     assert!(install.status().expect("cannot run cargo").success(), "cannot install stateright's example");
-    let (mut ratios, example) = (Vec::new(), folder.join("bin/paxos"));
+
+    let mut speedups = Vec::new();
+    let example = install_dir.join("bin/paxos");
     for round in 1..=ROUNDS {
-        let ((holds, states), our_time) = timed(|| ours(CLIENTS, false));
+        let ((is_linearizable, states), our_time) = timed(|| run_our_checker(CLIENTS, false));
         let (output, their_time) = timed(|| Command::new(&example).args(["check", &CLIENTS.to_string()]).output());
         let output = String::from_utf8(output.expect("cannot run stateright's example").stdout)
             .expect("the output should be UTF-8");
-        let is_same =
+
+        let has_same_state_count =
             output.lines().any(|line| line.starts_with("Done.") && line.contains(&format!(" unique={states},")));
         assert!(
-            holds && is_same,
+            is_linearizable && has_same_state_count,
             "expected no violation and equal state counts. Our checker visited {states} states, and stateright \
              printed:\n{output}"
         );
+
         println!("round {round}: {states} states in {our_time:.2} s (stateright: {their_time:.2} s)");
-        ratios.push(their_time / our_time);
+        speedups.push(their_time / our_time);
     }
-    let ratio = quantile(ratios, 0.5);
+
+    let median_speedup = quantile(speedups, 0.5);
     println!(
-        "{ratio:.1} times as fast as stateright (target of 5 times {}); load average: {}",
-        verdict(5.0 <= ratio),
+        "{median_speedup:.1} times as fast as stateright (target of 5 times {}); load average: {}",
+        verdict(median_speedup >= 5.0),
         load_average()
     );
 }
 
-/// Returns whether all histories are linearizable, and the number of states.
-fn ours(clients: usize, forgets: bool) -> (bool, usize) {
-    let report = check(&model::world(clients, forgets), &Bounds::requests(Vec::new()), &Limits::default(), |_| {});
+/// Searches the model with our checker. Returns whether all histories are linearizable, and the number of states.
+fn run_our_checker(clients: usize, is_buggy: bool) -> (bool, usize) {
+    let report = check(&model::world(clients, is_buggy), &Bounds::requests(Vec::new()), &Limits::default(), |_| {});
     (report.verdict == Verdict::Holds, report.progress.states)
 }
 
@@ -63,6 +77,8 @@ fn timed<T>(work: impl FnOnce() -> T) -> (T, f64) {
     (work(), start.elapsed().as_secs_f64())
 }
 
-/// With two clients the search is too short to time, because the example checks for completion only once a second.
+/// The number of clients in the timed searches. With two, the search is too short to time, because the example checks
+/// for completion only once a second.
 const CLIENTS: usize = 3;
+/// How many times each checker is timed.
 const ROUNDS: usize = 3;

@@ -12,52 +12,59 @@ use paxos::{
 };
 use paxos_sim::{Disk, Loopback, Setting, World};
 
-/// Builds a cluster with the given number of clients. If `forgets` is set, servers break the rule for picking the value
-/// to propose.
-pub(crate) fn world(clients: usize, forgets: bool) -> World<Actor> {
-    let quorums = Quorums::majority(NodeSet::first(CLIENTS.0)).expect("four nodes have majorities");
+/// Builds a cluster with the given number of clients. If `is_buggy` is set, the servers ignore the votes reported in
+/// phase 1 and always propose their own value.
+pub(crate) fn world(clients: usize, is_buggy: bool) -> World<Actor> {
+    let quorums = Quorums::majority(NodeSet::first(CLIENTS_NODE.0)).expect("four nodes have majorities");
     World::new(Setting { quorums, disk: Disk::AtOnce, loopback: Loopback::AtOnce }, |id| match id {
-        CLIENTS => Actor::Clients { count: clients, steps: Default::default() },
-        _ => Actor::Server(Server { id: id.0, forgets, ..Server::default() }),
+        CLIENTS_NODE => Actor::Clients { count: clients, states: Default::default() },
+        _ => Actor::Server(Server { id: id.0, is_buggy, ..Server::default() }),
     })
 }
 
+/// A process in the model: one of the three servers, or all the clients together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Actor {
     Server(Server),
-    Clients { count: usize, steps: [Step; MOST] },
+    Clients { count: usize, states: [ClientState; MAX_CLIENTS] },
 }
 
+/// A server, which acts as proposer, acceptor and learner.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Server {
     id: u8,
-    forgets: bool,
+    is_buggy: bool,
     promised: Ballot,
-    accepted: Accepted,
+    accepted: LastVote,
+    /// The value that this server is proposing, once a client has asked it to write.
     proposal: Option<Client>,
     /// Each server's reply to `Prepare`.
-    promises: [Option<Accepted>; 3],
+    promises: [Option<LastVote>; 3],
+    /// The servers that have accepted this server's proposal, with one bit for each ID.
     voters: u8,
     has_learned: bool,
 }
 
-/// A client's progress. A read records how many operations each client had finished when it started.
+/// A client's progress through its write and its read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) enum Step {
+pub(crate) enum ClientState {
     #[default]
-    Writes,
-    Reads([u8; MOST]),
-    HasRead([u8; MOST], Client),
+    Writing,
+    /// `finished_before` counts the operations that each client had finished when this read started.
+    Reading { finished_before: [u8; MAX_CLIENTS] },
+    /// The read has returned `value`.
+    Done { finished_before: [u8; MAX_CLIENTS], value: Client },
 }
 
+/// A message in the model. The first four variants are client requests and their responses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Message {
     Write(Client),
     Written(Client),
     Read(Client),
-    Value(Client, Client),
+    ReadResult { client: Client, value: Client },
     Prepare(Ballot),
-    Promise(Ballot, Accepted),
+    Promise(Ballot, LastVote),
     Accept(Ballot, Client),
     Accepted(Ballot),
     Learn(Ballot, Client),
@@ -65,73 +72,93 @@ pub(crate) enum Message {
 
 /// A client's index, which is also the value that it writes.
 type Client = u8;
-/// A round and a server.
+/// A round and a server ID.
 type Ballot = (u8, u8);
-type Accepted = Option<(Ballot, Client)>;
+/// The ballot and value that a server last accepted, if any.
+type LastVote = Option<(Ballot, Client)>;
 
 impl Server {
+    /// Handles a message. The ballot checks are in `ignores`, so only the messages that pass them arrive here.
     fn receive(&mut self, from: NodeId, message: Message, out: &mut EffectsOf<Actor>) {
-        let (others, back) = (NodeSet::first(3).without(NodeId(self.id)), NodeSet::only(from));
+        let others = NodeSet::first(3).without(NodeId(self.id));
+        let sender = NodeSet::only(from);
+
         match (message, self.accepted, self.proposal) {
-            (Message::Read(client), Some((_, value)), _) => out.send(back, Message::Value(client, value)),
+            (Message::Read(client), Some((_, value)), _) => out.send(sender, Message::ReadResult { client, value }),
             (Message::Write(client), ..) => {
-                (self.proposal, self.promised) = (Some(client), (self.promised.0 + 1, self.id));
+                let (round, _) = self.promised;
+                self.proposal = Some(client);
+                self.promised = (round + 1, self.id);
                 self.promises[usize::from(self.id - 1)] = Some(self.accepted);
                 out.send(others, Message::Prepare(self.promised));
             }
             (Message::Prepare(ballot), ..) => {
                 self.promised = ballot;
-                out.send(back, Message::Promise(ballot, self.accepted));
+                out.send(sender, Message::Promise(ballot, self.accepted));
             }
-            (Message::Promise(ballot, accepted), _, Some(own)) => {
+            (Message::Promise(ballot, accepted), _, Some(own_value)) => {
                 self.promises[usize::from(from.0 - 1)] = Some(accepted);
                 if self.promises.iter().flatten().count() == 2 {
-                    let highest = self.promises.iter().flatten().flatten().max().filter(|_| !self.forgets);
-                    let value = highest.map_or(own, |(_, value)| *value);
-                    (self.proposal, self.accepted) = (Some(value), Some((ballot, value)));
+                    // A majority has promised, so propose the value of the highest reported vote, if there is one.
+                    let highest_vote = self.promises.iter().flatten().flatten().max().filter(|_| !self.is_buggy);
+                    let value = highest_vote.map_or(own_value, |(_, value)| *value);
+                    self.proposal = Some(value);
+                    self.accepted = Some((ballot, value));
                     self.voters |= 1 << self.id;
                     out.send(others, Message::Accept(ballot, value));
                 }
             }
             (Message::Accept(ballot, value), ..) => {
-                (self.promised, self.accepted) = (ballot, Some((ballot, value)));
-                out.send(back, Message::Accepted(ballot));
+                self.promised = ballot;
+                self.accepted = Some((ballot, value));
+                out.send(sender, Message::Accepted(ballot));
             }
             (Message::Accepted(ballot), _, Some(value)) => {
                 self.voters |= 1 << from.0;
                 if self.voters.count_ones() == 2 {
                     self.has_learned = true;
                     out.send(others, Message::Learn(ballot, value));
-                    out.send(NodeSet::only(CLIENTS), Message::Written(value));
+                    out.send(NodeSet::only(CLIENTS_NODE), Message::Written(value));
                 }
             }
             (Message::Learn(ballot, value), ..) => {
-                (self.promised, self.accepted, self.has_learned) = (ballot, Some((ballot, value)), true);
+                self.promised = ballot;
+                self.accepted = Some((ballot, value));
+                self.has_learned = true;
             }
             _ => unreachable!("{self:?} ignores {message:?}"),
         }
     }
 }
 
-/// Whether the operations that aren't yet `done` can be ordered so that every read returns the most recently written
-/// value.
-fn is_linearizable(steps: &[Step], done: [u8; MOST], value: Option<Client>) -> bool {
-    let next = |client: usize, value| {
-        let mut done = done;
-        done[client] += 1;
-        is_linearizable(steps, done, value)
+/// Returns whether the remaining operations can be ordered so that every read returns the most recently written value.
+///
+/// This is a backtracking search. `ordered` counts each client's operations that are already in the order (first its
+/// write, then its read), and `latest_write` is the value that they leave behind.
+fn is_linearizable(states: &[ClientState], ordered: [u8; MAX_CLIENTS], latest_write: Option<Client>) -> bool {
+    let can_finish_after = |client: usize, written| {
+        let mut extended = ordered;
+        extended[client] += 1;
+        is_linearizable(states, extended, written)
     };
-    let waits = |(step, done): (&Step, u8)| matches!(step, Step::HasRead(..)) && done < 2;
-    !steps.iter().zip(done).any(waits)
-        || steps.iter().enumerate().any(|(client, step)| match (done[client], step) {
-            (0, _) => next(client, Some(client as Client)),
-            (1, Step::HasRead(before, read)) => {
-                value == Some(*read)
-                    && before.iter().zip(done).all(|(before, done)| *before <= done)
-                    && next(client, value)
-            }
-            _ => false,
-        })
+
+    let has_unordered_read =
+        |(state, count): (&ClientState, u8)| matches!(state, ClientState::Done { .. }) && count < 2;
+    if !states.iter().zip(ordered).any(has_unordered_read) {
+        return true;
+    }
+
+    states.iter().enumerate().any(|(client, state)| match (ordered[client], state) {
+        // The client's write comes next.
+        (0, _) => can_finish_after(client, Some(client as Client)),
+        // Its read comes next. The read must follow every operation that had finished before it started.
+        (1, ClientState::Done { finished_before, value }) => {
+            latest_write == Some(*value)
+                && finished_before.iter().zip(ordered).all(|(finished, count)| *finished <= count)
+                && can_finish_after(client, latest_write)
+        }
+        _ => false,
+    })
 }
 
 impl Process for Actor {
@@ -143,25 +170,31 @@ impl Process for Actor {
     type Output = ();
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
-        let server = |position: Client| NodeSet::only(NodeId(position % 3 + 1));
+        let server_for = |index: Client| NodeSet::only(NodeId(index % 3 + 1));
         match (self, event) {
             (Self::Server(server), Event::Receive { from, message }) => server.receive(from, message, out),
             (Self::Clients { count, .. }, Event::Start) => {
-                (0..*count as Client).for_each(|client| out.send(server(client), Message::Write(client)));
-            }
-            (Self::Clients { steps, .. }, Event::Receive { message: Message::Written(client), .. }) => {
-                steps[usize::from(client)] = Step::Reads(steps.map(|step| match step {
-                    Step::Writes => 0,
-                    Step::Reads(_) => 1,
-                    Step::HasRead(..) => 2,
-                }));
-                out.send(server(client + 1), Message::Read(client));
-            }
-            (Self::Clients { count, steps }, Event::Receive { message: Message::Value(client, value), .. }) => {
-                if let Step::Reads(before) = steps[usize::from(client)] {
-                    steps[usize::from(client)] = Step::HasRead(before, value);
+                for client in 0..*count as Client {
+                    out.send(server_for(client), Message::Write(client));
                 }
-                if !is_linearizable(&steps[..*count], [0; MOST], None) {
+            }
+            (Self::Clients { states, .. }, Event::Receive { message: Message::Written(client), .. }) => {
+                let finished_before = states.map(|state| match state {
+                    ClientState::Writing => 0,
+                    ClientState::Reading { .. } => 1,
+                    ClientState::Done { .. } => 2,
+                });
+                states[usize::from(client)] = ClientState::Reading { finished_before };
+                out.send(server_for(client + 1), Message::Read(client));
+            }
+            (
+                Self::Clients { count, states },
+                Event::Receive { message: Message::ReadResult { client, value }, .. },
+            ) => {
+                if let ClientState::Reading { finished_before } = states[usize::from(client)] {
+                    states[usize::from(client)] = ClientState::Done { finished_before, value };
+                }
+                if !is_linearizable(&states[..*count], [0; MAX_CLIENTS], None) {
                     out.emit(());
                 }
             }
@@ -176,12 +209,15 @@ impl Process for Actor {
     }
 }
 
+/// Tells the checker which messages an actor would ignore, and turns the clients' output into a violation.
 impl Observed for Actor {
     type Decree = ();
 
     fn ignores(&self, message: &Message) -> bool {
         match (self, *message) {
-            (Self::Clients { steps, .. }, Message::Written(client)) => steps[usize::from(client)] != Step::Writes,
+            (Self::Clients { states, .. }, Message::Written(client)) => {
+                states[usize::from(client)] != ClientState::Writing
+            }
             (Self::Clients { .. }, _) => false,
             (Self::Server(server), Message::Read(_)) => !server.has_learned,
             (Self::Server(server), _) if server.has_learned => true,
@@ -199,7 +235,7 @@ impl Observed for Actor {
         None
     }
 
-    /// The checker never sees any votes, so reporting this fact violates an invariant.
+    /// Reports the clients' output as a learned value. The checker never sees any votes, so this violates an invariant.
     fn told(&self, (): &()) -> Option<Fact<()>> {
         Some(Fact::Learned { slot: Slot::ONLY, value: () })
     }
@@ -218,6 +254,5 @@ impl Observed for Actor {
 }
 
 /// The single process that represents all clients.
-const CLIENTS: NodeId = NodeId(4);
-/// The maximum number of clients.
-const MOST: usize = 3;
+const CLIENTS_NODE: NodeId = NodeId(4);
+const MAX_CLIENTS: usize = 3;

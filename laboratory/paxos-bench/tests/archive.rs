@@ -1,5 +1,7 @@
-//! Tests of the results in the directory of a report. Commands add their runs to those of earlier commands, and no
-//! result is lost.
+//! Tests the [`Archive`], which stores benchmark results in a report's directory. Each command adds its runs to those
+//! of earlier commands, and no result is ever lost.
+//!
+//! A *point* is one protocol with one set of settings, and it has one run for each seed.
 
 use std::{fs, sync::atomic::AtomicBool};
 
@@ -9,128 +11,161 @@ use paxos_bench::{
 };
 use tempfile::TempDir;
 
-/// Measures the scenario `custom` with one protocol, as a command does. Returns the results, the number of new runs,
-/// and whether other results were moved.
-fn command(archive: &Archive, protocol: &str, change: &str, seeds: std::ops::Range<u64>) -> (Experiment, usize, bool) {
+/// What a simulated `bench` command did.
+struct CommandResult {
+    experiment: Experiment,
+    /// The number of runs that weren't already in the archive.
+    new_runs: usize,
+    /// Whether incompatible earlier results were moved to another file.
+    moved_old_results: bool,
+}
+
+/// Measures the `custom` scenario with one protocol and one `--set` change, resuming from `archive` and saving to it as
+/// the `bench` command does.
+fn run_command(archive: &Archive, protocol: &str, change: &str, seeds: std::ops::Range<u64>) -> CommandResult {
     let scenario = scenario("custom").unwrap();
     let cells = scenario.cells_of(Effort::Quick, &[contender(protocol).unwrap()]);
     let cells = Question::new(&[change.to_owned()], None).unwrap().points(scenario, cells).unwrap();
     let mut results = Results::new(cells, Backend::Simulator, seeds.end - seeds.start, false, "");
     archive.resume(scenario, &mut results, &seeds);
-    let runs = |results: &Results| results.points.iter().map(|measured| measured.runs.len()).sum::<usize>();
-    let had = runs(&results);
+
+    let count_runs = |results: &Results| results.points.iter().map(|point| point.runs.len()).sum::<usize>();
+    let resumed_runs = count_runs(&results);
     results.measure(seeds, &AtomicBool::new(false), &|| {});
-    let (made, experiment) = (runs(&results) - had, Experiment::new(scenario, results));
-    let aside = archive.save(&experiment).unwrap();
-    (experiment, made, aside.is_some())
+    let new_runs = count_runs(&results) - resumed_runs;
+
+    let experiment = Experiment::new(scenario, results);
+    let moved_to = archive.save(&experiment).unwrap();
+    CommandResult { experiment, new_runs, moved_old_results: moved_to.is_some() }
 }
 
-/// A new directory for a report, without results.
-fn archive() -> (TempDir, Archive) {
-    let place = tempfile::tempdir().unwrap();
-    let (archive, _) = Archive::open(place.path()).unwrap();
-    (place, archive)
+/// Creates an empty archive in a temporary directory.
+fn empty_archive() -> (TempDir, Archive) {
+    let directory = tempfile::tempdir().unwrap();
+    let (archive, _) = Archive::open(directory.path()).unwrap();
+    (directory, archive)
 }
 
-/// All stored results.
-fn all(archive: &Archive) -> Vec<Experiment> {
-    archive.all(|file, why| panic!("{}: {why}", file.display()))
+/// Reads all the results in the archive, and panics if a file is unreadable.
+fn saved_results(archive: &Archive) -> Vec<Experiment> {
+    archive.all(|file, error| panic!("{}: {error}", file.display()))
 }
 
 #[test]
-fn a_command_adds_its_runs_to_earlier_ones() {
-    let (_place, archive) = archive();
-    assert_eq!(command(&archive, "multi", "length=20ms", 0..2).1, 2);
-    let (again, made, _) = command(&archive, "multi", "length=20ms", 0..3);
-    assert_eq!((made, again.results.points[0].runs.len()), (1, 3), "two runs already existed");
-    command(&archive, "multi", "length=20ms", 7..8);
-    let all = all(&archive);
-    let seeds: Vec<u64> = all[0].results.points[0].runs.iter().map(|run| run.seed).collect();
-    assert_eq!((all.len(), seeds.as_slice()), (1, [0, 1, 2, 7].as_slice()));
+fn command_adds_its_runs_to_earlier_ones() {
+    let (_directory, archive) = empty_archive();
+    assert_eq!(run_command(&archive, "multi", "length=20ms", 0..2).new_runs, 2);
+
+    let second = run_command(&archive, "multi", "length=20ms", 0..3);
+    assert_eq!((second.new_runs, second.experiment.results.points[0].runs.len()), (1, 3), "two runs already existed");
+
+    run_command(&archive, "multi", "length=20ms", 7..8);
+    let saved = saved_results(&archive);
+    let seeds: Vec<u64> = saved[0].results.points[0].runs.iter().map(|run| run.seed).collect();
+    assert_eq!((saved.len(), seeds.as_slice()), (1, [0, 1, 2, 7].as_slice()));
 }
 
-/// Runs stay with their points when a user changes the order of the values in a sweep, or adds a protocol.
+/// A run stays attached to the right point when the user adds a protocol or lists a setting's values in another order.
 #[test]
-fn a_run_stays_with_its_point() {
-    let (_place, archive) = archive();
-    command(&archive, "multi", "batch=1,16", 0..1);
-    let (_, made, moved) = command(&archive, "raft", "batch=1,16", 0..1);
-    assert_eq!((made, moved), (2, false));
-    let all = all(&archive);
-    assert_eq!(all[0].results.points.len(), 4, "two protocols with two points");
-    let (again, ..) = command(&archive, "multi", "batch=16,1", 1..2);
-    for measured in &again.results.points {
-        let answered: Vec<f64> = measured.runs.iter().map(|run| run.number(Metric::Answered)).collect();
-        assert!(answered.len() == 2 && (answered[0] / answered[1] - 1.0).abs() < 0.3, "{answered:?}");
+fn runs_stay_with_their_points() {
+    let (_directory, archive) = empty_archive();
+    run_command(&archive, "multi", "batch=1,16", 0..1);
+
+    let with_raft = run_command(&archive, "raft", "batch=1,16", 0..1);
+    assert_eq!((with_raft.new_runs, with_raft.moved_old_results), (2, false));
+    assert_eq!(saved_results(&archive)[0].results.points.len(), 4, "two protocols with two points");
+
+    // Both runs of a point have a similar throughput only if they used the same batch size.
+    let reordered = run_command(&archive, "multi", "batch=16,1", 1..2).experiment;
+    for point in &reordered.results.points {
+        let throughputs: Vec<f64> = point.runs.iter().map(|run| run.number(Metric::Answered)).collect();
+        assert!(throughputs.len() == 2 && (throughputs[0] / throughputs[1] - 1.0).abs() < 0.3, "{throughputs:?}");
     }
 }
 
-/// The same program with other random numbers is reported neither as better nor as worse.
+/// Random variation alone must not make the same program look better or worse than its baseline.
 #[test]
-fn other_seeds_are_not_reported_as_a_change() {
-    let (place, archive) = archive();
-    let [(one, ..), (other, ..)] = [0..3, 10..13].map(|seeds| {
-        fs::remove_file(place.path().join("results/custom.json")).ok();
-        command(&archive, "cas", "length=50ms", seeds)
+fn different_seeds_are_not_reported_as_a_change() {
+    let (directory, archive) = empty_archive();
+    let [baseline, rerun] = [0..3, 10..13].map(|seeds| {
+        fs::remove_file(directory.path().join("results/custom.json")).ok();
+        run_command(&archive, "cas", "length=50ms", seeds).experiment
     });
-    let found = changes(&one, &other.results.points[0]);
-    assert!(found.iter().all(|it| matches!(it.change, Change::None | Change::Unknown)), "{found:?}");
+
+    let differences = changes(&baseline, &rerun.results.points[0]);
+    let is_insignificant = |change| matches!(change, Change::None | Change::Unknown);
+    assert!(differences.iter().all(|difference| is_insignificant(difference.change)), "{differences:?}");
 }
 
 #[test]
-fn other_results_are_kept_beside_the_new_ones() {
-    let (place, archive) = archive();
-    assert!(!command(&archive, "multi", "length=20ms", 0..1).2);
-    assert!(command(&archive, "multi", "length=30ms", 0..1).2);
-    let files = fs::read_dir(place.path().join("results")).unwrap();
+fn results_with_other_settings_are_kept_in_a_separate_file() {
+    let (directory, archive) = empty_archive();
+    assert!(!run_command(&archive, "multi", "length=20ms", 0..1).moved_old_results);
+    assert!(run_command(&archive, "multi", "length=30ms", 0..1).moved_old_results);
+
+    let files = fs::read_dir(directory.path().join("results")).unwrap();
     assert_eq!(files.filter(|file| file.as_ref().unwrap().file_name() != "lock").count(), 2);
 }
 
 #[test]
-fn a_report_of_an_earlier_version_is_moved() {
-    let place = tempfile::tempdir().unwrap();
-    fs::write(place.path().join("report.json"), "{}").unwrap();
-    fs::write(place.path().join("notes.txt"), "mine").unwrap();
-    let (_, aside) = Archive::open(place.path()).unwrap();
-    assert_eq!(fs::read_to_string(aside.unwrap().join("report.json")).unwrap(), "{}");
-    assert!(place.path().join("notes.txt").exists() && !place.path().join("report.json").exists());
+fn report_from_an_earlier_version_is_moved_aside() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("report.json"), "{}").unwrap();
+    fs::write(directory.path().join("notes.txt"), "mine").unwrap();
+
+    let (_, moved_to) = Archive::open(directory.path()).unwrap();
+    assert_eq!(fs::read_to_string(moved_to.unwrap().join("report.json")).unwrap(), "{}");
+    assert!(directory.path().join("notes.txt").exists() && !directory.path().join("report.json").exists());
 }
 
 #[test]
-fn a_change_is_found_by_comparing_two_reports() {
-    let (_place, archive) = archive();
-    // In other runs of this length, a single slow batch can decide the 99th percentile. Then the result is "unknown".
-    let of = |protocol, change| command(&archive, protocol, change, 3..6).0;
-    let (before, same, slower) = (of("multi", "network=1ms"), of("raft", "network=1ms"), of("multi", "network=5ms"));
-    let verdict = |earlier: &Experiment, now: &Experiment| {
-        changes(earlier, &now.results.points[0]).iter().map(|difference| difference.change).collect::<Vec<_>>()
+fn comparing_two_reports_detects_a_change() {
+    let (_directory, archive) = empty_archive();
+    // The seeds matter: with some others, a single slow batch determines the 99th percentile of such a short run, and
+    // the verdict is "unknown".
+    let measure = |protocol, change| run_command(&archive, protocol, change, 3..6).experiment;
+    let baseline = measure("multi", "network=1ms");
+    let other_protocol = measure("raft", "network=1ms");
+    let slower = measure("multi", "network=5ms");
+
+    let verdicts = |earlier: &Experiment, current: &Experiment| {
+        changes(earlier, &current.results.points[0]).iter().map(|difference| difference.change).collect::<Vec<_>>()
     };
-    assert_eq!(verdict(&before, &before), [Change::None; 3]);
-    assert_eq!(verdict(&before, &slower), [Change::Worse; 3]);
-    assert_eq!(verdict(&slower, &before), [Change::Better; 3]);
-    assert_eq!(verdict(&before, &same), [], "the earlier report has no point of this protocol");
+    assert_eq!(verdicts(&baseline, &baseline), [Change::None; 3]);
+    assert_eq!(verdicts(&baseline, &slower), [Change::Worse; 3]);
+    assert_eq!(verdicts(&slower, &baseline), [Change::Better; 3]);
+    assert_eq!(verdicts(&baseline, &other_protocol), [], "the earlier report has no point of this protocol");
 }
 
-/// A number that was not measured is an empty field. A program that reads the table would take a 0 for a measurement.
+/// A program that reads the CSV files would mistake a 0 for a measurement, so an unmeasured value must be left empty.
 #[test]
-fn a_missing_number_is_an_empty_field() {
-    let (place, archive) = archive();
-    command(&archive, "cas", "value=100", 0..1);
-    let (all, pulse) = (all(&archive), Pulse::take(place.path()));
-    write(place.path(), &all, &report(&all, Vec::new(), &[]), (&pulse, &pulse)).unwrap();
-    let runs = fs::read_to_string(place.path().join("runs.csv")).unwrap();
-    let field = |metric: &str, column: usize| {
-        let line = runs.lines().find(|line| line.split(',').nth(8) == Some(metric)).unwrap();
-        line.split(',').nth(column).unwrap().to_owned()
+fn unmeasured_value_is_an_empty_csv_field() {
+    let (directory, archive) = empty_archive();
+    run_command(&archive, "cas", "value=100", 0..1);
+    let saved = saved_results(&archive);
+    let machine_speed = Pulse::take(directory.path());
+    write(directory.path(), &saved, &report(&saved, Vec::new(), &[]), (&machine_speed, &machine_speed)).unwrap();
+
+    let runs_csv = fs::read_to_string(directory.path().join("runs.csv")).unwrap();
+    let metric_column = 8;
+    let value_of = |metric: &str| {
+        let line = runs_csv.lines().find(|line| line.split(',').nth(metric_column) == Some(metric)).unwrap();
+        line.split(',').nth(metric_column + 1).unwrap().to_owned()
     };
-    // Registers have no votes for slots, so it is unknown when a command was chosen.
-    assert_eq!((field("chosen_p50", 9), field("fast", 9)), (String::new(), String::new()));
-    assert!(field("p50", 9).parse::<f64>().unwrap() > 0.0);
+    // CASPaxos has no log slots to vote on, so the time at which a command was chosen is unknown.
+    assert_eq!((value_of("chosen_p50"), value_of("fast")), (String::new(), String::new()));
+    assert!(value_of("p50").parse::<f64>().unwrap() > 0.0);
+
     for name in ["points", "runs", "regions", "nodes", "timeline"] {
-        let table = fs::read_to_string(place.path().join(name).with_extension("csv")).unwrap();
+        let table = fs::read_to_string(directory.path().join(name).with_extension("csv")).unwrap();
         let columns = table.lines().next().unwrap().split(',').count();
-        let quoted = |line: &str| line.split('"').step_by(2).map(|part| part.matches(',').count()).sum::<usize>() + 1;
-        assert!(1 < table.lines().count() && table.lines().all(|line| quoted(line) == columns), "{name}:\n{table}");
+        // Commas between quotes don't separate fields.
+        let count_fields =
+            |line: &str| line.split('"').step_by(2).map(|part| part.matches(',').count()).sum::<usize>() + 1;
+        assert!(
+            table.lines().count() > 1 && table.lines().all(|line| count_fields(line) == columns),
+            "{name}:\n{table}"
+        );
         assert!(!table.contains("NaN"), "{name}");
     }
 }

@@ -1,75 +1,93 @@
-//! Compares the length of a fail-over with the theory: `cargo test -p paxos-bench --test fail_over -- --nocapture`.
+//! Compares the simulated failover time after a leader crash with what the election timeouts predict.
+//!
+//! To print the measurements, run `cargo test -p paxos-bench --test fail_over -- --nocapture`.
 
 mod common;
 
-use common::{usual, valid};
+use common::{setting_with, simulate_checked};
 use paxos_bench::{MILLISECOND, Metric, Run, Timing};
 
 const RUNS: u64 = 100;
 
-/// The longest times without an answer after a crash of the leader, in milliseconds, from the shortest to the longest.
-fn gaps(name: &str, changes: &str, runs: u64) -> Vec<f64> {
-    let setting = usual(&format!("workload.arrivals=constant:250 clients=50 warm_up=0 length=550ms {changes}"));
+/// Simulates a leader crash `runs` times, and returns each run's *gap* in ascending order. The gap is the longest time,
+/// in milliseconds, during which no client received a response.
+fn sorted_gaps(protocol: &str, changes: &str, runs: u64) -> Vec<f64> {
+    let setting = setting_with(&format!("workload.arrivals=constant:250 clients=50 warm_up=0 length=550ms {changes}"));
     let setting = setting.failing("100ms crash-leader").expect("a fault");
-    let gap = |seed| Run::new(&setting, seed, &valid(name, &setting, seed)).number(Metric::Gap);
-    let mut gaps: Vec<_> = (0..runs).map(gap).collect();
+
+    let gap_for_seed = |seed| Run::new(&setting, seed, &simulate_checked(protocol, &setting, seed)).number(Metric::Gap);
+    let mut gaps: Vec<_> = (0..runs).map(gap_for_seed).collect();
     gaps.sort_by(f64::total_cmp);
     gaps
 }
 
-/// A fail-over takes as long as the shortest election timer of the remaining nodes.
+/// A failover lasts until the first election timer fires on one of the surviving nodes.
 ///
-/// The connections of the leader are closed, so each follower waits for a random time of up to 100 ms. The smallest of
-/// `k` such times is 100 / (k + 1) ms on average. The election and the next attempt of a client take a few milliseconds
-/// more.
+/// The crash closes the leader's connections, so each follower waits for a random time of at most 100 ms. The minimum
+/// of `k` such times averages 100 / (k + 1) ms. The election and the client's retry add a few milliseconds.
 ///
-/// With leases, a follower waits for 200 to 400 ms after the last proposal, and the first of two timers fires after 267
-/// ms. If an election waited for the second timer, it would be 333 ms. If only heartbeats restarted the timers, it
-/// would be 20 ms less.
+/// With leases, a follower waits for 200 to 400 ms after the last proposal, so the first of two timers fires after 267
+/// ms on average. The mean would be 333 ms if the election had to wait for the second timer, and 20 ms below the
+/// expected value if only heartbeats restarted the timers.
 #[test]
-fn a_fail_over_waits_for_the_first_election_timer() {
-    let (shortest, longest) = Timing::LAN.election;
-    let hurried = (0, (longest - shortest) / 2);
-    for (read, nodes, (shortest, longest)) in
-        [("confirmed", 3, hurried), ("confirmed", 5, hurried), ("leased", 3, Timing::LAN.election)]
+fn failover_waits_for_the_first_election_timer() {
+    let (default_min, default_max) = Timing::LAN.election;
+    let after_disconnect = (0, (default_max - default_min) / 2);
+
+    for (read_mode, nodes, (min_timeout, max_timeout)) in
+        [("confirmed", 3, after_disconnect), ("confirmed", 5, after_disconnect), ("leased", 3, Timing::LAN.election)]
     {
-        let first = (shortest + (longest - shortest) / nodes) as f64 / MILLISECOND as f64;
-        for name in ["multi", "raft"] {
-            let gaps = gaps(name, &format!("nodes={nodes} read={read}"), RUNS);
+        let expected_ms = (min_timeout + (max_timeout - min_timeout) / nodes) as f64 / MILLISECOND as f64;
+        for protocol in ["multi", "raft"] {
+            let gaps = sorted_gaps(protocol, &format!("nodes={nodes} read={read_mode}"), RUNS);
             let mean = gaps.iter().sum::<f64>() / RUNS as f64;
-            println!("{name:6} {nodes} nodes, reads {read}: {mean:.1} ms without an answer, first timer {first:.1} ms");
-            // The standard error of a mean is below 5 ms.
-            assert!((first - 12.0..first + 18.0).contains(&mean), "{name}, {nodes} nodes, reads {read}: {mean}");
+            println!(
+                "{protocol:6} {nodes} nodes, reads {read_mode}: {mean:.1} ms without an answer, first timer \
+                 {expected_ms:.1} ms"
+            );
+            // The standard error of the mean is below 5 ms.
+            assert!(
+                (expected_ms - 12.0..expected_ms + 18.0).contains(&mean),
+                "{protocol}, {nodes} nodes, reads {read_mode}: {mean}"
+            );
         }
     }
 }
 
-/// On slow links, the three round trips of the election and of the first command take most of the time.
+/// On slow links, most of the failover time goes on the three round trips for the election and the first command.
 #[test]
-fn a_closed_connection_also_helps_on_slow_links() {
-    for name in ["multi", "raft"] {
-        let median = |read| gaps(name, &format!("network=5ms network.jitter=2ms length=1s read={read}"), 41)[20];
-        let (hinted, waited) = (median("confirmed"), median("leased"));
-        println!("{name:6} {hinted:.0} ms without an answer, {waited:.0} ms with leases");
-        assert!(hinted < 150.0 && 250.0 < waited, "{name}: {hinted} and {waited} ms");
+fn closed_connections_speed_up_failover_on_slow_links_too() {
+    for protocol in ["multi", "raft"] {
+        let median_gap = |read_mode| {
+            sorted_gaps(protocol, &format!("network=5ms network.jitter=2ms length=1s read={read_mode}"), 41)[20]
+        };
+        let without_leases = median_gap("confirmed");
+        let with_leases = median_gap("leased");
+        println!("{protocol:6} {without_leases:.0} ms without an answer, {with_leases:.0} ms with leases");
+        assert!(without_leases < 150.0 && with_leases > 250.0, "{protocol}: {without_leases} and {with_leases} ms");
     }
 }
 
-/// No node fails in an hour, but some messages take longer than the shortest election timeout. With leases, the timers
-/// are fixed.
+/// No node fails during this simulated hour, but some messages take longer than the shortest election timeout. Timers
+/// that adapt to the measured delays keep the leader in place. With leases, the timers are fixed and can't adapt.
 #[test]
-fn measured_delays_prevent_false_elections() {
-    for name in ["multi", "raft"] {
-        let leaderless = |read, seed| {
-            let links = "network=20ms network.jitter=40ms workload.arrivals=constant:1 clients=5 warm_up=5s";
-            let setting = usual(&format!("{links} length=3600s read={read}"));
-            Run::new(&setting, seed, &valid(name, &setting, seed)).number(Metric::Leaderless)
+fn adaptive_timeouts_prevent_spurious_elections() {
+    for protocol in ["multi", "raft"] {
+        let leaderless_ms = |read_mode, seed| {
+            let jittery_network = "network=20ms network.jitter=40ms workload.arrivals=constant:1 clients=5 warm_up=5s";
+            let setting = setting_with(&format!("{jittery_network} length=3600s read={read_mode}"));
+            Run::new(&setting, seed, &simulate_checked(protocol, &setting, seed)).number(Metric::Leaderless)
         };
-        // Not every hour has a delay that is long enough.
-        let mut hours = (1..=5).map(|seed| (seed, leaderless("leased", seed)));
-        let (seed, fixed) = hours.find(|(_, fixed)| 0.0 < *fixed).expect("fixed timers lose a leader");
-        let measured = leaderless("confirmed", seed);
-        println!("{name:6} at most {measured:.0} ms without a leader, {fixed:.0} ms with fixed timers");
-        assert!(measured == 0.0, "{name}: {measured} and {fixed} ms");
+
+        // Not every seed produces a long enough delay, so look for one with which fixed timers lose the leader.
+        let mut leased_runs = (1..=5).map(|seed| (seed, leaderless_ms("leased", seed)));
+        let (seed, with_fixed_timers) = leased_runs.find(|(_, time)| *time > 0.0).expect("fixed timers lose a leader");
+
+        let with_adaptive_timers = leaderless_ms("confirmed", seed);
+        println!(
+            "{protocol:6} at most {with_adaptive_timers:.0} ms without a leader, {with_fixed_timers:.0} ms with fixed \
+             timers"
+        );
+        assert!(with_adaptive_timers == 0.0, "{protocol}: {with_adaptive_timers} and {with_fixed_timers} ms");
     }
 }

@@ -1,60 +1,87 @@
-//! Runs in real time, on threads. The tests check what the clients see, but not how long anything takes.
+//! Tests benchmark runs in real time, with each node on its own thread. The tests check what the clients observe, but
+//! not how long anything takes.
 
 use std::thread;
 
-use paxos_bench::{Contender, MILLISECOND, Outcome, Setting, contenders};
+use paxos_bench::{Contender, MILLISECOND, Outcome, Setting, Traffic, contenders};
 
-fn usual(changes: &str) -> Setting {
+/// Returns the default setting with `changes` applied. These are `--set` arguments separated by spaces.
+fn setting_with(changes: &str) -> Setting {
     Setting::default().with_all(changes).expect("changes that are possible")
 }
 
-/// Runs all protocols, two at the same time, because a cluster mostly waits.
-fn run(setting: &Setting, look: impl Fn(&str, &Outcome) + Sync) {
-    let one = |contender: &Contender| {
-        let (name, outcome) = (contender.name, contender.on_threads(setting, 1).expect("threads can use this"));
+/// Runs every protocol, checks that its run is valid, and passes its name and outcome to `check`. Two protocols run at
+/// a time, because a cluster spends most of its time waiting.
+fn run_each_protocol(setting: &Setting, check: impl Fn(&str, &Outcome) + Sync) {
+    let run_one = |contender: &Contender| {
+        let name = contender.name;
+        let outcome = contender.on_threads(setting, 1).expect("threads can use this");
         assert!(outcome.verdict.holds(), "{name}: {:?}", outcome.verdict);
-        // Nodes of Egalitarian Paxos report their digests only when they are at rest.
-        assert!(name == "epaxos" || outcome.verdict.digests == (name != "cas").then_some(true), "{name}");
-        look(name, &outcome);
+
+        // EPaxos nodes report their state digests only when they are idle, and CASPaxos isn't checked by digest.
+        let expected_digests = if name == "cas" { None } else { Some(true) };
+        assert!(name == "epaxos" || outcome.verdict.digests == expected_digests, "{name}");
+        check(name, &outcome);
     };
+
     for pair in contenders().chunks(2) {
-        thread::scope(|scope| pair.iter().for_each(|contender| drop(scope.spawn(|| one(contender)))));
+        thread::scope(|scope| {
+            for contender in pair {
+                scope.spawn(|| run_one(contender));
+            }
+        });
     }
 }
 
 #[test]
-fn threads_answer_all_operations_and_count_their_work() {
-    // At the end, a run waits for eight times the patience. A busy machine needs this time for the queued operations.
-    run(&usual("rate=500 clients=50 reads=50 read=logged timing.patience=10s"), |name, outcome| {
-        let all: Vec<_> = outcome.measured_operations().collect();
-        assert!(300 < all.len(), "{name}: an operation has its due time, also if its client is late: {}", all.len());
-        assert!(all.iter().all(|operation| operation.answered.is_some()), "{name}");
-        let leader = outcome.did.traffic.iter().max_by_key(|node| node.sent["propose"].0).expect("nodes");
-        let (messages, bytes) = leader.sent["propose"];
-        assert!(0 < messages && messages <= bytes, "{name}: {leader:?}");
-        assert!(0 < leader.syncs && 0 < leader.written && 0 < leader.answers, "{name}: {leader:?}");
-        assert!(leader.busy.is_none_or(|busy| 0 < busy), "{name}: {leader:?}");
-    });
+fn threads_complete_all_operations_and_count_their_work() {
+    // At its end, a run waits for up to eight client timeouts (`patience`). A busy machine needs that long to finish
+    // the queued operations.
+    run_each_protocol(
+        &setting_with("rate=500 clients=50 reads=50 read=logged timing.patience=10s"),
+        |name, outcome| {
+            let operations: Vec<_> = outcome.measured_operations().collect();
+            assert!(
+                operations.len() > 300,
+                "{name}: an operation has its due time, also if its client is late: {}",
+                operations.len()
+            );
+            assert!(operations.iter().all(|operation| operation.answered.is_some()), "{name}");
+
+            // Take the node that has sent the most proposals.
+            let proposals_sent = |node: &&Traffic| {
+                let (count, _bytes) = node.sent["propose"];
+                count
+            };
+            let leader = outcome.did.traffic.iter().max_by_key(proposals_sent).expect("nodes");
+            let (messages, bytes) = leader.sent["propose"];
+            assert!(0 < messages && messages <= bytes, "{name}: {leader:?}");
+            assert!(leader.syncs > 0 && leader.written > 0 && leader.answers > 0, "{name}: {leader:?}");
+            assert!(leader.busy.is_none_or(|cpu_time| cpu_time > 0), "{name}: {leader:?}");
+        },
+    );
 }
 
 #[test]
-fn a_crash_on_threads_delays_operations_but_loses_none() {
-    let setting = usual("workload.arrivals=constant:200 clients=5 reads=20 length=2s");
+fn crash_delays_operations_but_loses_none() {
+    let setting = setting_with("workload.arrivals=constant:200 clients=5 reads=20 length=2s");
     let setting = setting.failing("100ms crash-leader\n600ms restart").expect("faults");
-    // The run takes two seconds, because a log without a leader needs time after a crash: the unfinished slots of the
-    // crashed node wait for two timers, and all later slots wait for these slots.
-    run(&setting, |name, outcome| {
-        // The measurement begins later than the workload, so these operations were due after the restart.
-        let restarted = outcome.measured.0 + 600 * MILLISECOND;
-        let mut after = outcome.measured_operations().filter(|operation| restarted < operation.intended);
-        assert!(after.any(|operation| !operation.reads && operation.answered.is_some()), "{name}");
+
+    // The run lasts two seconds because a leaderless log recovers slowly: the crashed node's unfinished slots wait for
+    // two timeouts, and all later slots wait for them.
+    run_each_protocol(&setting, |name, outcome| {
+        // The measurement starts after the workload does, so these operations were certainly due after the restart.
+        let (measurement_start, _) = outcome.measured;
+        let restart_time = measurement_start + 600 * MILLISECOND;
+        let mut after_restart = outcome.measured_operations().filter(|operation| operation.intended > restart_time);
+        assert!(after_restart.any(|operation| !operation.reads && operation.answered.is_some()), "{name}");
     });
 }
 
 #[test]
-fn threads_refuse_settings_that_only_the_simulator_supports() {
-    let refused =
+fn threads_reject_settings_that_only_the_simulator_supports() {
+    let rejection =
         |setting: &Setting| contenders()[0].on_threads(setting, 1).expect_err("threads refuse this").to_string();
-    assert!(refused(&usual("").failing("1s cut 1 2").expect("a fault")).contains("`cut 1 2`"));
-    assert!(refused(&usual("network=regions")).contains("span 3 locations"));
+    assert!(rejection(&setting_with("").failing("1s cut 1 2").expect("a fault")).contains("`cut 1 2`"));
+    assert!(rejection(&setting_with("network=regions")).contains("span 3 locations"));
 }

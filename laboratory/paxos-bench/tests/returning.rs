@@ -1,133 +1,164 @@
-//! A node returns after two minutes, while clients write. It must catch up quickly, without disturbing the others:
+//! Tests that a node that returns after two minutes of downtime catches up quickly, without disturbing the other nodes,
+//! while clients keep writing:
 //!
-//! - The others send at most 1.3 times the bytes that it lacks.
-//! - The leader stays, and no write waits much longer than in the same run without the returning node.
-//! - Over a slow link, the node uses most of the bandwidth that the writes leave free, and knows its leader.
+//! - The other nodes send it at most 1.3 times the bytes that it is missing.
+//! - The leader stays in place, and no write takes much longer than in the same run without the returning node.
+//! - On a slow link, the node uses most of the bandwidth that the new writes leave free, and keeps track of its leader.
 //!
-//! This command prints the measurements: `cargo test -p paxos-bench --test returning -- --nocapture`
+//! To print the measurements, run `cargo test -p paxos-bench --test returning -- --nocapture`.
 
 mod common;
 
-use common::{usual, valid};
+use common::{setting_with, simulate_checked};
 use paxos_bench::{Costs, Fault, MILLISECOND, Operation, Outcome, Return, SECOND, Setting, Time};
 
-/// The node returns at this time.
-const BACK: Time = 121 * SECOND;
-/// The bytes that clients write in a second.
-const WRITTEN: usize = 200_000;
-/// The speed of a fast link and of a slow link, in bytes per second.
-const SPEEDS: [u64; 2] = [125_000_000, 1_000_000];
-/// The number of writes in a second. With few of them, the others still have all values that the node lacks. With many,
-/// it needs a snapshot.
-const WRITES: [usize; 2] = [8, 25];
+/// When the node comes back, two minutes after its crash.
+const RETURN_TIME: Time = 121 * SECOND;
+/// How much data the clients write.
+const WRITTEN_BYTES_PER_SECOND: usize = 200_000;
+/// The bandwidth of the returning node's link, in bytes per second.
+const FAST_LINK: u64 = 125_000_000;
+const SLOW_LINK: u64 = 1_000_000;
+/// In writes per second. At this rate, the other nodes still have all the values that the returning node is missing.
+const LOW_WRITE_RATE: usize = 8;
+/// In writes per second. At this rate, the returning node needs a snapshot.
+const HIGH_WRITE_RATE: usize = 25;
 
-/// A run in which n3 is away from the first second on. `back` contains the faults with which it returns.
-///
-/// All values are `scale` times as long as usual.
-fn setting(scale: usize, writes: usize, back: &[Fault], length: Time) -> Setting {
-    let away = [(SECOND, Fault::Crash(3))];
-    // Each write has its own key, so a snapshot is as long as the log.
+/// Returns the setting for a run in which n3 crashes after one second. `return_events` are the scheduled faults that
+/// bring it back at `RETURN_TIME`, and `scale` multiplies the size of every value.
+fn outage_setting(scale: usize, write_rate: usize, return_events: &[Fault], length: Time) -> Setting {
+    let crash = [(SECOND, Fault::Crash(3))];
+    // Each write uses a new key, so a snapshot is as large as the log.
     let changes = format!(
-        "network=500us workload.arrivals=constant:{writes} clients=20 workload.ask=1 workload.keys=10000000 value={} \
-         warm_up=0 length={length}",
-        scale * WRITTEN / writes
+        "network=500us workload.arrivals=constant:{write_rate} clients=20 workload.ask=1 workload.keys=10000000 \
+         value={} warm_up=0 length={length}",
+        scale * WRITTEN_BYTES_PER_SECOND / write_rate
     );
-    let faults = away.into_iter().chain(back.iter().map(|fault| (BACK, fault.clone()))).collect();
-    Setting { costs: Costs::SERVER, faults, ..usual(&changes) }
+    let faults = crash.into_iter().chain(return_events.iter().map(|fault| (RETURN_TIME, fault.clone()))).collect();
+    Setting { costs: Costs::SERVER, faults, ..setting_with(&changes) }
 }
 
-/// Runs a log, and returns the longest time that a write has waited since the node returned.
+/// Simulates a run, and returns its outcome and the highest write latency from a second before the node's return
+/// onwards.
 ///
-/// In Fast Paxos, all three nodes must vote at once. While one of them is away or slow, the others wait for random
-/// timers, and the longest wait of all is a matter of luck. So one write in twenty does not count there.
-fn run(log: &str, setting: &Setting) -> (Outcome, Time) {
-    let outcome = valid(log, setting, 1);
-    let late = outcome.measured_operations().filter(|operation| BACK - SECOND < operation.intended);
-    let waited = |operation: &Operation| operation.answered.unwrap_or(outcome.given_up) - operation.intended;
-    let mut waits: Vec<Time> = late.map(waited).collect();
-    waits.sort_unstable();
-    let counted = if log == "fast" { waits.len() * 19 / 20 } else { waits.len() };
-    let longest = waits[counted - 1];
-    (outcome, longest)
+/// With three nodes, a Fast Paxos quorum needs all of them. While one is down or slow, the others wait for random
+/// timeouts, so the very highest latency is a matter of luck. The slowest 5% of writes are therefore ignored for that
+/// protocol.
+fn simulate(protocol: &str, setting: &Setting) -> (Outcome, Time) {
+    let outcome = simulate_checked(protocol, setting, 1);
+
+    let recent_operations = outcome.measured_operations().filter(|operation| operation.intended > RETURN_TIME - SECOND);
+    let latency_of = |operation: &Operation| operation.answered.unwrap_or(outcome.given_up) - operation.intended;
+    let mut latencies: Vec<Time> = recent_operations.map(latency_of).collect();
+    latencies.sort_unstable();
+
+    let counted_writes = if protocol == "fast" { latencies.len() * 19 / 20 } else { latencies.len() };
+    let max_latency = latencies[counted_writes - 1];
+    (outcome, max_latency)
 }
 
-/// The rules that this return has broken. `waited` is the longest time of a write, with and without the return.
-fn broken(log: &str, scale: u64, speed: u64, elections: u64, seen: &Return, waited: [Time; 2]) -> Vec<&'static str> {
-    let has_leader = ["multi", "raft"].contains(&log);
-    // Without a leader, every node gets each new value several times: as a proposal and as a decision, and in Fast
-    // Paxos also with the votes of both others.
-    let copies = match log {
+/// Prints the measurements for one catch-up, and returns a description of each requirement that it violates.
+///
+/// The last argument holds the highest write latency in this run and in the same run without the returning node.
+fn violations(
+    protocol: &str,
+    scale: u64,
+    bandwidth: u64,
+    max_elections: u64,
+    catch_up: &Return,
+    [max_latency, baseline_latency]: [Time; 2],
+) -> Vec<&'static str> {
+    let has_leader = ["multi", "raft"].contains(&protocol);
+    // Without a leader, every node receives each new value several times: as a proposal, as a decision and, in Fast
+    // Paxos, also with the votes of the other two nodes.
+    let copies = match protocol {
         "basic" => 2,
         "fast" => 4,
         _ => 1,
     };
-    let needed_bytes = seen.missing + copies * seen.added;
-    // These copies come over the links from both others, and the missing values over one of them.
-    let free = speed - copies.min(2) * scale * WRITTEN as u64;
-    let longest = seen.missing as f64 / (0.8 * free as f64) * SECOND as f64;
-    let needed = seen.caught_up.map(|at| at - seen.since);
-    let rules = [
-        (10 * seen.received <= 13 * needed_bytes, "too many bytes"),
-        (needed.is_some_and(|needed| needed as f64 <= longest + SECOND as f64), "too slow"),
-        (!has_leader || seen.elections <= elections, "the leader was replaced"),
-        (!has_leader || seen.leaderless <= 300 * MILLISECOND, "knew no leader"),
-        (waited[0] <= waited[1] + 200 * MILLISECOND, "a write waited"),
+    let needed_bytes = catch_up.missing + copies * catch_up.added;
+
+    // These copies are spread over the links from both other nodes, whereas the missing values use only one link. The
+    // node must use 80% of what is left of that link, and gets one extra second.
+    let free_bandwidth = bandwidth - copies.min(2) * scale * WRITTEN_BYTES_PER_SECOND as u64;
+    let transfer_time = catch_up.missing as f64 / (0.8 * free_bandwidth as f64) * SECOND as f64;
+    let catch_up_time = catch_up.caught_up.map(|at| at - catch_up.since);
+
+    let requirements = [
+        (10 * catch_up.received <= 13 * needed_bytes, "too many bytes"),
+        (catch_up_time.is_some_and(|time| time as f64 <= transfer_time + SECOND as f64), "too slow"),
+        (!has_leader || catch_up.elections <= max_elections, "the leader was replaced"),
+        (!has_leader || catch_up.leaderless <= 300 * MILLISECOND, "knew no leader"),
+        (max_latency <= baseline_latency + 200 * MILLISECOND, "a write waited"),
     ];
-    let broken: Vec<_> = rules.into_iter().filter(|(holds, _)| !holds).map(|(_, what)| what).collect();
-    let [mb, ms] = [1e6, MILLISECOND as f64];
-    let ratio = seen.received as f64 / needed_bytes as f64;
+    let violated: Vec<_> = requirements.into_iter().filter(|(holds, _)| !holds).map(|(_, message)| message).collect();
+
+    let in_ms = |time: Time| time as f64 / MILLISECOND as f64;
+    let ratio = catch_up.received as f64 / needed_bytes as f64;
     println!(
-        "{log:9} {:3} MB/s: lacked {:4.1} MB, sent {ratio:4.2} times, caught up after {:>5} s (at most {:4.1}), {} \
-         elections, {:5.0} ms without a leader, longest write {:4.0} ms instead of {:3.0}: {broken:?}",
-        speed / 1_000_000,
-        seen.missing as f64 / mb,
-        needed.map_or("-".into(), |needed| format!("{:.1}", needed as f64 / SECOND as f64)),
-        longest / SECOND as f64 + 1.0,
-        seen.elections,
-        seen.leaderless as f64 / ms,
-        waited[0] as f64 / ms,
-        waited[1] as f64 / ms,
+        "{protocol:9} {:3} MB/s: lacked {:4.1} MB, sent {ratio:4.2} times, caught up after {:>5} s (at most {:4.1}), \
+         {} elections, {:5.0} ms without a leader, longest write {:4.0} ms instead of {:3.0}: {violated:?}",
+        bandwidth / 1_000_000,
+        catch_up.missing as f64 / 1e6,
+        catch_up_time.map_or("-".into(), |time| format!("{:.1}", time as f64 / SECOND as f64)),
+        transfer_time / SECOND as f64 + 1.0,
+        catch_up.elections,
+        in_ms(catch_up.leaderless),
+        in_ms(max_latency),
+        in_ms(baseline_latency),
     );
-    broken
+    violated
 }
 
-/// Lets a node of this log return in each situation, and checks all rules.
-fn check(log: &str, scale: usize, returns: &[Fault], elections: u64) {
-    let mut wrong = Vec::new();
-    for writes in WRITES {
-        let (_, alone) = run(log, &setting(scale, writes, &[], BACK + 10 * SECOND));
-        for (speed, length) in SPEEDS.map(|speed| scale as u64 * speed).into_iter().zip([10, 50]) {
-            let back: Vec<_> = [Fault::SlowLink(3, speed)].into_iter().chain(returns.iter().cloned()).collect();
-            let (outcome, waited) = run(log, &setting(scale, writes, &back, BACK + length * SECOND));
-            let [seen] = &outcome.did.returns[..] else { panic!("one node returns: {:?}", outcome.did.returns) };
-            wrong.extend(broken(log, scale as u64, speed, elections, seen, [waited, alone]));
+/// Brings a node back with `return_events` at each write rate and on each link, and asserts that its catch-up meets all
+/// the requirements.
+fn assert_catches_up(protocol: &str, scale: usize, return_events: &[Fault], max_elections: u64) {
+    let mut failures = Vec::new();
+    for write_rate in [LOW_WRITE_RATE, HIGH_WRITE_RATE] {
+        let without_return = outage_setting(scale, write_rate, &[], RETURN_TIME + 10 * SECOND);
+        let (_, baseline_latency) = simulate(protocol, &without_return);
+
+        for (link, seconds_after_return) in [(FAST_LINK, 10), (SLOW_LINK, 50)] {
+            let bandwidth = scale as u64 * link;
+            let events = [&[Fault::SlowLink(3, bandwidth)], return_events].concat();
+            let with_return = outage_setting(scale, write_rate, &events, RETURN_TIME + seconds_after_return * SECOND);
+            let (outcome, max_latency) = simulate(protocol, &with_return);
+
+            let [catch_up] = &outcome.did.returns[..] else { panic!("one node returns: {:?}", outcome.did.returns) };
+            let latencies = [max_latency, baseline_latency];
+            failures.extend(violations(protocol, scale as u64, bandwidth, max_elections, catch_up, latencies));
         }
     }
-    assert!(wrong.is_empty(), "{log}: {wrong:?}");
+
+    assert!(failures.is_empty(), "{protocol}: {failures:?}");
 }
 
 #[test]
-fn a_node_returns() {
-    for log in ["multi", "raft", "basic", "fast"] {
-        check(log, 1, &[Fault::Restart], 0);
+fn restarted_node_catches_up() {
+    for protocol in ["multi", "raft", "basic", "fast"] {
+        assert_catches_up(protocol, 1, &[Fault::Restart], 0);
     }
 }
 
-/// The mistake is found by its bytes: the node gets the same values many times.
+/// `insistent` is a deliberately buggy Multi-Paxos that requests the missing values again at every heartbeat. The byte
+/// count exposes it, because the node receives the same values many times.
 #[test]
-fn a_node_that_asks_at_each_heartbeat_is_found() {
-    let back = [Fault::SlowLink(3, SPEEDS[1]), Fault::Restart];
-    let (outcome, waited) = run("insistent", &setting(1, WRITES[0], &back, BACK + 50 * SECOND));
-    let broken = broken("insistent", 1, SPEEDS[1], 0, &outcome.did.returns[0], [waited, waited]);
-    assert!(broken.contains(&"too many bytes"), "{broken:?}");
+fn node_that_refetches_at_every_heartbeat_is_detected() {
+    let events = [Fault::SlowLink(3, SLOW_LINK), Fault::Restart];
+    let setting = outage_setting(1, LOW_WRITE_RATE, &events, RETURN_TIME + 50 * SECOND);
+    let (outcome, max_latency) = simulate("insistent", &setting);
+
+    let violated = violations("insistent", 1, SLOW_LINK, 0, &outcome.did.returns[0], [max_latency, max_latency]);
+    assert!(violated.contains(&"too many bytes"), "{violated:?}");
 }
 
-/// Such a node learns first, and then opens a ballot. So the leader is replaced at most once.
+/// A node that has lost its disk first catches up and then opens a ballot, so the leader may be replaced once.
 #[test]
-fn a_node_with_a_new_disk_returns() {
-    check("multi", 1, &[Fault::Replace(3), Fault::Restart], 1);
-    // With `PAXOS_FULL`, it also gets the snapshot of a store with 100 MB.
+fn node_with_a_new_disk_catches_up() {
+    assert_catches_up("multi", 1, &[Fault::Replace(3), Fault::Restart], 1);
+
+    // With `PAXOS_FULL`, also transfer the snapshot of a 100 MB store.
     if std::env::var_os("PAXOS_FULL").is_some() {
-        check("multi", 4, &[Fault::Replace(3), Fault::Restart], 1);
+        assert_catches_up("multi", 4, &[Fault::Replace(3), Fault::Restart], 1);
     }
 }

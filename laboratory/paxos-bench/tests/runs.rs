@@ -1,8 +1,10 @@
-//! Runs under load and with faults: all checks pass, and the numbers are consistent.
+//! Simulates benchmark runs under load and with faults. Correct protocols must pass every check and give consistent
+//! numbers, and the deliberately buggy ones must be caught: `hasty` votes before its disk has synced, and `forgetful`
+//! loses its data in a crash.
 
 mod common;
 
-use common::{usual, valid};
+use common::{setting_with, simulate_checked};
 use paxos_bench::{
     Costs, MICROSECOND, MILLISECOND, Machine, Metric, Network, Operation, Outcome, Run, SECOND, Setting, Time, Timing,
     contender, contenders,
@@ -11,55 +13,68 @@ use paxos_bench::{
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Approximately the costs of a small machine.
-const COSTS: &str = "costs.step=2us costs.send=2us costs.kilobyte=1us costs.wire=800 costs.sync=200us..400us \
-                     costs.written=1us ";
+/// The approximate CPU, network and disk costs of a small machine.
+const SMALL_MACHINE_COSTS: &str =
+    "costs.step=2us costs.send=2us costs.kilobyte=1us costs.wire=800 costs.sync=200us..400us costs.written=1us ";
 
-/// The usual setting with these changes, and with the costs of a small machine.
-fn on_machine(changes: &str) -> Setting {
-    usual(&(COSTS.to_owned() + changes))
+/// Returns the default setting with a small machine's costs and these changes.
+fn on_small_machine(changes: &str) -> Setting {
+    setting_with(&(SMALL_MACHINE_COSTS.to_owned() + changes))
 }
 
-fn run(setting: &Setting, seed: u64, look: impl Fn(&str, &Outcome)) {
-    contenders().iter().for_each(|contender| look(contender.name, &valid(contender.name, setting, seed)));
+/// Simulates every protocol, checks that its run is valid, and passes its name and outcome to `check`.
+fn simulate_each_protocol(setting: &Setting, seed: u64, check: impl Fn(&str, &Outcome)) {
+    for contender in contenders() {
+        check(contender.name, &simulate_checked(contender.name, setting, seed));
+    }
 }
 
-/// A run whose checks may fail.
-fn simulated(name: &str, setting: &Setting, seed: u64) -> Outcome {
-    contender(name).expect("a protocol").simulated(setting, seed)
-}
-
-#[test]
-fn all_operations_of_an_open_loop_are_answered() {
-    run(&on_machine("rate=5000 clients=200 reads=50 workload.zipf=0.9"), 1, |name, outcome| {
-        let all: Vec<_> = outcome.measured_operations().collect();
-        assert!((4_800..5_200).contains(&all.len()), "{name}: {}", all.len());
-        assert!(all.iter().all(|operation| operation.answered.is_some()), "{name}");
-        assert!(all.iter().all(|operation| operation.intended <= operation.sent), "{name}");
-        // No client gets the answer to a write before the write is chosen. Without a log, this time is unknown.
-        let writes = all.iter().filter(|operation| !operation.reads);
-        let chosen_first = |write: &&Operation| write.chosen.is_some_and(|chosen| Some(chosen) < write.answered);
-        assert!(name == "cas" || writes.clone().all(chosen_first), "{name}");
-        assert!(1_000 < writes.count(), "{name}");
-    });
+/// Simulates one run without asserting that it passes its checks.
+fn simulate_unchecked(protocol: &str, setting: &Setting, seed: u64) -> Outcome {
+    contender(protocol).expect("a protocol").simulated(setting, seed)
 }
 
 #[test]
-fn a_crash_delays_operations_but_loses_none() {
-    let setting = on_machine("workload.arrivals=constant:1000 clients=50 reads=20 length=3s");
+fn every_operation_in_an_open_loop_completes() {
+    simulate_each_protocol(
+        &on_small_machine("rate=5000 clients=200 reads=50 workload.zipf=0.9"),
+        1,
+        |name, outcome| {
+            let operations: Vec<_> = outcome.measured_operations().collect();
+            assert!((4_800..5_200).contains(&operations.len()), "{name}: {}", operations.len());
+            assert!(operations.iter().all(|operation| operation.answered.is_some()), "{name}");
+            assert!(operations.iter().all(|operation| operation.intended <= operation.sent), "{name}");
+
+            // A client never gets the response to a write before the write is chosen. CASPaxos has no log, so
+            // the time of that choice is unknown.
+            let writes = operations.iter().filter(|operation| !operation.reads);
+            let is_chosen_before_response =
+                |write: &&Operation| write.chosen.is_some_and(|chosen| Some(chosen) < write.answered);
+            assert!(name == "cas" || writes.clone().all(is_chosen_before_response), "{name}");
+            assert!(writes.count() > 1_000, "{name}");
+        },
+    );
+}
+
+#[test]
+fn crash_delays_operations_but_loses_none() {
+    let setting = on_small_machine("workload.arrivals=constant:1000 clients=50 reads=20 length=3s");
     let setting = setting.failing("300ms crash-leader\n1300ms restart").expect("faults");
     let seeds = if std::env::var_os("PAXOS_FULL").is_some() { 20 } else { 5 };
+
     for seed in 0..seeds {
-        run(&setting, seed, |name, outcome| {
-            let mut answers: Vec<_> = outcome.operations.iter().filter_map(|operation| operation.answered).collect();
-            answers.sort_unstable();
+        simulate_each_protocol(&setting, seed, |name, outcome| {
+            let mut response_times: Vec<_> =
+                outcome.operations.iter().filter_map(|operation| operation.answered).collect();
+            response_times.sort_unstable();
             let (from, until) = outcome.measured;
-            answers.retain(|at| (from..until).contains(at));
-            let longest = answers.windows(2).map(|pair| pair[1] - pair[0]).max().expect("answers");
-            assert!(longest < 2 * SECOND, "{name}, seed {seed}: {longest}");
+            response_times.retain(|at| (from..until).contains(at));
+            let longest_gap = response_times.windows(2).map(|pair| pair[1] - pair[0]).max().expect("answers");
+            assert!(longest_gap < 2 * SECOND, "{name}, seed {seed}: {longest_gap}");
+
             let has_leader = contender(name).expect("a contender").protocol.has_leader();
             assert!(
-                !has_leader || outcome.did.leaderless.is_some_and(|time| 0 < time),
+                !has_leader || outcome.did.leaderless.is_some_and(|time| time > 0),
                 "{name}, seed {seed}: no election"
             );
             assert!(outcome.measured_operations().all(|operation| operation.answered.is_some()), "{name}, seed {seed}");
@@ -68,139 +83,170 @@ fn a_crash_delays_operations_but_loses_none() {
 }
 
 #[test]
-fn the_same_seed_gives_the_same_run() {
-    let setting = on_machine("rate=2000 clients=20 reads=30").failing("1ms crash-leader").expect("a fault");
-    run(&setting, 7, |name, outcome| assert_eq!(outcome, &valid(name, &setting, 7), "{name}"));
-}
-
-/// Under overload, the time that operations wait for a free client is a part of their latency. It grows as long as the
-/// overload lasts.
-#[test]
-fn waiting_for_a_free_client_is_part_of_the_latency() {
-    run(&usual("workload.arrivals=constant:20000 clients=4 warm_up=0 length=100ms"), 1, |name, outcome| {
-        let (from, until) = outcome.measured;
-        let never_begun = outcome.never_begun.iter().filter(|at| (from..until).contains(at)).count();
-        assert_eq!(never_begun, 0, "{name}, of 2000");
-        let longest = outcome.measured_operations().filter_map(Operation::latency).max().expect("answers");
-        assert!(100 * MILLISECOND < longest, "{name}: {longest}");
+fn same_seed_gives_the_same_run() {
+    let setting = on_small_machine("rate=2000 clients=20 reads=30").failing("1ms crash-leader").expect("a fault");
+    simulate_each_protocol(&setting, 7, |name, outcome| {
+        assert_eq!(outcome, &simulate_checked(name, &setting, 7), "{name}")
     });
 }
 
-/// Answers with large values take time on the network link of the node, which limits the number of reads per second.
+/// Under overload, operations queue for a free client. That wait counts towards their latency, which therefore keeps
+/// growing for as long as the overload lasts.
 #[test]
-fn large_answers_occupy_the_network_link() {
-    let setting = usual("costs.wire=8us clients=64 workload.keys=1 reads=90 value=10000 length=200ms");
-    let outcome = valid("multi", &setting, 1);
-    // A value takes 80 us, so 2500 values fit into 200 ms. One operation in ten is a write, which needs two more
-    // copies.
-    let read = outcome.measured_operations().filter(|operation| operation.reads).count();
-    assert!(read < 2_500, "{read} values in the time of 2500");
+fn waiting_for_a_free_client_is_part_of_the_latency() {
+    simulate_each_protocol(
+        &setting_with("workload.arrivals=constant:20000 clients=4 warm_up=0 length=100ms"),
+        1,
+        |name, outcome| {
+            let (from, until) = outcome.measured;
+            let never_started = outcome.never_begun.iter().filter(|at| (from..until).contains(at)).count();
+            assert_eq!(never_started, 0, "{name}, of 2000");
+
+            let max_latency = outcome.measured_operations().filter_map(Operation::latency).max().expect("answers");
+            assert!(max_latency > 100 * MILLISECOND, "{name}: {max_latency}");
+        },
+    );
 }
 
-/// Under overload, an operation costs as many messages as always: four for a leader with two followers.
+/// Responses with large values take up time on the node's network link, which limits the number of reads per second.
 #[test]
-fn overload_does_not_reduce_the_messages_of_an_operation() {
-    let setting = usual("workload.arrivals=constant:100000 clients=500 batch=1 length=50ms");
+fn large_responses_occupy_the_network_link() {
+    let setting = setting_with("costs.wire=8us clients=64 workload.keys=1 reads=90 value=10000 length=200ms");
+    let outcome = simulate_checked("multi", &setting, 1);
+
+    // Sending a value takes 80 µs, so at most 2,500 fit into 200 ms. In addition, one operation in ten is a write,
+    // whose value goes to both followers.
+    let reads = outcome.measured_operations().filter(|operation| operation.reads).count();
+    assert!(reads < 2_500, "{reads} values in the time of 2500");
+}
+
+/// Even under overload, an operation costs the usual four messages between a leader and two followers.
+#[test]
+fn overload_does_not_reduce_messages_per_operation() {
+    let setting = setting_with("workload.arrivals=constant:100000 clients=500 batch=1 length=50ms");
     let setting = Setting { costs: Costs::SERVER, ..setting };
-    let run = Run::new(&setting, 1, &simulated("multi", &setting, 1));
-    let [messages, answered] = [Metric::Messages, Metric::Answered].map(|metric| run.number(metric));
-    assert!(answered < 70_000.0 && (3.8..4.2).contains(&messages), "{messages} messages, {answered} a second");
+    let run = Run::new(&setting, 1, &simulate_unchecked("multi", &setting, 1));
+
+    let [messages, throughput] = [Metric::Messages, Metric::Answered].map(|metric| run.number(metric));
+    assert!(throughput < 70_000.0 && (3.8..4.2).contains(&messages), "{messages} messages, {throughput} a second");
 }
 
-/// A client sends reads that may return old values to its nearest node, even if it knows the leader. So all nodes
-/// answer some of them.
+/// A client sends a stale read (one that may return an old value) to its nearest node, even if it knows the leader.
+/// Every node should therefore send more than a fifth of the responses.
 #[test]
 fn stale_reads_go_to_all_nodes() {
-    let outcome = simulated("multi", &on_machine("clients=30 reads=90 read=stale"), 1);
-    let answers: Vec<u64> = outcome.did.traffic.iter().map(|node| node.answers).collect();
-    assert!(answers.iter().all(|some| answers.iter().sum::<u64>() < 5 * some), "{answers:?}");
+    let outcome = simulate_unchecked("multi", &on_small_machine("clients=30 reads=90 read=stale"), 1);
+    let responses: Vec<u64> = outcome.did.traffic.iter().map(|node| node.answers).collect();
+    let total: u64 = responses.iter().sum();
+    assert!(responses.iter().all(|count| 5 * count > total), "{responses:?}");
 }
 
-/// A leader with a lease answers reads without asking. When it loses its links, another node is elected, and no client
-/// reads an old value. Clients that wait for a write go to the new leader, and the others stay with the old one.
+/// A leader with a lease serves reads without contacting its followers. When it is cut off, another node is elected,
+/// and no client may read an old value. Clients that are waiting for a write move to the new leader, while the rest
+/// keep reading from the old one.
 #[test]
-fn a_lease_ends_before_another_node_is_elected() {
+fn lease_expires_before_another_node_is_elected() {
     let load = "workload.arrivals=constant:2000 clients=50 workload.keys=2 reads=95 read=leased";
-    let cut = |at: u64| format!("{at}ms cut 1 2\n{at}ms cut 1 3\n{}ms heal", at + 700);
-    let faults = [300, 1_310, 2_325].map(cut).join("\n");
-    let setting = on_machine(&format!("{load} timing.patience=50ms length=3s")).failing(&faults).expect("faults");
-    for (name, seed) in ["multi", "raft"].into_iter().flat_map(|name| (1..=5).map(move |seed| (name, seed))) {
-        valid(name, &setting, seed);
+    let isolate_n1 = |at: u64| format!("{at}ms cut 1 2\n{at}ms cut 1 3\n{}ms heal", at + 700);
+    let faults = [300, 1_310, 2_325].map(isolate_n1).join("\n");
+    let setting = on_small_machine(&format!("{load} timing.patience=50ms length=3s")).failing(&faults).expect("faults");
+
+    for protocol in ["multi", "raft"] {
+        for seed in 1..=5 {
+            simulate_checked(protocol, &setting, seed);
+        }
     }
 }
 
-/// Operations without an answer count in every percentile. Otherwise a store that answers only half of them would look
-/// fast.
+/// Operations that never get a response count towards every percentile. Otherwise, a store that responds to only half
+/// of them would look fast.
 #[test]
-fn operations_without_an_answer_are_part_of_every_percentile() {
+fn unanswered_operations_count_towards_percentiles() {
     let setting = Setting::default();
-    let mut outcome = simulated("multi", &setting, 1);
-    outcome.operations.iter_mut().step_by(2).for_each(|operation| operation.answered = None);
-    outcome.given_up = outcome.measured.1 + 10 * SECOND;
+    let mut outcome = simulate_unchecked("multi", &setting, 1);
+
+    for operation in outcome.operations.iter_mut().step_by(2) {
+        operation.answered = None;
+    }
+    let (_, measurement_end) = outcome.measured;
+    outcome.given_up = measurement_end + 10 * SECOND;
+
     let run = Run::new(&setting, 1, &outcome);
-    let [quick, slow] = [0.4, 0.6].map(|quantile| run.latency.value_at_quantile(quantile) * MICROSECOND);
-    assert!(quick < SECOND && 10 * SECOND <= slow, "{quick} {slow}");
+    let [p40, p60] = [0.4, 0.6].map(|quantile| run.latency.value_at_quantile(quantile) * MICROSECOND);
+    assert!(p40 < SECOND && p60 >= 10 * SECOND, "{p40} {p60}");
 }
 
-/// A protocol that loses acknowledged writes is detected under every load. New writes after the crash must not hide the
-/// loss.
+/// Every run ends by crashing all nodes and reading the data back. This must expose a protocol that loses acknowledged
+/// writes under any load, so new writes after the crash must not hide the loss.
 #[test]
 fn lost_writes_are_detected_under_every_load() {
-    let closed = ["clients=1", "clients=2000", "workload.arrivals=counted:1000 clients=10"];
-    for load in closed.into_iter().chain(["rate=2000 clients=100", "workload.arrivals=constant:40000 clients=10"]) {
-        assert_detected(&on_machine(&format!("{load} length=200ms")), load);
+    let closed_loops = ["clients=1", "clients=2000", "workload.arrivals=counted:1000 clients=10"];
+    let open_loops = ["rate=2000 clients=100", "workload.arrivals=constant:40000 clients=10"];
+    for load in closed_loops.into_iter().chain(open_loops) {
+        assert_lost_writes_detected(&on_small_machine(&format!("{load} length=200ms")), load);
     }
 }
 
-/// A lost write is detected even if a request was on its way when all nodes crashed. One client is near, and its last
-/// write is lost. The other client is far away. If it sent its request again, it would replace the lost value.
+/// A lost write is detected even if a request is in flight when all nodes crash. The nearby client's last write is
+/// lost. If the distant client then retried its request, it would overwrite the lost value and hide the loss.
 #[test]
-fn a_request_during_the_crash_does_not_hide_a_lost_write() {
+fn request_in_flight_does_not_hide_a_lost_write() {
     for length in ["200ms", "220ms", "240ms", "260ms"] {
-        let setting = on_machine(&format!("clients=2 workload.keys=1 length={length}"));
-        let far = Setting { clients: vec![0, 3], network: Network::five_regions(4), ..setting };
-        assert_detected(&far, &format!("two clients, {length}"));
+        let setting = on_small_machine(&format!("clients=2 workload.keys=1 length={length}"));
+        let with_distant_client = Setting { clients: vec![0, 3], network: Network::five_regions(4), ..setting };
+        assert_lost_writes_detected(&with_distant_client, &format!("two clients, {length}"));
     }
 }
 
-/// Idle nodes sync their disks, as real nodes do. So a process that does not wait for its disk loses only its last
-/// writes.
+/// Idle nodes sync their disks, as real nodes do. A protocol that doesn't wait for its disk therefore loses only its
+/// most recent writes.
 #[test]
 fn idle_nodes_sync_their_records() {
-    let counted = usual("workload.arrivals=counted:100");
-    let after = |way| {
-        let setting = Setting { timing: Timing::NEVER, network: Network::lan(way), ..counted.clone() };
-        simulated("hasty", &setting, 1).verdict.linearizable == Some(true)
+    let hundred_operations = setting_with("workload.arrivals=counted:100");
+    let survives_crash = |message_delay| {
+        let setting =
+            Setting { timing: Timing::NEVER, network: Network::lan(message_delay), ..hundred_operations.clone() };
+        simulate_unchecked("hasty", &setting, 1).verdict.linearizable == Some(true)
     };
-    // Before the crash, nodes are idle for some tens of message delays. Only the longer delay gives them time for a
-    // sync.
-    assert!(after(MILLISECOND) && !after(MILLISECOND / 20));
+
+    // Before the final crash, the nodes are idle for a few dozen message delays. Only the longer delay leaves them
+    // enough time to sync.
+    assert!(survives_crash(MILLISECOND) && !survives_crash(MILLISECOND / 20));
 }
 
-/// Checks that a run of Multi-Paxos is valid, and that the runs of both incorrect protocols are void.
-fn assert_detected(setting: &Setting, load: &str) {
-    for (name, holds) in [("multi", true), ("hasty", false), ("forgetful", false)] {
-        let verdict = simulated(name, setting, 1).verdict;
-        assert_eq!(verdict.holds(), holds, "{name}, {load}: {:?}", verdict.why);
+/// Asserts that Multi-Paxos passes the checks with this setting, and that both buggy protocols fail them.
+fn assert_lost_writes_detected(setting: &Setting, load: &str) {
+    for (protocol, should_pass) in [("multi", true), ("hasty", false), ("forgetful", false)] {
+        let verdict = simulate_unchecked(protocol, setting, 1).verdict;
+        assert_eq!(verdict.holds(), should_pass, "{protocol}, {load}: {:?}", verdict.why);
     }
 }
 
-/// If the runs come from a simulated machine, the model finds the known costs of this machine.
+/// Calibrating the [`Machine`] model on runs from a simulated machine must recover that machine's known costs.
 #[test]
-fn the_model_finds_the_known_costs() {
+fn calibration_recovers_known_costs() {
     let contender = contender("multi").expect("a contender");
-    let costs = "costs.step=8us costs.send=8us costs.kilobyte=5us costs.sync=300us..300us costs.written=10us \
+    let cost_changes = "costs.step=8us costs.send=8us costs.kilobyte=5us costs.sync=300us..300us costs.written=10us \
                  costs.flush=40us costs.client=6us";
-    let costs = usual(costs).costs;
+    let costs = setting_with(cost_changes).costs;
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let known = Machine { costs, way: 30 * MICROSECOND, cores, crowded: 2.0 };
-    let loads = ["clients=1", "clients=40", "clients=20 value=4000"].map(usual);
-    let runs = loads.map(|load| (known.predict(contender, &load, 1), load));
+    let actual = Machine { costs, way: 30 * MICROSECOND, cores, crowded: 2.0 };
+
+    let loads = ["clients=1", "clients=40", "clients=20 value=4000"].map(setting_with);
+    let runs = loads.map(|load| (actual.predict(contender, &load, 1), load));
     let runs: Vec<_> = runs.iter().map(|(run, load)| (load, run)).collect();
-    let found = Machine::of_runs(contender, &runs);
-    let near = |found: Time, known: Time| assert!(found.abs_diff(known) * 10 <= known, "{found} for {known}");
-    let all = |it: &Costs| [it.step, it.kilobyte, it.sync.0, it.written, it.flush, it.client];
-    all(&found.costs).into_iter().zip(all(&costs)).for_each(|(found, known)| near(found, known));
-    near((found.crowded * 100.0) as Time, 200);
-    assert!(found.way.abs_diff(known.way) < 20 * MICROSECOND, "{found:?}");
+    let estimated = Machine::of_runs(contender, &runs);
+
+    let assert_within_10_percent = |estimate: Time, expected: Time| {
+        assert!(estimate.abs_diff(expected) * 10 <= expected, "{estimate} for {expected}");
+    };
+    let calibrated_costs = |costs: &Costs| {
+        let (min_sync, _) = costs.sync;
+        [costs.step, costs.kilobyte, min_sync, costs.written, costs.flush, costs.client]
+    };
+    for (estimate, expected) in calibrated_costs(&estimated.costs).into_iter().zip(calibrated_costs(&costs)) {
+        assert_within_10_percent(estimate, expected);
+    }
+    assert_within_10_percent((estimated.crowded * 100.0) as Time, 200);
+    assert!(estimated.way.abs_diff(actual.way) < 20 * MICROSECOND, "{estimated:?}");
 }

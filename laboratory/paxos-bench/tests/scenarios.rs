@@ -1,7 +1,8 @@
-//! Runs each scenario in its short form. All runs must be valid, the expected results must appear, and the figures in
-//! the book must be those that the scenarios draw.
+//! Runs the built-in benchmark scenarios in their quick form. Every run must be valid, each scenario's expected results
+//! must hold, and the book's figures and its page of results (`expected.md`) must match what the scenarios produce.
 //!
-//! `UPDATE_GOLDEN=1 cargo test -p paxos-bench --test scenarios` draws these figures again. Then look at them.
+//! `UPDATE_GOLDEN=1 cargo test -p paxos-bench --test scenarios` regenerates the figures and the page. Review them
+//! afterwards.
 
 use std::{
     collections::BTreeSet,
@@ -18,15 +19,16 @@ use paxos_plot::Figure;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+/// Simulates each point (a protocol with its settings) once for each of `seeds` seeds.
 fn measure(cells: Vec<Cell>, seeds: u64) -> Results {
     let mut results = Results::new(cells, Backend::Simulator, seeds, true, " --quick");
     results.measure(0..seeds, &AtomicBool::new(false), &|| {});
     results
 }
 
-/// No two points of a scenario have the same name, so each row of a table belongs to one point.
+/// No two points in a scenario share a name, so each row of a table identifies exactly one point.
 #[test]
-fn every_point_has_a_name_of_its_own() {
+fn point_names_are_unique() {
     let protocols = ["multi", "raft", "cas"].map(|name| contender(name).expect("a protocol"));
     for scenario in scenarios() {
         for cells in [scenario.cells(Effort::Full), scenario.cells_of(Effort::Full, &protocols)] {
@@ -39,13 +41,13 @@ fn every_point_has_a_name_of_its_own() {
     }
 }
 
-/// The figures in the book that come from the simulator.
-const IN_THE_BOOK: &str = "rate-3 regions conflict egalitarian egalitarian-tail slow crash-leader crash-timeline partial \
+/// The names of the book's figures that come from the simulator, separated by spaces.
+const BOOK_FIGURES: &str = "rate-3 regions conflict egalitarian egalitarian-tail slow crash-leader crash-timeline partial \
                            zones-gone elections-randomness elections-length elections-randomness-paper \
                            elections-length-paper elections-wide-area quorums-paper quorums-busy quorums-crashes";
 
-/// The beginning of the page with all expected results.
-const EXPECTED: &str = "\
+/// The introduction to `expected.md`, the page that lists all the expected results.
+const PAGE_INTRODUCTION: &str = "\
 # Results by scenario
 
 Each row states a result that we expect from [a benchmark scenario](comparison.md), next to the numbers measured with
@@ -61,105 +63,135 @@ verifies that the numbers from those runs haven't changed. With `UPDATE_GOLDEN=1
 of any scenario that has changed and regenerates this page.
 ";
 
-/// The fewest runs of a row on this page. All of them take too long for CI, so each section ends with a checksum of its
-/// first runs. An update makes the further runs only if this has changed.
-const RUNS: u64 = 5;
+/// The minimum number of runs behind each row of the page.
+///
+/// That many runs take too long for CI, so each section ends with a checksum of the results of its first runs. An
+/// update performs the remaining runs only if the checksum has changed.
+const MIN_RUNS_PER_ROW: u64 = 5;
 
 fn is_in_book(figure: &str) -> bool {
-    IN_THE_BOOK.split(' ').any(|name| name == figure)
+    BOOK_FIGURES.split(' ').any(|name| name == figure)
 }
 
 fn is_updating() -> bool {
     env::var_os("UPDATE_GOLDEN").is_some()
 }
 
-/// The part of the page for a scenario. Adds the expected results that did not appear to `wrong`.
-fn section(scenario: &'static Scenario, results: Results, wrong: &mut Vec<String>) -> (String, Vec<Figure>) {
-    let (name, title, asks) = (&scenario.name, &scenario.title, &scenario.asks);
-    for measured in results.points.iter().filter(|measured| !measured.holds()) {
-        wrong.push(format!("{name}, {} at {}: {}", measured.cell.series, measured.cell.x, measured.why()));
+/// Returns the scenario's section of the page (empty if it has no expected results) and its figures. Adds any invalid
+/// points, and any expected results that don't hold, to `failures`.
+fn render_section(scenario: &'static Scenario, results: Results, failures: &mut Vec<String>) -> (String, Vec<Figure>) {
+    let name = &scenario.name;
+    for point in results.points.iter().filter(|point| !point.holds()) {
+        failures.push(format!("{name}, {} at {}: {}", point.cell.series, point.cell.x, point.why()));
     }
     for claim in scenario.shows(&results).claims {
         println!("{name:8} {}: {}: {}", claim.says, claim.held, claim.found);
         if !claim.held {
-            wrong.push(format!("{name}: {}: {}", claim.says, claim.found));
+            failures.push(format!("{name}: {}: {}", claim.says, claim.found));
         }
     }
+
     let shown = Experiment::new(scenario, results).shown;
     let rows: Vec<_> = shown.claims.iter().map(|claim| format!("| {} | {} |\n", claim.says, claim.found)).collect();
-    let text = format!("\n## {title}\n\n`{name}`: {asks}\n\n| result | measured |\n|---|---|\n{}", rows.concat());
-    (if rows.is_empty() { String::new() } else { text }, shown.figures)
+    if rows.is_empty() {
+        return (String::new(), shown.figures);
+    }
+
+    let title = &scenario.title;
+    let question = &scenario.asks;
+    let text = format!("\n## {title}\n\n`{name}`: {question}\n\n| result | measured |\n|---|---|\n{}", rows.concat());
+    (text, shown.figures)
 }
 
-fn in_book(name: &str) -> PathBuf {
+fn book_path(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/src").join(name)
 }
 
-/// Compares a file of the book with its expected text.
-fn compare(name: &str, text: &str, wrong: &mut Vec<String>) {
-    let file = in_book(name);
+/// Adds a message to `failures` unless the book's file `name` contains exactly `text`. When updating, writes the file
+/// first.
+fn check_book_file(name: &str, text: &str, failures: &mut Vec<String>) {
+    let file = book_path(name);
     if is_updating() {
         fs::write(&file, text).expect("the file can be written");
     }
-    if !fs::read_to_string(&file).is_ok_and(|found| found == text) {
-        wrong.push(format!("{name} in the book is different: UPDATE_GOLDEN=1 writes it again"));
+    if !fs::read_to_string(&file).is_ok_and(|contents| contents == text) {
+        failures.push(format!("{name} in the book is different: UPDATE_GOLDEN=1 writes it again"));
     }
 }
 
-/// The scenarios of a short test. With `PAXOS_FULL=1`, as in the long checks, all scenarios run.
-const SHORT: [&str; 5] = ["crash", "members", "partial", "slow", "zones"];
+/// The scenarios that run by default. All of them run with `PAXOS_FULL=1`, which the long checks set.
+const DEFAULT_SCENARIOS: [&str; 5] = ["crash", "members", "partial", "slow", "zones"];
 
 #[test]
-fn the_expected_results_appear() {
-    let (mut wrong, mut drawn, mut page) = (Vec::new(), 0, EXPECTED.to_owned());
-    let written = fs::read_to_string(in_book("expected.md")).unwrap_or_default();
-    let full = is_updating() || env::var_os("PAXOS_FULL").is_some();
-    for scenario in scenarios().iter().filter(|scenario| full || SHORT.contains(&&*scenario.name)) {
-        let mut results = measure(scenario.cells(Effort::Quick), scenario.seeds.0);
-        // The trials add warnings to a figure, as in `bench reproduce`.
+fn expected_results_hold_and_match_the_book() {
+    let mut failures = Vec::new();
+    let mut figures_checked = 0;
+    let mut page = PAGE_INTRODUCTION.to_owned();
+    let old_page = fs::read_to_string(book_path("expected.md")).unwrap_or_default();
+    let runs_all_scenarios = is_updating() || env::var_os("PAXOS_FULL").is_some();
+
+    for scenario in
+        scenarios().iter().filter(|scenario| runs_all_scenarios || DEFAULT_SCENARIOS.contains(&&*scenario.name))
+    {
+        let (quick_seeds, _) = scenario.seeds;
+        let mut results = measure(scenario.cells(Effort::Quick), quick_seeds);
+        // Trial runs without the benchmark's own limits add warnings to a figure, as they do in `bench reproduce`.
         if scenario.figures().any(is_in_book) {
             results.try_without_limits(&AtomicBool::new(false));
         }
-        let (text, figures) = section(scenario, results.clone(), &mut wrong);
+
+        let (text, figures) = render_section(scenario, results.clone(), &mut failures);
         assert!(figures.iter().all(|figure| scenario.figures().any(|name| name == figure.name)), "{}", scenario.name);
         for figure in figures.iter().filter(|figure| is_in_book(&figure.name)) {
-            drawn += 1;
-            compare(&format!("figures/{}.svg", figure.name), &figure.svg(), &mut wrong);
+            figures_checked += 1;
+            check_book_file(&format!("figures/{}.svg", figure.name), &figure.svg(), &mut failures);
         }
+
+        // If the checksum of the first runs is unchanged, keep the old section, which is based on more runs.
         let checksum = text.bytes().fold(0_u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
-        let end = format!("\n<!-- first runs: {checksum:08x} -->\n");
-        if let Some(kept) = written.split_once(&end).and_then(|(before, _)| Some(&before[before.rfind("\n## ")?..])) {
-            page.extend([kept, &end]);
+        let checksum_line = format!("\n<!-- first runs: {checksum:08x} -->\n");
+        let old_section =
+            old_page.split_once(&checksum_line).and_then(|(before, _)| Some(&before[before.rfind("\n## ")?..]));
+        if let Some(old_section) = old_section {
+            page.extend([old_section, &checksum_line]);
         } else if !text.is_empty() {
-            results.seeds = results.seeds.max(if is_updating() { RUNS } else { 0 });
+            results.seeds = results.seeds.max(if is_updating() { MIN_RUNS_PER_ROW } else { 0 });
             results.measure(0..results.seeds, &AtomicBool::new(false), &|| {});
-            page.extend([section(scenario, results, &mut wrong).0, end]);
+            let (new_section, _) = render_section(scenario, results, &mut failures);
+            page.extend([new_section, checksum_line]);
         }
     }
-    if full {
-        compare("expected.md", &page, &mut wrong);
+
+    if runs_all_scenarios {
+        check_book_file("expected.md", &page, &mut failures);
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
-    assert!(!full || drawn == IN_THE_BOOK.split(' ').count(), "no scenario draws some figure of the book");
-    assert!(0 < drawn);
+    assert!(failures.is_empty(), "{failures:#?}");
+    assert!(
+        !runs_all_scenarios || figures_checked == BOOK_FIGURES.split(' ').count(),
+        "no scenario draws some figure of the book"
+    );
+    assert!(figures_checked > 0);
 }
 
-/// The runs of incorrect protocols are void, so figures and tables do not contain their numbers. Without the checks,
-/// these protocols would look good. The one that loses its data is as fast as a correct protocol, and the one that does
-/// not wait for its disks is faster.
+/// The runs of buggy protocols are *void*, which means that tables and figures omit their numbers. Without the checks,
+/// these protocols would look good: `forgetful`, which loses its data, is as fast as a correct protocol, and `hasty`,
+/// which doesn't wait for its disk, is faster.
 #[test]
-fn runs_of_incorrect_protocols_are_void() {
+fn runs_of_buggy_protocols_are_void() {
     let protocols = ["multi", "forgetful", "hasty"].map(|name| contender(name).expect("a protocol"));
     let mut cells = scenario("rate").expect("a scenario").cells_of(Effort::Quick, &protocols);
-    cells.retain(|cell| cell.x < 50_000.0); // more requests would only take more time
+    cells.retain(|cell| cell.x < 50_000.0); // higher request rates would only take longer
     let results = measure(cells, 1);
-    let (right, wrong): (Vec<_>, Vec<_>) = results.points.iter().partition(|it| it.cell.contender.name == "multi");
-    assert!(2 * right.len() == wrong.len() && !right.is_empty());
-    assert!(right.iter().all(|measured| measured.holds()));
-    assert!(wrong.iter().all(|measured| measured.is_void() && measured.why().starts_with("void: seed 0: ")));
+
+    let (correct, buggy): (Vec<_>, Vec<_>) =
+        results.points.iter().partition(|point| point.cell.contender.name == "multi");
+    assert!(2 * correct.len() == buggy.len() && !correct.is_empty());
+    assert!(correct.iter().all(|point| point.holds()));
+    assert!(buggy.iter().all(|point| point.is_void() && point.why().starts_with("void: seed 0: ")));
+
     let curves = results.curves(&*statistic("answered"));
-    for mistaken in &protocols[1..] {
-        assert!(contenders().iter().all(|listed| listed.name != mistaken.name), "lists do not show {}", mistaken.name);
-        assert!(curves.iter().all(|curve| curve.name != mistaken.title || curve.points.is_empty()));
+    for protocol in &protocols[1..] {
+        assert!(contenders().iter().all(|listed| listed.name != protocol.name), "lists do not show {}", protocol.name);
+        assert!(curves.iter().all(|curve| curve.name != protocol.title || curve.points.is_empty()));
     }
 }

@@ -1,7 +1,8 @@
-//! A user who changes settings gets right numbers. Each setting is changed alone, and then together with others, so
-//! that each two values meet at least once. The results are compared with a longer run, and with the theory.
+//! Tests that a user who changes the benchmark's settings gets correct numbers. Each setting is first changed on its
+//! own, and then in combinations that cover every pair of values (pairwise testing). The results are compared with
+//! those of a longer run, and with theoretical bounds.
 //!
-//! `cargo test --workspace --test settings -- --ignored --nocapture` prints all cases.
+//! To print all the cases, run `cargo test --workspace --test settings -- --ignored --nocapture`.
 
 use std::{collections::BTreeSet, sync::atomic::AtomicBool};
 
@@ -13,11 +14,11 @@ use paxos_bench::{
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// The values of each setting. The first one of each is that of the scenario.
+/// The values to try for each setting, starting with the protocol. The first value in each list is the default.
 const SETTINGS: &[&[&str]] = &[
     &["multi", "raft", "thrifty"],
     &["", "nodes=5"],
-    &["", "network=2ms", "network=regions", MATRIX],
+    &["", "network=2ms", "network=regions", CUSTOM_NETWORK],
     &["", "network.jitter=3ms"],
     &["", "disk=5ms", "disk=100ms"],
     &["", "clients=3", "rate=40"],
@@ -31,39 +32,69 @@ const SETTINGS: &[&[&str]] = &[
     &["", "cores=1"],
 ];
 
-const MATRIX: &str = r#"network={"regions":["a","b","c"],"jitter":0,"one_way":[[100000,10000000,25000000],[10000000,100000,15000000],[25000000,15000000,100000]]}"#;
+/// A custom network of three regions, with its one-way delays in nanoseconds.
+const CUSTOM_NETWORK: &str = r#"network={"regions":["a","b","c"],"jitter":0,"one_way":[[100000,10000000,25000000],[10000000,100000,15000000],[25000000,15000000,100000]]}"#;
 
-/// The protocol and the changes of each case.
-fn cases() -> Vec<Vec<&'static str>> {
-    let values =
-        || SETTINGS.iter().enumerate().flat_map(|(key, values)| (0..values.len()).map(move |value| (key, value)));
-    let alone = |(key, value)| (0..SETTINGS.len()).map(|other| if other == key { value } else { 0 }).collect();
-    let mut all: Vec<Vec<usize>> = values().filter(|(key, value)| *key == 0 || 0 < *value).map(alone).collect();
-    let mut open: BTreeSet<_> =
-        values().flat_map(|one| values().filter(move |other| one.0 < other.0).map(move |other| [one, other])).collect();
-    // Each new case begins with a pair that has not met, and takes the value of each other setting that adds the most
-    // pairs.
-    loop {
-        open.retain(|pair| !all.iter().any(|case| pair.iter().all(|(key, value)| case[*key] == *value)));
-        let Some(mut chosen) = open.last().map(|pair| pair.to_vec()) else { break };
-        for key in 0..SETTINGS.len() {
-            let added = |new: &(usize, usize)| {
-                chosen.iter().filter(|old| open.contains(&[*new.min(old), *new.max(old)])).count()
-            };
-            let best = values().filter(|new| new.0 == key && chosen.iter().all(|old| old.0 != key)).max_by_key(added);
-            chosen.extend(best);
-        }
-        chosen.sort_unstable();
-        all.push(chosen.into_iter().map(|(_, value)| value).collect());
-    }
-    all.iter().map(|case| SETTINGS.iter().zip(case).map(|(values, value)| values[*value]).collect()).collect()
+/// One value of one setting, as indices into `SETTINGS`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Choice {
+    setting: usize,
+    value: usize,
 }
 
-/// The first point of a scenario, with a protocol and changes.
-fn point(name: &str, case: &[&str]) -> Cell {
-    let scenario = scenario(name).expect("a scenario");
+/// Generates the test cases. Each consists of a protocol followed by one change, possibly empty, for every setting.
+fn pairwise_cases() -> Vec<Vec<&'static str>> {
+    let choices = || {
+        let settings = SETTINGS.iter().enumerate();
+        settings.flat_map(|(setting, values)| (0..values.len()).map(move |value| Choice { setting, value }))
+    };
+
+    // A case holds a value index for each setting. Start with every protocol and every non-default value on its own.
+    let on_its_own = |choice: Choice| {
+        (0..SETTINGS.len()).map(|setting| if setting == choice.setting { choice.value } else { 0 }).collect()
+    };
+    let mut cases: Vec<Vec<usize>> =
+        choices().filter(|choice| choice.setting == 0 || choice.value > 0).map(on_its_own).collect();
+
+    let mut uncovered_pairs = BTreeSet::new();
+    for first in choices() {
+        for second in choices().filter(|second| second.setting > first.setting) {
+            uncovered_pairs.insert([first, second]);
+        }
+    }
+
+    // Each further case starts from an uncovered pair. For every other setting, it greedily picks the value that covers
+    // the most new pairs.
+    loop {
+        uncovered_pairs
+            .retain(|pair| !cases.iter().any(|case| pair.iter().all(|choice| case[choice.setting] == choice.value)));
+        let Some(mut picked) = uncovered_pairs.last().map(|pair| pair.to_vec()) else { break };
+
+        for setting in 0..SETTINGS.len() {
+            if picked.iter().any(|choice| choice.setting == setting) {
+                continue;
+            }
+            let newly_covered = |new: &Choice| {
+                picked.iter().filter(|old| uncovered_pairs.contains(&[*new.min(old), *new.max(old)])).count()
+            };
+            let best = choices().filter(|choice| choice.setting == setting).max_by_key(newly_covered);
+            picked.extend(best);
+        }
+
+        picked.sort_unstable();
+        cases.push(picked.into_iter().map(|choice| choice.value).collect());
+    }
+
+    cases.iter().map(|case| SETTINGS.iter().zip(case).map(|(values, index)| values[*index]).collect()).collect()
+}
+
+/// Returns the scenario's first point (a protocol with its settings) for `case`, which holds the protocol's name
+/// followed by the changes.
+fn first_point(scenario_name: &str, case: &[&str]) -> Cell {
+    let scenario = scenario(scenario_name).expect("a scenario");
     let changes: Vec<String> =
         case[1..].iter().flat_map(|changes| changes.split_whitespace()).map(String::from).collect();
+
     let cells = scenario.cells_of(Effort::Quick, &[contender(case[0]).expect("a protocol")]);
     Question::new(&changes, None)
         .and_then(|question| question.points(scenario, cells))
@@ -71,172 +102,203 @@ fn point(name: &str, case: &[&str]) -> Cell {
         .remove(0)
 }
 
+/// Simulates each point once for each of `seeds` seeds.
 fn measure(cells: Vec<Cell>, seeds: u64) -> Results {
     let mut results = Results::new(cells, Backend::Simulator, seeds, false, "");
     results.measure(0..seeds, &AtomicBool::new(false), &|| {});
     results
 }
 
-fn estimate(measured: &Measured, name: &str) -> Estimate {
-    measured.estimate(&statistic(name)).unwrap_or_else(|| panic!("{}: {:?}", measured.why(), measured.cell))
+/// Returns the statistic called `name` with its confidence interval. Panics if the point has no valid runs.
+fn estimate(point: &Measured, name: &str) -> Estimate {
+    point.estimate(&statistic(name)).unwrap_or_else(|| panic!("{}: {:?}", point.why(), point.cell))
 }
 
 fn in_ms(time: Time) -> f64 {
     time as f64 / MILLISECOND as f64
 }
 
-/// The shortest possible write, as the mean of the regions: to the leader and back, and to its nearest majority and
-/// back with a sync.
-fn shortest(Setting { network, nodes, clients, leader, costs, .. }: &Setting) -> f64 {
-    let leader = nodes[usize::from(*leader) - 1];
-    let mut ways: Vec<Time> = nodes.iter().map(|node| network.way(leader, *node)).collect();
-    ways.sort_unstable();
-    let to_leader = clients.iter().map(|client| network.way(*client, leader)).sum::<Time>() / clients.len() as Time;
-    in_ms(2 * (to_leader + ways[nodes.len() / 2]) + costs.sync.0)
+/// Returns the lowest possible write latency, averaged over the clients' regions. It consists of a round trip to the
+/// leader, a round trip from the leader to its nearest majority, and one sync.
+fn min_write_latency_ms(Setting { network, nodes, clients, leader, costs, .. }: &Setting) -> f64 {
+    let leader_region = nodes[usize::from(*leader) - 1];
+    let mut delays: Vec<Time> = nodes.iter().map(|node| network.way(leader_region, *node)).collect();
+    delays.sort_unstable();
+
+    let to_leader =
+        clients.iter().map(|client| network.way(*client, leader_region)).sum::<Time>() / clients.len() as Time;
+    let to_majority = delays[nodes.len() / 2];
+    let (min_sync, _) = costs.sync;
+    in_ms(2 * (to_leader + to_majority) + min_sync)
 }
 
 #[test]
 #[ignore = "long"]
-fn throughput_latency_and_messages_are_those_of_a_longer_run() {
-    let without_leader = ["basic", "fast", "cas", "epaxos"].into_iter();
-    let without_leader =
-        without_leader.flat_map(|name| ["", "disk=5ms", "network=2ms rate=40"].map(|change| vec![name, change]));
-    let overloaded = vec!["raft", "batch=1 pipeline=1 disk=5ms rate=300"];
-    let mut wrong = Vec::new();
-    for case in cases().into_iter().chain(without_leader).chain([overloaded]) {
-        // With slower nodes, a run of the same length has fewer operations.
-        let short = point("custom", &[&case[..], &["costs.step=20us"]].concat());
-        let (warm_up, length) = (3 * short.setting.warm_up, 3 * short.setting.length);
+fn results_match_those_of_a_longer_run() {
+    let leaderless_protocols = ["basic", "fast", "cas", "epaxos"].into_iter();
+    let leaderless_cases = leaderless_protocols
+        .flat_map(|protocol| ["", "disk=5ms", "network=2ms rate=40"].map(|change| vec![protocol, change]));
+    let overloaded_case = vec!["raft", "batch=1 pipeline=1 disk=5ms rate=300"];
+
+    let mut failures = Vec::new();
+    for case in pairwise_cases().into_iter().chain(leaderless_cases).chain([overloaded_case]) {
+        // Slower nodes perform fewer operations in a run of the same length.
+        let short = first_point("custom", &[&case[..], &["costs.step=20us"]].concat());
+        let warm_up = 3 * short.setting.warm_up;
+        let length = 3 * short.setting.length;
         let long = Cell { setting: Setting { warm_up, length, ..short.setting.clone() }, ..short.clone() };
-        // Colliding proposers answer very different numbers in each run. Chance also decides which groups readers and
-        // writers form, and whether a thrifty leader selects the slow follower.
+
+        // Some cases need several runs. The throughput of competing proposers varies widely from run to run. Chance
+        // also decides how readers and writers group together, and whether a thrifty leader picks the slow follower.
         let has_leader = short.contender.protocol.has_leader();
-        let varies = !has_leader && case[1] == "disk=5ms"
+        let is_noisy = !has_leader && case[1] == "disk=5ms"
             || case.contains(&"reads=50") && !case.contains(&"rate=40")
             || case[0] == "thrifty" && case.contains(&"slow-disk=2:3");
-        let seeds = if varies { 4 } else { 1 };
-        let (mut results, name) = (measure(vec![short, long], seeds), case.join(" ").replace(MATRIX, "matrix"));
-        let found = ["answered", "mean", "messages"].map(|of| [0, 1].map(|nth| estimate(&results.points[nth], of)));
+        let seeds = if is_noisy { 4 } else { 1 };
+        let mut results = measure(vec![short, long], seeds);
+        let name = case.join(" ").replace(CUSTOM_NETWORK, "matrix");
+
+        // Each statistic is estimated for the short run and for the long run.
+        let estimates = ["answered", "mean", "messages"]
+            .map(|statistic_name| [0, 1].map(|index| estimate(&results.points[index], statistic_name)));
         let setting = results.points[0].cell.setting.clone();
-        let values = found.map(|both| both.map(|found| found.value));
+        let values = estimates.map(|pair| pair.map(|estimate| estimate.value));
+        let [_, [short_latency, long_latency], _] = values;
         println!("{values:.2?} {name}");
-        // If more operations arrive than are answered, the queues grow with the run, and the table must say so.
+
+        // If operations arrive faster than they complete, the queues grow throughout the run, and the table must warn
+        // of this.
         results.points.truncate(1);
-        let warns =
+        let warns_of_overload =
             Experiment::new(scenario("custom").expect("a scenario"), results).table(false).contains("Overloaded");
-        let is_overloaded = 2.0 * values[1][0] < values[1][1] || values[1][1].is_nan();
-        let agree = found.iter().all(|[short, long]| 0.87 * long.low < short.high && short.low < 1.15 * long.high);
-        // A write is never faster than the network and the disks, unless the clients are only in some regions.
-        let is_bounded =
+        let is_overloaded = long_latency > 2.0 * short_latency || long_latency.is_nan();
+        let runs_agree =
+            estimates.iter().all(|[short, long]| short.high > 0.87 * long.low && short.low < 1.15 * long.high);
+
+        // A write can't be faster than the network and the disks allow. The bound holds only if every region has a
+        // client.
+        let has_lower_bound =
             has_leader && setting.workload.reads == 0.0 && setting.clients.len() <= setting.workload.clients;
-        if warns != is_overloaded || !(agree || warns) || is_bounded && values[1][0] < 0.99 * shortest(&setting) {
-            wrong.push(format!("{name}: {values:.2?}, at least {} ms", shortest(&setting)));
+        let is_too_fast = has_lower_bound && short_latency < 0.99 * min_write_latency_ms(&setting);
+
+        if warns_of_overload != is_overloaded || !(runs_agree || warns_of_overload) || is_too_fast {
+            failures.push(format!("{name}: {values:.2?}, at least {} ms", min_write_latency_ms(&setting)));
         }
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+
+    assert!(failures.is_empty(), "{failures:#?}");
 }
 
-/// With leases, no node is elected before the shortest timeout. Without them, the closed connections start an election,
-/// which needs two round trips. Split votes can cost two or three timeouts.
+/// With leases, no node is elected before the shortest election timeout has passed. Without leases, the closed
+/// connections trigger an election, which takes two round trips. Split votes can cost two or three timeouts.
 #[test]
 #[ignore = "long"]
-fn the_outage_after_a_crash_follows_from_the_election_timeout() {
-    let mut wrong = Vec::new();
-    for mut case in cases() {
+fn outage_after_a_crash_is_bounded_by_the_election_timeout() {
+    let mut failures = Vec::new();
+    for mut case in pairwise_cases() {
         if !case.contains(&"rate=40") {
             case.push("rate=100");
         }
-        let measured = measure(vec![point("crash", &case)], 2).points.remove(0);
-        let (timing, name) = (measured.cell.setting.timing, case.join(" ").replace(MATRIX, "matrix"));
-        let [gap, leaderless] = ["gap", "leaderless"].map(|of| estimate(&measured, of).value);
+
+        let point = measure(vec![first_point("crash", &case)], 2).points.remove(0);
+        let timing = point.cell.setting.timing;
+        let name = case.join(" ").replace(CUSTOM_NETWORK, "matrix");
+        let [gap, leaderless] = ["gap", "leaderless"].map(|statistic_name| estimate(&point, statistic_name).value);
         println!("{gap:6.0} ms without an answer, {leaderless:6.0} ms without a leader: {name}");
-        let on_the_way = timing.heartbeat + 2 * measured.cell.setting.network.longest();
-        let least = if name.contains("leased") { timing.election.0 - on_the_way } else { 1 };
-        let possible = in_ms(least)..in_ms(3 * timing.election.1);
-        if !possible.contains(&gap) || !possible.contains(&leaderless) {
-            wrong.push(format!("{name}: {gap} and {leaderless} ms, expected {possible:?}"));
+
+        // A follower's timer may have been running for this long when the leader crashes.
+        let head_start = timing.heartbeat + 2 * point.cell.setting.network.longest();
+        let (min_timeout, max_timeout) = timing.election;
+        let min_outage = if name.contains("leased") { min_timeout - head_start } else { 1 };
+        let expected_range = in_ms(min_outage)..in_ms(3 * max_timeout);
+        if !expected_range.contains(&gap) || !expected_range.contains(&leaderless) {
+            failures.push(format!("{name}: {gap} and {leaderless} ms, expected {expected_range:?}"));
         }
     }
-    assert!(wrong.is_empty(), "{wrong:#?}");
+
+    assert!(failures.is_empty(), "{failures:#?}");
 }
 
-/// With ten operations per second, there are pauses of half a second without any fault.
+/// At ten operations per second, half a second can pass without a response even though nothing has failed.
 #[test]
 #[ignore = "long"]
-fn a_pause_without_operations_is_no_outage() {
-    let measured = measure(vec![point("custom", &["multi", "rate=10"])], 1).points.remove(0);
-    assert!(estimate(&measured, "gap").value < 1.0);
+fn idle_period_is_not_an_outage() {
+    let point = measure(vec![first_point("custom", &["multi", "rate=10"])], 1).points.remove(0);
+    assert!(estimate(&point, "gap").value < 1.0);
 }
 
 #[test]
 #[ignore = "long"]
-fn an_overload_is_named_also_if_there_is_a_fault() {
-    let is_named = |changes| {
-        let results = measure(vec![point("crash", &["multi", changes])], 1);
+fn overload_is_reported_even_in_a_run_with_a_fault() {
+    let reports_overload = |changes| {
+        let results = measure(vec![first_point("crash", &["multi", changes])], 1);
         Experiment::new(scenario("crash").expect("a scenario"), results).table(false).contains("Overloaded")
     };
-    assert!(is_named("network=regions rate=100 clients=5") && !is_named("network=regions rate=100"));
+    assert!(reports_overload("network=regions rate=100 clients=5") && !reports_overload("network=regions rate=100"));
 }
 
+/// A *void* point shows the reason in place of its numbers.
 #[test]
 #[ignore = "long"]
-fn a_measurement_that_is_too_short_has_no_numbers() {
-    for (name, changes, why) in [
+fn measurement_that_is_too_short_is_void() {
+    for (scenario_name, changes, expected_prefix) in [
         ("custom", "disk=50ms length=200ms", "void: 200ms is too short to measure operations that take "),
         ("custom", "workload.arrivals=counted:10", "void: no operation started during the measurement"),
         ("crash", "length=500ms", "void: the run ends too soon after the fault at 500ms: use --set length=1.3s"),
     ] {
-        let measured = measure(vec![point(name, &["raft", changes])], 1).points.remove(0);
-        assert!(measured.is_void() && measured.why().starts_with(why), "{changes}: {}", measured.why());
+        let point = measure(vec![first_point(scenario_name, &["raft", changes])], 1).points.remove(0);
+        assert!(point.is_void() && point.why().starts_with(expected_prefix), "{changes}: {}", point.why());
     }
 }
 
 #[test]
 #[ignore = "long"]
-fn real_nodes_refuse_what_they_would_ignore() {
-    for (changes, why) in [
+fn real_nodes_reject_settings_that_they_would_ignore() {
+    for (changes, expected_message) in [
         ("network=5ms", "without a delay"),
         ("network=100us,5ms", "without a delay"),
         ("network.jitter=1ms", "or jitter"),
         ("cores=1", "all of this machine's CPU cores"),
         ("length=100ms,2s", "a length of at least 1s"),
     ] {
-        let refused = Backend::Threads.can(&point("custom", &["multi", changes])).expect_err(changes);
-        assert!(refused.contains(why), "{changes}: {refused}");
+        let error = Backend::Threads.can(&first_point("custom", &["multi", changes])).expect_err(changes);
+        assert!(error.contains(expected_message), "{changes}: {error}");
     }
 }
 
-/// The latency of each region shows where the leader is.
+/// The mean latency reveals which region the leader is in.
 #[test]
 #[ignore = "long"]
-fn the_leader_is_the_one_that_was_asked_for_also_with_leases() {
-    let cell = point("regions", &["multi", "leader=4 read=leased workload.arrivals=counted:50"]);
-    let expected = shortest(&cell.setting);
+fn requested_node_leads_even_with_leases() {
+    let cell = first_point("regions", &["multi", "leader=4 read=leased workload.arrivals=counted:50"]);
+    let expected = min_write_latency_ms(&cell.setting);
     for run in &measure(vec![cell], 20).points[0].runs {
         let mean = statistic("mean")(&[run]);
         assert!(run.verdict.holds() && (mean / expected - 1.0).abs() < 0.01, "seed {}: {mean} ms", run.seed);
     }
 }
 
-/// All sessions are in one register, so they take long to open. Afterwards, a write to a new register takes two round
-/// trips to the nearest majority. From Singapore, this is 352 ms.
+/// CASPaxos keeps all sessions in one register, so opening them takes a long time. After that, a write to a new
+/// register takes two round trips to the nearest majority, which is 352 ms from Singapore.
 #[test]
 #[ignore = "long"]
-fn clients_of_registers_use_their_nearest_node() {
-    let cell = point("custom", &["cas", "nodes=5 network=regions rate=200 clients=200 workload.local=true"]);
-    let slowest = estimate(&measure(vec![cell], 1).points[0], "p99").value;
-    assert!((350.0..356.0).contains(&slowest), "{slowest} ms");
+fn caspaxos_clients_use_their_nearest_node() {
+    let cell = first_point("custom", &["cas", "nodes=5 network=regions rate=200 clients=200 workload.local=true"]);
+    let p99 = estimate(&measure(vec![cell], 1).points[0], "p99").value;
+    assert!((350.0..356.0).contains(&p99), "{p99} ms");
 }
 
-/// The Raft of the paper elects no leader for a long time, or never, but it loses nothing. A back-off ends such a tie.
+/// Without randomised timeouts, Raft as published (`raft-2014`) elects a leader late or never, but it loses no data.
+/// Our Raft breaks such ties with a backoff.
 #[test]
 #[ignore = "long"]
-fn timeouts_without_randomness_do_not_make_a_run_void() {
+fn fixed_election_timeouts_do_not_invalidate_a_run() {
     let changes = "nodes=5 network=7.5ms timing.heartbeat=75ms timing.election=150ms..150ms rate=200 length=3s";
-    let is_down = |run: &Run| 2_000.0 < statistic("gap")(&[run]);
-    for (protocol, stays_down) in [("raft-2014", true), ("raft", false)] {
-        let measured = measure(vec![point("crash", &[protocol, changes])], 25).points.remove(0);
-        assert!(measured.holds(), "{}", measured.why());
-        assert_eq!(measured.runs.iter().any(is_down), stays_down, "{protocol}");
+    let has_long_outage = |run: &Run| statistic("gap")(&[run]) > 2_000.0;
+
+    for (protocol, expects_long_outage) in [("raft-2014", true), ("raft", false)] {
+        let point = measure(vec![first_point("crash", &[protocol, changes])], 25).points.remove(0);
+        assert!(point.holds(), "{}", point.why());
+        assert_eq!(point.runs.iter().any(has_long_outage), expects_long_outage, "{protocol}");
     }
 }

@@ -1,55 +1,77 @@
-//! Counts the syncs for which a request waits, if a sync takes much longer than a message.
+//! Tests how many disk syncs a request has to wait for. A sync takes much longer than a message here, so the latency is
+//! roughly a multiple of the sync time.
 //!
-//! This command prints them: `cargo test -p paxos-bench --test slow_disks -- --nocapture`
+//! To print the measurements, run `cargo test -p paxos-bench --test slow_disks -- --nocapture`.
 
 mod common;
 
-use common::{usual, valid};
+use common::{setting_with, simulate_checked};
 use paxos_bench::MILLISECOND;
 
-/// The mean number of syncs in the latency of a read, or of a write.
-fn syncs(log: &str, changes: &str, reads: bool) -> f64 {
-    let setting = usual(&format!("costs.sync=10ms..10ms workload.private=true warm_up=400ms length=400ms {changes}"));
-    let outcome = valid(log, &setting, 1);
-    let operations = outcome.measured_operations().filter(|operation| operation.reads == reads);
-    let waits: Vec<_> = operations.map(|operation| operation.latency().expect("an answer")).collect();
-    let syncs = waits.iter().sum::<u64>() as f64 / waits.len() as f64 / (10 * MILLISECOND) as f64;
-    println!("{log:6}{changes}: {syncs:.2}");
+#[derive(PartialEq)]
+enum OperationKind {
+    Read,
+    Write,
+}
+
+/// Returns the mean latency of one kind of operation, as a multiple of the 10 ms that a sync takes.
+fn latency_in_syncs(protocol: &str, changes: &str, kind: OperationKind) -> f64 {
+    let setting =
+        setting_with(&format!("costs.sync=10ms..10ms workload.private=true warm_up=400ms length=400ms {changes}"));
+    let outcome = simulate_checked(protocol, &setting, 1);
+
+    let wants_reads = kind == OperationKind::Read;
+    let operations = outcome.measured_operations().filter(|operation| operation.reads == wants_reads);
+    let latencies: Vec<_> = operations.map(|operation| operation.latency().expect("an answer")).collect();
+    let syncs = latencies.iter().sum::<u64>() as f64 / latencies.len() as f64 / (10 * MILLISECOND) as f64;
+    println!("{protocol:6}{changes}: {syncs:.2}");
     syncs
 }
 
-/// After a read, the next write of a client misses the sync of the others. It joins them again because the disks pause.
+/// After a read, a client's next write misses the sync that the other clients share. It falls back into step with them
+/// because the disks pause between syncs.
 #[test]
-fn a_write_waits_for_one_sync_and_not_for_that_of_a_slow_leader() {
-    for log in ["multi", "raft"] {
+fn write_waits_for_one_sync_even_if_the_leader_has_a_slow_disk() {
+    for protocol in ["multi", "raft"] {
         for changes in ["clients=1", "clients=16", "clients=16 slow-disk=1:6", "clients=16 reads=5"] {
-            let syncs = syncs(log, changes, false);
-            assert!((1.0..1.2).contains(&syncs), "{log}, {changes}: {syncs}");
+            let syncs = latency_in_syncs(protocol, changes, OperationKind::Write);
+            assert!((1.0..1.2).contains(&syncs), "{protocol}, {changes}: {syncs}");
         }
     }
 }
 
-/// A follower answers heartbeats during its sync, so its leader cannot tell a slow vote from a lost one. It repeats a
-/// proposal after 1, 2, 4, … heartbeats, which are 40 ms apart.
+/// A follower keeps replying to heartbeats while it syncs, so its leader can't tell a slow vote from a lost one. The
+/// leader retransmits a proposal after 1, 2, 4, … heartbeats, which are 40 ms apart.
 #[test]
-fn a_sync_that_is_twice_as_long_causes_only_one_more_copy_of_a_proposal() {
-    for log in ["multi", "raft"] {
-        let proposals = |sync| {
-            let outcome = valid(log, &usual(&format!("costs.sync={sync}..{sync} clients=1 warm_up=2s length=4s")), 1);
-            outcome.did.traffic[0].sent["propose"].0 as f64 / outcome.measured_operations().count() as f64
+fn doubling_the_sync_time_adds_only_one_retransmission() {
+    for protocol in ["multi", "raft"] {
+        let proposals_per_write = |sync_time| {
+            let outcome = simulate_checked(
+                protocol,
+                &setting_with(&format!("costs.sync={sync_time}..{sync_time} clients=1 warm_up=2s length=4s")),
+                1,
+            );
+            let (proposals_sent, _bytes) = outcome.did.traffic[0].sent["propose"];
+            proposals_sent as f64 / outcome.measured_operations().count() as f64
         };
-        let copies = ["10ms", "200ms", "400ms"].map(|sync| (proposals(sync) / 2.0).round());
-        println!("{log:6}copies for each follower: {copies:?}");
-        assert!(copies[0] == 1.0 && copies[1] <= 4.0 && copies[2] <= 5.0, "{log}: {copies:?}");
+
+        let copies_per_follower =
+            ["10ms", "200ms", "400ms"].map(|sync_time| (proposals_per_write(sync_time) / 2.0).round());
+        println!("{protocol:6}copies for each follower: {copies_per_follower:?}");
+        assert!(
+            copies_per_follower[0] == 1.0 && copies_per_follower[1] <= 4.0 && copies_per_follower[2] <= 5.0,
+            "{protocol}: {copies_per_follower:?}"
+        );
     }
 }
 
 #[test]
-fn a_read_beside_writes_waits_for_no_sync() {
-    for log in ["multi", "raft"] {
-        for read in ["confirmed", "leased"] {
-            let syncs = syncs(log, &format!("clients=16 reads=50 read={read}"), true);
-            assert!(syncs < 0.1, "{log}, {read}: {syncs}");
+fn read_does_not_wait_for_the_syncs_of_concurrent_writes() {
+    for protocol in ["multi", "raft"] {
+        for read_mode in ["confirmed", "leased"] {
+            let syncs =
+                latency_in_syncs(protocol, &format!("clients=16 reads=50 read={read_mode}"), OperationKind::Read);
+            assert!(syncs < 0.1, "{protocol}, {read_mode}: {syncs}");
         }
     }
 }

@@ -1,216 +1,280 @@
-//! Compares measured costs with those in the papers. This command prints them:
+//! Checks that the simulated protocols use as many messages, message delays and disk syncs as their papers state. To
+//! print the measurements, run:
 //!
 //! ```text
 //! cargo test -p paxos-bench --test theory -- --nocapture
 //! ```
 //!
-//! Only two things take time: a message needs a millisecond, and a disk sync needs a microsecond. So a latency shows
-//! two numbers at once: its milliseconds are message delays, and its microseconds are syncs.
+//! Only two things take time in these runs: a message takes a millisecond, and a disk sync takes a microsecond. One
+//! latency therefore encodes two counts: its milliseconds are message delays, and its microseconds are syncs.
 
 mod common;
 
-use common::{usual, valid};
+use common::{setting_with, simulate_checked};
 use paxos_bench::{Fault, MICROSECOND, MILLISECOND, Network, Region, SECOND, Setting, Time, Timing, Traffic};
 
-/// The costs of a command:
+/// The cost of one command, in this order:
 ///
-/// - its messages, including the request and the answer of its client,
-/// - the message delays that the fastest and the slowest command wait for,
-/// - the syncs that it waits for,
-/// - the syncs of all disks.
-type Price = (u64, [u64; 2], u64, u64);
+/// - the number of messages, including the client's request and its response,
+/// - the message delays on the critical path of the fastest and of the slowest command,
+/// - the syncs on the critical path,
+/// - the syncs on all disks together.
+type Cost = (u64, [u64; 2], u64, u64);
 
-/// A multiple of 3, 5 and 7. So each node of a cluster with 3, 5 or 7 nodes coordinates the same number of slots in
-/// Fast Paxos.
+/// The number of commands to count costs over. It is a multiple of 3, 5 and 7, so that in Fast Paxos every node of a
+/// cluster of those sizes coordinates the same number of slots.
 const COMMANDS: u64 = 105;
 
-/// The number of keys. It is so large that no command uses the key of an earlier one.
-const MANY: u64 = 10_000_000;
+/// So many keys that no command reuses an earlier one's key.
+const MANY_KEYS: u64 = 10_000_000;
 
-/// One client sends `2 * COMMANDS` commands, one after the other. Returns their latencies, and the numbers of messages
-/// between nodes and of syncs that the second half of the commands needs. `reads` is the percentage of reads.
-fn run(name: &str, nodes: u8, keys: u64, reads: f64) -> (Vec<Time>, u64, u64) {
-    let [half, whole] = [COMMANDS, 2 * COMMANDS].map(|commands| {
-        // Election timers must not fire during the measurement. But they must fire after the crash at the end, so that
-        // the nodes find the chosen values again.
+/// What [`measure`] observed.
+struct Measurement {
+    /// The latencies of all `2 * COMMANDS` commands.
+    latencies: Vec<Time>,
+    /// The messages between nodes for the last `COMMANDS` commands.
+    messages: u64,
+    /// The syncs on all disks for the last `COMMANDS` commands.
+    syncs: u64,
+}
+
+/// Simulates a single client that sends `2 * COMMANDS` commands, one at a time.
+fn measure(protocol: &str, nodes: u8, keys: u64, read_percent: f64) -> Measurement {
+    let [half_run, whole_run] = [COMMANDS, 2 * COMMANDS].map(|commands| {
+        // Election timers must not fire during the measurement. They do have to fire after the crash that ends every
+        // run, so that the nodes recover the chosen values.
         let timing = Timing { election: (10 * SECOND, 20 * SECOND), ..Timing::NEVER };
         let changes = format!(
             "nodes={nodes} network=1ms costs.sync=1us..1us workload.arrivals=counted:{commands} workload.keys={keys} \
-             reads={reads} warm_up=0"
+             reads={read_percent} warm_up=0"
         );
-        valid(name, &Setting { timing, ..usual(&changes) }, 1)
+        simulate_checked(protocol, &Setting { timing, ..setting_with(&changes) }, 1)
     });
-    // At the end of both runs, the same number of messages is still on its way. So the difference contains all messages
-    // of the second half.
-    let second_half = |of: fn(&Traffic) -> u64| {
-        let [half, whole] = [&half, &whole].map(|outcome| outcome.did.traffic.iter().map(of).sum::<u64>());
-        whole - half
+
+    // Both runs end with the same number of messages in flight, so their difference counts exactly the messages for the
+    // second half of the commands.
+    let count_second_half = |counter: fn(&Traffic) -> u64| {
+        let [half_total, whole_total] =
+            [&half_run, &whole_run].map(|outcome| outcome.did.traffic.iter().map(counter).sum::<u64>());
+        whole_total - half_total
     };
-    let latencies = whole.measured_operations().map(|operation| operation.latency().expect("answered"));
-    (latencies.collect(), second_half(Traffic::messages), second_half(|node| node.syncs))
-}
 
-fn price(name: &str, nodes: u8) -> Price {
-    let (all, messages, syncs) = run(name, nodes, MANY, 0.0);
-    assert_eq!(all.len() as u64, 2 * COMMANDS);
-    let delays = [all.iter().min(), all.iter().max()].map(|latency| latency.expect("commands") / MILLISECOND);
-    let waits = all[0] % MILLISECOND / MICROSECOND;
-    assert!(all.iter().all(|latency| latency % MILLISECOND / MICROSECOND == waits), "{name} of {nodes}: {all:?}");
-    assert_eq!(
-        [messages, syncs].map(|all| all % COMMANDS),
-        [0, 0],
-        "{name} of {nodes}: {messages} messages, {syncs} syncs"
-    );
-    (messages / COMMANDS + 2, delays, waits, syncs / COMMANDS)
-}
-
-fn check(name: &str, theory: impl Fn(u64) -> Price) {
-    let found = [3, 5, 7].map(|nodes| price(name, nodes));
-    println!("{name:12} {found:?}");
-    assert_eq!(found, [3, 5, 7].map(theory), "{name}");
-}
-
-#[test]
-fn a_command_costs_what_the_papers_say() {
-    let stable: fn(u64) -> Price = |nodes| (2 * (nodes - 1) + 2, [4, 4], 1, nodes);
-    check("multi", stable);
-    check("raft", stable);
-    // A thrifty leader uses only a quorum.
-    check("thrifty", |nodes| (2 * (nodes / 2) + 2, [4, 4], 1, nodes / 2 + 1));
-    check("flexible", |_| (4, [4, 4], 1, 2));
-    // Without a leader, each command needs both phases, a sync for its ballot, and a message to all nodes with the
-    // chosen value.
-    check("basic", |nodes| (5 * (nodes - 1) + 2, [6, 6], 3, 2 * nodes + 1));
-    // So does the first change of a register.
-    check("cas", |nodes| (4 * (nodes - 1) + 2, [6, 6], 2, 2 * nodes));
-    // The fast path has one round trip, but the owner syncs before it and after it.
-    check("epaxos", |nodes| (3 * (nodes - 1) + 2, [4, 4], 3, nodes + 1));
-}
-
-/// The node that answers a read first asks the others: whether it still leads, or which slots they know. Without a
-/// leader, the first read after a start needs a sync, because the node records the number of this start.
-#[test]
-fn a_read_costs_one_round_trip_and_no_sync() {
-    for (name, nodes) in ["multi", "raft", "basic"].into_iter().flat_map(|name| [3, 5, 7].map(|nodes| (name, nodes))) {
-        let (latencies, messages, syncs) = run(name, nodes, MANY, 100.0);
-        let theory = (Some(&(4 * MILLISECOND)), 2 * (u64::from(nodes) - 1) * COMMANDS, 0);
-        assert_eq!((latencies.last(), messages, syncs), theory, "{name} of {nodes}");
+    Measurement {
+        latencies: whole_run.measured_operations().map(|operation| operation.latency().expect("answered")).collect(),
+        messages: count_second_half(Traffic::messages),
+        syncs: count_second_half(|node| node.syncs),
     }
 }
 
-/// The nodes that a thrifty leader does not ask for votes get each value later, in a message of its own. The leader
-/// also sends heartbeats. A leader that asks all nodes sends about the same number of them, so the test subtracts them.
+/// Measures the cost of a write, and asserts that the counts divide evenly among the commands.
+fn write_cost(protocol: &str, nodes: u8) -> Cost {
+    let Measurement { latencies, messages, syncs } = measure(protocol, nodes, MANY_KEYS, 0.0);
+    assert_eq!(latencies.len() as u64, 2 * COMMANDS);
+
+    let message_delays =
+        [latencies.iter().min(), latencies.iter().max()].map(|latency| latency.expect("commands") / MILLISECOND);
+    let syncs_in = |latency: Time| latency % MILLISECOND / MICROSECOND;
+    let awaited_syncs = syncs_in(latencies[0]);
+    assert!(
+        latencies.iter().all(|latency| syncs_in(*latency) == awaited_syncs),
+        "{protocol} of {nodes}: {latencies:?}"
+    );
+    assert_eq!(
+        [messages, syncs].map(|total| total % COMMANDS),
+        [0, 0],
+        "{protocol} of {nodes}: {messages} messages, {syncs} syncs"
+    );
+
+    // Add the client's request and its response.
+    (messages / COMMANDS + 2, message_delays, awaited_syncs, syncs / COMMANDS)
+}
+
+/// Asserts that a write costs what `formula` predicts from the number of nodes, for clusters of 3, 5 and 7.
+fn assert_write_cost(protocol: &str, formula: impl Fn(u64) -> Cost) {
+    let measured_costs = [3, 5, 7].map(|nodes| write_cost(protocol, nodes));
+    println!("{protocol:12} {measured_costs:?}");
+    assert_eq!(measured_costs, [3, 5, 7].map(formula), "{protocol}");
+}
+
 #[test]
-fn nodes_that_were_not_asked_get_the_value_later() {
-    let sent = |name: &str, nodes: u8| {
-        let changes = format!("nodes={nodes} network=1ms workload.arrivals=counted:1000 warm_up=0");
-        let outcome = valid(name, &usual(&changes), 1);
-        outcome.did.traffic.iter().map(Traffic::messages).sum::<u64>() as f64 / 1_000.0
-    };
-    for nodes in [3, 5, 7] {
-        let heartbeats = sent("multi", nodes) - f64::from(2 * (nodes - 1));
-        for (name, asked) in [("thrifty", nodes / 2), ("flexible", 1)] {
-            let (found, told) = (sent(name, nodes) - heartbeats, f64::from(nodes - 1 - asked));
-            println!(
-                "{name} of {nodes}: {found:.2} messages between nodes; {told} of them tell nodes that were not asked"
-            );
-            assert!((found - 2.0 * f64::from(asked) - told).abs() < 0.15 * told, "{name} of {nodes}: {found}");
+fn write_costs_match_the_papers() {
+    let with_stable_leader: fn(u64) -> Cost = |nodes| (2 * (nodes - 1) + 2, [4, 4], 1, nodes);
+    assert_write_cost("multi", with_stable_leader);
+    assert_write_cost("raft", with_stable_leader);
+
+    // A thrifty leader contacts only one quorum.
+    assert_write_cost("thrifty", |nodes| (2 * (nodes / 2) + 2, [4, 4], 1, nodes / 2 + 1));
+    assert_write_cost("flexible", |_| (4, [4, 4], 1, 2));
+
+    // Without a leader, each command needs both phases, a sync for its ballot, and a broadcast of the chosen value.
+    assert_write_cost("basic", |nodes| (5 * (nodes - 1) + 2, [6, 6], 3, 2 * nodes + 1));
+
+    // The first change to a CASPaxos register needs both phases too.
+    assert_write_cost("cas", |nodes| (4 * (nodes - 1) + 2, [6, 6], 2, 2 * nodes));
+
+    // The EPaxos fast path takes one round trip, but the command's owner syncs both before and after it.
+    assert_write_cost("epaxos", |nodes| (3 * (nodes - 1) + 2, [4, 4], 3, nodes + 1));
+}
+
+/// Before a node serves a read, it asks the others whether it is still the leader or, in a leaderless log, which slots
+/// they know. In a leaderless log, the first read after startup needs a sync, because the node records its incarnation
+/// number.
+#[test]
+fn read_costs_one_round_trip_and_no_sync() {
+    for protocol in ["multi", "raft", "basic"] {
+        for nodes in [3, 5, 7] {
+            let Measurement { latencies, messages, syncs } = measure(protocol, nodes, MANY_KEYS, 100.0);
+            let expected = (Some(&(4 * MILLISECOND)), 2 * (u64::from(nodes) - 1) * COMMANDS, 0);
+            assert_eq!((latencies.last(), messages, syncs), expected, "{protocol} of {nodes}");
         }
     }
 }
 
-/// The latencies of a single client in the region `place`. Each of five regions has a node. The node `down` has
-/// crashed, if there is one.
-fn from_region(name: &str, leader: u8, place: Region, down: Option<u8>) -> Vec<Time> {
+/// A thrifty leader sends each value later, in a separate message, to the nodes that it didn't ask to vote. The count
+/// also includes heartbeats. A leader that asks all nodes sends about as many of those, so the test subtracts that
+/// number.
+#[test]
+fn nodes_that_were_not_asked_get_the_value_later() {
+    let messages_per_command = |protocol: &str, nodes: u8| {
+        let changes = format!("nodes={nodes} network=1ms workload.arrivals=counted:1000 warm_up=0");
+        let outcome = simulate_checked(protocol, &setting_with(&changes), 1);
+        outcome.did.traffic.iter().map(Traffic::messages).sum::<u64>() as f64 / 1_000.0
+    };
+
+    for nodes in [3, 5, 7] {
+        let heartbeats = messages_per_command("multi", nodes) - f64::from(2 * (nodes - 1));
+        for (protocol, voters) in [("thrifty", nodes / 2), ("flexible", 1)] {
+            let messages = messages_per_command(protocol, nodes) - heartbeats;
+            let non_voters = f64::from(nodes - 1 - voters);
+            println!(
+                "{protocol} of {nodes}: {messages:.2} messages between nodes; {non_voters} of them tell nodes that \
+                 were not asked"
+            );
+            assert!(
+                (messages - 2.0 * f64::from(voters) - non_voters).abs() < 0.15 * non_voters,
+                "{protocol} of {nodes}: {messages}"
+            );
+        }
+    }
+}
+
+/// Returns the latencies of a single client in `region`, when each of five regions has one node. The node `crashed`, if
+/// any, is down from the start.
+fn latencies_from(protocol: &str, leader: u8, region: Region, crashed: Option<u8>) -> Vec<Time> {
     let changes = format!("nodes=5 network=regions leader={leader} workload.arrivals=counted:20 warm_up=0");
-    let faults = down.into_iter().map(|node| (0, Fault::Crash(node))).collect();
-    let outcome = valid(name, &Setting { clients: vec![place], faults, ..usual(&changes) }, 1);
+    let faults = crashed.into_iter().map(|node| (0, Fault::Crash(node))).collect();
+    let outcome = simulate_checked(protocol, &Setting { clients: vec![region], faults, ..setting_with(&changes) }, 1);
     outcome.measured_operations().map(|operation| operation.latency().expect("answered")).collect()
 }
 
-/// The time of two round trips: from a client to the node that answers it, and from this node to the farthest of the
-/// `needed` nodes that are nearest to it.
-fn two_round_trips(client: Region, asked: Region, needed: usize, down: Option<u8>) -> Time {
+/// Returns the time for two round trips: from the client to the node that serves it, and from that node to the farthest
+/// of its `peers_needed` nearest running peers.
+fn two_round_trips(client: Region, server: Region, peers_needed: usize, crashed: Option<u8>) -> Time {
     let network = Network::five_regions(5);
-    let others = (0..5).filter(|other| *other != asked && down != Some(*other as u8 + 1));
-    let mut ways: Vec<_> = others.map(|other| network.way(asked, other)).collect();
-    ways.sort_unstable();
-    2 * (network.way(client, asked) + ways[needed - 1])
+    let running_peers = (0..5).filter(|peer| *peer != server && crashed != Some(*peer as u8 + 1));
+    let mut delays: Vec<_> = running_peers.map(|peer| network.way(server, peer)).collect();
+    delays.sort_unstable();
+    2 * (network.way(client, server) + delays[peers_needed - 1])
 }
 
-/// Prints the latencies of all regions in milliseconds, and returns their mean.
-fn mean(name: &str, latencies: &[Time]) -> f64 {
+/// Prints each region's latency in milliseconds, and returns their mean.
+fn print_mean_ms(label: &str, latencies: &[Time]) -> f64 {
     let milliseconds: Vec<f64> = latencies.iter().map(|latency| *latency as f64 / MILLISECOND as f64).collect();
     let mean = milliseconds.iter().sum::<f64>() / milliseconds.len() as f64;
-    println!("{name:26} {milliseconds:.1?}, mean {mean:.1} ms");
+    println!("{label:26} {milliseconds:.1?}, mean {mean:.1} ms");
     mean
 }
 
-/// The latency of a region depends on its distance to the leader, and on the distance of the leader to its quorum. With
-/// a leader in Singapore, the mean latency is twice as long as with a leader in Montreal. If two nodes can choose a
-/// value, the leader needs only one near neighbour.
+/// A region's latency depends on its distance from the leader, and on the leader's distance from its quorum. The mean
+/// latency is twice as high with the leader in Singapore as in Montreal. If two nodes can choose a value, the leader
+/// needs only one nearby peer.
 #[test]
-fn five_regions_wait_for_the_leader_and_its_quorum() {
-    let stable = |name| [(name, 2, 2, 174.9), (name, 1, 2, 248.8), (name, 4, 2, 350.9)];
-    let flexible = [("flexible", 2, 1, 168.5), ("flexible", 1, 1, 185.2)];
-    for (name, leader, needed, expected) in [&stable("multi")[..], &stable("raft"), &flexible].concat() {
-        let found = [0, 1, 2, 3, 4].map(|client| {
-            let theory = two_round_trips(client, usize::from(leader) - 1, needed, None);
-            // The client finds the leader with its first command.
-            assert_eq!(from_region(name, leader, client, None)[1..], [theory; 19], "{name}, n{leader}, from {client}");
-            theory
+fn regional_latency_depends_on_the_leader_and_its_quorum() {
+    // Each case gives the protocol, the leader, the peers that it needs for a quorum, and the mean latency in ms.
+    let majority_cases = |protocol| [(protocol, 2, 2, 174.9), (protocol, 1, 2, 248.8), (protocol, 4, 2, 350.9)];
+    let flexible_cases = [("flexible", 2, 1, 168.5), ("flexible", 1, 1, 185.2)];
+
+    for (protocol, leader, peers_needed, expected_mean_ms) in
+        [&majority_cases("multi")[..], &majority_cases("raft"), &flexible_cases].concat()
+    {
+        let by_region = [0, 1, 2, 3, 4].map(|client| {
+            let predicted = two_round_trips(client, usize::from(leader) - 1, peers_needed, None);
+            // Skip the first command, which the client uses to find the leader.
+            assert_eq!(
+                latencies_from(protocol, leader, client, None)[1..],
+                [predicted; 19],
+                "{protocol}, n{leader}, from {client}"
+            );
+            predicted
         });
-        let mean = mean(&format!("{name} led by n{leader}"), &found);
-        assert!((mean - expected).abs() < 0.05, "{name}, n{leader}: {mean}");
+
+        let mean = print_mean_ms(&format!("{protocol} led by n{leader}"), &by_region);
+        assert!((mean - expected_mean_ms).abs() < 0.05, "{protocol}, n{leader}: {mean}");
     }
 }
 
-/// A client of Fast Paxos waits until its node has four of five votes, and not for a coordinator far away. If one node
-/// is down, the other four are enough. So no command waits for a timer. When a proposer has noticed the missing node,
-/// it uses both phases in the slots which this node coordinates: every fifth.
+/// A Fast Paxos client waits for its own node to collect four of the five votes, and doesn't depend on a distant
+/// coordinator. If one node is down, the other four still suffice, so no command waits for a timeout. Once a proposer
+/// has noticed that a node is missing, it runs both phases in the slots which that node coordinates (every fifth slot).
 #[test]
-fn five_regions_wait_for_their_nearest_fast_quorum() {
-    for down in [None, Some(1), Some(2), Some(3), Some(4), Some(5)] {
-        let up = (0..5).filter(|place| down != Some(*place as u8 + 1));
-        let found = up.map(|place| {
-            let theory = two_round_trips(place, place, 3, down);
-            let classic = 2 * two_round_trips(place, place, 2, down) - 2 * Network::five_regions(5).way(place, place);
-            let mut others = from_region("fast", 1, place, down);
-            others.retain(|latency| *latency != theory);
-            let expected = if down.is_some() { 1..=4 } else { 0..=0 };
-            let is_right = expected.contains(&others.len()) && others.iter().all(|latency| *latency == classic);
-            assert!(is_right, "from {place} without {down:?}: {others:?}");
-            theory
+fn fast_paxos_latency_depends_on_the_nearest_fast_quorum() {
+    for crashed in [None, Some(1), Some(2), Some(3), Some(4), Some(5)] {
+        let running_regions = (0..5).filter(|region| crashed != Some(*region as u8 + 1));
+        let by_region = running_regions.map(|region| {
+            let fast_path = two_round_trips(region, region, 3, crashed);
+            // Two round trips to a majority, but only one between the client and its node.
+            let both_phases =
+                2 * two_round_trips(region, region, 2, crashed) - 2 * Network::five_regions(5).way(region, region);
+
+            let mut other_latencies = latencies_from("fast", 1, region, crashed);
+            other_latencies.retain(|latency| *latency != fast_path);
+            let expected_count = if crashed.is_some() { 1..=4 } else { 0..=0 };
+            let is_as_expected = expected_count.contains(&other_latencies.len())
+                && other_latencies.iter().all(|latency| *latency == both_phases);
+            assert!(is_as_expected, "from {region} without {crashed:?}: {other_latencies:?}");
+            fast_path
         });
-        mean(&format!("fast without {down:?}"), &found.collect::<Vec<_>>());
+        print_mean_ms(&format!("fast without {crashed:?}"), &by_region.collect::<Vec<_>>());
     }
 }
 
-/// The node that the client asks counts the votes. So does the coordinator, which changes from slot to slot. If these
-/// are two different nodes, both receive all votes, and both send the chosen value to the others.
+/// Both the node that receives the client's request and the slot's coordinator count the votes, and the coordinator
+/// changes from slot to slot. If they are different nodes, both receive all the votes and both broadcast the chosen
+/// value.
 #[test]
-fn a_slot_of_fast_paxos_needs_one_phase() {
+fn fast_paxos_slot_needs_one_phase() {
     for nodes in [3, 5, 7] {
-        let (latencies, messages, syncs) = run("fast", nodes, MANY, 0.0);
+        let Measurement { latencies, messages, syncs } = measure("fast", nodes, MANY_KEYS, 0.0);
         assert_eq!(latencies, [4 * MILLISECOND + MICROSECOND; 2 * COMMANDS as usize], "of {nodes}");
-        let (nodes, others) = (u64::from(nodes), u64::from(nodes) - 1);
-        let (coordinator, another) = (3 * others, 5 * others);
-        // Each node is the coordinator of the same number of slots.
-        assert_eq!(messages, COMMANDS / nodes * (coordinator + others * another), "of {nodes}");
+
+        let nodes = u64::from(nodes);
+        let peers = nodes - 1;
+        // The messages per command, depending on whether the client's node coordinates the slot.
+        let if_coordinator = 3 * peers;
+        let if_not_coordinator = 5 * peers;
+
+        // Every node coordinates the same number of slots.
+        assert_eq!(messages, COMMANDS / nodes * (if_coordinator + peers * if_not_coordinator), "of {nodes}");
         assert_eq!(syncs, COMMANDS * nodes, "of {nodes}");
-        println!("fast of {nodes}    {} messages at the coordinator, {} at another node", coordinator + 2, another + 2);
+        println!(
+            "fast of {nodes}    {} messages at the coordinator, {} at another node",
+            if_coordinator + 2,
+            if_not_coordinator + 2
+        );
     }
 }
 
-/// If the same node changes a register again, it needs no first phase.
+/// When the same node changes a CASPaxos register again, it skips phase 1.
 #[test]
-fn a_register_needs_both_phases_only_once() {
+fn register_needs_phase_1_only_once() {
     for nodes in [3, 5, 7] {
-        let (latencies, messages, syncs) = run("cas", nodes, 1, 0.0);
-        let [first, again] = [6 * MILLISECOND + 2 * MICROSECOND, 4 * MILLISECOND + MICROSECOND];
-        assert_eq!((latencies[0], &latencies[1..]), (first, &[again; 2 * COMMANDS as usize - 1][..]));
-        let others = u64::from(nodes) - 1;
-        assert_eq!(messages, COMMANDS * 2 * others, "of {nodes}");
+        let Measurement { latencies, messages, syncs } = measure("cas", nodes, 1, 0.0);
+        let both_phases = 6 * MILLISECOND + 2 * MICROSECOND;
+        let phase_2_only = 4 * MILLISECOND + MICROSECOND;
+        assert_eq!((latencies[0], &latencies[1..]), (both_phases, &[phase_2_only; 2 * COMMANDS as usize - 1][..]));
+
+        let peers = u64::from(nodes) - 1;
+        assert_eq!(messages, COMMANDS * 2 * peers, "of {nodes}");
         assert_eq!(syncs, COMMANDS * u64::from(nodes), "of {nodes}");
     }
 }

@@ -1,10 +1,10 @@
 //! The `paxos bench` command, which benchmarks the protocols against each other and checks every run for correctness.
 //! The runs themselves are implemented in `paxos-bench`.
 
-mod how;
-mod output;
 mod place;
-mod show;
+mod planning;
+mod reports;
+mod summary;
 
 use std::{fs, path::Path, process::ExitCode, sync::atomic::Ordering::Relaxed};
 
@@ -18,24 +18,24 @@ use paxos_quick::{
 };
 use serde_json::json;
 
-use how::{Planned, plan};
-use output::{Baseline, Output};
-use show::{show, to_json, verdict};
+use planning::{Plan, plan};
+use reports::{Baseline, ReportDirectory};
+use summary::{exit_code, print_summary, to_json};
 
-/// Runs the command `bench`.
+/// Runs the `bench` command and returns its exit code.
 ///
 /// # Errors
 ///
-/// If an option is invalid, or if a file cannot be read or written.
+/// If an option is invalid, or if a file can't be read or written.
 pub fn run(bench: &Bench) -> anyhow::Result<ExitCode> {
     match &bench.command {
-        BenchCommand::List { scenario: Some(name), .. } => settings(name),
-        BenchCommand::List { scenario: None, json } => list(*json),
-        BenchCommand::Report { directory, bare } => draw(directory, *bare)?,
+        BenchCommand::List { scenario: Some(name), .. } => print_settings(name),
+        BenchCommand::List { scenario: None, json } => list_scenarios_and_protocols(*json),
+        BenchCommand::Report { directory, bare } => redraw_report(directory, *bare)?,
         BenchCommand::Place(flags) => return place::run(flags),
-        BenchCommand::Run(flags) => return run_all(flags),
-        BenchCommand::Compare { protocols, scenario, from_sending, out, how } => {
-            return compare(protocols, scenario, *from_sending, out.as_deref(), how);
+        BenchCommand::Run(flags) => return run_scenarios(flags),
+        BenchCommand::Compare { protocols, scenario, from_sending, out, how: options } => {
+            return compare(protocols, scenario, *from_sending, out.as_deref(), options);
         }
         BenchCommand::Reproduce { figure, check, quick, bare } => {
             return reproduce(figure, check.as_deref(), *quick, *bare);
@@ -44,14 +44,16 @@ pub fn run(bench: &Bench) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Draws a report again from its data.
-fn draw(directory: &Path, bare: bool) -> anyhow::Result<()> {
+/// Redraws the report in `directory` from its `report.json`. With `bare`, also writes each figure without its title and
+/// notes.
+fn redraw_report(directory: &Path, bare: bool) -> anyhow::Result<()> {
     anyhow::ensure!(
         !directory.is_file(),
         "{} is not a directory\nhelp: specify the directory that `{} bench run` wrote its report to",
         directory.display(),
         called()
     );
+
     let file = directory.join("report.json");
     let text = fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
     let report: Report = serde_json::from_str(&text).map_err(|error| {
@@ -61,156 +63,210 @@ fn draw(directory: &Path, bare: bool) -> anyhow::Result<()> {
             called()
         )
     })?;
+
     paxos_bench::draw(directory, &report).with_context(|| format!("cannot write to {}", directory.display()))?;
-    for figure in report.sections.iter().flat_map(|section| &section.figures).filter(|_| bare) {
-        fs::write(directory.join("figures").join(format!("{}-bare.svg", figure.name)), figure.bare_svg())?;
+    if bare {
+        for figure in report.sections.iter().flat_map(|section| &section.figures) {
+            fs::write(directory.join("figures").join(format!("{}-bare.svg", figure.name)), figure.bare_svg())?;
+        }
     }
+
     say(directory.join("report.html").display());
     Ok(())
 }
 
-/// Prints the settings at the first point of a scenario, after the short names of settings.
-fn settings(name: &str) {
-    let cells = find(name).cells(Effort::Quick);
+/// Describes every setting on standard error, then prints the settings of the scenario's first point as JSON.
+fn print_settings(scenario_name: &str) {
+    let cells = find_scenario(scenario_name).cells(Effort::Quick);
+
     on_stderr("Shorthand settings for --set. If you give several values, as in batch=1,16, each one is measured:");
-    for (name, example, what) in SHORT_NAMES {
-        on_stderr(format_args!("  {:22} {what}", format!("{name}={example}")));
+    for (name, example, description) in SHORT_NAMES {
+        on_stderr(format_args!("  {:22} {description}", format!("{name}={example}")));
     }
+
     on_stderr("\nAll settings. In --set, use a dot for nested names, as in workload.payload=4000:");
-    for (path, _, what) in PATHS {
-        on_stderr(format_args!("  {path:22} {what}"));
+    for (path, _, description) in PATHS {
+        on_stderr(format_args!("  {path:22} {description}"));
     }
+
     say(serde_json::to_string_pretty(&cells[0].setting).expect("settings are plain data"));
 }
 
-fn list(json: bool) {
-    if json {
+fn list_scenarios_and_protocols(as_json: bool) {
+    if as_json {
         let scenarios = scenarios().iter().map(|scenario| {
             json!({ "name": scenario.name, "title": scenario.title, "asks": scenario.asks, "expects": scenario.expects,
                 "paper": scenario.paper() })
         });
-        let protocols = contenders().iter().map(|it| json!({ "name": it.name, "title": it.title, "about": it.about }));
+        let protocols = contenders()
+            .iter()
+            .map(|contender| json!({ "name": contender.name, "title": contender.title, "about": contender.about }));
         return say(json!({ "scenarios": scenarios.collect::<Vec<_>>(), "protocols": protocols.collect::<Vec<_>>() }));
     }
+
     say("Scenarios");
-    scenarios().iter().for_each(|scenario| say(format!("  {:12} {}", scenario.name, scenario.asks)));
+    for scenario in scenarios() {
+        say(format!("  {:12} {}", scenario.name, scenario.asks));
+    }
+
     say("\nProtocols");
-    contenders().iter().for_each(|it| say(format!("  {:12} {}: {}", it.name, it.display_title(), it.about)));
+    for contender in contenders() {
+        say(format!("  {:12} {}: {}", contender.name, contender.display_title(), contender.about));
+    }
 }
 
-fn run_all(flags: &Run) -> anyhow::Result<ExitCode> {
-    let named: Vec<_> = flags.scenarios.iter().map(|name| find(name)).collect();
-    let wanted: Vec<&Scenario> = if named.is_empty() { scenarios().iter().collect() } else { named };
-    let protocols = flags.protocols.as_deref().map(known).filter(|named| !named.is_empty());
-    // All options are checked before the first run begins.
-    let runs = wanted.into_iter().map(|scenario| plan(scenario, &flags.how, protocols.as_deref()));
-    let runs = runs.collect::<anyhow::Result<Vec<_>>>()?;
+/// Implements `bench run`, which measures the named scenarios (or all of them) and writes a report.
+fn run_scenarios(flags: &Run) -> anyhow::Result<ExitCode> {
+    let named_scenarios: Vec<_> = flags.scenarios.iter().map(|name| find_scenario(name)).collect();
+    let selected: Vec<&Scenario> =
+        if named_scenarios.is_empty() { scenarios().iter().collect() } else { named_scenarios };
+    let protocols = flags.protocols.as_deref().map(find_protocols).filter(|contenders| !contenders.is_empty());
+
+    // Validate the options for every scenario before the first run starts.
+    let plans = selected.into_iter().map(|scenario| plan(scenario, &flags.how, protocols.as_deref()));
+    let plans = plans.collect::<anyhow::Result<Vec<_>>>()?;
     let baseline = flags.how.baseline.as_deref().map(Baseline::open).transpose()?;
-    let output = Output::open(&flags.out, how::place(&flags.how).unwrap_or_else(|| flags.out.clone()))?;
-    let (all, valid, stopped) = measure(runs, &flags.how, Some(&output), baseline.as_ref(), show)?;
-    let page = flags.out.join("report.html");
+    let report_directory =
+        ReportDirectory::open(&flags.out, planning::data_directory(&flags.how).unwrap_or_else(|| flags.out.clone()))?;
+
+    let (experiments, conditions, was_interrupted) =
+        measure_scenarios(plans, &flags.how, Some(&report_directory), baseline.as_ref(), print_summary)?;
+
+    let report_path = flags.out.join("report.html");
     if flags.how.json {
-        let scenarios: Vec<_> = all.iter().map(|experiment| to_json(experiment, false, baseline.as_ref())).collect();
-        let page = page.display().to_string();
-        say(json!({ "report": page, "valid": valid, "scenarios": scenarios, "stopped": stopped }));
+        let scenarios: Vec<_> =
+            experiments.iter().map(|experiment| to_json(experiment, false, baseline.as_ref())).collect();
+        let report_path = report_path.display().to_string();
+        say(json!({ "report": report_path, "valid": conditions, "scenarios": scenarios, "stopped": was_interrupted }));
     } else {
-        for claim in valid.iter().filter(|claim| !claim.held) {
-            say(format_args!("Condition not met: {}: {}", claim.says, claim.found));
+        for condition in conditions.iter().filter(|condition| !condition.held) {
+            say(format_args!("Condition not met: {}: {}", condition.says, condition.found));
         }
-        say(format!("\nWrote the report to {}. Its data files are in the same directory.", page.display()));
+        say(format!("\nWrote the report to {}. Its data files are in the same directory.", report_path.display()));
     }
-    if stopped {
-        on_stderr(CONTINUES);
+    if was_interrupted {
+        on_stderr(RESUME_MESSAGE);
     }
-    // With --quick, a busy machine does not cause an error. The report says that the machine was busy.
-    let conditions = if flags.how.quick { &[][..] } else { &valid };
-    Ok(verdict(&all, conditions, stopped))
+
+    // With --quick, a busy machine isn't an error, although the report still mentions it.
+    let required_conditions = if flags.how.quick { &[][..] } else { &conditions };
+    Ok(exit_code(&experiments, required_conditions, was_interrupted))
 }
 
-/// Runs these scenarios, and prints the results of each one with `show`. Returns all results, the conditions under
-/// which they are valid, and whether the user has stopped the command.
-fn measure(
-    runs: Vec<Planned>,
-    how: &ScenarioOptions,
-    output: Option<&Output>,
+/// Measures the planned scenarios in turn, and prints each one's results with `print` unless JSON was requested.
+///
+/// Returns the results, the report's validity conditions (none without a report), and whether the user interrupted the
+/// command.
+fn measure_scenarios(
+    plans: Vec<Plan>,
+    options: &ScenarioOptions,
+    report_directory: Option<&ReportDirectory>,
     baseline: Option<&Baseline>,
-    show: impl Fn(&Experiment),
+    print: impl Fn(&Experiment),
 ) -> anyhow::Result<(Vec<Experiment>, Vec<Claim>, bool)> {
     let stop = stop_on_interrupt()?;
-    let (mut all, mut valid) = (Vec::new(), Vec::new());
-    for planned in runs {
-        let experiment = how::run(planned, how, output.map(|output| &output.archive), &stop)?;
-        if !how.json {
-            show(&experiment);
-            baseline.iter().for_each(|baseline| baseline.show(&experiment));
+    let mut experiments = Vec::new();
+    let mut conditions = Vec::new();
+
+    for planned in plans {
+        let experiment =
+            planning::execute(planned, options, report_directory.map(|directory| &directory.archive), &stop)?;
+        if !options.json {
+            print(&experiment);
+            if let Some(baseline) = baseline {
+                baseline.print_changes(&experiment);
+            }
         }
-        all.push(experiment);
-        // Write the report after each scenario, so that its results are not lost if a later scenario fails.
-        valid = output.map_or_else(|| Ok(Vec::new()), |output| output.report(&all))?;
+        experiments.push(experiment);
+
+        // Write the report after each scenario, so that the results so far survive if a later scenario fails.
+        if let Some(directory) = report_directory {
+            conditions = directory.write_report(&experiments)?;
+        }
         if stop.load(Relaxed) {
             break;
         }
     }
-    Ok((all, valid, stop.load(Relaxed)))
+
+    Ok((experiments, conditions, stop.load(Relaxed)))
 }
 
+/// Implements `bench compare`, which measures the given protocols in one scenario and prints a table. With
+/// `from_sending`, latency counts from when a request was sent instead of from when it was due.
 fn compare(
-    protocols: &[Option<String>],
-    scenario: &str,
+    protocol_names: &[Option<String>],
+    scenario_name: &str,
     from_sending: bool,
-    out: Option<&Path>,
-    how: &ScenarioOptions,
+    out_directory: Option<&Path>,
+    options: &ScenarioOptions,
 ) -> anyhow::Result<ExitCode> {
-    let (protocols, scenario) = (known(protocols), find(scenario));
+    let protocols = find_protocols(protocol_names);
+    let scenario = find_scenario(scenario_name);
     if protocols.is_empty() {
         return Err(invalid("--protocols must list at least one protocol").into());
     }
-    let planned = plan(scenario, how, Some(&protocols))?;
-    let baseline = how.baseline.as_deref().map(Baseline::open).transpose()?;
-    let output = out.map(|out| Output::open(out, how::place(how).unwrap_or_else(|| out.to_owned()))).transpose()?;
-    let show = |experiment: &Experiment| say(experiment.table(from_sending));
-    let (all, _, stopped) = measure(vec![planned], how, output.as_ref(), baseline.as_ref(), show)?;
-    if how.json {
-        all.iter().for_each(|experiment| say(to_json(experiment, from_sending, baseline.as_ref())));
+
+    let planned = plan(scenario, options, Some(&protocols))?;
+    let baseline = options.baseline.as_deref().map(Baseline::open).transpose()?;
+    let report_directory = out_directory
+        .map(|path| ReportDirectory::open(path, planning::data_directory(options).unwrap_or_else(|| path.to_owned())))
+        .transpose()?;
+
+    let print_table = |experiment: &Experiment| say(experiment.table(from_sending));
+    let (experiments, _, was_interrupted) =
+        measure_scenarios(vec![planned], options, report_directory.as_ref(), baseline.as_ref(), print_table)?;
+
+    if options.json {
+        for experiment in &experiments {
+            say(to_json(experiment, from_sending, baseline.as_ref()));
+        }
     }
-    if stopped {
-        on_stderr(if out.is_some() { CONTINUES } else { "Stopped before all runs had finished." });
+    if was_interrupted {
+        on_stderr(if out_directory.is_some() { RESUME_MESSAGE } else { "Stopped before all runs had finished." });
     }
-    Ok(verdict(&all, &[], stopped))
+    Ok(exit_code(&experiments, &[], was_interrupted))
 }
 
-fn reproduce(name: &str, check: Option<&Path>, quick: bool, bare: bool) -> anyhow::Result<ExitCode> {
-    let scenario = scenarios().iter().find(|scenario| scenario.figures().any(|figure| figure == name)).expect(KNOWN);
-    let how = ScenarioOptions { quick, ..ScenarioOptions::default() };
-    let planned = plan(scenario, &how, None)?;
+/// Implements `bench reproduce`, which reruns the scenario behind the figure called `name`. Prints the figure as SVG,
+/// or compares it with `expected_file` if there is one.
+fn reproduce(name: &str, expected_file: Option<&Path>, quick: bool, bare: bool) -> anyhow::Result<ExitCode> {
+    let scenario =
+        scenarios().iter().find(|scenario| scenario.figures().any(|figure| figure == name)).expect(NAMES_ARE_VALIDATED);
+    let options = ScenarioOptions { quick, ..ScenarioOptions::default() };
+    let planned = plan(scenario, &options, None)?;
+
     let stop = stop_on_interrupt()?;
-    let experiment = how::run(planned, &how, None, &stop)?;
+    let experiment = planning::execute(planned, &options, None, &stop)?;
     if stop.load(Relaxed) {
         return Ok(ExitCode::from(UNDECIDED));
     }
+
     let figure = experiment.shown.figures.iter().find(|figure| figure.name == name);
     let figure = figure
         .with_context(|| format!("cannot draw {name} with --quick\nhelp: run the command again without --quick"))?;
     let svg = if bare { figure.bare_svg() } else { figure.svg() };
-    let Some(file) = check else {
+
+    let Some(file) = expected_file else {
         say(svg.trim_end());
         return Ok(ExitCode::SUCCESS);
     };
-    let known = fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
-    // The command below a figure depends on how the program was started.
-    let [known, svg] = [known, svg].map(|text| text.trim_end().replace("cargo paxos", "paxos"));
-    let same = known == svg;
-    say(format!("{}: {}", file.display(), if same { "identical" } else { "different" }));
-    Ok(ExitCode::from(u8::from(!same)))
+
+    let expected = fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
+    // The command printed below a figure depends on how the program was started, so normalise it.
+    let [expected, svg] = [expected, svg].map(|text| text.trim_end().replace("cargo paxos", "paxos"));
+    let is_identical = expected == svg;
+    say(format!("{}: {}", file.display(), if is_identical { "identical" } else { "different" }));
+    Ok(ExitCode::from(u8::from(!is_identical)))
 }
 
-fn find(name: &str) -> &'static Scenario {
-    paxos_bench::scenario(name).expect(KNOWN)
+fn find_scenario(name: &str) -> &'static Scenario {
+    paxos_bench::scenario(name).expect(NAMES_ARE_VALIDATED)
 }
 
-fn known(names: &[Option<String>]) -> Vec<&'static Contender> {
-    names.iter().flatten().map(|name| paxos_bench::contender(name).expect(KNOWN)).collect()
+fn find_protocols(names: &[Option<String>]) -> Vec<&'static Contender> {
+    names.iter().flatten().map(|name| paxos_bench::contender(name).expect(NAMES_ARE_VALIDATED)).collect()
 }
 
-const CONTINUES: &str = "Stopped before all runs had finished. Run the same command again to continue.";
-const KNOWN: &str = "the command line accepts only names that the laboratory knows";
+const RESUME_MESSAGE: &str = "Stopped before all runs had finished. Run the same command again to continue.";
+/// The reason why looking up a scenario, protocol or figure by name can't fail.
+const NAMES_ARE_VALIDATED: &str = "the command line accepts only names that the laboratory knows";

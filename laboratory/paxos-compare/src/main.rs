@@ -7,7 +7,7 @@ use paxos_quick::{Laboratory, LaboratoryCommand};
 
 fn main() -> ExitCode {
     paxos_quick::run(&Laboratory {
-        run_command: |lens| match lens {
+        run_command: |command| match command {
             LaboratoryCommand::Bench(flags) => paxos_compare::run(&flags),
             other => (Laboratory::NONE.run_command)(other),
         },

@@ -1,4 +1,5 @@
-//! `paxos bench place`: ranks the places of a leader.
+//! The `paxos bench place` command, which reads the round-trip times between locations and ranks those locations by the
+//! write latency that clients would see if the leader were there.
 
 use std::{fs, process::ExitCode};
 
@@ -12,50 +13,69 @@ use paxos_quick::{
 use paxos_text::{MAX_TEXT, read_file};
 use serde_json::json;
 
-use super::KNOWN;
+use super::NAMES_ARE_VALIDATED;
 
+/// Ranks the leader's possible locations, writes the figure, and prints the ranking as a table or as JSON.
 pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
-    let (file, contender) = (flags.file.display(), paxos_bench::contender(&flags.protocol).expect(KNOWN));
+    let file = flags.file.display();
+    let contender = paxos_bench::contender(&flags.protocol).expect(NAMES_ARE_VALIDATED);
+
     let text = read_file(&flags.file, MAX_TEXT).map_err(|error| invalid(format!("cannot read {file}: {error}")))?;
-    let trips = RoundTrips::read(&text).map_err(|why| invalid(format!("{file}: {why}")))?;
+    let round_trips = RoundTrips::read(&text).map_err(|error| invalid(format!("{file}: {error}")))?;
     let Selection { network, nodes, clients, warnings, .. } =
-        trips.select(&flags.nodes, &flags.clients).map_err(|why| {
+        round_trips.select(&flags.nodes, &flags.clients).map_err(|error| {
             // Selecting fewer nodes can't help if the error comes from --clients-at.
-            let is_about_nodes = flags.nodes.is_empty() && trips.select(&[], &[]).is_err_and(|other| other == why);
+            let is_about_nodes =
+                flags.nodes.is_empty() && round_trips.select(&[], &[]).is_err_and(|other_error| other_error == error);
             let advice =
                 if is_about_nodes { "\nhelp: correct the file, or select locations with --nodes-at" } else { "" };
-            invalid(format!("{file}: {why}{advice}"))
+            invalid(format!("{file}: {error}{advice}"))
         })?;
-    if MOST_NODES < nodes.len() {
-        let problem = format!(
-            "cannot place {} nodes: a cluster can have at most {MOST_NODES}\n\
-             help: list up to {MOST_NODES} locations with --nodes-at",
+
+    if nodes.len() > MAX_NODES {
+        let message = format!(
+            "cannot place {} nodes: a cluster can have at most {MAX_NODES}\n\
+             help: list up to {MAX_NODES} locations with --nodes-at",
             nodes.len()
         );
-        return Err(invalid(problem).into());
+        return Err(invalid(message).into());
     }
+
     if flags.figure.canonicalize().is_ok_and(|figure| flags.file.canonicalize().is_ok_and(|file| file == figure)) {
-        let problem =
+        let message =
             format!("the figure would overwrite the input file {file}\nhelp: specify another file with --out");
-        return Err(invalid(problem).into());
+        return Err(invalid(message).into());
     }
+
     for warning in &warnings {
         on_stderr(format_args!("warning: {file}: {warning}"));
     }
-    let all = placements(contender, &network, &nodes, &clients).map_err(invalid)?;
-    let names = |regions: &[Region]| regions.iter().map(|region| &*network.regions[*region]).collect::<Vec<_>>();
 
-    let mut figure = placement_figure(contender, &all);
+    let ranking = placements(contender, &network, &nodes, &clients).map_err(invalid)?;
+    let region_names = |regions: &[Region]| regions.iter().map(|region| &*network.regions[*region]).collect::<Vec<_>>();
+
+    let mut figure = placement_figure(contender, &ranking);
     figure.command = format!("{} bench place {file} --protocol {}", called(), contender.name);
-    for (flag, named) in [("--nodes-at", &flags.nodes), ("--clients-at", &flags.clients)] {
-        figure.command.extend((!named.is_empty()).then(|| format!(" {flag} '{}'", named.join(","))));
+    for (flag, locations) in [("--nodes-at", &flags.nodes), ("--clients-at", &flags.clients)] {
+        if !locations.is_empty() {
+            figure.command += &format!(" {flag} '{}'", locations.join(","));
+        }
     }
     let svg = if flags.bare { figure.bare_svg() } else { figure.svg() };
     fs::write(&flags.figure, svg).with_context(|| format!("cannot write {}", flags.figure.display()))?;
+
     if flags.json {
-        let (figure, nodes, clients) = (flags.figure.display().to_string(), names(&nodes), names(&clients));
-        say(json!({ "protocol": contender.name, "nodes": nodes, "clients": clients, "ranking": all, "figure": figure,
-                "warnings": warnings }));
+        let figure = flags.figure.display().to_string();
+        let nodes = region_names(&nodes);
+        let clients = region_names(&clients);
+        say(json!({
+            "protocol": contender.name,
+            "nodes": nodes,
+            "clients": clients,
+            "ranking": ranking,
+            "figure": figure,
+            "warnings": warnings,
+        }));
     } else {
         say(format!(
             "Write latency in ms for {} on {}, counting only network delays.\nEach row is a location for the leader. \
@@ -63,27 +83,31 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
             contender.display_title(),
             counted(nodes.len(), "node")
         ));
-        table(&all, &names(&clients));
+        print_ranking(&ranking, &region_names(&clients));
         say(format!(
             "\nMean latency is lowest with the leader in {}. Wrote the figure to {}.",
-            all[0].leader,
+            ranking[0].leader,
             flags.figure.display()
         ));
     }
     Ok(ExitCode::SUCCESS)
 }
 
-fn table(all: &[Placement], clients: &[&str]) {
-    let heads = [&["mean", "slowest"], clients].concat();
-    let widths = || heads.iter().map(|head| head.chars().count().max(7) + 2);
-    let first = all.iter().map(|placement| placement.leader.chars().count()).fold(9, usize::max);
-    let head: String = heads.iter().zip(widths()).map(|(head, width)| format!("{head:>width$}")).collect();
-    say(format!("    {:first$}{head}", "leader in"));
-    for (rank, Placement { leader, mean, slowest, latencies }) in (1..).zip(all) {
-        let numbers = [mean, slowest].into_iter().chain(latencies).zip(widths());
+/// Prints one row for each leader location, with its mean and highest latency and the latency at each client location.
+fn print_ranking(ranking: &[Placement], client_locations: &[&str]) {
+    let headings = [&["mean", "slowest"], client_locations].concat();
+    let column_widths = || headings.iter().map(|heading| heading.chars().count().max(7) + 2);
+    let leader_width = ranking.iter().map(|placement| placement.leader.chars().count()).fold(9, usize::max);
+
+    let header: String =
+        headings.iter().zip(column_widths()).map(|(title, width)| format!("{title:>width$}")).collect();
+    say(format!("    {:leader_width$}{header}", "leader in"));
+
+    for (rank, Placement { leader, mean, slowest, latencies }) in (1..).zip(ranking) {
+        let numbers = [mean, slowest].into_iter().chain(latencies).zip(column_widths());
         let row: String = numbers.map(|(number, width)| format!("{number:>width$.1}")).collect();
-        say(format!("{rank:>2}. {leader:first$}{row}"));
+        say(format!("{rank:>2}. {leader:leader_width$}{row}"));
     }
 }
 
-const MOST_NODES: usize = 15;
+const MAX_NODES: usize = 15;

@@ -1,15 +1,15 @@
-//! What the tests of simulated runs have in common.
+//! Functions shared by the tests that simulate benchmark runs.
 
 use paxos_bench::{Outcome, Setting, contender};
 
-/// The usual setting with these changes.
-pub(crate) fn usual(changes: &str) -> Setting {
+/// Returns the default setting with `changes` applied. These are `--set` arguments separated by spaces.
+pub(crate) fn setting_with(changes: &str) -> Setting {
     Setting::default().with_all(changes).expect("changes that are possible")
 }
 
-/// Simulates a protocol. All checks of the run must pass.
-pub(crate) fn valid(name: &str, setting: &Setting, seed: u64) -> Outcome {
-    let outcome = contender(name).expect("a protocol").simulated(setting, seed);
-    assert!(outcome.verdict.holds(), "{name}, seed {seed}: {:?}", outcome.verdict);
+/// Simulates one run of `protocol`, and asserts that it passes all the correctness checks.
+pub(crate) fn simulate_checked(protocol: &str, setting: &Setting, seed: u64) -> Outcome {
+    let outcome = contender(protocol).expect("a protocol").simulated(setting, seed);
+    assert!(outcome.verdict.holds(), "{protocol}, seed {seed}: {:?}", outcome.verdict);
     outcome
 }

@@ -1,110 +1,130 @@
-//! A figure is copied without its table, so it has the warnings of its points, and no text that contradicts its run.
+//! Tests the titles, captions and notes on figures. People copy a figure without its table, so it must carry the
+//! warnings that apply to its own points, and none of its text may contradict the runs that it shows.
 
 use std::sync::atomic::AtomicBool;
 
 use paxos_bench::{Backend, Effort, Experiment, Results, scenario, scenarios};
 use paxos_plot::{Chart, Figure};
 
-use crate::{asked, points};
+use crate::{run_with_trials, scenario_points};
 
-fn figure<'a>(experiment: &'a Experiment, name: &str) -> &'a Figure {
+fn find_figure<'a>(experiment: &'a Experiment, name: &str) -> &'a Figure {
     experiment.shown.figures.iter().find(|figure| figure.name == name).unwrap()
 }
 
-fn notes(experiment: &Experiment, name: &str) -> String {
-    figure(experiment, name).notes.join("\n")
+fn figure_notes(experiment: &Experiment, name: &str) -> String {
+    find_figure(experiment, name).notes.join("\n")
 }
 
 #[test]
-fn each_figure_has_the_warnings_of_the_table_instead_of_its_settings() {
-    let experiment = asked("custom", "multi,cas", "network=regions clients=3 workload.private=true length=5s");
+fn figures_repeat_the_warnings_but_not_the_setup() {
+    let experiment =
+        run_with_trials("custom", "multi,cas", "network=regions clients=3 workload.private=true length=5s");
     let table = experiment.table(false);
+
     for figure in &experiment.shown.figures {
         let notes = figure.notes.concat();
-        for words in ["No steady state", "which node is the leader"] {
-            assert!(table.contains(words) && notes.contains(words), "{words}: {notes}");
+        for warning in ["No steady state", "which node is the leader"] {
+            assert!(table.contains(warning) && notes.contains(warning), "{warning}: {notes}");
         }
         assert!(!notes.contains("Nodes: ") && figure.command.contains("--set 'clients=3'"));
     }
 }
 
-/// Another leader changes both throughput and latency here.
+/// In this setup, choosing another leader would change both the throughput and the latency.
 #[test]
-fn a_figure_quotes_only_the_quantities_that_it_plots() {
-    let experiment = asked("custom", "multi", "network=regions nodes=5 clients=5 length=5s");
+fn figure_quotes_only_the_quantities_that_it_plots() {
+    let experiment = run_with_trials("custom", "multi", "network=regions nodes=5 clients=5 length=5s");
     let table = experiment.table(false);
-    let quoted = |text: &str| ["/s instead of", "ms instead of"].map(|words| text.contains(words));
-    assert_eq!(quoted(&table), [true, true], "{table}");
-    assert_eq!(quoted(&notes(&experiment, "custom")), [true, false]);
-    assert_eq!(quoted(&notes(&experiment, "custom-latency")), [false, true]);
+
+    let quotes_throughput_and_latency =
+        |text: &str| ["/s instead of", "ms instead of"].map(|phrase| text.contains(phrase));
+    assert_eq!(quotes_throughput_and_latency(&table), [true, true], "{table}");
+    assert_eq!(quotes_throughput_and_latency(&figure_notes(&experiment, "custom")), [true, false]);
+    assert_eq!(quotes_throughput_and_latency(&figure_notes(&experiment, "custom-latency")), [false, true]);
 }
 
-/// The trial of another leader reports only the median, but the choice also decides whether the leader crashes.
+/// The trial with another leader reports only the median latency, which a downtime figure doesn't plot. The warning
+/// must still appear, because the choice also determines whether the node that crashes is the leader.
 #[test]
-fn a_downtime_figure_warns_that_the_leader_matters() {
-    let experiment = asked("custom", "multi", r#"network=regions nodes=5 clients=5 faults=[["2s",{"crash":1}]]"#);
+fn downtime_figure_warns_that_the_leader_matters() {
+    let experiment =
+        run_with_trials("custom", "multi", r#"network=regions nodes=5 clients=5 faults=[["2s",{"crash":1}]]"#);
     for name in ["custom-gap", "custom-gaps"] {
-        let notes = notes(&experiment, name);
+        let notes = figure_notes(&experiment, name);
         assert!(notes.contains("which node is the leader") && notes.contains("compare with leader="), "{notes}");
         assert!(!notes.contains("median latency"), "{notes}");
     }
 }
 
-/// Only in the second panel do too few nodes remain.
+/// Too few nodes survive only in the scenario's second panel, which `zones-gone` draws.
 #[test]
-fn a_figure_has_no_warnings_about_points_that_it_does_not_draw() {
-    let experiment = asked("zones", "flexible", "");
-    let gone = notes(&experiment, "zones-gone");
-    assert!(gone.contains("at the end of a run. Applies to Flexible Paxos, phase-2 quorum of 2.\n"), "{gone}");
-    assert!(!notes(&experiment, "zones-latency").contains("end of a run"));
+fn figure_omits_warnings_about_points_that_it_does_not_draw() {
+    let experiment = run_with_trials("zones", "flexible", "");
+    let zone_failure_notes = figure_notes(&experiment, "zones-gone");
+    assert!(
+        zone_failure_notes.contains("at the end of a run. Applies to Flexible Paxos, phase-2 quorum of 2.\n"),
+        "{zone_failure_notes}"
+    );
+    assert!(!figure_notes(&experiment, "zones-latency").contains("end of a run"));
     assert_eq!(experiment.to_json(false)["points"][0]["series"], "Flexible Paxos, two nodes choose");
 }
 
 #[test]
-fn a_figure_warns_only_about_the_quantities_that_it_plots() {
-    let latency = asked("egalitarian", "multi", "");
-    let warns_of_p99 = |name| notes(&latency, name).contains("500 operations");
+fn figure_warns_only_about_the_quantities_that_it_plots() {
+    // Having too few operations for a reliable p99 matters only in the figure of tail latency.
+    let egalitarian = run_with_trials("egalitarian", "multi", "");
+    let warns_of_p99 = |name| figure_notes(&egalitarian, name).contains("500 operations");
     assert!(warns_of_p99("egalitarian-tail") && !warns_of_p99("egalitarian"));
 
-    // The zone fails during the warm-up, which shortens the gap. The figure shows the share of completed operations.
-    let zones = asked("zones", "flexible", "");
+    // The zone fails during the warm-up, which shortens the measured outage (`gap`). That doesn't affect this figure,
+    // which shows the share of completed operations.
+    let zones = run_with_trials("zones", "flexible", "");
     assert!(zones.table(false).contains("during the warm-up"));
-    assert!(!["gap", "during the warm-up"].iter().any(|words| notes(&zones, "zones-gone").contains(words)));
+    assert!(!["gap", "during the warm-up"].iter().any(|phrase| figure_notes(&zones, "zones-gone").contains(phrase)));
 
-    // Extra syncs add latency, which neither an outage nor the throughput at a fixed rate shows.
-    let crash = asked("crash", "epaxos", "");
-    let has_syncs = |name| notes(&crash, name).contains("three syncs");
-    assert!(crash.table(false).contains("three syncs") && !has_syncs("crash-leader") && !has_syncs("crash-timeline"));
-    assert!(notes(&asked("slow", "epaxos", ""), "slow").contains("three syncs"));
-    assert!(notes(&crash, "crash-timeline").contains("no leader, so n1"));
+    // Extra syncs add latency, but affect neither the length of an outage nor the throughput at a fixed rate.
+    let crash = run_with_trials("crash", "epaxos", "");
+    let warns_of_syncs = |name| figure_notes(&crash, name).contains("three syncs");
+    assert!(
+        crash.table(false).contains("three syncs")
+            && !warns_of_syncs("crash-leader")
+            && !warns_of_syncs("crash-timeline")
+    );
+    assert!(figure_notes(&run_with_trials("slow", "epaxos", ""), "slow").contains("three syncs"));
+    assert!(figure_notes(&crash, "crash-timeline").contains("no leader, so n1"));
 }
 
 #[test]
-fn a_figure_describes_the_runs_and_intervals_that_it_shows() {
-    let mut results = Results::new(points("crash", "multi", ""), Backend::Simulator, 3, false, "");
+fn figure_describes_the_runs_and_intervals_that_it_shows() {
+    let mut results = Results::new(scenario_points("crash", "multi", ""), Backend::Simulator, 3, false, "");
     results.measure(0..3, &AtomicBool::new(false), &|| {});
+    // Drop one run, so that the two panels have different numbers of runs.
     results.points.iter_mut().find(|point| point.cell.panel == "follower crashes").unwrap().runs.pop();
     let experiment = Experiment::new(scenario("crash").unwrap(), results);
-    for (name, runs) in [("crash-leader", "3 runs"), ("crash-follower", "2 runs"), ("crash-timeline", "One run")] {
-        let notes = &figure(&experiment, name).notes;
-        assert!(notes.iter().any(|note| note.starts_with(runs)), "{name}: {notes:#?}");
+
+    for (name, run_count) in [("crash-leader", "3 runs"), ("crash-follower", "2 runs"), ("crash-timeline", "One run")] {
+        let notes = &find_figure(&experiment, name).notes;
+        assert!(notes.iter().any(|note| note.starts_with(run_count)), "{name}: {notes:#?}");
         assert!(!notes.concat().contains("interval"), "{name}: {notes:#?}");
     }
 
-    let mut results = Results::new(points("slow", "multi", ""), Backend::Simulator, 2, false, "");
+    let mut results = Results::new(scenario_points("slow", "multi", ""), Backend::Simulator, 2, false, "");
     results.measure(0..2, &AtomicBool::new(false), &|| {});
-    assert!(notes(&Experiment::new(scenario("slow").unwrap(), results), "slow").contains("too narrow"));
+    assert!(figure_notes(&Experiment::new(scenario("slow").unwrap(), results), "slow").contains("too narrow"));
 }
 
-/// The AWS codes remain the keys in JSON and CSV files.
+/// Figures and tables call a region by its place name. The AWS region codes remain the keys in JSON and CSV files.
 #[test]
-fn a_region_has_one_name_in_a_figure() {
-    let sweep = "network=regions clients=3 length=5s leader=ca-central-1,Ireland";
-    for experiment in [asked("regions", "multi", ""), asked("custom", "multi", sweep)] {
-        let figures =
+fn figures_use_place_names_for_regions() {
+    let two_leaders = "network=regions clients=3 length=5s leader=ca-central-1,Ireland";
+    for experiment in [run_with_trials("regions", "multi", ""), run_with_trials("custom", "multi", two_leaders)] {
+        // Leave out the command and the table's first line, which quote the user's options.
+        let svgs =
             experiment.shown.figures.iter().map(|figure| Figure { command: String::new(), ..figure.clone() }.svg());
         let table = experiment.table(false).lines().skip(1).collect();
-        for text in figures.chain([table]) {
+
+        for text in svgs.chain([table]) {
             assert!(
                 text.contains("Montreal") && !text.contains("ca-central-1") && !text.contains("eu-west-1"),
                 "{text}"
@@ -115,15 +135,16 @@ fn a_region_has_one_name_in_a_figure() {
 }
 
 #[test]
-fn a_prepared_caption_stands_only_above_the_run_that_it_describes() {
-    let says = |changes| asked("outage", "raft", changes).shown.figures.pop().unwrap().says;
-    assert!(says("").contains("after one second"));
-    assert_eq!(says("network=50ms rate=20"), "The outage scenario with modified settings.");
+fn default_caption_is_dropped_when_settings_change() {
+    let caption = |changes| run_with_trials("outage", "raft", changes).shown.figures.pop().unwrap().says;
+    assert!(caption("").contains("after one second"));
+    assert_eq!(caption("network=50ms rate=20"), "The outage scenario with modified settings.");
 }
 
-/// Titles and axes stay if a user changes the number of nodes, or lets clients read.
+/// Titles and axis labels stay the same when a user changes the number of nodes or adds reads, so they must not mention
+/// either.
 #[test]
-fn no_title_has_a_setting() {
+fn titles_do_not_mention_settings() {
     for scenario in scenarios().iter().filter(|scenario| !scenario.for_real) {
         let results = Results::new(scenario.cells(Effort::Full), Backend::Simulator, 1, false, "");
         for figure in scenario.shows(&results).figures {
@@ -131,9 +152,10 @@ fn no_title_has_a_setting() {
                 Chart::Curves(curves) => &curves.y,
                 Chart::Bars(bars) => &bars.y,
             };
+
             let text = format!("{} {}", figure.title, axis.label).to_lowercase();
-            let is_setting = |word| ["two", "three", "five", "eight", "writes"].contains(&word);
-            assert!(!text.split(' ').any(is_setting), "{text}");
+            let names_a_setting = |word| ["two", "three", "five", "eight", "writes"].contains(&word);
+            assert!(!text.split(' ').any(names_a_setting), "{text}");
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Ctrl-C ends the current run, which then doesn't count as a result.
+//! Tests what happens when the user presses Ctrl-C during a benchmark. The current run stops and doesn't count as a
+//! result, and the report shows what is missing.
 
 use std::{
     fs,
@@ -17,26 +18,30 @@ use paxos_plot::Chart;
 use paxos_raft::{Message, Options, Record, Replica};
 use serde_json::Value;
 
-use crate::{options, points};
+use crate::{scenario_points, set_options};
 
+/// The flag that Ctrl-C would set.
 static STOP: AtomicBool = AtomicBool::new(false);
-/// The number of steps that all nodes have taken, and the step at which they set `STOP`.
-static STEPS: AtomicU64 = AtomicU64::new(0);
-static STOP_AT: AtomicU64 = AtomicU64::new(u64::MAX);
+/// The number of steps that all nodes together have taken.
+static STEP_COUNT: AtomicU64 = AtomicU64::new(0);
+/// The step at which `STOP` is set.
+static STOP_AT_STEP: AtomicU64 = AtomicU64::new(u64::MAX);
 
-/// Raft, except that it plays the part of Ctrl-C at an exact step, so that the test doesn't depend on a clock.
-struct Interrupting(Replica<Batch>);
+/// A Raft replica that simulates Ctrl-C at an exact step, so that the test doesn't depend on timing.
+struct InterruptingRaft {
+    replica: Replica<Batch>,
+}
 
-/// Saved results can be read only if the name of their protocol is a known one.
-static INTERRUPTING: Contender = Contender::own::<Interrupting>("raft-2014", "Interrupting Raft");
+/// Borrows the name of a built-in protocol, because saved results can be read back only if their protocol is known.
+static INTERRUPTING_RAFT: Contender = Contender::own::<InterruptingRaft>("raft-2014", "Interrupting Raft");
 
-impl OwnLog for Interrupting {
+impl OwnLog for InterruptingRaft {
     fn new(id: NodeId, quorums: Quorums, _: Timing) -> Self {
-        Self(Replica::new(id, quorums, Options::default()))
+        Self { replica: Replica::new(id, quorums, Options::default()) }
     }
 }
 
-impl Process for Interrupting {
+impl Process for InterruptingRaft {
     type Message = Message<Batch>;
     type Record = Record<Batch>;
     type Timer = Timer;
@@ -44,139 +49,165 @@ impl Process for Interrupting {
     type Output = Output<Batch>;
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
-        if STEPS.fetch_add(1, Relaxed) + 1 == STOP_AT.load(Relaxed) {
+        if STEP_COUNT.fetch_add(1, Relaxed) + 1 == STOP_AT_STEP.load(Relaxed) {
             STOP.store(true, Relaxed);
         }
-        self.0.step(event, out);
+        self.replica.step(event, out);
     }
 
     fn replay(&mut self, record: Self::Record) {
-        self.0.replay(record);
+        self.replica.replay(record);
     }
 
     fn checkpoint(&self) -> Vec<Self::Record> {
-        self.0.checkpoint()
+        self.replica.checkpoint()
     }
 }
 
-/// Adds the run with this seed, interrupting it at the step `stop_at`. Returns the number of steps taken.
-fn measure(results: &mut Results, seed: u64, stop_at: u64) -> u64 {
+/// Measures the run with this seed, interrupting it at step `stop_at`. Returns the number of steps taken.
+fn measure_until(results: &mut Results, seed: u64, stop_at: u64) -> u64 {
     STOP.store(false, Relaxed);
-    STEPS.store(0, Relaxed);
-    STOP_AT.store(stop_at, Relaxed);
+    STEP_COUNT.store(0, Relaxed);
+    STOP_AT_STEP.store(stop_at, Relaxed);
     results.measure(seed..seed + 1, &STOP, &|| {});
-    STEPS.load(Relaxed)
+    STEP_COUNT.load(Relaxed)
 }
 
 #[test]
-fn an_interrupted_run_ends_at_once_and_is_neither_reported_nor_saved() {
+fn interrupted_run_stops_immediately_and_is_neither_reported_nor_saved() {
     let custom = scenario("custom").unwrap();
-    let mut cells = custom.cells_of(Effort::Quick, &[&INTERRUPTING]);
+    let mut cells = custom.cells_of(Effort::Quick, &[&INTERRUPTING_RAFT]);
     cells[0].setting = cells[0].setting.with_all("clients=2 warm_up=10ms length=40ms").unwrap();
     let planned = Results::new(cells, Backend::Simulator, 2, false, "");
-    let total = measure(&mut planned.clone(), 1, u64::MAX);
-    let mut first = planned.clone();
-    measure(&mut first, 0, u64::MAX);
+
+    let total_steps = measure_until(&mut planned.clone(), 1, u64::MAX);
+    let mut after_first_run = planned.clone();
+    measure_until(&mut after_first_run, 0, u64::MAX);
 
     // These steps cover every phase, from the first election to the last read before the history is checked.
-    for stop_at in (1..total).step_by(total as usize / 20).chain([total]) {
-        let mut results = first.clone();
-        let steps = measure(&mut results, 1, stop_at);
-        assert!(steps < stop_at + 10, "interrupted at step {stop_at} of {total}, but ran until step {steps}");
+    for stop_at in (1..total_steps).step_by(total_steps as usize / 20).chain([total_steps]) {
+        let mut results = after_first_run.clone();
+        let steps = measure_until(&mut results, 1, stop_at);
+        assert!(steps < stop_at + 10, "interrupted at step {stop_at} of {total_steps}, but ran until step {steps}");
         let point = &results.points[0];
         let seeds: Vec<u64> = point.runs.iter().map(|run| run.seed).collect();
         assert!(point.holds() && seeds == [0], "step {stop_at}: seeds {seeds:?}, {}", point.why());
     }
 
-    // A point whose only run was interrupted hasn't failed a check, and the next command measures it.
+    // A point whose only run was interrupted doesn't count as having failed a check, and the next command measures it.
     let mut results = planned.clone();
-    measure(&mut results, 1, total / 2);
+    measure_until(&mut results, 1, total_steps / 2);
     let directory = tempfile::tempdir().unwrap();
     let (archive, _) = Archive::open(directory.path()).unwrap();
-    let all = [Experiment::new(custom, results)];
-    archive.save(&all[0]).unwrap();
-    let pulse = Pulse { load: None, arithmetic: 1.0, wake: 1.0, sync: None };
-    let conditions = validity(&all, &pulse, &pulse);
+    let experiments = [Experiment::new(custom, results)];
+    archive.save(&experiments[0]).unwrap();
+
+    let machine_speed = Pulse { load: None, arithmetic: 1.0, wake: 1.0, sync: None };
+    let conditions = validity(&experiments, &machine_speed, &machine_speed);
+    // All checks have passed, but not all runs were completed.
     assert_eq!(conditions.iter().map(|condition| condition.held).collect::<Vec<_>>(), [true, false], "{conditions:?}");
-    let shown = all[0].table(false) + &report(&all, Vec::new(), &[]).lead.concat();
-    assert!(shown.contains("not measured") && !shown.contains("void"), "{shown}");
-    assert_eq!(all[0].to_json(false)["points"][0]["why"], "void: there was no run", "scripts read this text");
+    let text = experiments[0].table(false) + &report(&experiments, Vec::new(), &[]).lead.concat();
+    assert!(text.contains("not measured") && !text.contains("void"), "{text}");
+    assert_eq!(experiments[0].to_json(false)["points"][0]["why"], "void: there was no run", "scripts read this text");
+
     let mut resumed = planned;
     archive.resume(custom, &mut resumed, &(1..2));
-    assert_eq!(measure(&mut resumed, 1, u64::MAX), total);
+    assert_eq!(measure_until(&mut resumed, 1, u64::MAX), total_steps);
 }
 
-/// A question whose result depends on which node is the leader.
-const QUESTION: &str = "network=regions nodes=5 clients=5 length=5s";
+/// Settings whose result depends on which node is the leader, which only a trial run can reveal.
+const LEADER_SENSITIVE_SETTINGS: &str = "network=regions nodes=5 clients=5 length=5s";
 
-/// Resumes and saves a measurement as a command does, with Ctrl-C before the trial runs if `is_interrupted`.
-fn command(archive: &Archive, is_interrupted: bool) {
+/// Whether Ctrl-C arrives between the measurement and its trial runs.
+#[derive(PartialEq)]
+enum Trials {
+    Interrupted,
+    Completed,
+}
+
+/// Resumes a measurement from `archive`, runs it and saves it, as the `bench` command does.
+fn run_command(archive: &Archive, trials: Trials) {
     let custom = scenario("custom").unwrap();
-    let mut results =
-        Results::new(points("custom", "multi", QUESTION), Backend::Simulator, 1, false, &options(QUESTION));
+    let mut results = Results::new(
+        scenario_points("custom", "multi", LEADER_SENSITIVE_SETTINGS),
+        Backend::Simulator,
+        1,
+        false,
+        &set_options(LEADER_SENSITIVE_SETTINGS),
+    );
     archive.resume(custom, &mut results, &(0..1));
+
     results.measure(0..1, &AtomicBool::new(false), &|| {});
-    results.try_without_limits(&AtomicBool::new(is_interrupted));
+    results.try_without_limits(&AtomicBool::new(trials == Trials::Interrupted));
     archive.save(&Experiment::new(custom, results)).unwrap();
 }
 
-fn saved(archive: &Archive) -> Vec<Experiment> {
-    archive.all(|file, why| panic!("{}: {why}", file.display()))
+fn saved_results(archive: &Archive) -> Vec<Experiment> {
+    archive.all(|file, error| panic!("{}: {error}", file.display()))
 }
 
-/// The condition that all runs were completed, and the warnings, for the saved results.
-fn reported(archive: &Archive) -> (Claim, String) {
-    let (all, pulse) = (saved(archive), Pulse { load: None, arithmetic: 1.0, wake: 1.0, sync: None });
-    (validity(&all, &pulse, &pulse).remove(1), all[0].warnings().join("\n"))
+/// Returns the validity condition "All requested runs were completed" for the saved results, and their warnings.
+fn completeness_and_warnings(archive: &Archive) -> (Claim, String) {
+    let experiments = saved_results(archive);
+    let machine_speed = Pulse { load: None, arithmetic: 1.0, wake: 1.0, sync: None };
+    (validity(&experiments, &machine_speed, &machine_speed).remove(1), experiments[0].warnings().join("\n"))
 }
 
 #[test]
 fn interrupted_trials_are_reported_and_do_not_erase_saved_warnings() {
     let directory = tempfile::tempdir().unwrap();
     let (archive, _) = Archive::open(directory.path()).unwrap();
-    command(&archive, true);
-    let (completed, warnings) = reported(&archive);
+
+    run_command(&archive, Trials::Interrupted);
+    let (completed, warnings) = completeness_and_warnings(&archive);
     assert!(!completed.held && completed.found.contains("missing trial runs: 1 of 1"), "{completed:?}");
     assert!(warnings.contains("Warnings may be missing"), "{warnings}");
 
-    command(&archive, false);
-    let finished = reported(&archive);
-    assert!(finished.0.held && !finished.1.contains("may be missing"), "{finished:?}");
-    assert!(finished.1.contains("which node is the leader"), "{finished:?}");
+    run_command(&archive, Trials::Completed);
+    let (completed, warnings) = completeness_and_warnings(&archive);
+    assert!(completed.held && !warnings.contains("may be missing"), "{:?}", (&completed, &warnings));
+    assert!(warnings.contains("which node is the leader"), "{:?}", (&completed, &warnings));
 
-    command(&archive, true);
-    assert_eq!(reported(&archive), finished);
+    run_command(&archive, Trials::Interrupted);
+    assert_eq!(completeness_and_warnings(&archive), (completed, warnings));
 }
 
 #[test]
 fn results_from_a_version_without_trials_do_not_count_as_interrupted() {
     let directory = tempfile::tempdir().unwrap();
     let (archive, _) = Archive::open(directory.path()).unwrap();
-    command(&archive, true);
+    run_command(&archive, Trials::Interrupted);
+
+    // Remove the fields that such a version didn't write.
     let file = directory.path().join("results/custom.json");
-    let mut old: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
-    old.as_object_mut().unwrap().remove("is_incomplete").unwrap();
+    let mut old_format: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    old_format.as_object_mut().unwrap().remove("is_incomplete").unwrap();
     for field in ["gains", "lacks_trials"] {
-        old["points"][0].as_object_mut().unwrap().remove(field).unwrap();
+        old_format["points"][0].as_object_mut().unwrap().remove(field).unwrap();
     }
-    fs::write(&file, old.to_string()).unwrap();
-    let (completed, warnings) = reported(&archive);
+    fs::write(&file, old_format.to_string()).unwrap();
+
+    let (completed, warnings) = completeness_and_warnings(&archive);
     assert!(completed.held && !warnings.contains("may be missing"), "{completed:?}: {warnings}");
 }
 
-/// The predictions show whether the slow calibration has run. Simulated runs stand in for those of real nodes.
+/// Calibrating the model of the machine is slow, so an interrupted command skips it. A figure contains predictions only
+/// if the calibration has run. Simulated runs stand in for those of real nodes here.
 #[test]
-fn an_incomplete_measurement_is_not_calibrated() {
+fn incomplete_measurement_is_not_calibrated() {
     let machine = scenario("machine").unwrap();
     let has_predictions = |experiment: &Experiment| {
         let Chart::Bars(chart) = &experiment.shown.figures[0].chart else { panic!("expected a bar chart") };
         chart.series.iter().flat_map(|series| &series.bars).flatten().any(|bar| bar.theory.is_some())
     };
+
     let mut cells = machine.cells(Effort::Quick);
     cells.truncate(3);
     for cell in &mut cells {
         cell.setting = cell.setting.with_all("warm_up=10ms length=80ms").unwrap();
     }
+
+    // Complete the first of two runs, and interrupt the second.
     let mut results = Results::new(cells, Backend::Simulator, 2, false, "");
     results.measure(0..1, &AtomicBool::new(false), &|| {});
     results.measure(0..2, &AtomicBool::new(true), &|| {});
@@ -186,7 +217,7 @@ fn an_incomplete_measurement_is_not_calibrated() {
     let (archive, _) = Archive::open(directory.path()).unwrap();
     let interrupted = Experiment::new(machine, results.clone());
     archive.save(&interrupted).unwrap();
-    assert!(!has_predictions(&interrupted) && !has_predictions(&saved(&archive)[0]));
+    assert!(!has_predictions(&interrupted) && !has_predictions(&saved_results(&archive)[0]));
 
     results.measure(0..2, &AtomicBool::new(false), &|| {});
     assert!(has_predictions(&Experiment::new(machine, results)));

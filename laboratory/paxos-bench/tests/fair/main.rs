@@ -1,10 +1,15 @@
-//! Tests that each protocol gets a fair run and that each row reports what determined its result.
+//! Tests that the benchmark treats every protocol fairly, and that its tables and figures report whatever else
+//! determined a result.
+//!
+//! A scenario consists of *points*, each of which is one protocol with one set of settings and becomes one *row* of a
+//! table. After the measurement, *trial* runs repeat a point without the benchmark's own limits or defaults to see
+//! whether they mattered.
 
-mod derived;
+mod custom_benchmarks;
+mod derived_times;
 mod figures;
 mod ignored;
 mod interrupted;
-mod questions;
 mod scenarios;
 
 use std::sync::atomic::AtomicBool;
@@ -14,37 +19,42 @@ use paxos_bench::{Backend, Cell, Effort, Experiment, Question, Results, contende
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// The points of `bench compare --quick` with these changes, which have spaces between them.
-fn points(name: &str, protocol: &str, changes: &str) -> Vec<Cell> {
-    let (scenario, changes) =
-        (scenario(name).unwrap(), changes.split_whitespace().map(String::from).collect::<Vec<_>>());
+/// Returns the points that `bench compare --quick` would measure. `changes` holds `--set` arguments separated by
+/// spaces.
+fn scenario_points(scenario_name: &str, protocol: &str, changes: &str) -> Vec<Cell> {
+    let scenario = scenario(scenario_name).unwrap();
+    let changes: Vec<_> = changes.split_whitespace().map(String::from).collect();
     let cells = scenario.cells_of(Effort::Quick, &[contender(protocol).unwrap()]);
     Question::new(&changes, None).unwrap().points(scenario, cells).unwrap()
 }
 
-/// One run of the first of these points.
-fn row(name: &str, protocol: &str, changes: &str) -> Experiment {
-    let cells = vec![points(name, protocol, changes).remove(0)];
-    let mut results = Results::new(cells, Backend::Simulator, 1, false, &options(changes));
+/// Runs the scenario's first point once, without trials, and asserts that the run is valid.
+fn run_first_point(scenario_name: &str, protocol: &str, changes: &str) -> Experiment {
+    let cells = vec![scenario_points(scenario_name, protocol, changes).remove(0)];
+    let mut results = Results::new(cells, Backend::Simulator, 1, false, &set_options(changes));
     results.measure(0..1, &AtomicBool::new(false), &|| {});
-    assert!(results.points[0].holds(), "{name}, {protocol}, {changes}: {}", results.points[0].why());
-    Experiment::new(scenario(name).unwrap(), results)
+
+    assert!(results.points[0].holds(), "{scenario_name}, {protocol}, {changes}: {}", results.points[0].why());
+    Experiment::new(scenario(scenario_name).unwrap(), results)
 }
 
-/// One run of all points of these protocols, which have commas between them, and the trials that follow.
-fn asked(name: &str, protocols: &str, changes: &str) -> Experiment {
-    let cells = protocols.split(',').flat_map(|protocol| points(name, protocol, changes)).collect();
-    let (mut results, stop) =
-        (Results::new(cells, Backend::Simulator, 1, false, &options(changes)), AtomicBool::new(false));
+/// Runs every point of the comma-separated `protocols` once, followed by the trials.
+fn run_with_trials(scenario_name: &str, protocols: &str, changes: &str) -> Experiment {
+    let cells = protocols.split(',').flat_map(|protocol| scenario_points(scenario_name, protocol, changes)).collect();
+    let mut results = Results::new(cells, Backend::Simulator, 1, false, &set_options(changes));
+    let stop = AtomicBool::new(false);
+
     results.measure(0..1, &stop, &|| {});
     results.try_without_limits(&stop);
-    Experiment::new(scenario(name).unwrap(), results)
+    Experiment::new(scenario(scenario_name).unwrap(), results)
 }
 
-fn options(changes: &str) -> String {
-    changes.split_whitespace().fold(String::new(), |all, change| all + " --set '" + change + "'")
+/// Formats `changes` as the `--set` options that a user would type.
+fn set_options(changes: &str) -> String {
+    changes.split_whitespace().fold(String::new(), |options_so_far, change| options_so_far + " --set '" + change + "'")
 }
 
-fn number(row: &Experiment, name: &str) -> f64 {
-    row.results.points[0].number(&statistic(name))
+/// Returns the statistic called `name` for the experiment's first point.
+fn first_point_statistic(experiment: &Experiment, name: &str) -> f64 {
+    experiment.results.points[0].number(&statistic(name))
 }

@@ -1,24 +1,27 @@
-//! No scenario decides the winner by accident: by the nodes that clients ask, by their keys, or by a limit.
+//! Tests that no built-in scenario picks a winner by accident, through the nodes that clients contact, the keys that
+//! they use, or one of the benchmark's own limits.
 
 use std::sync::atomic::AtomicBool;
 
 use paxos_bench::{Cell, contenders, scenarios};
 
-use crate::{number, points, row};
+use crate::{first_point_statistic, run_first_point, scenario_points};
 
-fn warnings(name: &str, protocol: &str, changes: &str) -> String {
-    let mut row = row(name, protocol, changes);
-    row.results.try_without_limits(&AtomicBool::new(false));
-    row.warnings().join("\n")
+/// Runs the scenario's first point and its trials, and returns the warnings, one per line.
+fn warnings_after_trials(scenario_name: &str, protocol: &str, changes: &str) -> String {
+    let mut experiment = run_first_point(scenario_name, protocol, changes);
+    experiment.results.try_without_limits(&AtomicBool::new(false));
+    experiment.warnings().join("\n")
 }
 
-/// In `skew`, shared keys are the question. The settings of `custom` are those that `--set` begins with.
+/// Two scenarios share keys between clients: `skew`, which studies shared keys, and `custom`, which has the defaults
+/// that `--set` starts from.
 #[test]
 #[ignore = "long"]
-fn in_each_scenario_clients_are_spread_and_have_their_own_keys() {
+fn clients_are_spread_over_the_nodes_and_have_private_keys() {
     for name in scenarios().iter().map(|scenario| &*scenario.name) {
         for protocol in contenders().iter().map(|contender| contender.name) {
-            for Cell { setting, .. } in points(name, protocol, "clients=20") {
+            for Cell { setting, .. } in scenario_points(name, protocol, "clients=20") {
                 assert_eq!(setting.workload.private, !["skew", "custom"].contains(&name), "{name}");
                 assert!(setting.workload.ask.is_none() || ["basic", "fast"].contains(&protocol), "{name}, {protocol}");
             }
@@ -28,25 +31,32 @@ fn in_each_scenario_clients_are_spread_and_have_their_own_keys() {
 
 #[test]
 #[ignore = "long"]
-fn a_row_has_its_measured_conflicts_and_warns_if_its_label_has_others() {
-    for (changes, expected, warning) in [
+fn row_shows_measured_conflicts_and_warns_if_they_contradict_its_label() {
+    for (changes, expected_percent, expected_warning) in [
         ("clients=10", 0.0..=0.0, None),
         ("clients=10 workload.conflict=100", 95.0..=100.0, None),
         ("clients=10 workload.keys=1", 95.0..=100.0, Some("More conflicts than")),
         ("clients=1 workload.conflict=100", 0.0..=0.0, Some("Hardly any conflicts")),
         ("reads=100 workload.conflict=100", 0.0..=0.0, Some("Hardly any conflicts")),
     ] {
-        let row = row("egalitarian", "epaxos", changes);
-        let table = row.table(false);
-        assert!(expected.contains(&number(&row, "conflicts")) && table.contains("conflicts (%)"), "{table}");
-        assert_eq!(["More conflicts than", "Hardly any conflicts"].into_iter().find(|it| table.contains(it)), warning);
+        let experiment = run_first_point("egalitarian", "epaxos", changes);
+        let table = experiment.table(false);
+
+        assert!(
+            expected_percent.contains(&first_point_statistic(&experiment, "conflicts"))
+                && table.contains("conflicts (%)"),
+            "{table}"
+        );
+        let conflict_warning =
+            ["More conflicts than", "Hardly any conflicts"].into_iter().find(|text| table.contains(text));
+        assert_eq!(conflict_warning, expected_warning);
     }
 }
 
 #[test]
 #[ignore = "long"]
-fn a_row_names_the_limit_that_has_decided_it() {
-    for (name, protocol, changes, limit) in [
+fn row_names_the_limit_that_determined_its_result() {
+    for (scenario_name, protocol, changes, relaxed_limit) in [
         ("rate", "multi", "rate=5000 network=10ms length=500ms", "pipeline=1024"),
         ("rate", "raft", "rate=5000 network=10ms length=500ms", "pipeline=1024"),
         (
@@ -60,40 +70,50 @@ fn a_row_names_the_limit_that_has_decided_it() {
         ("custom", "basic", "clients=6", "workload.ask=1"),
         ("rate", "epaxos", "rate=120000 length=30ms warm_up=20ms workload.ask=1", "workload.ask=null"),
     ] {
-        let warnings = warnings(name, protocol, changes);
-        assert!(warnings.contains(&format!("with {limit}")), "{protocol}, {changes}: {warnings}");
+        let warnings = warnings_after_trials(scenario_name, protocol, changes);
+        assert!(warnings.contains(&format!("with {relaxed_limit}")), "{protocol}, {changes}: {warnings}");
     }
-    // Here the pipeline is full too, but the processor of the leader is the limit.
-    let warnings = warnings("custom", "multi", "costs.step=200us batch=1 pipeline=16");
+
+    // The pipeline is full here too, but the bottleneck is the leader's CPU.
+    let warnings = warnings_after_trials("custom", "multi", "costs.step=200us batch=1 pipeline=16");
     assert!(!warnings.contains("by a benchmark setting"), "{warnings}");
 }
 
 #[test]
 #[ignore = "long"]
-fn a_handicap_stands_only_beside_the_rows_that_it_affects() {
-    let has = |name, protocol| row(name, protocol, "clients=5").table(false).contains("three syncs in a row");
-    assert!(has("custom", "epaxos") && !has("custom", "multi") && !has("regions", "epaxos"));
+fn sync_warning_appears_only_for_affected_rows() {
+    let warns_of_syncs = |scenario_name, protocol| {
+        run_first_point(scenario_name, protocol, "clients=5").table(false).contains("three syncs in a row")
+    };
+    assert!(
+        warns_of_syncs("custom", "epaxos")
+            && !warns_of_syncs("custom", "multi")
+            && !warns_of_syncs("regions", "epaxos")
+    );
 }
 
-/// A write waits for 1.3 s, which is longer than the usual patience of a client. With their headers, the link carries
-/// about 71 writes in a second.
+/// Each write queues for 1.3 s, which is longer than a client's usual timeout. Allowing for headers, the link can carry
+/// about 71 writes per second.
 #[test]
 #[ignore = "long"]
-fn clients_wait_for_a_full_link() {
+fn clients_do_not_time_out_on_a_saturated_link() {
     let changes = "value=800 costs.wire=8ms clients=100 batch=4 timing.election=4s..6s";
-    assert!(67.0 < number(&row("custom", "multi", changes), "answered"));
+    let throughput = first_point_statistic(&run_first_point("custom", "multi", changes), "answered");
+    assert!(throughput > 67.0);
 }
 
 #[test]
 #[ignore = "long"]
-fn a_row_names_the_effects_that_its_settings_do_not_suggest() {
+fn row_points_out_surprising_effects_of_its_settings() {
     for (protocol, changes, remark) in [
         ("multi", "network=../../examples/rtt.csv", "fewer nodes than regions"),
         ("thrifty", "network=5ms delay=1-2:20ms", "which link is bad"),
         ("epaxos", "network=5ms loss=1", "rarely shared"),
         ("epaxos", "workload.private=true workload.keys=1", "one key of its own"),
     ] {
-        let has = |changes| row("custom", protocol, &format!("clients=3 {changes}")).table(false).contains(remark);
-        assert!(has(changes) && !has("network=5ms"), "{remark}");
+        let has_remark = |changes| {
+            run_first_point("custom", protocol, &format!("clients=3 {changes}")).table(false).contains(remark)
+        };
+        assert!(has_remark(changes) && !has_remark("network=5ms"), "{remark}");
     }
 }

@@ -1,26 +1,36 @@
-//! The units and the columns of files with delays.
+//! Tests how files of network delays are read, in particular how the parser works out their units and finds the right
+//! columns.
 
 use paxos_bench::{Network, RoundTrips, Selection};
 
-fn read(text: &str) -> Result<Selection, String> {
+/// Parses a file of delays and selects all its locations.
+fn parse(text: &str) -> Result<Selection, String> {
     RoundTrips::read(text)?.select(&[], &[])
 }
 
-fn assert_same(forms: &[&str], warnings: usize) {
+/// Asserts that each of `files` describes the same three-location network, and produces `warning_count` warnings.
+fn assert_same_network(files: &[&str], warning_count: usize) {
     let expected = Network::from_round_trips("us,eu,80\nus,asia,150\neu,asia,210").unwrap();
-    for form in forms {
-        let found = read(form).expect(form);
-        assert_eq!((&found.network, found.warnings.len()), (&expected, warnings), "{form:?}: {:?}", found.warnings);
+    for file in files {
+        let selection = parse(file).expect(file);
+        assert_eq!(
+            (&selection.network, selection.warnings.len()),
+            (&expected, warning_count),
+            "{file:?}: {:?}",
+            selection.warnings
+        );
     }
 }
 
 #[test]
-fn another_unit_and_one_way_delays_are_converted() {
-    for corner in ["us", "usec", "RTT (µs)"] {
-        let network = read(&format!("{corner},a,b\na,0,400\nb,400,0")).unwrap().network;
-        assert_eq!(network.way(0, 1), 200_000, "{corner}");
+fn other_units_and_one_way_delays_are_converted() {
+    for corner_cell in ["us", "usec", "RTT (µs)"] {
+        let network = parse(&format!("{corner_cell},a,b\na,0,400\nb,400,0")).unwrap().network;
+        // A round trip of 400 µs means a one-way delay of 200,000 ns.
+        assert_eq!(network.way(0, 1), 200_000, "{corner_cell}");
     }
-    assert_same(
+
+    assert_same_network(
         &[
             "from,to,us\nus,eu,80000\nus,asia,150000\neu,asia,210000",
             "from,to,delay_us\nus,eu,80000\nus,asia,150000\neu,asia,210000",
@@ -40,8 +50,8 @@ fn another_unit_and_one_way_delays_are_converted() {
 }
 
 #[test]
-fn words_that_only_look_like_units_change_nothing() {
-    assert_same(
+fn words_that_only_look_like_units_are_ignored() {
+    assert_same_network(
         &[
             "us,eu,asia\n0,80,150\n80,0,210\n150,210,0",
             "us,eu,asia\nus,0,80,150\neu,80,0,210\nasia,150,210,0",
@@ -56,8 +66,8 @@ fn words_that_only_look_like_units_change_nothing() {
 }
 
 #[test]
-fn an_index_and_other_statistics_are_left_out() {
-    assert_same(
+fn index_columns_and_other_statistics_are_skipped() {
+    assert_same_network(
         &[
             ",from,to,ms\n0,us,eu,80\n1,us,asia,150\n2,eu,asia,210",
             "1 us eu 80\n2 us asia 150\n7 eu asia 210",
@@ -68,7 +78,8 @@ fn an_index_and_other_statistics_are_left_out() {
         ],
         0,
     );
-    assert_same(
+
+    assert_same_network(
         &[
             "from,to,min,avg,max\nus,eu,70,80,99\nus,asia,140,150,160\neu,asia,200,210,290\nTotal,,410,440,549",
             "id;date;src;dst;rtt_max;rtt_median;jitter_us\n1;May;us;eu;99;80;5\n2;May;us;asia;160;150;5\n3;May;eu;asia;290;210;",
@@ -79,8 +90,8 @@ fn an_index_and_other_statistics_are_left_out() {
 }
 
 #[test]
-fn an_unclear_file_is_refused_or_has_a_warning() {
-    for (text, why) in [
+fn ambiguous_file_causes_an_error_or_a_warning() {
+    for (text, expected_prefix) in [
         ("a,b,70,80,99\na,c,1,2,3", "line 1: found several numbers for one pair"),
         ("from,to,monday,tuesday\na,b,70,80", "line 1: cannot tell which column"),
         ("from,to,min,avg\na,b,70,5,80,5", "line 2: found 6 fields, but the header has only 4"),
@@ -89,8 +100,9 @@ fn an_unclear_file_is_refused_or_has_a_warning() {
         ("from;to;us\na;b;136,000", "line 2: 136,000 is ambiguous"),
         ("a,b,80000", "line 1: invalid time \"80000\": expected at most 60000 ms. If the times are in microseconds"),
     ] {
-        let found = read(text).expect_err(text);
-        assert!(found.starts_with(why), "{text:?}: {found}");
+        let error = parse(text).expect_err(text);
+        assert!(error.starts_with(expected_prefix), "{text:?}: {error}");
     }
-    assert!(read("a,b,42000").unwrap().warnings.concat().contains("If the times are in microseconds"));
+
+    assert!(parse("a,b,42000").unwrap().warnings.concat().contains("If the times are in microseconds"));
 }

@@ -1,8 +1,9 @@
-//! Tests that hand-written input is parsed correctly, and that other input produces an error or warning giving the line
-//! and the cause.
+//! Tests how the benchmark parses hand-written input: `--set` values, fault schedules and files of round-trip times.
+//! Valid input must be read correctly, and anything else must produce an error or warning that gives the line and the
+//! cause.
 
 mod delays;
-mod questions;
+mod overrides;
 mod reference;
 mod schedules;
 mod values;
@@ -11,13 +12,20 @@ use std::cell::RefCell;
 
 use paxos_bench::{Cell, Effort, changed_points, contender, scenario};
 
-/// The first point of the scenario `custom` with these changes, which have `&` between them, and the warnings.
-fn asked(protocol: &str, changes: &str, schedule: Option<&str>) -> Result<(Cell, Vec<String>), String> {
-    let (custom, file) = (scenario("custom").unwrap(), tempfile::NamedTempFile::new().unwrap());
-    std::fs::write(&file, schedule.unwrap_or_default()).unwrap();
+/// Applies user input to the `custom` scenario, and returns its first point (a protocol with its settings) and any
+/// warnings.
+///
+/// `changes` holds `--set` arguments separated by `&`, because a value may contain spaces. `schedule` is the text of a
+/// `--schedule` file.
+fn apply_input(protocol: &str, changes: &str, schedule: Option<&str>) -> Result<(Cell, Vec<String>), String> {
+    let custom = scenario("custom").unwrap();
+    let schedule_file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&schedule_file, schedule.unwrap_or_default()).unwrap();
     let changes: Vec<String> = changes.split_terminator('&').map(String::from).collect();
-    let (usual, warnings) = (custom.cells_of(Effort::Quick, &[contender(protocol).unwrap()]), RefCell::new(Vec::new()));
+
+    let default_cells = custom.cells_of(Effort::Quick, &[contender(protocol).unwrap()]);
+    let warnings = RefCell::new(Vec::new());
     let warn = |warning| warnings.borrow_mut().push(warning);
-    let mut cells = changed_points((custom, usual), &changes, schedule.map(|_| file.path()), &warn)?;
+    let mut cells = changed_points((custom, default_cells), &changes, schedule.map(|_| schedule_file.path()), &warn)?;
     Ok((cells.remove(0), warnings.take()))
 }

@@ -1,20 +1,23 @@
-//! The files of `--schedule`.
+//! Tests the parser for `--schedule` files, which list the faults to inject and their times. It accepts plain text,
+//! spreadsheet exports and Markdown tables, and the results table restates each fault that it has read.
 
 use std::sync::atomic::AtomicBool;
 
 use paxos_bench::{Backend, Effort, Experiment, FAULTS, Fault, MILLISECOND, Results, Setting, contender, scenario};
 
-use crate::asked;
+use crate::apply_input;
 
-fn faults(lines: &str) -> Result<Vec<(u64, Fault)>, String> {
-    Ok(Setting::default().with_all("length=4s nodes=4")?.failing(lines)?.faults)
+/// Parses a schedule for a four-second run with four nodes. Returns each fault with its time.
+fn parse_schedule(schedule: &str) -> Result<Vec<(u64, Fault)>, String> {
+    Ok(Setting::default().with_all("length=4s nodes=4")?.failing(schedule)?.faults)
 }
 
 #[test]
-fn all_forms_give_the_same_faults() {
+fn all_formats_give_the_same_faults() {
     let expected = [(500, Fault::Crash(2)), (1_500, Fault::RestartOne(2)), (2_000, Fault::Cut(1, 3))];
-    let expected = expected.map(|(at, fault)| (at * MILLISECOND, fault));
-    for form in [
+    let expected = expected.map(|(milliseconds, fault)| (milliseconds * MILLISECOND, fault));
+
+    for schedule in [
         "\u{feff}500ms crash 2\r\n\r\n1500ms restart 2\r\n2s cut 1 3\r\n",
         "\t500ms\tcrash\tn2\n\n  1.5s  restart  n2\n2s cut n1-n3  # a comment",
         "at 500 ms: Crash node 2\n1,5 s RESTART N2\n2 seconds cut 1,3",
@@ -31,9 +34,10 @@ fn all_forms_give_the_same_faults() {
         "time/ms fault\n500 crash 2\n1500 restart 2\n2s cut 1 3",
         "| time | fault |\n|--|--|\n| 500 ms | `crash 2` |\n| 1.5 s | restart 2 |\n| 2 s | cut 1–3 |",
     ] {
-        assert_eq!(faults(form), Ok(expected.to_vec()), "{form:?}");
+        assert_eq!(parse_schedule(schedule), Ok(expected.to_vec()), "{schedule:?}");
     }
-    for (typed, plain) in [
+
+    for (variant, canonical) in [
         ("0 crash leader", "0s crash-leader"),
         ("1s power off 2", "1s power-off 2"),
         ("1s delay=1-2:20 ms", "1s delay 1 2 20ms"),
@@ -43,21 +47,23 @@ fn all_forms_give_the_same_faults() {
         ("time (ms),fault,node,speed (MB/s)\n500,slow-link,3,1", "500ms slow-link 3 1000000"),
         ("1s slow_link 3 1,000,000", "1s slow-link 3 1MB/s"),
     ] {
-        assert_eq!(faults(typed), Ok(faults(plain).expect(plain)), "{typed}");
+        assert_eq!(parse_schedule(variant), Ok(parse_schedule(canonical).expect(canonical)), "{variant}");
     }
 }
 
 #[test]
-fn each_example_of_the_reference_is_read_and_written() {
+fn documented_examples_survive_a_round_trip() {
     for (_, example, _) in FAULTS {
-        let read = faults(&format!("1s {example}")).expect(example);
-        assert_eq!(faults(&format!("1s {}", read[0].1)), Ok(read), "{example}");
+        let parsed = parse_schedule(&format!("1s {example}")).expect(example);
+        let (_, fault) = &parsed[0];
+        let formatted = format!("1s {fault}");
+        assert_eq!(parse_schedule(&formatted), Ok(parsed), "{example}");
     }
 }
 
 #[test]
-fn an_error_names_its_line_and_its_cause() {
-    for (lines, why) in [
+fn error_gives_the_line_and_the_cause() {
+    for (schedule, expected_prefix) in [
         ("\n1s crash 5", r#"line 2: unknown node "5": expected a node from 1 to 4"#),
         ("1s crush 2", r#"line 1: unknown fault "crush": expected one of crash, crash-leader,"#),
         ("1s crash 2 3", r#"line 1: invalid fault "crash 2 3": expected crash N, such as crash 2"#),
@@ -89,15 +95,19 @@ fn an_error_names_its_line_and_its_cause() {
         ("no,time,fault\n#1,1s,crash 2\n2,2s,restart", "line 2: # could start either a row number"),
         ("1s heal\n4100ms heal", "line 2: the run ends before the fault at 4100ms"),
     ] {
-        let found = faults(lines).expect_err(lines);
-        assert!(found.starts_with(why), "{lines:?}: {found}");
+        let error = parse_schedule(schedule).expect_err(schedule);
+        assert!(error.starts_with(expected_prefix), "{schedule:?}: {error}");
     }
 }
 
 #[test]
-fn a_line_without_an_effect_has_a_warning() {
-    let warnings = |protocol, lines| asked(protocol, "length=4s", Some(lines)).expect(lines).1;
-    for (lines, line, why) in [
+fn fault_without_an_effect_causes_a_warning() {
+    let warnings_for = |protocol, schedule| {
+        let (_, warnings) = apply_input(protocol, "length=4s", Some(schedule)).expect(schedule);
+        warnings
+    };
+
+    for (schedule, line_number, reason) in [
         ("1s replace 2", 1, "n2 is running"),
         ("1s crash 2\n2s replace 2", 2, "n2 does not restart"),
         ("1s crash 2\n2s crash 2", 2, "n2 is already down"),
@@ -112,51 +122,63 @@ fn a_line_without_an_effect_has_a_warning() {
         ("1s crash 2\n2s delay 1 2 5ms", 2, "n2 is down until the end"),
         ("1s remove 3\n2s add 3", 1, "n3 is not a member"),
     ] {
-        let found = warnings("multi", lines);
-        let is_named = |it: &String| it.contains(&format!(": line {line}: ")) && it.contains(why);
-        assert!(found.len() == 1 && is_named(&found[0]), "{lines:?}: {found:?}");
+        let warnings = warnings_for("multi", schedule);
+        let is_expected = |text: &String| text.contains(&format!(": line {line_number}: ")) && text.contains(reason);
+        assert!(warnings.len() == 1 && is_expected(&warnings[0]), "{schedule:?}: {warnings:?}");
     }
-    let (_, found) = asked("multi", "slow-disk=3:2", Some("\n1ms slow-disk 3 2")).unwrap();
-    assert!(found.concat().contains(": line 2: `slow-disk 3 2` has no effect"), "{found:?}");
-    let twice = "1s crash-leader\n2s crash-leader\n3s restart 2";
-    assert_eq!([warnings("multi", twice).len(), warnings("cas", twice).len()], [0, 2]);
-    let sound = "1s power-off 2\n1s slow 2 5\n1s replace 2\n2s restart 2\n2s loss 5\n3s heal\n3s slow 2 1";
-    assert_eq!(warnings("multi", sound), [""; 0]);
+
+    // A fault also has no effect if `--set` has already caused it.
+    let (_, warnings) = apply_input("multi", "slow-disk=3:2", Some("\n1ms slow-disk 3 2")).unwrap();
+    assert!(warnings.concat().contains(": line 2: `slow-disk 3 2` has no effect"), "{warnings:?}");
+
+    // Multi-Paxos elects a new leader, which could be n2. In leaderless CASPaxos, both crashes hit n1.
+    let two_crashes = "1s crash-leader\n2s crash-leader\n3s restart 2";
+    assert_eq!([warnings_for("multi", two_crashes).len(), warnings_for("cas", two_crashes).len()], [0, 2]);
+
+    let all_effective = "1s power-off 2\n1s slow 2 5\n1s replace 2\n2s restart 2\n2s loss 5\n3s heal\n3s slow 2 1";
+    assert_eq!(warnings_for("multi", all_effective), [""; 0]);
 }
 
-fn measured(lines: &str) -> Experiment {
-    let (cell, _) = asked("multi", "rate=200&length=2s", Some(lines)).expect(lines);
+/// Simulates one run of Multi-Paxos with the faults in `schedule`.
+fn run_schedule(schedule: &str) -> Experiment {
+    let (cell, _) = apply_input("multi", "rate=200&length=2s", Some(schedule)).expect(schedule);
     let mut results = Results::new(vec![cell], Backend::Simulator, 1, false, " --schedule faults.txt");
     results.measure(0..1, &AtomicBool::new(false), &|| {});
     Experiment::new(scenario("custom").unwrap(), results)
 }
 
 #[test]
-fn the_table_and_the_json_name_a_fault_without_an_effect() {
-    let experiment = measured("500ms replace 2");
+fn table_and_json_report_a_fault_without_an_effect() {
+    let experiment = run_schedule("500ms replace 2");
     let sentence = "Ignores the fault `replace 2`, because n2 is running";
     assert!(experiment.table(false).contains(sentence));
     assert!(experiment.to_json(false)["warnings"].to_string().contains(sentence));
 }
 
 #[test]
-fn the_table_has_the_faults_as_they_were_understood() {
-    let table = measured("time (ms);fault;node\n500;Crash;n2\n1500;restart;-").table(false);
+fn table_shows_how_the_schedule_was_understood() {
+    let table = run_schedule("time (ms);fault;node\n500;Crash;n2\n1500;restart;-").table(false);
     assert!(table.contains("\nFaults: at 500ms, n2 crashes; at 1.5s, all nodes that are down restart.\n"), "{table}");
 }
 
-/// A table with swapped columns can be valid, as in `slow 3 2` for `slow 2 3`.
+/// A schedule with swapped columns can still be valid, such as `slow 3 2` in place of `slow 2 3`. Restating each fault
+/// in plain English lets the user spot this.
 #[test]
-fn each_fault_is_repeated_in_words() {
-    let said = |line: &str| {
+fn every_fault_is_restated_in_plain_english() {
+    let describe = |line: &str| {
         let mut cells = scenario("custom").unwrap().cells_of(Effort::Quick, &[contender("multi").unwrap()]);
         cells[0].setting = cells[0].setting.with("nodes=4").unwrap().failing(&format!("100ms {line}")).unwrap();
         Results::new(cells, Backend::Simulator, 1, false, " --schedule faults.txt").setup().pop().unwrap()
     };
+
     for (_, example, _) in FAULTS {
-        assert!(said(example).starts_with("Faults: at 100ms, ") && !said(example).contains(example), "{example}");
+        assert!(
+            describe(example).starts_with("Faults: at 100ms, ") && !describe(example).contains(example),
+            "{example}"
+        );
     }
-    for (line, words) in [
+
+    for (line, description) in [
         ("slow 3 2", "n3 becomes 2 times slower"),
         ("slow-disk 2 3", "n2's disk becomes 3 times slower"),
         ("slow 3 1", "n3 returns to normal speed"),
@@ -164,24 +186,28 @@ fn each_fault_is_repeated_in_words() {
         ("loss 1 2 3", "the link between n1 and n2 loses 3% of its messages"),
         ("swap 3 4", "n4 replaces n3 as a member"),
     ] {
-        assert_eq!(said(line), format!("Faults: at 100ms, {words}."));
+        assert_eq!(describe(line), format!("Faults: at 100ms, {description}."));
     }
 }
 
 #[test]
-fn a_file_of_round_trips_loses_no_row_with_an_error_cell() {
+fn spreadsheet_error_in_a_round_trip_file_is_not_taken_for_a_comment() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, "Oslo,Rome,22\n#REF!,Lima,202\n").unwrap();
     let error = Setting::default().with(&format!("network={}", file.path().display())).unwrap_err();
     assert!(error.contains("line 2: #REF! looks like"), "{error}");
 }
 
-/// With one node of three, no write is answered. With two, each write needs two syncs instead of three.
+/// While only one of the three nodes is up, no write completes. Once a second node is back, each write takes two syncs
+/// instead of three.
 #[test]
-fn one_node_restarts_and_the_other_stays_down() {
-    let [one, all] = ["restart 2", "restart"].map(|restart| {
-        let json = measured(&format!("60ms power-off 2\n60ms crash 3\n100ms {restart}")).to_json(false);
+fn restarting_one_node_leaves_the_other_down() {
+    let [one_restarted, all_restarted] = ["restart 2", "restart"].map(|restart| {
+        let json = run_schedule(&format!("60ms power-off 2\n60ms crash 3\n100ms {restart}")).to_json(false);
         ["answered", "syncs"].map(|name| json["points"][0]["median"][name].as_f64().expect("a valid run"))
     });
-    assert!(150.0 < one[0] && one[1] < 0.8 * all[1], "{one:?} and {all:?}");
+
+    let [throughput, syncs] = one_restarted;
+    let [_, syncs_with_all_nodes] = all_restarted;
+    assert!(throughput > 150.0 && syncs < 0.8 * syncs_with_all_nodes, "{one_restarted:?} and {all_restarted:?}");
 }

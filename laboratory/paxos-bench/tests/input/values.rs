@@ -1,10 +1,11 @@
-//! The values of `--set`.
+//! Tests the parser for `--set` values: which units and spellings it accepts, and how it reports a value that might not
+//! mean what the user intended.
 
-use crate::asked;
+use crate::apply_input;
 
 #[test]
-fn a_number_can_have_its_unit() {
-    for (typed, plain) in [
+fn units_and_alternative_spellings_are_accepted() {
+    for (variant, canonical) in [
         ("value=4kB", "value=4000"),
         ("value=4 KiB", "value=4096"),
         ("workload.payload=1.1k", "value=1100"),
@@ -24,14 +25,17 @@ fn a_number_can_have_its_unit() {
         ("delay=n1-n2:20 ms", "delay=1-2:20ms"),
         ("slow-disk=n2:10x", "slow-disk=2:10"),
     ] {
-        let [typed_setting, plain] = [typed, plain].map(|change| asked("multi", change, None).expect(change).0.setting);
-        assert_eq!(typed_setting, plain, "{typed}");
+        let [variant_setting, canonical_setting] = [variant, canonical].map(|change| {
+            let (cell, _) = apply_input("multi", change, None).expect(change);
+            cell.setting
+        });
+        assert_eq!(variant_setting, canonical_setting, "{variant}");
     }
 }
 
 #[test]
-fn a_value_that_would_be_misread_is_refused() {
-    for (change, why) in [
+fn value_that_would_be_misread_is_rejected() {
+    for (change, expected_message) in [
         ("batch=16ms", "expected a whole number"),
         ("batch=1m", "expected a whole number"),
         ("workload.payload=4us", "bytes"),
@@ -42,15 +46,20 @@ fn a_value_that_would_be_misread_is_refused() {
         ("timing.election=300ms", "a range"),
         (r#"network={"regions":["a"],"one_way":[[1000]],"jitter":0,"loss":5}"#, r#"unknown setting "loss""#),
     ] {
-        let found = asked("multi", change, None).expect_err(change);
-        assert!(found.contains(why), "{change}: {found}");
+        let error = apply_input("multi", change, None).expect_err(change);
+        assert!(error.contains(expected_message), "{change}: {error}");
     }
-    assert!(asked("multi", "faults=[]", Some("1ms crash 2")).unwrap_err().contains("would replace"));
+
+    assert!(apply_input("multi", "faults=[]", Some("1ms crash 2")).unwrap_err().contains("would replace"));
 }
 
 #[test]
-fn a_value_that_may_be_misread_has_a_warning() {
-    let warnings = |change| asked("multi", change, None).expect(change).1.concat();
+fn ambiguous_value_causes_a_warning() {
+    let warnings = |change| {
+        let (_, messages) = apply_input("multi", change, None).expect(change);
+        messages.concat()
+    };
+
     assert!(warnings("reads=0.5").starts_with("reads=0.5 means 0.5%"));
     assert!(warnings("network.jitter=1ms,2").starts_with("network.jitter=2 means 2 nanoseconds"));
     assert!(warnings("costs.sync=[1,2]").contains("nanoseconds"));

@@ -1,0 +1,136 @@
+//! Turns the command-line options into a plan for measuring one scenario, and executes that plan.
+//!
+//! A scenario consists of *points* (each a [`Cell`]): one protocol with one set of settings, measured once per seed.
+
+use std::{
+    path::PathBuf,
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+};
+
+use anyhow::Context as _;
+use clap::ValueEnum as _;
+use paxos_bench::{
+    Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Results, Scenario, changed_points,
+};
+use paxos_quick::{
+    flags::bench::{Environment, ScenarioOptions},
+    output::{invalid, on_stderr},
+    progress::bar,
+};
+
+/// Returns the directory in which node processes keep their data, or `None` if `--not-durable` requires an in-memory
+/// file system and the machine has none.
+pub(super) fn data_directory(options: &ScenarioOptions) -> Option<PathBuf> {
+    if options.not_durable { Processes::in_memory() } else { Some(std::env::temp_dir()) }
+}
+
+/// Formats the options as the user would type them, each preceded by a space.
+fn format_options(options: &ScenarioOptions, protocols: Option<&[&'static Contender]>) -> String {
+    let protocol_names =
+        protocols.map(|contenders| contenders.iter().map(|contender| contender.name).collect::<Vec<_>>().join(","));
+    let environment = options.on.and_then(|environment| Some(environment.to_possible_value()?.get_name().to_owned()));
+
+    let with_values = [
+        ("--protocols", protocol_names),
+        ("--runs", options.seeds.map(|seeds| seeds.to_string())),
+        ("--seed", (options.first_seed > 0).then(|| options.first_seed.to_string())),
+        ("--on", environment),
+        ("--schedule", options.faults.as_ref().map(|file| file.display().to_string())),
+    ];
+    let with_values = with_values.into_iter().filter_map(|(name, value)| Some(format!(" {name} {}", value?)));
+
+    let changes = options.changes.iter().map(|change| format!(" --set '{change}'"));
+    let flags = [(options.quick, " --quick"), (options.not_durable, " --not-durable")];
+    let flags = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, name)| name.to_owned());
+
+    flags.chain(with_values).chain(changes).collect()
+}
+
+/// Returns the backend that runs the scenario: the one requested with `--on`, or else the scenario's default.
+fn select_backend(options: &ScenarioOptions, scenario: &Scenario) -> anyhow::Result<Backend> {
+    let environment = options.on.unwrap_or(if scenario.for_real { Environment::Processes } else { Environment::Sim });
+    Ok(match environment {
+        Environment::Sim => Backend::Simulator,
+        Environment::Threads => Backend::Threads,
+        Environment::Processes => {
+            let program = std::env::current_exe().context("cannot find the path of this program")?;
+            let message = "--not-durable requires an in-memory file system at /dev/shm, which this system doesn't have";
+            let place = data_directory(options).ok_or_else(|| invalid(message))?;
+            Backend::Processes(Processes { program, place, optimised: paxos_server::IS_OPTIMISED })
+        }
+    })
+}
+
+/// Returns the scenario's points with the user's `--set` and `--schedule` options applied. An error describes invalid
+/// user input.
+fn build_points(
+    options: &ScenarioOptions,
+    scenario: &Scenario,
+    protocols: Option<&[&'static Contender]>,
+) -> Result<Vec<Cell>, String> {
+    let effort = if options.quick { Effort::Quick } else { Effort::Full };
+    let cells = protocols.map_or_else(|| scenario.cells(effort), |protocols| scenario.cells_of(effort, protocols));
+    changed_points((scenario, cells), &options.changes, options.faults.as_deref(), &on_stderr)
+}
+
+/// Whether the user has left alone everything that the scenario's expected results depend on.
+fn is_unmodified(options: &ScenarioOptions) -> bool {
+    options.changes.is_empty() && options.faults.is_none()
+}
+
+/// A scenario whose options have been validated, and its points, which have no runs yet.
+pub(super) type Plan = (&'static Scenario, Results);
+
+/// Validates the options for `scenario` and works out which points to measure, on which backend and how often.
+pub(super) fn plan(
+    scenario: &'static Scenario,
+    options: &ScenarioOptions,
+    protocols: Option<&[&'static Contender]>,
+) -> anyhow::Result<Plan> {
+    let backend = select_backend(options, scenario)?;
+    let cells = build_points(options, scenario, protocols).map_err(invalid)?;
+
+    // With --quick, each point gets only a few runs. On real nodes, so few runs depend too much on the machine's other
+    // programs, so the expected results aren't checked.
+    let is_reliable = !(options.quick && backend.is_real());
+    let checks_expected_results = protocols.is_none() && is_unmodified(options) && is_reliable;
+
+    let (quick_seeds, full_seeds) = scenario.seeds;
+    let seeds = options.seeds.unwrap_or(if options.quick { quick_seeds } else { full_seeds });
+    Ok((scenario, Results::new(cells, backend, seeds, checks_expected_results, &format_options(options, protocols))))
+}
+
+/// Executes a plan, showing a progress bar on the terminal. With an `archive` of earlier results, it performs only the
+/// missing runs and then saves the results there.
+pub(super) fn execute(
+    (scenario, mut results): Plan,
+    options: &ScenarioOptions,
+    archive: Option<&Archive>,
+    stop: &AtomicBool,
+) -> anyhow::Result<Experiment> {
+    let progress = bar(&scenario.name, "runs", results.points.len() as u64 * results.seeds, options.json);
+    let seeds = options.first_seed..options.first_seed + results.seeds;
+    if let Some(archive) = archive {
+        archive.resume(scenario, &mut results, &seeds);
+    }
+
+    results.measure(seeds, stop, &|| progress.inc(1));
+    // Trial runs show whether one of the benchmark's own limits or defaults has determined a result.
+    results.try_without_limits(stop);
+    progress.finish_and_clear();
+
+    // The expected results can't be checked if some runs are missing.
+    results.whole &= !stop.load(Relaxed);
+    let experiment = Experiment::new(scenario, results);
+    if let Some(archive) = archive
+        && let Some(moved_to) = archive.save(&experiment).context("cannot save the results")?
+    {
+        on_stderr(format_args!(
+            "The directory contained {} results from different settings or another build. They have been moved to {} \
+             and aren't included in the report.",
+            scenario.name,
+            moved_to.display()
+        ));
+    }
+    Ok(experiment)
+}

@@ -1,0 +1,131 @@
+//! Writes a benchmark report to its directory, and compares new results with an earlier report (`--baseline`).
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use paxos_bench::{Archive, Claim, Difference, Experiment, Measured, Pulse, changes, report, validity};
+use paxos_quick::output::{on_stderr, say};
+use serde_json::{Value, json};
+
+/// The directory that a command writes its report to.
+pub(super) struct ReportDirectory {
+    path: PathBuf,
+    /// The results saved in this directory, including those of earlier commands.
+    pub(super) archive: Archive,
+    /// The directory in which the nodes keep their data, and whose disk speed is therefore measured.
+    data_directory: PathBuf,
+    /// The machine's speed before the runs.
+    speed_before: Pulse,
+}
+
+impl ReportDirectory {
+    /// Opens or creates the report directory, and measures the machine's speed for comparison after the runs.
+    pub(super) fn open(directory: &Path, data_directory: PathBuf) -> anyhow::Result<Self> {
+        std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
+        let opened = Archive::open(directory);
+        let (archive, moved_to) = opened.with_context(|| format!("cannot write to {}", directory.display()))?;
+        if let Some(moved_to) = moved_to {
+            on_stderr(format_args!(
+                "The directory contained a report from an earlier version, which has been moved to {}.",
+                moved_to.display()
+            ));
+        }
+
+        let speed_before = Pulse::take(&data_directory);
+        Ok(Self { path: directory.to_owned(), archive, data_directory, speed_before })
+    }
+
+    /// Writes a report that covers all the results in this directory, including those of earlier commands. Returns the
+    /// validity conditions for the `current` command's results, such as whether the machine's speed stayed the same.
+    pub(super) fn write_report(&self, current: &[Experiment]) -> anyhow::Result<Vec<Claim>> {
+        let speed_after = Pulse::take(&self.data_directory);
+        let write_error = || format!("cannot write to {}", self.path.display());
+        let _lock = self.archive.lock().with_context(write_error)?;
+        let saved = self.archive.all(warn_unreadable);
+
+        let conditions = validity(current, &self.speed_before, &speed_after);
+        let mut report = report(&saved, paxos_bench::facts_of(paxos_quick::version::commit()), &conditions);
+
+        let is_earlier =
+            |experiment: &&Experiment| current.iter().all(|latest| latest.scenario.name != experiment.scenario.name);
+        let earlier_scenarios: Vec<_> =
+            saved.iter().filter(is_earlier).map(|experiment| experiment.scenario.name.as_str()).collect();
+        if !earlier_scenarios.is_empty() {
+            report.lead.push(format!(
+                "The validity conditions below don't cover these scenarios, which were measured by earlier commands: {}.",
+                earlier_scenarios.join(", ")
+            ));
+        }
+
+        paxos_bench::write(&self.path, &saved, &report, (&self.speed_before, &speed_after))
+            .with_context(write_error)?;
+        Ok(conditions)
+    }
+}
+
+/// Warns that a results file can't be read, for example because another version wrote it.
+fn warn_unreadable(file: &Path, error: std::io::Error) {
+    on_stderr(format_args!("Skipping the results in {}, which cannot be read: {error}", file.display()));
+}
+
+/// The results of an earlier report, for comparison. They are read before anything is written, because the new report
+/// may go to the same directory.
+pub(super) struct Baseline {
+    directory: PathBuf,
+    results: Vec<Experiment>,
+}
+
+impl Baseline {
+    /// Reads all the results in `directory`.
+    pub(super) fn open(directory: &Path) -> anyhow::Result<Self> {
+        let path = directory.display();
+        let archive = Archive::existing(directory).with_context(|| {
+            format!(
+                "cannot use {path} as a baseline: it contains no benchmark results\n\
+                 help: specify a directory written by `bench run --out` or `bench compare --out`"
+            )
+        })?;
+        let results = archive.all(warn_unreadable);
+        Ok(Self { directory: directory.to_owned(), results })
+    }
+
+    /// Returns the baseline's results for the scenario of `experiment`, if it has any.
+    fn find_same_scenario(&self, experiment: &Experiment) -> Option<&Experiment> {
+        self.results.iter().find(|earlier| earlier.scenario.name == experiment.scenario.name)
+    }
+
+    /// Prints how each point of `experiment` differs from its counterpart in the baseline.
+    pub(super) fn print_changes(&self, experiment: &Experiment) {
+        let path = self.directory.display();
+        let Some(earlier) = self.find_same_scenario(experiment) else {
+            return say(format!("\n{path} has no results for the {} scenario.", experiment.scenario.name));
+        };
+
+        say(format!("\nChange from the baseline in {path}, with 95% confidence intervals:"));
+        let results = &experiment.results;
+        let name_width =
+            results.points.iter().map(|point| results.row_name(point).chars().count()).fold(44, usize::max);
+
+        for point in &results.points {
+            let differences = changes(earlier, point);
+            let row_name = results.row_name(point);
+            if differences.is_empty() {
+                say(format!("  {row_name:name_width$} nothing to compare with"));
+            }
+
+            for Difference { name, before, now, percent, low, high, change } in differences {
+                let (name, unit) = if name == "answered" { ("throughput", " ops/s") } else { (name, " ms") };
+                // A single run has no confidence interval.
+                let interval = if low.is_finite() { format!(" ({low:+.1}% to {high:+.1}%)") } else { String::new() };
+                let numbers = format!("{before:.2} to {now:.2}{unit}: {percent:+.1}%{interval}");
+                say(format!("  {row_name:name_width$} {name:10} {numbers}, {}", change.name()));
+            }
+        }
+    }
+
+    /// Returns the differences between `point` and its counterpart in the baseline, as JSON.
+    pub(super) fn changes_as_json(&self, experiment: &Experiment, point: &Measured) -> Value {
+        let differences = self.find_same_scenario(experiment).map_or_else(Vec::new, |earlier| changes(earlier, point));
+        Value::Object(differences.iter().map(|difference| (difference.name.to_owned(), json!(difference))).collect())
+    }
+}

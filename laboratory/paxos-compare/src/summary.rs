@@ -1,0 +1,70 @@
+//! Summarises benchmark results as text, as JSON, or as an exit code.
+
+use std::process::ExitCode;
+
+use paxos_bench::{Claim, Experiment};
+use paxos_quick::output::{UNDECIDED, say};
+use serde_json::Value;
+
+use super::reports::Baseline;
+
+/// Explains the columns that every table has.
+const LEGEND: &str = "Columns: median, p90 and p99 are latencies. messages/op and syncs/op count the messages between \
+                      nodes and the disk syncs per operation. gap is the longest time in which clients were waiting \
+                      and none got a reply.";
+
+/// Prints whether each of the scenario's expected results held, followed by any invalid points and warnings.
+pub(super) fn print_summary(experiment: &Experiment) {
+    say(format!("{}: {}", experiment.scenario.name, experiment.scenario.title));
+    // A scenario that the user has modified has no expected results, so print its measurements instead.
+    if experiment.shown.claims.is_empty() {
+        say(experiment.table(false));
+        say(LEGEND);
+        return;
+    }
+
+    if let Some(paper) = experiment.scenario.paper() {
+        say(format!("  {paper}"));
+    }
+    for Claim { says, held, found } in &experiment.shown.claims {
+        say(format!("  {:3}  {says}: {found}", if *held { "yes" } else { "no" }));
+    }
+
+    for point in experiment.results.points.iter().filter(|point| !point.holds()) {
+        say(format!("  {}: {}", experiment.results.row_name(point), point.why_in_short()));
+    }
+    for remark in experiment.remarks() {
+        say(format!("  {remark}"));
+    }
+}
+
+/// Returns the command's exit code.
+///
+/// Success requires that at least one point has valid runs, that no point is void (failed a check or has no usable
+/// run), and that all expected results and validity `conditions` hold. An interrupted command is undecided.
+pub(super) fn exit_code(experiments: &[Experiment], conditions: &[Claim], was_interrupted: bool) -> ExitCode {
+    let points = || experiments.iter().flat_map(|experiment| &experiment.results.points);
+    let are_runs_valid = points().any(|point| point.holds()) && !points().any(|point| point.is_void());
+    let expected_results = experiments.iter().flat_map(|experiment| &experiment.shown.claims);
+    let do_claims_hold = expected_results.chain(conditions).all(|claim| claim.held);
+
+    if was_interrupted {
+        ExitCode::from(UNDECIDED)
+    } else if are_runs_valid && do_claims_hold {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::from(1)
+    }
+}
+
+/// Returns the results as JSON, including each point's change from the `baseline` if there is one. With `from_sending`,
+/// latency counts from when a request was sent instead of from when it was due.
+pub(super) fn to_json(experiment: &Experiment, from_sending: bool, baseline: Option<&Baseline>) -> Value {
+    let mut json = experiment.to_json(from_sending);
+    if let Some(baseline) = baseline {
+        for (index, point) in experiment.results.points.iter().enumerate() {
+            json["points"][index]["baseline"] = baseline.changes_as_json(experiment, point);
+        }
+    }
+    json
+}
