@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use paxos_catalogue::Options;
 use paxos_messages::multi;
-use paxos_models::claims::rivals;
+use paxos_models::claims::competing_proposals;
 use paxos_process::NodeId;
 use paxos_quick::flags::{
     check::{Basic, Check, CheckCommand, Multi},
@@ -40,7 +40,7 @@ pub(crate) fn run(check: &Check) -> anyhow::Result<ExitCode> {
 
 fn decision(flags: &Basic, name: &'static str) -> anyhow::Result<ExitCode> {
     let setting = flags.setting(name).map_err(anyhow::Error::msg)?;
-    let bounds = Bounds { fires: flags.retries.into(), ..rivals(flags.proposers) };
+    let bounds = Bounds { fires: flags.retries.into(), ..competing_proposals(flags.proposers) };
     let about = json!({
         "acceptors": flags.acceptors, "proposers": flags.proposers, "retries": flags.retries,
         "mutant": flags.mutant.map(names::Mutant::name),

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, fmt::Display, hash::Hash, process::ExitCode, st
 use paxos_catalogue::{Decision, Graph, Make, Protocol, Visitor};
 use paxos_epaxos::Note;
 use paxos_messages::{multi, single};
-use paxos_models::{claims, simulated::graph_bounds};
+use paxos_models::{claims, simulated::epaxos_bounds};
 use paxos_mutants::Mutant;
 use paxos_process::{NodeId, NodeSet, Value};
 use paxos_quick::{
@@ -55,7 +55,8 @@ fn decision(flags: &Basic, protocol: &'static str) -> anyhow::Result<ExitCode> {
     let quorums = rule.of(NodeSet::first(options.nodes))?;
     let (fires, duplicates, drops, crashes) = (20, 20, 40, 6);
     let may_crash = NodeSet::first(options.nodes);
-    let bounds = Bounds { fires, duplicates, drops, crashes, may_crash, ..claims::rivals(flags.proposers) };
+    let bounds =
+        Bounds { fires, duplicates, drops, crashes, may_crash, ..claims::competing_proposals(flags.proposers) };
     let (steps, mutant) = (options.steps.unwrap_or(400) as usize, mutant(flags.mutant));
     let (told, chooser) = (BTreeMap::new(), Random::new as fn(u64) -> Random);
     let simulation = Simulation { protocol, mutant, told, options, steps, quorums, bounds, chooser };
@@ -100,7 +101,7 @@ fn log(flags: &Log, protocol: Protocol) -> anyhow::Result<ExitCode> {
 fn graph(flags: &Epaxos) -> anyhow::Result<ExitCode> {
     let (protocol, options, mutant) = ("epaxos", &flags.options, mutant(flags.mutant));
     let (quorums, bounds) =
-        (Quorums::majority(NodeSet::first(options.nodes))?, graph_bounds(options.nodes, flags.commands));
+        (Quorums::majority(NodeSet::first(options.nodes))?, epaxos_bounds(options.nodes, flags.commands));
     let (told, steps, chooser) =
         (BTreeMap::new(), options.steps.unwrap_or(3_000) as usize, |seed| Random::new(seed).ticking());
     let simulation = Simulation { protocol, mutant, told, options, steps, quorums, bounds, chooser };

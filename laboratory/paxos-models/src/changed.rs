@@ -1,35 +1,40 @@
-//! Processes in which one thing is different, such as a process with a mistake.
+//! A wrapper that modifies one aspect of a process's behaviour, for example to inject a bug or to drop some messages.
+//!
+//! Implement [`Change`], overriding only the methods that should differ, and pair it with the process in a [`Changed`].
 
 use paxos_messages::{Observed, Wrapper};
 use paxos_process::{Awaited, BulkId, EffectsOf, EventOf, MissingPast, NodeId, Past, Process};
 
-/// What is different. By default, nothing is.
+/// A modification of the process `P`. Each method intercepts the [`Process`] method of the same name, and by default
+/// forwards the call unchanged.
 pub trait Change<P: Process> {
-    /// Whether the process reports its [`Past`].
+    /// Whether the process reports its [`Past`], which lets a node detect that it is running on an old copy of its
+    /// data.
     const HAS_PAST: bool = true;
 
-    /// Replaces a step of `process`.
+    /// Handles an event in place of [`Process::step`].
     fn step(&mut self, process: &mut P, event: EventOf<P>, out: &mut EffectsOf<P>) {
         process.step(event, out);
     }
 
-    /// Replaces the replay of a record.
+    /// Replays a record in place of [`Process::replay`].
     fn replay(&self, process: &mut P, record: P::Record) {
         process.replay(record);
     }
 
-    /// Replaces a checkpoint.
+    /// Creates a checkpoint in place of [`Process::checkpoint`].
     fn checkpoint(&self, process: &P) -> Vec<P::Record> {
         process.checkpoint()
     }
 
-    /// The messages for which a timer waits.
+    /// Returns the messages that a timer is waiting for, in place of [`Process::awaited`].
     fn awaited(&self, process: &P, timer: P::Timer) -> Option<Awaited> {
         process.awaited(timer)
     }
 }
 
-/// A process with a change. Its messages and outputs mean the same to a checker as those of the process itself.
+/// A process `P` with the [`Change`] `C` applied to it. The invariant checks interpret its messages and outputs in the
+/// same way as those of `P`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Changed<P, C>(pub P, pub C);
 
@@ -41,19 +46,23 @@ impl<P: Process, C: Change<P>> Process for Changed<P, C> {
     type Output = P::Output;
 
     fn step(&mut self, event: EventOf<P>, out: &mut EffectsOf<P>) {
-        self.1.step(&mut self.0, event, out);
+        let Self(process, change) = self;
+        change.step(process, event, out);
     }
 
     fn replay(&mut self, record: P::Record) {
-        self.1.replay(&mut self.0, record);
+        let Self(process, change) = self;
+        change.replay(process, record);
     }
 
     fn checkpoint(&self) -> Vec<P::Record> {
-        self.1.checkpoint(&self.0)
+        let Self(process, change) = self;
+        change.checkpoint(process)
     }
 
     fn awaited(&self, timer: P::Timer) -> Option<Awaited> {
-        self.1.awaited(&self.0, timer)
+        let Self(process, change) = self;
+        change.awaited(process, timer)
     }
 
     fn bulk(message: &P::Message) -> Option<BulkId> {
@@ -61,7 +70,8 @@ impl<P: Process, C: Change<P>> Process for Changed<P, C> {
     }
 
     fn past(&self, node: NodeId) -> Past {
-        if C::HAS_PAST { self.0.past(node) } else { Past::NONE }
+        let Self(process, _) = self;
+        if C::HAS_PAST { process.past(node) } else { Past::NONE }
     }
 
     fn past_in(message: &P::Message) -> Past {
@@ -69,7 +79,8 @@ impl<P: Process, C: Change<P>> Process for Changed<P, C> {
     }
 
     fn missing_past(&self) -> Option<MissingPast> {
-        self.0.missing_past()
+        let Self(process, _) = self;
+        process.missing_past()
     }
 }
 

@@ -1,4 +1,10 @@
-//! The claims: all searches of the model checker that the workspace relies on, with their expected results.
+//! Lists the *claims*, which are the model checker searches that the workspace relies on.
+//!
+//! A claim states that no invariant is violated within some bounds, and that the search visits an exact number of
+//! states. A stricter or weaker protocol rule usually changes that number, which makes the claim fail.
+//!
+//! If a claim's name ends in `-short`, each node receives its own messages immediately ([`Loopback::AtOnce`]). This
+//! shrinks the search but omits some runs, so the claim's description is marked with a star.
 
 mod cas;
 #[cfg(feature = "coordination")]
@@ -19,15 +25,15 @@ use paxos_sim::{Bounds, Disk, Loopback, Setting, World};
 
 pub use cas::cas;
 #[cfg(feature = "coordination")]
-pub use coordination::{Holder, coordination, late_expiry};
+pub use coordination::{LeaseHolder, coordination, late_expiry};
 pub use epaxos::epaxos;
 pub use log::{instances, multi, raft, small};
-pub use members::{Unanswered, changeable, members};
-pub use shipped::{Apart, shipped};
+pub use members::{DropHeartbeatReplies, changeable, members};
+pub use shipped::{OneWayPartition, shipped};
 
 use crate::changed::{Change, Changed};
 
-/// The protocol of a claim, with the bounds of the search.
+/// The protocol that a claim checks, together with the bounds of the search.
 #[derive(Clone, Debug)]
 pub enum Protocol {
     /// Basic Paxos.
@@ -36,52 +42,56 @@ pub enum Protocol {
     Fast(Bounds<Request<char>>),
     /// Multi-Paxos.
     Multi(Bounds<multi::Request<char>>),
-    /// Multi-Paxos in a network that loses all heartbeats. So the leader reports how far the log is chosen only with
-    /// its next proposal.
-    Quiet(Bounds<multi::Request<char>>),
-    /// The same as `Quiet`, but the leader is thrifty: it sends its proposals only to as many acceptors as it needs.
+    /// Multi-Paxos on a network that drops all heartbeats. Followers find out which slots are chosen only from the
+    /// leader's next proposal.
+    NoHeartbeats(Bounds<multi::Request<char>>),
+    /// Like `NoHeartbeats`, but the leader is thrifty: it sends its proposals only to as many acceptors as it needs.
     Thrifty(Bounds<multi::Request<char>>),
-    /// Multi-Paxos in a network that is [`Apart`].
-    Apart(Bounds<multi::Request<char>>),
-    /// Multi-Paxos whose members change. The log begins with this many of the nodes: see [`changeable`].
-    Changing(u8, Bounds<multi::Request<char>>),
-    /// The same as `Changing`, but the answers to heartbeats are not lost.
-    Answered(u8, Bounds<multi::Request<char>>),
-    /// Multi-Paxos in one file, with its layer for reads.
+    /// Multi-Paxos with a [`OneWayPartition`].
+    Partitioned(Bounds<multi::Request<char>>),
+    /// Multi-Paxos with membership changes, on a network that drops the replies to heartbeats. The first field is the
+    /// number of initial members. See [`changeable`].
+    Reconfigurable(u8, Bounds<multi::Request<char>>),
+    /// Like `Reconfigurable`, but the replies to heartbeats are delivered.
+    ReconfigurableWithReplies(u8, Bounds<multi::Request<char>>),
+    /// `paxos-small`, the single-file Multi-Paxos, with its layer for reads.
     Small(Bounds<multi::Request<char>>),
-    /// A log without a leader, in which Basic Paxos decides each slot.
+    /// A leaderless log in which Basic Paxos decides each slot.
     OfBasic(Bounds<multi::Request<char>>),
-    /// A log without a leader, in which Fast Paxos decides each slot.
+    /// A leaderless log in which Fast Paxos decides each slot.
     OfFast(Bounds<multi::Request<char>>),
     /// Raft.
     Raft(Bounds<multi::Request<char>>),
-    /// Raft in a network that is [`Apart`].
-    RaftApart(Bounds<multi::Request<char>>),
-    /// Raft whose members change. The log begins with node 1 alone, and a change is its text.
-    Joint(Bounds<multi::Request<String>>),
+    /// Raft with a [`OneWayPartition`].
+    RaftPartitioned(Bounds<multi::Request<char>>),
+    /// Raft with membership changes (joint consensus). Node 1 is the only initial member, and changes are proposed as
+    /// text commands.
+    RaftReconfigurable(Bounds<multi::Request<String>>),
     /// CASPaxos.
     Cas(Bounds<paxos::cas::Request<char, Edit>>),
-    /// Egalitarian Paxos, after these commands of a script.
+    /// Egalitarian Paxos. The search starts from the state reached by the script commands in the first field.
     Epaxos(&'static str, Bounds<paxos::epaxos::Request<paxos::epaxos::Note>>),
-    /// The coordination service, from the state [`late_expiry`] on.
+    /// The coordination service. The search starts from the state that [`late_expiry`] prepares.
     #[cfg(feature = "coordination")]
     LateExpiry(Bounds<paxos_kv::Request>),
 }
 
-/// A search of the model checker, with its expected result.
+/// A model checker search and its expected result.
 #[derive(Clone, Debug)]
 pub struct Claim {
-    /// The name on the command line. It ends in `-short` if the claim has the star that [`basic`] explains.
+    /// The name that selects this claim on the command line. The [module documentation](self) explains the suffix
+    /// `-short`.
     pub name: &'static str,
-    /// A short description of the runs.
-    pub what: &'static str,
+    /// A short description of the runs that the search covers.
+    pub description: &'static str,
     /// The settings of the simulated cluster.
     pub setting: Setting,
     /// The protocol and the bounds.
     pub protocol: Protocol,
-    /// The switches of Multi-Paxos and Raft.
+    /// The tuning options for Multi-Paxos and Raft replicas.
     pub tuning: Tuning,
-    /// The maximum number of choices in a run. `None` means that there is no maximum, so the search is exhaustive.
+    /// The maximum number of choices (steps, such as delivering a message) in a run, or `None` for an exhaustive
+    /// search.
     pub depth: Option<usize>,
     /// The expected number of distinct states.
     pub states: usize,
@@ -93,75 +103,94 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// A search of all runs that is small enough for the tests. [`about`](Self::about) adds the description.
+    /// Creates a claim whose search is exhaustive and small enough for the tests. Add its description with
+    /// [`about`](Self::about).
     const fn new(name: &'static str, setting: Setting, protocol: Protocol, states: usize) -> Self {
-        Self { name, what: "", setting, protocol, tuning: Tuning::NONE, depth: None, states, quick: true, large: false }
+        Self {
+            name,
+            description: "",
+            setting,
+            protocol,
+            tuning: Tuning::NONE,
+            depth: None,
+            states,
+            quick: true,
+            large: false,
+        }
     }
 
-    /// Describes the runs of this claim.
-    fn about(self, what: &'static str) -> Self {
-        Self { what, ..self }
+    /// Sets the description.
+    fn about(self, description: &'static str) -> Self {
+        Self { description, ..self }
     }
 
-    /// The same claim about replicas with the tuning of a real node.
-    fn shipped(self) -> Self {
+    /// Gives the replicas the tuning options that a real node uses.
+    fn with_shipped_tuning(self) -> Self {
         Self { tuning: Tuning::SHIPPED, ..self }
     }
 
-    /// The same claim about runs of at most `depth` choices.
-    fn up_to(self, depth: usize) -> Self {
+    /// Limits the search to runs of at most `depth` choices.
+    fn max_depth(self, depth: usize) -> Self {
         Self { depth: Some(depth), ..self }
     }
 
-    /// The same claim, but too long for the tests.
-    fn long(self) -> Self {
+    /// Marks the search as too slow for the tests.
+    fn slow(self) -> Self {
         Self { quick: false, ..self }
     }
 
-    /// The same claim, but so long that `cargo paxos check claims` runs it only on request.
+    /// Marks the search as so slow that `cargo paxos check claims` runs it only on request.
     fn large(self) -> Self {
-        Self { large: true, ..self.long() }
+        Self { large: true, ..self.slow() }
     }
 
-    /// Searches the runs of this claim within `limits`. The maximum number of choices comes from the claim. If an
-    /// invariant fails, the path to this failure is left out: `paxos check` shows such paths when it searches a
-    /// protocol instead of the claims.
+    /// Runs this claim's search within `limits`, except that the depth limit comes from the claim. If an invariant is
+    /// violated, the report omits the path to the violation. To see such a path, run `paxos check` on the protocol
+    /// itself.
     ///
-    /// With a `file`, the search is stored there, and continues from it if the file exists.
+    /// If `file` is given, the search saves its state there, and resumes from the file if it already exists.
     ///
-    /// This function is not generic, so the searches are compiled once, in this crate, and not again in each crate that
-    /// calls them.
+    /// This function isn't generic, so the searches are compiled once in this crate rather than in every crate that
+    /// runs them.
     ///
     /// # Errors
     ///
-    /// If the file cannot be used for this search: see [`check_with_file`].
+    /// Returns an error if the file can't be used for this search. See [`check_with_file`].
     pub fn check(
         &self,
         file: Option<&Path>,
         limits: &Limits,
-        tell: &mut dyn FnMut(&Progress),
+        on_progress: &mut dyn FnMut(&Progress),
     ) -> io::Result<Report<()>> {
         use paxos::{instances, multi, raft, small};
+
         let limits = Limits { depth: self.depth.unwrap_or(usize::MAX), ..limits.clone() };
-        let (search, options) = (Search { setting: self.setting, limits, file, tell }, multi::Options::default());
-        let log = |id, quorums| multi::Replica::new(id, quorums, options).tuned(self.tuning);
-        let raft = |id, quorums| raft::Replica::new(id, quorums, options).tuned(self.tuning);
-        // A state file stores the name of its model and a resumed search compares it, so these names must not change.
+        let search = Search { setting: self.setting, limits, file, on_progress };
+        let options = multi::Options::default();
+        let multi_replica = |id, quorums| multi::Replica::new(id, quorums, options).tuned(self.tuning);
+        let raft_replica = |id, quorums| raft::Replica::new(id, quorums, options).tuned(self.tuning);
+
+        // A state file stores the model's name, which a resumed search checks, so these names must not change.
         match &self.protocol {
             Protocol::Basic(bounds) => search.run("basic", bounds, paxos::basic::Replica::new),
             Protocol::Fast(bounds) => search.run("fast", bounds, paxos::fast::Replica::new),
-            Protocol::Multi(bounds) => search.run("multi", bounds, log),
-            Protocol::Quiet(bounds) => {
-                search.run("multi, quiet", bounds, |id, quorums| Changed(log(id, quorums), Quiet))
+            Protocol::Multi(bounds) => search.run("multi", bounds, multi_replica),
+            Protocol::NoHeartbeats(bounds) => {
+                search.run("multi, quiet", bounds, |id, quorums| Changed(multi_replica(id, quorums), DropHeartbeats))
             }
-            Protocol::Thrifty(bounds) => search
-                .run("multi, quiet, thrifty", bounds, |id, quorums| Changed(log(id, quorums).thrifty(true), Quiet)),
-            Protocol::Apart(bounds) => {
-                search.run("multi, apart", bounds, |id, quorums| Changed(log(id, quorums), Apart(id)))
+            Protocol::Thrifty(bounds) => search.run("multi, quiet, thrifty", bounds, |id, quorums| {
+                Changed(multi_replica(id, quorums).thrifty(true), DropHeartbeats)
+            }),
+            Protocol::Partitioned(bounds) => search
+                .run("multi, apart", bounds, |id, quorums| Changed(multi_replica(id, quorums), OneWayPartition(id))),
+            Protocol::Reconfigurable(initial_members, bounds) => {
+                search.run("multi, changing", bounds, |id, _| changeable(id, *initial_members))
             }
-            Protocol::Changing(first, bounds) => search.run("multi, changing", bounds, |id, _| changeable(id, *first)),
-            Protocol::Answered(first, bounds) => {
-                search.run("multi, changing, answered", bounds, |id, _| changeable(id, *first).0.tuned(self.tuning))
+            Protocol::ReconfigurableWithReplies(initial_members, bounds) => {
+                search.run("multi, changing, answered", bounds, |id, _| {
+                    let Changed(replica, _) = changeable(id, *initial_members);
+                    replica.tuned(self.tuning)
+                })
             }
             Protocol::Small(bounds) => {
                 search.run("small", bounds, |id, quorums| small::Reads::new(small::Replica::new(id, quorums)))
@@ -172,70 +201,73 @@ impl Claim {
             Protocol::OfFast(bounds) => {
                 search.run("log of fast", bounds, |id, quorums| instances::OfFast::new(id, quorums, options))
             }
-            Protocol::Raft(bounds) => search.run("raft", bounds, raft),
-            Protocol::RaftApart(bounds) => {
-                search.run("raft, apart", bounds, |id, quorums| Changed(raft(id, quorums), Apart(id)))
+            Protocol::Raft(bounds) => search.run("raft", bounds, raft_replica),
+            Protocol::RaftPartitioned(bounds) => {
+                search.run("raft, apart", bounds, |id, quorums| Changed(raft_replica(id, quorums), OneWayPartition(id)))
             }
-            Protocol::Joint(bounds) => search.run("raft, changing", bounds, |id, _| {
+            Protocol::RaftReconfigurable(bounds) => search.run("raft, changing", bounds, |id, _| {
                 raft::Replica::new(id, majority(1), options)
                     .changeable(raft::members::Commands::text())
                     .tuned(self.tuning)
             }),
-            Protocol::Cas(bounds) => search.run("cas", bounds, Register::new),
-            Protocol::Epaxos(start, bounds) => search.run_from("epaxos", bounds, &epaxos::after(start, self.setting)),
+            Protocol::Cas(bounds) => search.run("cas", bounds, CasReplica::new),
+            Protocol::Epaxos(setup, bounds) => {
+                search.run_from("epaxos", bounds, &epaxos::prepared_world(setup, self.setting))
+            }
             #[cfg(feature = "coordination")]
             Protocol::LateExpiry(bounds) => {
                 let mut search = search;
-                search.limits.invariants.retain(|it| *it != paxos_sim::Invariant::Validity); // the nodes make their own commands
+                // The nodes generate commands of their own, which `Validity` would report as never requested.
+                search.limits.invariants.retain(|invariant| *invariant != paxos_sim::Invariant::Validity);
                 search.run_from("late expiry", bounds, &late_expiry::<paxos_coordination::Store>())
             }
         }
     }
 
-    /// Whether `found` is the expected result. `None` if this is not known, because the search was stopped or reached
-    /// one of the limits of its caller.
+    /// Returns whether `report` matches the expected result, or `None` if the search was inconclusive because it was
+    /// stopped or reached one of the caller's limits.
     #[must_use]
-    pub fn is_kept(&self, found: &Report<()>) -> Option<bool> {
-        let counted = found.progress.states == self.states;
-        match (&found.verdict, self.depth) {
-            (Verdict::Holds, None) => Some(counted),
-            (Verdict::NotExhaustive, Some(depth)) if found.progress.depth == depth => Some(counted),
+    pub fn is_confirmed_by(&self, report: &Report<()>) -> Option<bool> {
+        let count_matches = report.progress.states == self.states;
+        match (&report.verdict, self.depth) {
+            (Verdict::Holds, None) => Some(count_matches),
+            (Verdict::NotExhaustive, Some(depth)) if report.progress.depth == depth => Some(count_matches),
             (Verdict::NotExhaustive, _) => None,
             (Verdict::Holds, Some(_)) | (Verdict::Violated { .. }, _) => Some(false),
         }
     }
 }
 
-/// A CASPaxos node whose registers store their changes, so that the invariants can check them.
-type Register = paxos::cas::Replica<char, Edit, Vec<Edit>>;
+/// A CASPaxos node whose registers keep a list of their changes, so that the invariants can check them.
+type CasReplica = paxos::cas::Replica<char, Edit, Vec<Edit>>;
 
-/// All heartbeats are lost before they are in flight. Otherwise, most states would differ only in the heartbeats that
-/// are still in flight.
+/// Drops all heartbeats as they are sent. Without this, most states would differ only in the heartbeats that are still
+/// in flight.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Quiet;
+struct DropHeartbeats;
 
-impl Change<paxos::multi::Replica<char>> for Quiet {
+impl Change<paxos::multi::Replica<char>> for DropHeartbeats {
     fn step(
         &mut self,
-        log: &mut paxos::multi::Replica<char>,
+        replica: &mut paxos::multi::Replica<char>,
         event: multi::Event<char>,
         out: &mut multi::Effects<char>,
     ) {
-        log.step(event, out);
+        replica.step(event, out);
         out.sends.retain(|sent| !matches!(sent.message, multi::Message::Heartbeat { .. }));
     }
 }
 
-/// A search of any protocol.
+/// The parameters of a search that don't depend on the protocol.
 struct Search<'a> {
     setting: Setting,
     limits: Limits,
     file: Option<&'a Path>,
-    tell: &'a mut dyn FnMut(&Progress),
+    on_progress: &'a mut dyn FnMut(&Progress),
 }
 
 impl Search<'_> {
-    /// Searches the runs of the processes that `make` creates. A state file contains the name `model`.
+    /// Searches the runs of a new cluster whose processes `make` creates. `model` is the name stored in the state file.
     fn run<P: Checkable>(
         self,
         model: &str,
@@ -246,17 +278,19 @@ impl Search<'_> {
         self.run_from(model, bounds, &world)
     }
 
+    /// Searches the runs that start from `world`, and removes the path from any violation that it finds.
     fn run_from<P: Checkable>(
         self,
         model: &str,
         bounds: &Bounds<P::Request>,
         world: &World<P>,
     ) -> io::Result<Report<()>> {
-        let Self { limits, file, tell, .. } = self;
+        let Self { limits, file, on_progress, .. } = self;
         let report = match file {
-            None => check(world, bounds, &limits, tell),
-            Some(file) => check_with_file(world, bounds, &limits, (file, model), tell)?,
+            None => check(world, bounds, &limits, on_progress),
+            Some(file) => check_with_file(world, bounds, &limits, (file, model), on_progress)?,
         };
+
         let verdict = match report.verdict {
             Verdict::Holds => Verdict::Holds,
             Verdict::Violated { invariant, .. } => Verdict::Violated { invariant, path: Vec::new() },
@@ -266,63 +300,64 @@ impl Search<'_> {
     }
 }
 
-/// Node 1 proposes `a`, node 2 proposes `b`, and so on. There are no faults.
+/// Returns fault-free bounds in which node 1 proposes `a`, node 2 proposes `b`, and so on.
 #[must_use]
-pub fn rivals(proposers: u8) -> Bounds<Request<char>> {
+pub fn competing_proposals(proposers: u8) -> Bounds<Request<char>> {
     let request = |id| (NodeId(id), Request::Propose(char::from(b'a' + id - 1)));
     Bounds::requests((1..=proposers.min(26)).map(request).collect())
 }
 
-/// All claims: those of Basic Paxos, Fast Paxos, Multi-Paxos and its changes, logs without a leader, Raft, the tuning
-/// of a real node, CASPaxos, Egalitarian Paxos and the coordination service.
+/// Returns all claims. They cover Basic Paxos, Fast Paxos, Multi-Paxos and its membership changes, leaderless logs,
+/// Raft, the tuning of a real node, CASPaxos, Egalitarian Paxos and the coordination service.
 #[must_use]
 pub fn all() -> Vec<Claim> {
-    let all = [basic(), fast(), small(), multi(), members(), instances(), raft(), shipped(), cas(), epaxos()].concat();
+    let claims =
+        [basic(), fast(), small(), multi(), members(), instances(), raft(), shipped(), cas(), epaxos()].concat();
     #[cfg(feature = "coordination")]
-    let all = [all, coordination()].concat();
-    all
+    let claims = [claims, coordination()].concat();
+    claims
 }
 
-/// The claim with this name.
+/// Looks up a claim by its name.
 #[must_use]
 pub fn named(name: &str) -> Option<Claim> {
     all().into_iter().find(|claim| claim.name == name)
 }
 
-/// Each record is on disk as soon as it is written. If no node crashes, this leaves out no behaviour.
-const fn full(quorums: Quorums) -> Setting {
+/// Returns a setting in which records are durable as soon as they are written. As long as no node crashes, this omits
+/// no behaviour.
+const fn full_setting(quorums: Quorums) -> Setting {
     Setting { disk: Disk::AtOnce, ..Setting::new(quorums) }
 }
 
-/// The same as `full`, but a node receives its own messages at once. This leaves out some behaviour.
-const fn short(quorums: Quorums) -> Setting {
-    Setting { loopback: Loopback::AtOnce, ..full(quorums) }
+/// Like `full_setting`, but each node receives its own messages immediately, which omits some behaviour.
+const fn short_setting(quorums: Quorums) -> Setting {
+    Setting { loopback: Loopback::AtOnce, ..full_setting(quorums) }
 }
 
-/// The same as `short`, but for runs with a crash: each sync is a separate choice, so the crash can come before or
+/// Like `short_setting`, but for runs with a crash: each sync is a separate choice, so the crash can happen before or
 /// after it.
-const fn short_crash(quorums: Quorums) -> Setting {
-    Setting { disk: Disk::Manual, ..short(quorums) }
+const fn short_crash_setting(quorums: Quorums) -> Setting {
+    Setting { disk: Disk::Manual, ..short_setting(quorums) }
 }
 
 fn majority(nodes: u8) -> Quorums {
     Quorums::majority(NodeSet::first(nodes)).expect("a cluster has nodes")
 }
 
-/// The nodes get these requests, in any order. There are no faults.
-fn asks<Q: Clone>(requests: &[(u8, Q)]) -> Bounds<Q> {
+/// Returns fault-free bounds in which each request is sent to the node with the given ID, in any order.
+fn request_bounds<Q: Clone>(requests: &[(u8, Q)]) -> Bounds<Q> {
     Bounds::requests(requests.iter().map(|(id, request)| (NodeId(*id), request.clone())).collect())
 }
 
-/// The same as `bounds`, but one of the first `nodes` nodes can crash at any moment, and can restart.
-fn one_crash<Q>(nodes: u8, bounds: Bounds<Q>) -> Bounds<Q> {
+/// Extends `bounds` so that one of the first `nodes` nodes can crash at any moment and then restart.
+fn with_one_crash<Q>(nodes: u8, bounds: Bounds<Q>) -> Bounds<Q> {
     Bounds { crashes: 1, may_crash: NodeSet::first(nodes), ..bounds }
 }
 
-/// The claims of Basic Paxos, roughly in order of size.
+/// Returns the claims about Basic Paxos, roughly in order of size.
 ///
-/// A star marks the claims in which a node receives its own messages at once ([`Loopback::AtOnce`]). This leaves out
-/// some runs. A crash can happen on any node and at any moment, and the node can restart.
+/// In the claims with a crash, any node can crash at any moment and may then restart.
 ///
 /// # Panics
 ///
@@ -331,41 +366,50 @@ fn one_crash<Q>(nodes: u8, bounds: Bounds<Q>) -> Bounds<Q> {
 pub fn basic() -> Vec<Claim> {
     let flexible = Quorums::flexible(NodeSet::first(4), 3, 2).expect("3 + 2 > 4");
     let grid = Quorums::grid(NodeSet::first(4), 2).expect("two rows of two");
-    let asked_twice = asks(&[(1, Request::Propose('a')), (1, Request::Propose('b'))]);
-    let duplicate = Bounds { duplicates: 1, ..rivals(2) };
-    let retry = Bounds { fires: 1, may_fire: NodeSet::only(NodeId(1)), ..rivals(2) };
+
+    let two_requests = request_bounds(&[(1, Request::Propose('a')), (1, Request::Propose('b'))]);
+    let with_duplicate = Bounds { duplicates: 1, ..competing_proposals(2) };
+    let with_retry = Bounds { fires: 1, may_fire: NodeSet::only(NodeId(1)), ..competing_proposals(2) };
+
     let claim = |name, setting, bounds, states| Claim::new(name, setting, Protocol::Basic(bounds), states);
     vec![
-        claim("basic-even-crash", Setting::new(majority(4)), one_crash(4, rivals(1)), 39_276)
+        claim("basic-even-crash", Setting::new(majority(4)), with_one_crash(4, competing_proposals(1)), 39_276)
             .about("4 acceptors (even), 1 proposer, 1 crash"),
-        claim("basic-flexible-crash", Setting::new(flexible), one_crash(4, rivals(1)), 78_129)
+        claim("basic-flexible-crash", Setting::new(flexible), with_one_crash(4, competing_proposals(1)), 78_129)
             .about("4 acceptors, quorums of 3 and 2, 1 proposer, 1 crash"),
-        claim("basic-short", short(majority(3)), rivals(2), 69_278).about("3 acceptors, 2 proposers *"),
-        claim("basic", full(majority(3)), rivals(2), 777_187).about("3 acceptors, 2 proposers"),
-        claim("basic-twice-crash-short", short_crash(majority(3)), one_crash(3, asked_twice), 247_571)
+        claim("basic-short", short_setting(majority(3)), competing_proposals(2), 69_278)
+            .about("3 acceptors, 2 proposers *"),
+        claim("basic", full_setting(majority(3)), competing_proposals(2), 777_187).about("3 acceptors, 2 proposers"),
+        claim("basic-twice-crash-short", short_crash_setting(majority(3)), with_one_crash(3, two_requests), 247_571)
             .about("3 acceptors, 1 proposer with 2 requests, 1 crash *"),
-        claim("basic-duplicate-short", short(majority(3)), duplicate, 926_157)
+        claim("basic-duplicate-short", short_setting(majority(3)), with_duplicate, 926_157)
             .about("3 acceptors, 2 proposers, 1 duplicate message *"),
-        claim("basic-crash-short", short_crash(majority(3)), one_crash(3, rivals(2)), 1_780_804)
-            .about("3 acceptors, 2 proposers, 1 crash *"),
-        claim("basic-even-short", short(majority(4)), rivals(2), 1_963_301).about("4 acceptors (even), 2 proposers *"),
-        claim("basic-retry-short", short(majority(3)), retry, 1_033_810)
+        claim(
+            "basic-crash-short",
+            short_crash_setting(majority(3)),
+            with_one_crash(3, competing_proposals(2)),
+            1_780_804,
+        )
+        .about("3 acceptors, 2 proposers, 1 crash *"),
+        claim("basic-even-short", short_setting(majority(4)), competing_proposals(2), 1_963_301)
+            .about("4 acceptors (even), 2 proposers *"),
+        claim("basic-retry-short", short_setting(majority(3)), with_retry, 1_033_810)
             .about("3 acceptors, 2 proposers, the first retries *")
-            .up_to(14),
-        claim("basic-flexible-short", short(flexible), rivals(2), 8_024_840)
+            .max_depth(14),
+        claim("basic-flexible-short", short_setting(flexible), competing_proposals(2), 8_024_840)
             .about("4 acceptors, quorums of 3 and 2, 2 proposers *")
-            .long(),
-        claim("basic-grid-short", short(grid), rivals(2), 11_390_654)
+            .slow(),
+        claim("basic-grid-short", short_setting(grid), competing_proposals(2), 11_390_654)
             .about("4 acceptors, grid of 2 rows, 2 proposers *")
-            .long(),
-        claim("basic-crash", Setting::new(majority(3)), one_crash(3, rivals(2)), 16_498_949)
+            .slow(),
+        claim("basic-crash", Setting::new(majority(3)), with_one_crash(3, competing_proposals(2)), 16_498_949)
             .about("3 acceptors, 2 proposers, 1 crash")
-            .long(),
+            .slow(),
     ]
 }
 
-/// The claims of Fast Paxos. The proposers are node 1, which is the coordinator, and node 2. In the claim with a retry,
-/// a timer of node 2 can fire. Then node 2 opens its own ballot.
+/// Returns the claims about Fast Paxos. The proposers are node 1, which is the coordinator, and node 2. In the claim
+/// with a retry, a timer can fire on node 2, which then opens its own ballot.
 ///
 /// # Panics
 ///
@@ -373,17 +417,20 @@ pub fn basic() -> Vec<Claim> {
 #[must_use]
 pub fn fast() -> Vec<Claim> {
     let quorums = |nodes| Quorums::fast(NodeSet::first(nodes)).expect("fast quorums");
-    let retry = Bounds { fires: 1, may_fire: NodeSet::only(NodeId(2)), ..rivals(2) };
+    let with_retry = Bounds { fires: 1, may_fire: NodeSet::only(NodeId(2)), ..competing_proposals(2) };
+
     let claim = |name, setting, bounds, states| Claim::new(name, setting, Protocol::Fast(bounds), states);
     vec![
-        claim("fast-short", short(quorums(3)), rivals(2), 9_627).about("3-node Fast Paxos: 2 different values *"),
-        claim("fast", full(quorums(3)), rivals(2), 118_458).about("3-node Fast Paxos: 2 different values"),
-        claim("fast-crash-short", short_crash(quorums(3)), one_crash(3, rivals(2)), 244_966)
+        claim("fast-short", short_setting(quorums(3)), competing_proposals(2), 9_627)
+            .about("3-node Fast Paxos: 2 different values *"),
+        claim("fast", full_setting(quorums(3)), competing_proposals(2), 118_458)
+            .about("3-node Fast Paxos: 2 different values"),
+        claim("fast-crash-short", short_crash_setting(quorums(3)), with_one_crash(3, competing_proposals(2)), 244_966)
             .about("3-node Fast Paxos: 2 different values, 1 crash *"),
-        claim("fast-four-short", short(quorums(4)), rivals(2), 937_182)
+        claim("fast-four-short", short_setting(quorums(4)), competing_proposals(2), 937_182)
             .about("4-node Fast Paxos: 2 different values *"),
-        claim("fast-retry-short", short(quorums(3)), retry, 281_535)
+        claim("fast-retry-short", short_setting(quorums(3)), with_retry, 281_535)
             .about("3-node Fast Paxos: 2 different values, 1 retry *")
-            .up_to(12),
+            .max_depth(12),
     ]
 }

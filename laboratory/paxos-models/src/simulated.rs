@@ -1,8 +1,8 @@
-//! Systems that are ready for the simulation with time. Each defines the requests to the nodes, the lengths of the
-//! timers, and when the cluster counts as recovered after the faults.
+//! Ready-made clusters for timed simulations. Each one defines its timer durations and a *load*: the workload that
+//! sends requests to the nodes, checks the responses and decides when the cluster has recovered from the faults.
 //!
-//! Each system is generic over the process. So a mutant can take the place of the correct protocol, and it gets the
-//! same requests.
+//! The clusters are generic over the process, so a *mutant* (a version with a deliberate bug) can replace the correct
+//! protocol and receive the same requests.
 //!
 //! ```
 //! use paxos_models::simulated;
@@ -21,7 +21,7 @@ mod cas;
 #[cfg(feature = "coordination")]
 mod coordination;
 mod custom;
-mod graph;
+mod epaxos;
 mod kv;
 mod multi;
 
@@ -35,56 +35,58 @@ pub use cas::{Cas, CasLoad, cas};
 #[cfg(feature = "coordination")]
 pub use coordination::{CoordinationLoad, Coordinator, coordination, coordination_of};
 pub use custom::{Example, custom, custom_of, custom_with_part};
-pub use graph::{GraphLoad, graph, graph_bounds};
+pub use epaxos::{EpaxosLoad, epaxos, epaxos_bounds};
 pub use kv::{Kv, KvLoad, Tally, kv, service};
 pub use multi::{Multi, MultiLoad, multi, without_leader};
 pub use paxos_workload::parts::{Clocked, Cluster, CustomLoad, Mix, OPTIONS, OwnNode, STORE};
-pub use schedule::{Requests, Schedule};
+pub use schedule::{Schedule, ScheduleLoad};
 
-/// Checks the client history of a run. The checker gives up when it reaches its memory limit, because a sweep has many
-/// other seeds and must stop quickly when the user stops it.
+/// Checks whether the client history of a run is linearizable. The checker gives up when it reaches its memory limit,
+/// because a sweep has many other seeds to run and must stop promptly when the user interrupts it.
 ///
 /// # Errors
 ///
-/// If two operations of the same client overlap.
-pub fn judged(history: &[Call]) -> Result<Verdict, MisuseError> {
-    judge_within(history, MOST_BYTES)
+/// Returns an error if two operations from the same client overlap.
+pub fn check_history(history: &[Call]) -> Result<Verdict, MisuseError> {
+    judge_within(history, MAX_CHECKER_BYTES)
 }
 
-/// The memory limit for the check of each key, in bytes. The checker reaches it in less than a second.
-const MOST_BYTES: usize = 4 << 20;
+/// The memory limit for checking one key. The checker reaches it in less than a second.
+const MAX_CHECKER_BYTES: usize = 4 << 20;
 
-/// The history of the clients in a run, and the check of this history.
+/// The client calls made during a run, and the first problem found in them.
 #[derive(Clone, Debug, Default)]
 struct History {
-    /// The last time in the history. Every event has a later time than the one before.
-    clock: u64,
-    /// The calls that have an answer, or will never get one.
+    /// The timestamp of the latest event, in nanoseconds. Timestamps are strictly increasing.
+    last_timestamp: u64,
+    /// The calls that have received a response or will never receive one.
     calls: Vec<Call>,
-    /// 1 if the check was given up, otherwise 0.
+    /// 1 if the checker gave up, otherwise 0.
     undecided: u64,
-    complaint: Option<String>,
+    first_problem: Option<String>,
 }
 
 impl History {
-    /// The time of the next event in the history.
-    fn time(&mut self, now: Duration) -> u64 {
-        let now = u64::try_from(now.as_nanos()).expect("a run is shorter than 500 years");
-        self.clock = now.max(self.clock + 1);
-        self.clock
+    /// Returns a unique timestamp for an event that happens at `now`.
+    fn next_timestamp(&mut self, now: Duration) -> u64 {
+        let nanos = u64::try_from(now.as_nanos()).expect("a run is shorter than 500 years");
+        self.last_timestamp = nanos.max(self.last_timestamp + 1);
+        self.last_timestamp
     }
 
-    /// Stores a description of a problem. Only the first one is kept.
-    fn complain(&mut self, what: String) {
-        self.complaint.get_or_insert(what);
+    /// Records a problem, unless an earlier one has already been recorded.
+    fn report_problem(&mut self, description: String) {
+        self.first_problem.get_or_insert(description);
     }
 
-    /// The first problem, if there is one. `calls` also contains the calls that still wait for an answer.
-    fn complaint(&mut self, calls: &[Call]) -> Option<String> {
-        if self.complaint.is_some() {
-            return self.complaint.clone();
+    /// Returns the first recorded problem, or otherwise checks that `calls` is linearizable. Unlike `self.calls`,
+    /// `calls` includes the calls that are still pending.
+    fn find_problem(&mut self, calls: &[Call]) -> Option<String> {
+        if self.first_problem.is_some() {
+            return self.first_problem.clone();
         }
-        match judged(calls) {
+
+        match check_history(calls) {
             Ok(Verdict::Linearizable { .. }) => None,
             Ok(Verdict::Undecided { .. }) => {
                 self.undecided = 1;

@@ -1,8 +1,8 @@
-//! Measures the cost of a decision in the units of the papers: messages, message delays and disk syncs.
+//! Measures the cost of a decision in the units that the papers use: messages, message delays and disk syncs.
 //!
-//! The [timed](paxos_sim::timed) simulation runs the protocol. Each message takes one second, each disk sync takes one
-//! millisecond, and steps take no time. So the time between a request and its answer contains both numbers: the seconds
-//! are the message delays, and the milliseconds are the syncs.
+//! The protocol runs in a [timed](paxos_sim::timed) simulation in which each message takes one second, each disk sync
+//! takes one millisecond and processing takes no time. A request's latency therefore encodes both counts: its seconds
+//! are the message delays, and its milliseconds are the syncs.
 //!
 //! ```
 //! use paxos_messages::{multi::{Output, Request}};
@@ -30,64 +30,72 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::simulated::Schedule;
 
-/// The cost of one decision without faults and without competing requests. The client does not run on a node. So its
-/// request and the answer take one message and one message delay each.
+/// The cost of one decision with no faults and no competing requests. The client doesn't run on a node, so its request
+/// and the response each add one message and one message delay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Price {
-    /// All messages between nodes, also those that the client does not wait for, and the two messages of the client.
-    /// Messages from a node to itself do not count.
+    /// The number of messages between nodes, including those that the client doesn't wait for, plus the client's
+    /// request and response. Messages from a node to itself don't count.
     pub messages: u32,
-    /// Message delays that the client waits for.
+    /// The number of message delays that the client waits for.
     pub delays: u32,
-    /// Syncs that the client waits for, one after the other.
+    /// The number of consecutive syncs that the client waits for.
     pub syncs: u32,
-    /// Syncs of all disks, also those that the client does not wait for.
+    /// The total number of syncs on all disks, including those that the client doesn't wait for.
     pub all_syncs: u32,
 }
 
-/// Measures the cost of the request `asked`. The requests in `before` come first, and all their effects have ended when
-/// `asked` is made. The answer is the first output for which `is_answer` is true, at the node that got this request.
-/// Returns `None` if there is no answer.
+/// Measures the cost of `measured_request`, or returns `None` if it receives no response.
+///
+/// The `setup_requests` are made first, and all their effects finish before the measurement starts. The response is the
+/// first output that satisfies `is_response` on the node that received the request.
 pub fn price<P>(
     quorums: Quorums,
     make: impl Fn(NodeId) -> P,
-    before: &[(NodeId, P::Request)],
-    asked: (NodeId, P::Request),
-    is_answer: impl Fn(&P::Output) -> bool + Clone,
+    setup_requests: &[(NodeId, P::Request)],
+    measured_request: (NodeId, P::Request),
+    is_response: impl Fn(&P::Output) -> bool + Clone,
 ) -> Option<Price>
 where
     P: Observed<Record: Serialize + DeserializeOwned> + Clone + Eq + Hash,
 {
-    let (node, start) = (asked.0, QUIET * u32::try_from(before.len()).expect("a few requests"));
-    let requests = before.iter().cloned().chain([asked]).zip(0..);
+    let (node, _) = measured_request;
+    let start = REQUEST_INTERVAL * u32::try_from(setup_requests.len()).expect("a few requests");
+    let requests = setup_requests.iter().cloned().chain([measured_request]).zip(0..);
     let schedule = Schedule::<P, _> {
         quorums,
         make: |id, _| make(id),
-        clock: |_, _| NEVER..=NEVER,
-        requests: requests.map(|((id, request), number)| (QUIET * number, id, request)).collect(),
+        clock: |_, _| UNREACHABLE_TIMEOUT..=UNREACHABLE_TIMEOUT,
+        requests: requests.map(|((id, request), number)| (REQUEST_INTERVAL * number, id, request)).collect(),
         cuts: Vec::new(),
-        end: start + QUIET,
+        end: start + REQUEST_INTERVAL,
     };
+
     let mut conditions = Conditions::calm(quorums.members().len());
-    conditions.latency.iter_mut().flatten().for_each(|latency| *latency = DELAY.as_nanos() as u64);
-    let sync = SYNC.as_nanos() as u64;
-    conditions.costs.sync = (sync, sync);
+    for latency in conditions.latency.iter_mut().flatten() {
+        *latency = MESSAGE_DELAY.as_nanos() as u64;
+    }
+    let sync_nanos = SYNC_DELAY.as_nanos() as u64;
+    conditions.costs.sync = (sync_nanos, sync_nanos);
+
     let load = simulate_under(&schedule, conditions, 0, &mut ()).load;
-    let (answered, ..) = load.outputs.iter().find(|(_, id, output)| *id == node && is_answer(output))?;
-    let waited = *answered - start;
+    let (response_time, ..) = load.outputs.iter().find(|(_, id, output)| *id == node && is_response(output))?;
+    let elapsed = *response_time - start;
+
+    // The client's request and the response add 2 messages and 2 delays.
     Some(Price {
         messages: 2 + load.messages,
-        delays: 2 + waited.as_secs() as u32,
-        syncs: waited.subsec_millis(),
+        delays: 2 + elapsed.as_secs() as u32,
+        syncs: elapsed.subsec_millis(),
         all_syncs: load.syncs,
     })
 }
 
-/// The time from the sending of a message to its arrival.
-const DELAY: Duration = Duration::from_secs(1);
-/// The duration of a sync.
-const SYNC: Duration = Duration::from_millis(1);
-/// The time between two requests. All effects of a request end within this time.
-const QUIET: Duration = Duration::from_secs(1_000);
-/// The length of all timers. It is longer than any measurement, so no timer fires.
-const NEVER: Duration = Duration::from_secs(1_000_000);
+/// The time that a message takes to arrive.
+const MESSAGE_DELAY: Duration = Duration::from_secs(1);
+/// The time that a disk sync takes.
+const SYNC_DELAY: Duration = Duration::from_millis(1);
+/// The time between requests. It is long enough for all of a request's effects to finish.
+const REQUEST_INTERVAL: Duration = Duration::from_secs(1_000);
+/// The duration of every timer. It is longer than any measurement, so no timer fires.
+const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(1_000_000);

@@ -1,17 +1,17 @@
-//! Simulates the coordination service with all faults, always with the same seeds. Its mutants are in `paxos-mutants`,
-//! and `paxos-sweep` runs it with all features.
+//! Simulates the coordination service under all kinds of faults, always with the same seeds. `paxos-mutants` tests its
+//! deliberately broken versions, and `paxos-sweep` runs it with all optional features.
 
 use std::{collections::BTreeMap, ops::Range};
 
 use paxos_coordination::Member;
 use paxos_models::simulated::coordination;
 use paxos_sim::{conformance, timed::simulate};
-// This crate has compiled the simulation already, and the compiler reuses its code.
+// `paxos-sweep` has already compiled this simulation, and linking it lets the compiler reuse that code.
 use paxos_sweep as _;
 
-/// A quarter of the seeds, or all of them with `PAXOS_FULL`.
-fn seeds(full: u64) -> Range<u64> {
-    0..if std::env::var_os("PAXOS_FULL").is_some() { full } else { full / 4 }
+/// Returns `full_count` seeds if `PAXOS_FULL` is set, and a quarter as many otherwise.
+fn seeds(full_count: u64) -> Range<u64> {
+    0..if std::env::var_os("PAXOS_FULL").is_some() { full_count } else { full_count / 4 }
 }
 
 conformance!(
@@ -23,16 +23,20 @@ conformance!(
 );
 
 #[test]
-fn watches_and_leases_outlast_changes_of_members() {
-    let (system, mut all) = (coordination(3, |member: Member| member).spare(2), BTreeMap::new());
+fn watches_and_leases_survive_membership_changes() {
+    let system = coordination(3, |member: Member| member).spare(2);
+    let mut totals = BTreeMap::new();
+
     for seed in seeds(12) {
         let run = simulate(&system, seed, &mut ());
         assert_eq!(run.violation, None, "seed {seed}");
         for (name, count) in run.load.tally().into_iter().chain([("changes", run.load.changes())]) {
-            *all.entry(name).or_insert(0) += count;
+            *totals.entry(name).or_insert(0) += count;
         }
     }
+
+    // The runs prove little unless each of these events has actually occurred.
     for name in ["writes", "reads", "events", "watches continued", "grants and renewals", "changes"] {
-        assert!(all.get(name).is_some_and(|count| 0 < *count), "no {name}: {all:?}");
+        assert!(totals.get(name).is_some_and(|count| *count > 0), "no {name}: {totals:?}");
     }
 }

@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use paxos_messages::Tuning;
-use paxos_models::simulated::graph_bounds;
+use paxos_models::simulated::epaxos_bounds;
 use paxos_process::NodeId;
 use paxos_sim::{Bounds, Choice, Invariant, Random, World};
 
@@ -92,7 +92,7 @@ fn run_register<P: Subject>(seed: u64, world: &mut World<P>) -> Option<Invariant
 /// Simulates eight Egalitarian Paxos commands, with recoveries and all kinds of faults.
 fn run_epaxos<P: Subject>(seed: u64, world: &mut World<P>) -> Option<Invariant> {
     let Bounds { requests, ahead, fires, duplicates, drops, crashes, cuts, may_crash, .. } =
-        graph_bounds(world.setting().quorums.members().len() as u8, 8);
+        epaxos_bounds(world.setting().quorums.members().len() as u8, 8);
     let request_bounds = Bounds::requests(requests.iter().map(|(id, request)| (*id, parse_request(request))).collect());
     let bounds = Bounds { ahead, fires, duplicates, drops, crashes, cuts, may_crash, ..request_bounds };
     Random::new(seed).run(world, &bounds, &Invariant::ALL, 800, &mut Vec::new(), &mut ()).violated

@@ -33,7 +33,7 @@ use paxos_sim::{
 fn detects_expiry_that_ignores_its_ballot() {
     let claim = claims::coordination().remove(0);
     let reference_report = claim.check(None, &Limits::default(), &mut |_| {}).expect("no file");
-    assert_eq!(claim.is_kept(&reference_report), Some(true), "{reference_report:?}");
+    assert_eq!(claim.is_confirmed_by(&reference_report), Some(true), "{reference_report:?}");
 
     let Protocol::LateExpiry(bounds) = &claim.protocol else { panic!("another claim") };
     let limits = Limits { invariants: vec![Invariant::LogsArePrefixes], ..Limits::default() };

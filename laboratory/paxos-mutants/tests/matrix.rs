@@ -10,7 +10,7 @@ use paxos_check::{Checkable, Limits, Verdict, check};
 use paxos_messages::{Tunable, Tuning, multi::Request};
 use paxos_models::{
     changed::Changed,
-    claims::{self, Apart, Protocol},
+    claims::{self, OneWayPartition, Protocol},
 };
 use paxos_mutants::{
     CheckerResult, Exposure, Layer, Mutant, SeedBudget, WrongEpaxos, WrongLog, WrongRaft, failure_with_seed,
@@ -228,8 +228,10 @@ fn claims_about_reads_detect_stale_reads() {
         make: impl Fn(NodeId, Quorums) -> P,
     ) -> bool {
         let claim = claims::named(claim_name).expect("a claim");
-        let (Protocol::Apart(bounds) | Protocol::RaftApart(bounds)) = &claim.protocol else { panic!("{claim_name}") };
-        let world = World::new(claim.setting, |id| Changed(make(id, claim.setting.quorums), Apart(id)));
+        let (Protocol::Partitioned(bounds) | Protocol::RaftPartitioned(bounds)) = &claim.protocol else {
+            panic!("{claim_name}")
+        };
+        let world = World::new(claim.setting, |id| Changed(make(id, claim.setting.quorums), OneWayPartition(id)));
         let verdict = check(&world, bounds, &Limits::default(), |_| {}).verdict;
         matches!(verdict, Verdict::Violated { invariant: Invariant::FreshReads, .. })
     }

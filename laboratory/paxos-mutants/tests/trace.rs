@@ -9,7 +9,7 @@ use std::ops::Range;
 use paxos_basic::Replica;
 use paxos_judge::{TraceVerdict, judge_trace};
 use paxos_messages::single;
-use paxos_models::claims::rivals;
+use paxos_models::claims::competing_proposals;
 use paxos_mutants::{Exposure, Mutant, Wrong};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
@@ -21,7 +21,14 @@ fn check_runs<P>(seeds: Range<u64>, make: impl Fn(NodeId, Quorums) -> P) -> Resu
 where
     P: Scriptable<Timer = single::Timer, Request = single::Request<char>>,
 {
-    let bounds = Bounds { fires: 20, duplicates: 20, drops: 40, crashes: 6, may_crash: NodeSet::first(3), ..rivals(3) };
+    let bounds = Bounds {
+        fires: 20,
+        duplicates: 20,
+        drops: 40,
+        crashes: 6,
+        may_crash: NodeSet::first(3),
+        ..competing_proposals(3)
+    };
     let setting = Setting::new(Quorums::majority(NodeSet::first(3)).expect("three nodes"));
 
     let mut trace = Trace::new(Vec::new(), NodeSet::first(3));

@@ -5,7 +5,7 @@
 
 use paxos_judge::Call;
 use paxos_models::simulated::{
-    BasicLoad, CasLoad, CoordinationLoad, CustomLoad, Example, GraphLoad, KvLoad, MultiLoad, Tally,
+    BasicLoad, CasLoad, CoordinationLoad, CustomLoad, EpaxosLoad, Example, KvLoad, MultiLoad, Tally,
 };
 use paxos_sim::{
     Choice, Happening, Header, Script, Scriptable, Step, Trace, Watch as _, World, minimise_steps,
@@ -237,7 +237,7 @@ impl LoadResults for CasLoad {
     }
 }
 
-impl LoadResults for GraphLoad {
+impl LoadResults for EpaxosLoad {
     fn tally(&self) -> Vec<(&'static str, u64)> {
         vec![(UNDECIDED_COUNTER, self.undecided())]
     }
@@ -255,7 +255,16 @@ impl LoadResults for CoordinationLoad {
 
 impl LoadResults for KvLoad {
     fn tally(&self) -> Vec<(&'static str, u64)> {
-        let Tally { answered, refused, unknown, asked_again, twice, expired, undecided, .. } = Self::tally(self);
+        let Tally {
+            completed: answered,
+            rejected: refused,
+            unknown,
+            retries: asked_again,
+            duplicates: twice,
+            expired,
+            undecided,
+            ..
+        } = Self::tally(self);
         let counts = [answered, refused, unknown, asked_again, twice, expired, undecided];
         OPERATION_COUNTERS.into_iter().zip(counts).chain([(VOTER_CHANGES_COUNTER, self.changes())]).collect()
     }

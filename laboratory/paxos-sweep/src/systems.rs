@@ -108,7 +108,7 @@ impl SystemBuilder<'_> {
             }
             ("etcd", ..) => {
                 let has_upgrades = self.combination.has_feature(Feature::Updates);
-                let split_threshold = if has_upgrades { CoordinationLoad::SHORT } else { MAX_REQUEST };
+                let split_threshold = if has_upgrades { CoordinationLoad::SPLIT_THRESHOLD_BYTES } else { MAX_REQUEST };
                 let mut cluster = simulated::coordination_of(nodes, |id, quorums| {
                     make_member(id, quorums).halving_above(split_threshold)
                 });
@@ -176,7 +176,7 @@ impl Visitor<String> for SystemBuilder<'_> {
     }
 
     fn graph<P: Graph>(self, make: impl Make<P>) {
-        (self.task)(&scriptable(configure_cluster(self.combination, simulated::graph(self.combination.nodes, make))));
+        (self.task)(&scriptable(configure_cluster(self.combination, simulated::epaxos(self.combination.nodes, make))));
     }
 
     fn store<P: StoreNode>(self, make: impl Make<P>) {

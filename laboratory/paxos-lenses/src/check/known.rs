@@ -91,7 +91,7 @@ pub(super) fn claims(flags: &Claims) -> anyhow::Result<ExitCode> {
     let claims: Vec<Claim> = claims::all().into_iter().filter(asked).collect();
     if flags.list {
         for claim in claims {
-            say(format_args!("{:<28} {:>12}  {}", claim.name, grouped(claim.states), claim.what));
+            say(format_args!("{:<28} {:>12}  {}", claim.name, grouped(claim.states), claim.description));
         }
         return Ok(ExitCode::SUCCESS);
     }
@@ -104,11 +104,11 @@ pub(super) fn claims(flags: &Claims) -> anyhow::Result<ExitCode> {
             undecided = true;
             break;
         }
-        let line = Line::new(claim.what, flags.json);
+        let line = Line::new(claim.description, flags.json);
         let found = claim.check(flags.state_file.as_deref(), &limits, &mut |progress| line.show(progress));
         line.clear();
         let found = found?;
-        let kept = claim.is_kept(&found);
+        let kept = claim.is_confirmed_by(&found);
         if let (Some(file), Some(true)) = (&flags.update, kept) {
             update(file, &claim, &found.progress)?;
         }
@@ -150,7 +150,7 @@ fn row(flags: &Claims, claim: &Claim, progress: &Progress, kept: Option<bool>) -
         (Some(false), _) => format!("NOT as claimed: expected {} states and no violation", grouped(claim.states)),
         (None, _) => "undecided: the search was interrupted or reached a limit".to_owned(),
     };
-    let (what, states, seconds) = (claim.what, grouped(progress.states), progress.elapsed.as_secs_f64());
+    let (what, states, seconds) = (claim.description, grouped(progress.states), progress.elapsed.as_secs_f64());
     let (depth, mebibytes) = (progress.depth, progress.bytes.div_ceil(1 << 20));
     if flags.markdown {
         say(markdown(claim, progress));
@@ -173,7 +173,7 @@ fn row(flags: &Claims, claim: &Claim, progress: &Progress, kept: Option<bool>) -
 fn markdown(claim: &Claim, progress: &Progress) -> String {
     let limit =
         claim.depth.map_or_else(String::new, |depth| format!(": **not exhaustive**, runs of up to {depth} choices"));
-    let (Claim { what, name, .. }, Progress { depth, .. }) = (claim, progress);
+    let (Claim { description: what, name, .. }, Progress { depth, .. }) = (claim, progress);
     let mebibytes = progress.bytes.div_ceil(1 << 20);
     format!("| {what}{limit} | {} | {depth} | {mebibytes} | `{name}` |", grouped(progress.states))
 }

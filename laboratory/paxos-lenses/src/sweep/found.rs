@@ -61,7 +61,7 @@ pub(super) fn save(
     }
     // Write the client history only if it shows the violation. Some violations are not visible to clients, such as two
     // nodes with different states before any client has read from both.
-    if let Ok(Verdict::NotLinearizable(_)) = simulated::judged(&outcome.calls) {
+    if let Ok(Verdict::NotLinearizable(_)) = simulated::check_history(&outcome.calls) {
         let mut bytes = Vec::new();
         write_history(&outcome.calls, &mut bytes)?;
         history = Some(write(&file.with_extension("history"), &bytes)?);

@@ -1,4 +1,4 @@
-//! The claims of CASPaxos.
+//! The model checker searches for CASPaxos, which replicates registers without a log or a leader.
 
 use paxos::cas::{
     Edit, JUDGED,
@@ -6,9 +6,10 @@ use paxos::cas::{
 };
 use paxos_sim::Bounds;
 
-use super::{Claim, Protocol, asks, majority, one_crash, short, short_crash};
+use super::{Claim, Protocol, majority, request_bounds, short_crash_setting, short_setting, with_one_crash};
 
-/// The claims of CASPaxos.
+/// Returns the claims about CASPaxos. All requests go to the register `JUDGED`, the only one that the invariants
+/// observe.
 ///
 /// # Panics
 ///
@@ -16,22 +17,26 @@ use super::{Claim, Protocol, asks, majority, one_crash, short, short_crash};
 #[must_use]
 pub fn cas() -> Vec<Claim> {
     let append = |text: &str| Change(JUDGED, Edit::Append(text.to_owned()));
-    let once = asks(&[(1, append("a"))]);
-    let twice = asks(&[(1, append("a")), (1, append("b"))]);
-    let rivals = asks(&[(1, append("a")), (2, append("b"))]);
-    // `ahead: 1` keeps the requests in this order, because a register can be removed only after its deletion. The
-    // messages of all three requests can still arrive at any time, also after the register was removed.
+    let one_change = request_bounds(&[(1, append("a"))]);
+    let two_changes = request_bounds(&[(1, append("a")), (1, append("b"))]);
+    let competing_changes = request_bounds(&[(1, append("a")), (2, append("b"))]);
+
+    // `ahead: 1` keeps the requests in order, because a register can be garbage-collected only after it has been
+    // deleted. The messages for all three requests can still arrive at any time, even after the register is gone.
     let delete = Change(JUDGED, Edit::Delete);
-    let forgotten = Bounds { ahead: 1, ..asks(&[(1, append("a")), (1, delete), (1, Collect(JUDGED))]) };
+    let delete_and_collect =
+        Bounds { ahead: 1, ..request_bounds(&[(1, append("a")), (1, delete), (1, Collect(JUDGED))]) };
+
     let claim = |name, setting, bounds, states| Claim::new(name, setting, Protocol::Cas(bounds), states);
     vec![
-        claim("cas-crash-short", short_crash(majority(3)), one_crash(3, once), 1_763)
+        claim("cas-crash-short", short_crash_setting(majority(3)), with_one_crash(3, one_change), 1_763)
             .about("3-node register: 1 change, 1 crash *"),
-        claim("cas-twice-short", short(majority(3)), twice, 1_893).about("3-node register: 2 changes at 1 node *"),
-        claim("cas-rivals-short", short(majority(3)), rivals, 96_362)
+        claim("cas-twice-short", short_setting(majority(3)), two_changes, 1_893)
+            .about("3-node register: 2 changes at 1 node *"),
+        claim("cas-rivals-short", short_setting(majority(3)), competing_changes, 96_362)
             .about("3-node register: 2 nodes, 1 change each *")
-            .up_to(13),
-        claim("cas-forget-short", short(majority(3)), forgotten, 14_723)
+            .max_depth(13),
+        claim("cas-forget-short", short_setting(majority(3)), delete_and_collect, 14_723)
             .about("3-node register: 1 change, 1 deletion, 1 removal *"),
     ]
 }

@@ -1,4 +1,5 @@
-//! The claims of Multi-Paxos and Raft with the tuning of a real node. The requests come in the given order.
+//! The model checker searches for Multi-Paxos and Raft with `Tuning::SHIPPED`, the options that real nodes enable.
+//! Requests arrive in the order listed.
 
 use paxos_messages::multi::Request::{Campaign, Propose, Read};
 use paxos_process::{EffectsOf, EventOf, NodeId, Process};
@@ -6,58 +7,70 @@ use paxos_sim::Bounds;
 
 use super::{
     Claim,
-    Protocol::{self, Answered, Joint, Multi, Raft, RaftApart},
-    asks, majority, one_crash, short, short_crash,
+    Protocol::{self, Multi, Raft, RaftPartitioned, RaftReconfigurable, ReconfigurableWithReplies},
+    majority, request_bounds, short_crash_setting, short_setting, with_one_crash,
 };
 use crate::changed::Change;
 
-/// The claims about reads, crashes and changes of members in the replicas that real nodes run.
+/// Returns the claims about reads, crashes and membership changes in the replicas that real nodes run.
 ///
-/// A claim about reads has the runs in which a replaced leader gets a read, and then an answer to an earlier one. So it
-/// finds the mutants L12 and L13. A read also makes the leader send a heartbeat, which a follower of Raft answers
-/// before its sync.
+/// The claims about reads include runs in which a deposed leader receives a read, followed by a reply that belongs to
+/// an earlier read. Those runs detect the mutants (deliberately broken versions) L12 and L13. A read also makes the
+/// leader send a heartbeat, to which a Raft follower replies before it has synced its disk.
 #[must_use]
 pub fn shipped() -> Vec<Claim> {
-    let (three, crash) = (short(majority(3)), short_crash(majority(3)));
-    let in_order = |requests| Bounds { ahead: 1, ..asks(requests) };
+    let three_nodes = short_setting(majority(3));
+    let three_with_crash = short_crash_setting(majority(3));
+
+    let in_order = |requests| Bounds { ahead: 1, ..request_bounds(requests) };
     let reads = in_order(&[(1, Campaign), (1, Read(1)), (2, Campaign), (2, Propose('a')), (1, Read(2))]);
-    // A new leader of Raft adds an entry of its own, so it needs no command.
+    // A new Raft leader appends an entry of its own, so this search doesn't need a command.
     let raft_reads = in_order(&[(1, Campaign), (1, Read(1)), (2, Campaign), (1, Read(2))]);
-    let one = one_crash(3, in_order(&[(1, Campaign), (1, Propose('a')), (1, Read(1))]));
-    let apart = in_order(&[(1, Campaign), (1, Propose('X')), (2, Read(1))]);
-    let joint = [(1, Campaign), (1, Propose("members 1: n2".to_owned())), (1, Read(1)), (2, Campaign)];
-    let joint = Bounds { ahead: 1, ..asks(&joint) };
-    let claim = |name, setting, protocol, states| Claim::new(name, setting, protocol, states).shipped();
+    let command_read_and_crash = with_one_crash(3, in_order(&[(1, Campaign), (1, Propose('a')), (1, Read(1))]));
+    let member_change = in_order(&[(1, Campaign), (1, Propose('X')), (2, Read(1))]);
+    let raft_change_requests = [(1, Campaign), (1, Propose("members 1: n2".to_owned())), (1, Read(1)), (2, Campaign)];
+    let raft_member_change = Bounds { ahead: 1, ..request_bounds(&raft_change_requests) };
+
+    let claim = |name, setting, protocol, states| Claim::new(name, setting, protocol, states).with_shipped_tuning();
     vec![
-        claim("shipped-read-short", three, Protocol::Apart(reads), 50_943)
+        claim("shipped-read-short", three_nodes, Protocol::Partitioned(reads), 50_943)
             .about("3-node log: 2 leaders, 1 command, 2 reads, no messages from n2 to n1 *"),
-        claim("shipped-crash-short", crash, Multi(one.clone()), 41_574)
+        claim("shipped-crash-short", three_with_crash, Multi(command_read_and_crash.clone()), 41_574)
             .about("3-node log: 1 leader, 1 command, 1 read, 1 crash *")
-            .up_to(15),
-        claim("shipped-members-short", three, Answered(1, apart), 49_923)
+            .max_depth(15),
+        claim("shipped-members-short", three_nodes, ReconfigurableWithReplies(1, member_change), 49_923)
             .about("voters change from n1 to n2, n3: 1 read *")
-            .up_to(18),
-        claim("shipped-raft-read-short", three, RaftApart(raft_reads), 3_350)
+            .max_depth(18),
+        claim("shipped-raft-read-short", three_nodes, RaftPartitioned(raft_reads), 3_350)
             .about("3-node Raft: 2 leaders, 2 reads, no messages from n2 to n1 *"),
-        claim("shipped-raft-crash-short", crash, Raft(one), 35_916)
+        claim("shipped-raft-crash-short", three_with_crash, Raft(command_read_and_crash), 35_916)
             .about("3-node Raft: 1 leader, 1 command, 1 read, 1 crash *")
-            .up_to(16),
-        claim("shipped-raft-members-short", short_crash(majority(2)), Joint(joint), 5_754)
-            .about("Raft: n2 replaces n1, 1 read, both campaign *"),
+            .max_depth(16),
+        claim(
+            "shipped-raft-members-short",
+            short_crash_setting(majority(2)),
+            RaftReconfigurable(raft_member_change),
+            5_754,
+        )
+        .about("Raft: n2 replaces n1, 1 read, both campaign *"),
     ]
 }
 
-/// The change of the node with this ID in a network that loses all messages from n2 to n1. A leader answers with old
-/// data only if it does not hear of its successor, and without these messages, a search of all runs is small.
+/// A one-way network partition that drops all messages from n2 to n1. The field is the ID of the wrapped node.
+///
+/// A leader can serve a stale read only if it doesn't hear about its successor, and dropping these messages keeps an
+/// exhaustive search small.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Apart(pub NodeId);
+pub struct OneWayPartition(pub NodeId);
 
-impl<P: Process> Change<P> for Apart {
+impl<P: Process> Change<P> for OneWayPartition {
     fn step(&mut self, process: &mut P, event: EventOf<P>, out: &mut EffectsOf<P>) {
         process.step(event, out);
-        if self.0 == NodeId(2) {
-            for sent in out.sends.iter_mut().chain(&mut out.sends_after_sync) {
-                sent.to = sent.to.without(NodeId(1));
+
+        let Self(sender) = *self;
+        if sender == NodeId(2) {
+            for outgoing in out.sends.iter_mut().chain(&mut out.sends_after_sync) {
+                outgoing.to = outgoing.to.without(NodeId(1));
             }
         }
     }

@@ -1,5 +1,5 @@
-//! A cluster that makes one decision, with Basic Paxos or Fast Paxos: both have the same requests, records and timers.
-//! From time to time, a random node gets a request to propose a value or to learn the chosen one.
+//! A simulated cluster that chooses a single value using Basic Paxos or Fast Paxos, which have the same requests,
+//! records and timers. At random intervals, a random node is asked to propose a value or to learn the chosen one.
 
 use std::{hash::Hash, time::Duration};
 
@@ -15,71 +15,76 @@ use rand_chacha::ChaCha8Rng;
 
 use super::{Cluster, random_node};
 
-/// A cluster that makes one decision.
+/// A cluster that chooses a single value.
 pub type Basic<F> = Cluster<F, BasicLoad>;
 
-/// A cluster of `nodes` nodes with Basic Paxos. `make` creates each node.
+/// Creates a Basic Paxos cluster of `nodes` nodes, using `make` to create each one.
 ///
 /// # Panics
 ///
-/// If `nodes` is 0 or more than 63.
+/// Panics if `nodes` is 0 or greater than 63.
 pub fn basic<P, F: Fn(NodeId, Quorums) -> P>(nodes: u8, make: F) -> Basic<F> {
     let quorums = Quorums::majority(NodeSet::first(nodes)).expect("a cluster has nodes");
     let limits = Limits { faults: Duration::from_secs(2), healing: Duration::from_secs(10), choices: 2_000 };
     Cluster { limits, ..Cluster::new(quorums, make, BasicLoad::new) }
 }
 
-/// The same as [`basic`] for Fast Paxos, with quorums for its fast ballot.
+/// Like [`basic`], but with the quorums that Fast Paxos needs for its fast ballot.
 ///
 /// # Panics
 ///
-/// If `nodes` is 0 or more than 63.
+/// Panics if `nodes` is 0 or greater than 63.
 pub fn fast<P, F: Fn(NodeId, Quorums) -> P>(nodes: u8, make: F) -> Basic<F> {
     basic(nodes, make).with(Quorums::fast(NodeSet::first(nodes)).expect("a cluster has nodes"))
 }
 
-/// The requests to the nodes.
+/// The workload for a [`Basic`] cluster. The cluster has recovered once every running node has reported the chosen
+/// value.
 #[derive(Clone, Debug)]
 pub struct BasicLoad {
     rng: ChaCha8Rng,
     members: NodeSet,
-    asked: u32,
-    mended: bool,
+    /// The number of calls to `ask` so far, which makes each value proposed during the faults unique.
+    ask_count: u32,
+    faults_ended: bool,
     /// The nodes that have reported the chosen value since the faults ended.
     learned: NodeSet,
 }
 
 impl BasicLoad {
     const fn new(rng: ChaCha8Rng, members: NodeSet) -> Self {
-        Self { rng, members, asked: 0, mended: false, learned: NodeSet::EMPTY }
+        Self { rng, members, ask_count: 0, faults_ended: false, learned: NodeSet::EMPTY }
     }
 }
 
 impl<P: Observed<Request = Request<String>> + Clone + Hash> Load<P> for BasicLoad {
     fn ask(&mut self, now: Duration, _: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration> {
-        self.asked += 1;
-        if self.mended {
-            // A node that crashes loses its request. So each node that has not reported the chosen value gets a new
-            // request.
-            let silent = self.members.iter().filter(|id| !self.learned.contains(*id));
-            requests.extend(silent.map(|id| (id, Request::Propose(format!("late{id}")))));
+        self.ask_count += 1;
+        if self.faults_ended {
+            // A node loses its request when it crashes, so keep asking every node that hasn't reported the chosen
+            // value.
+            let remaining_nodes = self.members.iter().filter(|id| !self.learned.contains(*id));
+            requests.extend(remaining_nodes.map(|id| (id, Request::Propose(format!("late{id}")))));
             return Some(now + Duration::from_secs(1));
         }
+
         let node = random_node(self.members, &mut self.rng);
-        let value =
-            if self.rng.random_bool(0.8) { Request::Propose(format!("v{}", self.asked)) } else { Request::Learn };
-        requests.push((node, value));
+        let request =
+            if self.rng.random_bool(0.8) { Request::Propose(format!("v{}", self.ask_count)) } else { Request::Learn };
+        requests.push((node, request));
         Some(now + Duration::from_millis(self.rng.random_range(1..=400)))
     }
 
     fn see(&mut self, _: Duration, happening: &Happening<'_, P>) {
-        if let (true, Happening::Fact(id, Fact::Learned { .. })) = (self.mended, happening) {
+        if self.faults_ended
+            && let Happening::Fact(id, Fact::Learned { .. }) = happening
+        {
             self.learned.insert(*id);
         }
     }
 
     fn mended(&mut self, _: Duration) {
-        self.mended = true;
+        self.faults_ended = true;
     }
 
     fn has_recovered(&self, nodes: NodeSet, _: &World<P>) -> bool {

@@ -1,10 +1,10 @@
-//! A cluster with the coordination service. Clients at random nodes write, read, compact, hold leases and watch.
-//! Some of them give up a request before its answer.
+//! A simulated cluster that runs the etcd-style coordination service. Clients at random nodes write, read, compact the
+//! history, hold leases and watch keys. Some of them withdraw a request before it receives a response.
 //!
-//! `record.rs` checks what they saw. After the faults, each request must get an answer, a new write must reach all
-//! nodes and all watches, and all client leases must end, because no client renews them.
+//! `observations.rs` checks what the clients observed. After the faults end, every request must receive a response, a
+//! new write must reach all nodes and all watches, and all client leases must expire, because nobody renews them.
 
-mod record;
+mod observations;
 mod watcher;
 
 use std::{collections::BTreeMap, hash::Hash, time::Duration};
@@ -26,13 +26,16 @@ use paxos_sim::{Happening, Invariant, World, timed::Load};
 use rand::{RngExt, seq::IteratorRandom as _};
 use rand_chacha::ChaCha8Rng;
 
-use self::{record::Record, watcher::Watcher};
+use self::{
+    observations::Observations,
+    watcher::{StreamId, Watcher},
+};
 use super::{Cluster, Mix, OPTIONS, Operator, STORE, random_node};
 use crate::changed::{Change, Changed};
 
-/// A [`Member`], or a process around one.
+/// A coordination service node: either a [`Member`] or a process that wraps one.
 pub trait Coordinator: Observed<Request = paxos_kv::Request, Output = Output, Timer = Timer> + Clone + Hash {
-    /// The member.
+    /// Returns the underlying member.
     fn member(&self) -> &Member<impl Hosted>;
 }
 
@@ -48,11 +51,12 @@ impl<P: Coordinator, C: Change<P> + Clone + Hash> Coordinator for Changed<P, C> 
     }
 }
 
-/// A cluster of `nodes` nodes. `wrap` makes the process of a node from its member.
+/// Creates a coordination service cluster of `nodes` nodes. `wrap` turns each node's [`Member`] into the process to
+/// run.
 ///
 /// # Panics
 ///
-/// If `nodes` is 0.
+/// Panics if `nodes` is 0.
 pub fn coordination<S: Hosted, P>(
     nodes: u8,
     wrap: impl Fn(Member<S>) -> P,
@@ -60,50 +64,77 @@ pub fn coordination<S: Hosted, P>(
     coordination_of(nodes, move |id, quorums| wrap(Member::new(Replica::new(id, quorums, OPTIONS), STORE, false)))
 }
 
-/// The same as [`coordination`], for members with other settings, such as leases. `make` creates each node.
+/// Like [`coordination`], but uses `make` to create each node, so that you can enable other options such as leases.
 ///
 /// # Panics
 ///
-/// If `nodes` is 0.
+/// Panics if `nodes` is 0.
 pub fn coordination_of<P, F: Fn(NodeId, Quorums) -> P>(nodes: u8, make: F) -> Cluster<F, CoordinationLoad> {
     let quorums = Quorums::majority(NodeSet::first(nodes)).expect("a cluster has nodes");
     let mut cluster = Cluster::new(quorums, make, CoordinationLoad::new);
+
     cluster.adapt = CoordinationLoad::adapt;
-    cluster.invariants.retain(|invariant| *invariant != Invariant::Validity); // the nodes make their own commands
-    (cluster.limits.faults, cluster.limits.choices) = (Duration::from_secs(8), 12_000); // several times a lease
+    // The nodes generate commands of their own, which `Validity` would report as never requested.
+    cluster.invariants.retain(|invariant| *invariant != Invariant::Validity);
+    cluster.limits.faults = Duration::from_secs(8); // several times the TTL of a lease
+    cluster.limits.choices = 12_000;
+
     cluster
 }
 
-/// The requests to the nodes, and the check of their answers.
+/// The workload for a coordination service cluster, which also checks the responses.
 #[derive(Clone, Debug)]
 pub struct CoordinationLoad {
     rng: ChaCha8Rng,
     nodes: NodeSet,
-    /// The last number that was used for a request, a value, a lease or a stream.
-    number: u64,
-    /// The node, the time and the content of each request without an answer.
-    waiting: BTreeMap<u64, (NodeId, Duration, Call)>,
-    /// The leases that clients still renew.
-    held: Vec<i64>,
+    /// The last ID assigned to a request. Values, lease IDs and stream IDs are derived from it to make them unique.
+    last_id: u64,
+    /// The requests that are waiting for a response, by ID.
+    pending: BTreeMap<u64, PendingCall>,
+    /// The IDs of the leases that clients are still renewing.
+    held_leases: Vec<i64>,
     watchers: [Watcher; 3],
-    record: Record,
+    observations: Observations,
+    /// The simulated operator, which requests membership changes.
     operator: Operator,
+    /// The optional features that are enabled for this run.
     mix: Mix,
-    /// Whether the nodes report one by one that they are updated.
-    has_updates: bool,
-    /// When the faults have ended.
-    mended: Option<Duration>,
+    /// Whether the run simulates a rolling upgrade, in which the nodes announce one by one that they have been
+    /// upgraded.
+    simulates_upgrade: bool,
+    /// The time at which the faults ended.
+    faults_ended_at: Option<Duration>,
+}
+
+/// A request that is waiting for a response.
+#[derive(Clone, Debug)]
+struct PendingCall {
+    node: NodeId,
+    sent_at: Duration,
+    call: Call,
 }
 
 impl CoordinationLoad {
-    /// Each transaction of this load has more bytes than this, and each other write has less.
-    pub const SHORT: usize = 40;
+    /// A size that separates this workload's writes: every transaction is larger, and every other write is smaller.
+    pub const SPLIT_THRESHOLD_BYTES: usize = 40;
 
     fn new(rng: ChaCha8Rng, nodes: NodeSet) -> Self {
-        let (waiting, held, watchers, record, operator, mix, has_updates) = Default::default();
-        Self { rng, nodes, number: 0, waiting, held, watchers, record, operator, mix, has_updates, mended: None }
+        Self {
+            rng,
+            nodes,
+            last_id: 0,
+            pending: BTreeMap::new(),
+            held_leases: Vec::new(),
+            watchers: Default::default(),
+            observations: Observations::default(),
+            operator: Operator::default(),
+            mix: Mix::default(),
+            simulates_upgrade: false,
+            faults_ended_at: None,
+        }
     }
 
+    /// Enables the features in `mix` for this run. Its `aims` are targeted faults, which strike at rare moments.
     fn adapt(&mut self, mix: &Mix) {
         self.mix = mix.clone();
         if !mix.aims.is_empty() {
@@ -111,124 +142,166 @@ impl CoordinationLoad {
         }
     }
 
-    /// For [`Cluster::adapt`], with members that [halve](Member::halving_above) the writes above
-    /// [`SHORT`](Self::SHORT). They refuse transactions until the load has introduced all of them.
+    /// A value for [`Cluster::adapt`] that also simulates a rolling upgrade. Use it with members that
+    /// [split](Member::halving_above) writes larger than [`SPLIT_THRESHOLD_BYTES`](Self::SPLIT_THRESHOLD_BYTES). They
+    /// reject transactions until the workload has marked all of them as upgraded.
     pub fn adapt_with_updates(&mut self, mix: &Mix) {
         self.adapt(mix);
-        self.has_updates = true;
+        self.simulates_upgrade = true;
     }
 
-    /// The number of events of each kind. They show what a run has tested.
+    /// Returns the number of events of each kind, which shows what the run has exercised.
     #[must_use]
     pub fn tally(&self) -> Vec<(&'static str, u64)> {
-        self.record.tally.iter().map(|(name, count)| (*name, *count)).collect()
+        self.observations.tally.iter().map(|(name, count)| (*name, *count)).collect()
     }
 
-    /// The number of changes of the voters that were chosen and settled.
+    /// Returns the number of changes to the set of voters that were chosen and settled.
     #[must_use]
     pub const fn changes(&self) -> u64 {
         self.operator.settled
     }
 
+    /// Picks a random client call. The width of each range in the `match` is that call's relative weight.
     fn random_call(&mut self) -> Call {
-        let (revision, lease) = (self.record.recent(&mut self.rng), self.held.iter().copied().choose(&mut self.rng));
-        let (key, other) = (self.rng.random_range(0..3), self.rng.random_range(3..5));
+        let revision = self.observations.random_recent_revision(&mut self.rng);
+        let lease = self.held_leases.iter().copied().choose(&mut self.rng);
+
+        // These are indexes into `KEYS`, whose first three keys can be deleted and whose last two can have leases.
+        let key = self.rng.random_range(0..3);
+        let leasable_key = self.rng.random_range(3..5);
+        let other_leasable_key = 7 - leasable_key;
         let range_end = KEYS[self.rng.random_range(key + 1..=3)].into();
         let delete = DeleteRangeRequest { key: KEYS[key].into(), range_end, prev_kv: true };
+
         match (self.rng.random_range(0..40), lease) {
-            (0..3, _) if self.held.len() < 3 => {
-                self.held.push(self.number.cast_signed() + 1);
-                Call::Grant(LeaseGrantRequest { ttl: record::TTL.into(), id: self.number.cast_signed() + 1 })
+            (0..3, _) if self.held_leases.len() < 3 => {
+                let lease_id = self.last_id.cast_signed() + 1;
+                self.held_leases.push(lease_id);
+                Call::Grant(LeaseGrantRequest { ttl: observations::LEASE_TTL_SECS.into(), id: lease_id })
             }
             (3..15, Some(id)) => {
-                self.held.retain(|held| *held != id || self.rng.random_bool(0.8)); // this can be the last renewal
+                // With a probability of 20%, this is the lease's last renewal.
+                self.held_leases.retain(|held_id| *held_id != id || self.rng.random_bool(0.8));
                 Call::KeepAlive(Id { id })
             }
             (15, Some(id)) if self.rng.random_bool(0.3) => Call::Revoke(Id { id }),
-            (16..19, Some(id)) => Call::Put(self.put(other, id)),
+            (16..19, Some(id)) => Call::Put(self.put_request(leasable_key, id)),
             (19, _) => Call::Compact(CompactionRequest { revision, physical: false }),
             (20..23, _) => Call::Delete(delete),
             (23..26, _) => Call::Txn(TxnRequest {
                 compare: vec![Compare { key: KEYS[key].into(), result: compare::GREATER, ..Compare::default() }],
-                success: vec![Operation::Put(self.put(other, 0)).into(), Operation::Delete(delete).into()],
-                failure: [key, 7 - other].map(|key| Operation::Put(self.put(key, 0)).into()).into(),
+                success: vec![
+                    Operation::Put(self.put_request(leasable_key, 0)).into(),
+                    Operation::Delete(delete).into(),
+                ],
+                failure: [key, other_leasable_key].map(|key| Operation::Put(self.put_request(key, 0)).into()).into(),
             }),
-            (kind @ 26..34, _) => Call::Range(RangeRequest {
+            (roll @ 26..34, _) => Call::Range(RangeRequest {
                 key: delete.key,
-                range_end: END.into(),
-                revision: if kind == 26 { revision } else { 0 },
-                serializable: kind == 27,
+                range_end: END_OF_KEYS.into(),
+                revision: if roll == 26 { revision } else { 0 },
+                serializable: roll == 27,
                 ..RangeRequest::default()
             }),
-            _ => Call::Put(self.put(key, 0)),
+            _ => Call::Put(self.put_request(key, 0)),
         }
     }
 
-    /// From time to time, withdraws the oldest write that waits. The check still gets the answer of the node, so a
-    /// write that the node refuses must have no effect.
-    fn give_up(&mut self) -> Option<(NodeId, paxos_kv::Request)> {
+    /// Occasionally returns a request that withdraws the oldest pending write. The node's response is still checked, so
+    /// a write that the node rejects must have no effect.
+    fn maybe_withdraw_write(&mut self) -> Option<(NodeId, paxos_kv::Request)> {
         let is_write = |call: &Call| matches!(call, Call::Put(_) | Call::Delete(_) | Call::Txn(_));
-        let (id, (node, ..)) = self.waiting.iter().find(|(_, (.., call))| is_write(call))?;
-        let request = self.number.is_multiple_of(16).then(|| (*node, paxos_kv::Request::client(0, withdrawal(*id))))?;
-        self.record.count("withdrawn writes", 1);
-        Some(request)
+        let (id, oldest) = self.pending.iter().find(|(_, entry)| is_write(&entry.call))?;
+        if !self.last_id.is_multiple_of(16) {
+            return None;
+        }
+
+        self.observations.add_to_tally("withdrawn writes", 1);
+        Some((oldest.node, paxos_kv::Request::client(0, withdrawal(*id))))
     }
 
-    fn put(&self, key: usize, lease: i64) -> PutRequest {
-        PutRequest { key: KEYS[key].into(), value: self.number.to_string().into(), lease, ..PutRequest::default() }
+    /// Builds a put whose value is unique to the next request. A `lease` of 0 means no lease.
+    fn put_request(&self, key_index: usize, lease: i64) -> PutRequest {
+        PutRequest {
+            key: KEYS[key_index].into(),
+            value: self.last_id.to_string().into(),
+            lease,
+            ..PutRequest::default()
+        }
     }
 
-    fn send(&mut self, now: Duration, node: NodeId, call: Call) -> (NodeId, paxos_kv::Request) {
-        self.number += 1;
-        self.record.sent(&call);
-        self.waiting.insert(self.number, (node, now, call.clone()));
-        (node, paxos_kv::Request::client(self.number, Request::new(self.number, call).ask()))
+    /// Assigns `call` an ID, records it as pending, and returns the request to send to `node`.
+    fn start_call(&mut self, now: Duration, node: NodeId, call: Call) -> (NodeId, paxos_kv::Request) {
+        self.last_id += 1;
+        self.observations.on_call_sent(&call);
+        self.pending.insert(self.last_id, PendingCall { node, sent_at: now, call: call.clone() });
+        (node, paxos_kv::Request::client(self.last_id, Request::new(self.last_id, call).ask()))
     }
 }
 
 impl<P: Coordinator> Load<P> for CoordinationLoad {
     fn ask(&mut self, now: Duration, world: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration> {
         self.operator.follow(world);
-        let up: NodeSet = self.nodes.iter().filter(|id| world.is_up(*id)).collect();
-        up.iter().for_each(|id| self.record.look(now, id, world.process(id).member()));
-        let members = self.operator.members(up).unwrap_or(up);
-        let next = Some(now + Duration::from_millis(self.rng.random_range(1..=40)));
-        let Some(node) = members.iter().choose(&mut self.rng) else { return next };
-        for position in 0..self.watchers.len() {
-            let (watcher, is_mended) = (&mut self.watchers[position], self.mended.is_some());
-            for (node, call) in watcher.turn((node, self.number + 1), is_mended, &mut self.record, &mut self.rng) {
-                requests.push(self.send(now, node, call));
+        let running_nodes: NodeSet = self.nodes.iter().filter(|id| world.is_up(*id)).collect();
+        for id in running_nodes {
+            self.observations.observe_node(now, id, world.process(id).member());
+        }
+
+        let members = self.operator.members(running_nodes).unwrap_or(running_nodes);
+        let next_ask = Some(now + Duration::from_millis(self.rng.random_range(1..=40)));
+        let Some(node) = members.iter().choose(&mut self.rng) else { return next_ask };
+
+        for index in 0..self.watchers.len() {
+            let faults_ended = self.faults_ended_at.is_some();
+            let new_stream = StreamId { node, number: self.last_id + 1 };
+            let calls =
+                self.watchers[index].next_calls(new_stream, faults_ended, &mut self.observations, &mut self.rng);
+            for (node, call) in calls {
+                requests.push(self.start_call(now, node, call));
             }
         }
-        if self.mended.is_some_and(|mended| self.record.written <= mended) {
-            requests.push(self.send(now, node, Call::Put(self.put(0, 0))));
-        } else if self.mended.is_none() {
+
+        if self.faults_ended_at.is_some_and(|ended_at| self.observations.last_write_sent_at <= ended_at) {
+            // Keep writing until a write that was sent after the faults has succeeded.
+            requests.push(self.start_call(now, node, Call::Put(self.put_request(0, 0))));
+        } else if self.faults_ended_at.is_none() {
             let call = self.random_call();
-            requests.push(self.send(now, node, call));
-            requests.extend(self.give_up());
-            if self.has_updates
-                && let Some(old) = world.process(node).member().outdated().iter().next()
+            requests.push(self.start_call(now, node, call));
+            requests.extend(self.maybe_withdraw_write());
+
+            if self.simulates_upgrade
+                && let Some(outdated) = world.process(node).member().outdated().iter().next()
                 && self.rng.random_bool(0.3)
             {
-                requests.push(self.send(now, node, Call::introduction(old, old.to_string())));
+                requests.push(self.start_call(now, node, Call::introduction(outdated, outdated.to_string())));
             }
-            // While the nodes follow two leaders, one of them was replaced. Only a read in this time can get old data.
+
+            // If the nodes follow different leaders, one of those has been deposed. Only a read in this window can be
+            // stale.
             let leaders: NodeSet =
-                up.iter().filter_map(|id| world.process(id).member().service().replica().leader()).collect();
-            if !self.mix.aims.is_empty() && 1 < leaders.len() {
-                let all = RangeRequest { key: KEYS[0].into(), range_end: END.into(), ..RangeRequest::default() };
-                requests.push(self.send(now, node, Call::Range(all)));
+                running_nodes.iter().filter_map(|id| world.process(id).member().service().replica().leader()).collect();
+            if !self.mix.aims.is_empty() && leaders.len() > 1 {
+                let all_keys =
+                    RangeRequest { key: KEYS[0].into(), range_end: END_OF_KEYS.into(), ..RangeRequest::default() };
+                requests.push(self.start_call(now, node, Call::Range(all_keys)));
             }
-            if let Some(next) = self.operator.next(self.nodes, &mut self.rng) {
-                let change = paxos_kv::Request::client(0, Ask::Change(Box::new(next)));
-                requests.extend(up.iter().map(|node| (node, change.clone())));
+
+            if let Some(new_members) = self.operator.next(self.nodes, &mut self.rng) {
+                let change = paxos_kv::Request::client(0, Ask::Change(Box::new(new_members)));
+                requests.extend(running_nodes.iter().map(|node| (node, change.clone())));
             }
-            let other = random_node(self.nodes, &mut self.rng);
-            let rare = [paxos_kv::Request::Campaign, paxos_kv::Request::Transfer(other), paxos_kv::Request::Snapshot];
-            let rare = rare.into_iter().take(2 + usize::from(!self.mix.without_snapshots));
-            requests.extend(rare.into_iter().nth(self.rng.random_range(0..150)).map(|request| (node, request)));
+
+            let successor = random_node(self.nodes, &mut self.rng);
+            let rare_requests =
+                [paxos_kv::Request::Campaign, paxos_kv::Request::Transfer(successor), paxos_kv::Request::Snapshot];
+            let enabled_count = if self.mix.without_snapshots { 2 } else { 3 };
+            // Each enabled request is picked with a probability of 1 in 150.
+            if let Some(request) = rare_requests.into_iter().take(enabled_count).nth(self.rng.random_range(0..150)) {
+                requests.push((node, request));
+            }
         }
-        next
+        next_ask
     }
 
     fn hand_over(&self, successor: NodeId) -> Option<P::Request> {
@@ -237,32 +310,41 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
 
     fn see(&mut self, now: Duration, happening: &Happening<'_, P>) {
         match happening {
-            Happening::Told(_, Output::Answer { token, reply }) => match self.waiting.remove(token) {
-                Some((.., Call::Poll(poll))) => {
-                    self.watchers.iter_mut().for_each(|watcher| watcher.hear(poll.stream, reply, &mut self.record));
-                }
-                Some((_, begin, call)) => {
-                    match (self.has_updates, &call, decode::<Done>(reply)) {
-                        (true, Call::Txn(_), Ok(_)) => self.record.count("writes in halves", 1),
-                        (true, _, Err(Error::TooLarge)) => self.record.count("commands refused as too new", 1),
-                        _ => {}
+            Happening::Told(_, Output::Answer { token, reply }) => match self.pending.remove(token) {
+                Some(PendingCall { call: Call::Poll(poll), .. }) => {
+                    for watcher in &mut self.watchers {
+                        watcher.on_poll_response(poll.stream, reply, &mut self.observations);
                     }
-                    self.record.ended(begin, &call, Some((now, reply)));
+                }
+                Some(PendingCall { sent_at, call, .. }) => {
+                    if self.simulates_upgrade {
+                        match (&call, decode::<Done>(reply)) {
+                            (Call::Txn(_), Ok(_)) => self.observations.add_to_tally("writes in halves", 1),
+                            (_, Err(Error::TooLarge)) => {
+                                self.observations.add_to_tally("commands refused as too new", 1)
+                            }
+                            _ => {}
+                        }
+                    }
+                    self.observations.on_call_finished(sent_at, &call, Some((now, reply)));
                 }
                 None => {}
             },
             Happening::Crashed(id, _) => {
-                let lost = self.waiting.extract_if(.., |_, (node, ..)| node == id);
-                lost.for_each(|(_, (_, begin, call))| self.record.ended(begin, &call, None));
-                self.watchers.iter_mut().for_each(|watcher| watcher.crashed(*id));
+                for (_, lost_call) in self.pending.extract_if(.., |_, entry| entry.node == *id) {
+                    self.observations.on_call_finished(lost_call.sent_at, &lost_call.call, None);
+                }
+                for watcher in &mut self.watchers {
+                    watcher.on_crash(*id);
+                }
             }
-            Happening::Fired(id, Timer::Own(TICK)) => self.record.ticked(now, *id),
+            Happening::Fired(id, Timer::Own(TICK)) => self.observations.on_tick(now, *id),
             _ => {}
         }
     }
 
     fn mended(&mut self, now: Duration) {
-        self.mended = Some(now);
+        self.faults_ended_at = Some(now);
     }
 
     fn stopped(&self) -> NodeSet {
@@ -270,21 +352,22 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
     }
 
     fn has_recovered(&self, nodes: NodeSet, world: &World<P>) -> bool {
-        let Some((mended, nodes)) = self.mended.zip(self.operator.members(nodes)) else { return false };
-        let revision = self.record.revision();
-        let mut stores = nodes.iter().map(|id| world.process(id).member().store());
-        mended < self.record.written
-            && self.waiting.values().all(|(.., call)| matches!(call, Call::Poll(_)))
-            && self.watchers.iter().all(|watcher| revision < watcher.next)
+        let Some((ended_at, members)) = self.faults_ended_at.zip(self.operator.members(nodes)) else { return false };
+        let revision = self.observations.revision();
+        let mut stores = members.iter().map(|id| world.process(id).member().store());
+
+        self.observations.last_write_sent_at > ended_at
+            && self.pending.values().all(|entry| matches!(entry.call, Call::Poll(_)))
+            && self.watchers.iter().all(|watcher| watcher.next_revision > revision)
             && stores.all(|store| store.revision() == revision && store.leases().next().is_none())
     }
 
     fn complaint(&mut self, _: &World<P>) -> Option<String> {
-        self.record.judge().err()
+        self.observations.check().err()
     }
 }
 
-/// The keys, in order. Only the last two get leases, and only the others are deleted by clients.
+/// The keys, in sorted order. Only the last two are attached to leases, and clients delete only the first three.
 const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
-/// The end of a range that contains the last key.
-const END: &str = "z";
+/// A range end that sorts after all the keys.
+const END_OF_KEYS: &str = "z";

@@ -1,11 +1,11 @@
-//! A cluster that keeps a key-value store. Each client has a session, in which it writes and reads a few keys. Usually
-//! it asks the node that it believes to be the leader. The history of all clients is checked.
+//! A simulated cluster that runs the key-value store. Each client opens a session and uses it to read and write a few
+//! keys, usually at the node that it believes is the leader. The clients' history is checked at the end of the run.
 //!
-//! The clients use only the outputs of the nodes, not their state. So any process with the requests and outputs of the
-//! store can be tested.
+//! The clients see only the nodes' outputs and never their state, so they can test any process that has the store's
+//! requests and outputs.
 
 mod client;
-mod record;
+mod observations;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -23,251 +23,281 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 use self::{
-    client::{Client, Doing, Task, answered},
-    record::{LIST, Record},
+    client::{Client, PendingOperation, Task, with_result},
+    observations::{LIST_KEY_PREFIX, Observations},
 };
 use super::{Cluster, OPTIONS, Operator, random_node};
-pub use record::Tally;
+pub use observations::Tally;
 
-/// A cluster that keeps a store.
+/// A cluster that runs the key-value store.
 pub type Kv<F> = Cluster<F, KvLoad>;
 
-/// A cluster of `nodes` nodes that keep a store. `make` creates each node, with `options`.
+/// Creates a key-value store cluster of `nodes` nodes. `make` creates each node with the given `options`.
 ///
 /// # Panics
 ///
-/// If `nodes` is 0.
+/// Panics if `nodes` is 0.
 pub fn kv<P, F>(nodes: u8, options: Options, make: F) -> Kv<impl Fn(NodeId, Quorums) -> P>
 where
     F: Fn(NodeId, Quorums, Options) -> P,
 {
     let quorums = Quorums::majority(NodeSet::first(nodes)).expect("a cluster has nodes");
     let mut cluster = Cluster::new(quorums, move |id, quorums| make(id, quorums, options), KvLoad::new);
-    // `Validity` is checked only if each batch has one command. This invariant compares the chosen batches with the
-    // requests of clients, and a client always requests a single command.
+
+    // `Validity` is checked only if each batch holds one command, because it compares the chosen batches with the
+    // clients' requests, which always contain a single command.
     //
-    // The store does not report its reads to the invariant `FreshReads`. The check of the client history finds outdated
-    // reads instead.
+    // The store doesn't report its reads to the `FreshReads` invariant. The linearizability check finds stale reads
+    // instead.
     cluster.invariants.retain(|invariant| options.batch_commands == 1 || *invariant != Invariant::Validity);
+
+    // In runs with targeted faults (`aims`), the operator picks a strategy for its membership changes.
     cluster.adapt = |load, mix| {
         if !mix.aims.is_empty() {
             load.operator.aim(&mut load.rng);
         }
     };
+
     cluster
 }
 
-/// The correct processes for [`kv`]: the store on the log that `log` creates with [`OPTIONS`].
+/// Returns a `make` function for [`kv`] that creates correct nodes. Each runs the store on a log that `make_log`
+/// creates with [`OPTIONS`].
 pub fn service<L: Log>(
-    log: fn(NodeId, Quorums, paxos_multi::Options) -> L,
+    make_log: fn(NodeId, Quorums, paxos_multi::Options) -> L,
 ) -> impl Fn(NodeId, Quorums, Options) -> Service<L> + Copy {
-    move |id, quorums, options| Service::new(log(id, quorums, OPTIONS), options)
+    move |id, quorums, options| Service::new(make_log(id, quorums, OPTIONS), options)
 }
 
-/// The requests to the nodes, and the check of their answers.
+/// The workload for a [`Kv`] cluster, which also checks the responses.
+///
+/// After the faults end, one client writes a value and reads every key. The cluster has recovered once every running
+/// member has applied the slots that had been applied anywhere by that time.
 #[derive(Clone, Debug)]
 pub struct KvLoad {
     rng: ChaCha8Rng,
     members: NodeSet,
-    /// During the faults, the maximum time between two calls of `ask`, in milliseconds.
-    pace: u64,
+    /// The maximum interval between calls to `ask` while faults are being injected.
+    max_interval_ms: u64,
     clients: Vec<Client>,
-    /// The number of clients so far, and the number of operations of all clients.
-    numbers: (u64, u64),
+    /// The number of clients created so far, including those that have been replaced.
+    client_count: u64,
+    /// The number of operations that all clients have started so far.
+    operation_count: u64,
     generator: Generator,
-    record: Record,
-    mended: bool,
-    /// The remaining operations at the end of the run, all for one client: a write, and a read of each key. `None`
-    /// until the faults have ended and no client waits for an answer.
-    last: Option<VecDeque<Task>>,
-    /// The first slot that no node had applied when all operations of `last` had an answer. `None` before that.
-    marked: Option<Slot>,
-    /// The first slot that each node has not applied, as the node has reported since the faults ended.
+    observations: Observations,
+    faults_ended: bool,
+    /// The remaining operations that one client performs to end the run: a write, and then a read of each key. `None`
+    /// until the faults have ended and all clients are idle.
+    final_tasks: Option<VecDeque<Task>>,
+    /// The first slot that no node had applied when the final tasks finished, or `None` until then.
+    recovery_slot: Option<Slot>,
+    /// Each node's first unapplied slot, as reported since the faults ended.
     applied: BTreeMap<NodeId, Slot>,
+    /// The simulated operator, which requests membership changes.
     operator: Operator,
 }
 
 impl KvLoad {
     fn new(mut rng: ChaCha8Rng, members: NodeSet) -> Self {
-        let (clients, pace) = (rng.random_range(3..=5), rng.random_range(2..=40));
+        let client_count = rng.random_range(3..=5);
+        let max_interval_ms = rng.random_range(2..=40);
         Self {
             rng,
             members,
-            pace,
-            clients: (1..=clients).map(Client::new).collect(),
-            numbers: (clients, 0),
-            generator: Generator::new(0, Some(RENAMED_AT)),
-            record: Record::default(),
-            mended: false,
-            last: None,
-            marked: None,
+            max_interval_ms,
+            clients: (1..=client_count).map(Client::new).collect(),
+            client_count,
+            operation_count: 0,
+            generator: Generator::new(0, Some(KEY_RENAME_THRESHOLD)),
+            observations: Observations::default(),
+            faults_ended: false,
+            final_tasks: None,
+            recovery_slot: None,
             applied: BTreeMap::new(),
             operator: Operator::default(),
         }
     }
 
-    /// The client history. The outcome of operations that have not ended is unknown.
+    /// Returns the client history. Operations that are still pending have an unknown outcome.
     #[must_use]
     pub fn history(&self) -> Vec<Call> {
-        let open = self.clients.iter().filter_map(|client| client.call(End::Unknown));
-        self.record.history.calls.iter().cloned().chain(open).collect()
+        let pending_calls = self.clients.iter().filter_map(|client| client.to_call(End::Unknown));
+        self.observations.history.calls.iter().cloned().chain(pending_calls).collect()
     }
 
-    /// Counts that show whether the faults have affected the clients.
+    /// Returns the counts that show whether the faults have affected the clients.
     #[must_use]
     pub const fn tally(&self) -> Tally {
-        Tally { undecided: self.record.history.undecided, ..self.record.tally }
+        Tally { undecided: self.observations.history.undecided, ..self.observations.tally }
     }
 
-    /// The number of changes of the voters that were chosen and settled.
+    /// Returns the number of changes to the set of voters that were chosen and settled.
     #[must_use]
     pub const fn changes(&self) -> u64 {
         self.operator.settled
     }
 
-    /// Appends the requests of this moment to `requests`. Returns the time of the next call.
-    fn ask_all(&mut self, now: Duration, requests: &mut Vec<(NodeId, Request)>) -> Duration {
-        self.come_to_an_end();
-        for position in 0..self.clients.len() {
-            self.turn(position, now, requests);
+    /// Appends the requests to make at `now`, and returns the time at which to call this again.
+    fn generate_requests(&mut self, now: Duration, requests: &mut Vec<(NodeId, Request)>) -> Duration {
+        self.advance_final_phase();
+        for index in 0..self.clients.len() {
+            self.step_client(index, now, requests);
         }
-        let status = |node| (node, Request::client(STATUS, Ask::Status));
-        if self.mended {
-            requests.extend(self.members.iter().map(status));
+
+        let status_request = |node| (node, Request::client(STATUS_TOKEN, Ask::Status));
+        if self.faults_ended {
+            requests.extend(self.members.iter().map(status_request));
             return now + Duration::from_millis(25);
         }
-        if let Some(next) = self.operator.next(self.members, &mut self.rng) {
-            let change = Request::client(CHANGE, Ask::Change(Box::new(next)));
+
+        if let Some(new_members) = self.operator.next(self.members, &mut self.rng) {
+            let change = Request::client(MEMBERSHIP_TOKEN, Ask::Change(Box::new(new_members)));
             requests.extend(self.members.iter().map(|node| (node, change.clone())));
         }
-        let [node, other] = [(); 2].map(|()| random_node(self.members, &mut self.rng));
+
+        // Occasionally request a node's status, a campaign or a leadership transfer.
+        let node = random_node(self.members, &mut self.rng);
+        let successor = random_node(self.members, &mut self.rng);
         match self.rng.random_range(0..80) {
-            0..8 => requests.push(status(node)),
+            0..8 => requests.push(status_request(node)),
             8 => requests.push((node, Request::Campaign)),
-            9 => requests.push((node, Request::Transfer(other))),
+            9 => requests.push((node, Request::Transfer(successor))),
             _ => {}
         }
-        now + Duration::from_millis(self.rng.random_range(1..=self.pace))
+        now + Duration::from_millis(self.rng.random_range(1..=self.max_interval_ms))
     }
 
-    /// Lets a client act, if it is time for this. The client begins an operation, sends its request or gives it up.
-    fn turn(&mut self, position: usize, now: Duration, requests: &mut Vec<(NodeId, Request)>) {
-        if self.clients[position].doing.is_none() {
-            let Some(task) = self.choose(position) else { return };
-            self.numbers.1 += 1;
-            let (number, invoke) = (self.numbers.1, self.record.history.time(now));
-            // A client never gives up the last operations: the cluster has recovered only when they have an answer.
-            let patience = Duration::from_millis(self.rng.random_range(300..=3_000));
-            let gives_up = if self.last.is_some() { Duration::MAX } else { now + patience };
-            self.clients[position].begin(task, number, invoke, gives_up);
+    /// Lets a client start an operation if it is idle, and then send the request or give up if either is due.
+    fn step_client(&mut self, index: usize, now: Duration, requests: &mut Vec<(NodeId, Request)>) {
+        if self.clients[index].pending.is_none() {
+            let Some(task) = self.next_task(index) else { return };
+            self.operation_count += 1;
+            let invoke = self.observations.history.next_timestamp(now);
+
+            // A client never gives up on the final tasks, because the cluster hasn't recovered until they complete.
+            let timeout = Duration::from_millis(self.rng.random_range(300..=3_000));
+            let deadline = if self.final_tasks.is_some() { Duration::MAX } else { now + timeout };
+            self.clients[index].start(task, self.operation_count, invoke, deadline);
         }
-        let Self { clients, rng, record, mended, members, .. } = self;
-        let client = &mut clients[position];
-        let Some(doing) = &client.doing else { return };
-        if doing.gives_up <= now {
-            self.replace(position);
-        } else if doing.asks_again <= now {
-            // Usually the client asks the node that answered last, or the leader that this node has named. Sometimes it
-            // asks a random node instead. This can be a leader that does not know that it was replaced.
-            let known = client.node.filter(|_| *mended || !rng.random_bool(STRAYS));
-            let node = known.unwrap_or_else(|| random_node(*members, rng));
-            if doing.is_asked() {
-                record.tally.asked_again += 1;
+
+        let Self { clients, rng, observations, faults_ended, members, .. } = self;
+        let client = &mut clients[index];
+        let Some(pending) = &client.pending else { return };
+        if now >= pending.deadline {
+            self.replace_client(index);
+        } else if now >= pending.retry_at {
+            // The client usually contacts the node that last responded, or the leader that it was redirected to.
+            // Sometimes it picks a random node instead, which may be a leader that doesn't know it has been deposed.
+            let preferred_node =
+                client.next_node.filter(|_| *faults_ended || !rng.random_bool(RANDOM_NODE_PROBABILITY));
+            let node = preferred_node.unwrap_or_else(|| random_node(*members, rng));
+            if pending.was_sent() {
+                observations.tally.retries += 1;
             }
-            let (token, ask) = client.ask(now + Duration::from_millis(rng.random_range(50..=300)));
-            if *mended || !rng.random_bool(LOST) {
-                requests.push((node, Request::client(token, ask)));
+
+            let (token, payload) = client.next_attempt(now + Duration::from_millis(rng.random_range(50..=300)));
+            if *faults_ended || !rng.random_bool(LOSS_PROBABILITY) {
+                requests.push((node, Request::client(token, payload)));
             }
         }
     }
 
-    /// Selects the next operation of a client. `None` if the client has nothing to do now.
-    fn choose(&mut self, position: usize) -> Option<Task> {
-        if let Some(last) = &mut self.last {
-            return if position == 0 { last.pop_front() } else { None };
+    /// Picks a client's next operation, or returns `None` if the client stays idle for now.
+    fn next_task(&mut self, index: usize) -> Option<Task> {
+        if let Some(final_tasks) = &mut self.final_tasks {
+            return if index == 0 { final_tasks.pop_front() } else { None };
         }
-        if self.mended || self.rng.random_bool(0.3) {
+        if self.faults_ended || self.rng.random_bool(0.3) {
             return None;
         }
+
         let key = KEYS[self.rng.random_range(0..KEYS.len())];
         let kind = match self.rng.random_range(0..10) {
             0..4 => Kind::Get,
-            _ if key.starts_with(LIST) => Kind::Append,
+            _ if key.starts_with(LIST_KEY_PREFIX) => Kind::Append,
             4..7 => Kind::Put,
             7..9 => Kind::CompareAndSwap,
             _ => Kind::Delete,
         };
-        let (key, action) = self.generator.next(key, kind, self.numbers.1 + 1);
+        let (key, action) = self.generator.next(key, kind, self.operation_count + 1);
         Some(Task { key, action, through_log: self.rng.random_bool(0.3) })
     }
 
-    /// After the faults, and as soon as no client waits for an answer, gives a new client the last operations of the
-    /// run: a write, and then a read of every key. Sets `marked` when this client has all answers.
-    fn come_to_an_end(&mut self) {
-        if !self.mended || self.clients.iter().any(|client| client.doing.is_some()) {
+    /// Advances the final phase of the run, once the faults have ended and all clients are idle. The first step gives a
+    /// new client the final tasks. When it has completed them, the second step sets `recovery_slot`.
+    fn advance_final_phase(&mut self) {
+        if !self.faults_ended || self.clients.iter().any(|client| client.pending.is_some()) {
             return;
         }
-        match &self.last {
+
+        match &self.final_tasks {
             None => {
-                self.replace(0);
-                let write = Task { key: self.record.a_list(), action: Action::append("last."), through_log: true };
-                let keys = self.record.keys(&write.key);
+                self.replace_client(0);
+                let write = Task {
+                    key: self.observations.latest_list_key(),
+                    action: Action::append("last."),
+                    through_log: true,
+                };
+                let keys = self.observations.keys(&write.key);
                 let read = |key| Task { key, action: Action::get(), through_log: false };
-                self.last = Some([write].into_iter().chain(keys.into_iter().map(read)).collect());
+                self.final_tasks = Some([write].into_iter().chain(keys.into_iter().map(read)).collect());
             }
-            Some(last) if last.is_empty() && self.marked.is_none() => self.marked = Some(Slot(self.record.next)),
+            Some(tasks) if tasks.is_empty() && self.recovery_slot.is_none() => {
+                self.recovery_slot = Some(Slot(self.observations.first_unapplied_slot))
+            }
             Some(_) => {}
         }
     }
 
-    /// Replaces a client with a new one. If the old client still waits for an answer, the outcome of its operation
-    /// stays unknown.
-    fn replace(&mut self, position: usize) {
-        self.numbers.0 += 1;
-        let client = std::mem::replace(&mut self.clients[position], Client::new(self.numbers.0));
-        self.record.ends(client.call(End::Unknown));
+    /// Replaces a client with a new one. If the old client has a pending operation, its outcome stays unknown.
+    fn replace_client(&mut self, index: usize) {
+        self.client_count += 1;
+        let old_client = std::mem::replace(&mut self.clients[index], Client::new(self.client_count));
+        self.observations.finish_call(old_client.to_call(End::Unknown));
     }
 
-    /// Delivers an answer to its client, unless the answer is lost or the client already has another one.
-    fn hear(&mut self, now: Duration, id: NodeId, token: u64, reply: &Reply) {
-        self.record.is_answered(token, reply);
-        let Some(position) = self.clients.iter().position(|client| client.waits_for(token)) else { return };
-        if !self.mended && self.rng.random_bool(LOST) {
+    /// Delivers a response from node `id` to its client, unless the response is lost or the client is no longer waiting
+    /// for it.
+    fn on_response(&mut self, now: Duration, id: NodeId, token: u64, reply: &Reply) {
+        self.observations.check_response(token, reply);
+        let Some(index) = self.clients.iter().position(|client| client.is_waiting_for(token)) else { return };
+        if !self.faults_ended && self.rng.random_bool(LOSS_PROBABILITY) {
             return;
         }
-        let client = &mut self.clients[position];
+
+        let client = &mut self.clients[index];
         match reply {
             Reply::Done(Outcome::Opened(session)) => {
-                client.opened(*session, !self.mended && self.rng.random_bool(LOST));
+                let has_expired = !self.faults_ended && self.rng.random_bool(LOSS_PROBABILITY);
+                client.on_session_opened(*session, has_expired);
             }
             Reply::Done(Outcome::Failed(failure)) if failure.is_unknown() => {
-                self.record.tally.expired += u64::from(*failure == Failure::SessionExpired);
-                self.replace(position);
+                self.observations.tally.expired += u64::from(*failure == Failure::SessionExpired);
+                self.replace_client(index);
             }
             Reply::NotLeader { .. } | Reply::Busy
-                if !self.mended && client.asks_first(token) && self.rng.random_bool(DISCOURAGED) =>
+                if !self.faults_ended && client.is_only_attempt(token) && self.rng.random_bool(ABANDON_PROBABILITY) =>
             {
-                // The client has sent only this request, and the node has not executed it. So the client may use the
-                // same sequence number for another operation.
-                let end = End::Failed(self.record.history.time(now));
-                self.record.ends(client.call(end));
-                client.doing = None;
+                // This was the client's only attempt and the node didn't execute it, so the client can reuse the
+                // sequence number for another operation.
+                let end = End::Failed(self.observations.history.next_timestamp(now));
+                self.observations.finish_call(client.to_call(end));
+                client.pending = None;
             }
-            Reply::NotLeader { leader } => client.is_sent_on(token, *leader, now),
-            Reply::Busy | Reply::Unknown => client.is_sent_on(token, None, now + SOON),
+            Reply::NotLeader { leader } => client.schedule_retry(token, *leader, now),
+            Reply::Busy | Reply::Unknown => client.schedule_retry(token, None, now + RETRY_DELAY),
             _ => {
-                let Some(Doing { task, .. }) = &client.doing else { return };
-                let Some(action) = answered(&task.action, reply) else {
-                    return self
-                        .record
-                        .history
-                        .complain(format!("unexpected response to {:?}: {reply:?}", task.action));
+                let Some(PendingOperation { task, .. }) = &client.pending else { return };
+                let Some(action) = with_result(&task.action, reply) else {
+                    let problem = format!("unexpected response to {:?}: {reply:?}", task.action);
+                    return self.observations.history.report_problem(problem);
                 };
                 self.generator.store(&task.key, &action);
-                let end = End::Returned(self.record.history.time(now));
-                let call = client.call(end).map(|call| Call { action, ..call });
-                client.is_done(id);
-                self.record.ends(call);
+                let end = End::Returned(self.observations.history.next_timestamp(now));
+                let call = client.to_call(end).map(|call| Call { action, ..call });
+                client.complete(id);
+                self.observations.finish_call(call);
             }
         }
     }
@@ -276,10 +306,10 @@ impl KvLoad {
 impl<P: Observed<Request: From<Request>, Output = Output> + Clone + Hash> Load<P> for KvLoad {
     fn ask(&mut self, now: Duration, world: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration> {
         self.operator.follow(world);
-        let mut asked = Vec::new();
-        let next = self.ask_all(now, &mut asked);
-        requests.extend(asked.into_iter().map(|(node, request)| (node, request.into())));
-        Some(next)
+        let mut store_requests = Vec::new();
+        let next_ask = self.generate_requests(now, &mut store_requests);
+        requests.extend(store_requests.into_iter().map(|(node, request)| (node, request.into())));
+        Some(next_ask)
     }
 
     fn hand_over(&self, successor: NodeId) -> Option<P::Request> {
@@ -289,28 +319,29 @@ impl<P: Observed<Request: From<Request>, Output = Output> + Clone + Hash> Load<P
     fn see(&mut self, now: Duration, happening: &Happening<'_, P>) {
         let Happening::Told(id, output) = happening else { return };
         match output {
-            Output::Answer { token: STATUS, reply: Reply::Status(status) } => {
+            Output::Answer { token: STATUS_TOKEN, reply: Reply::Status(status) } => {
+                // A digest of 0 means that the node has no digest to report.
                 if status.digest != 0 {
-                    self.record.has_applied(*id, status.applied, status.digest);
+                    self.observations.check_digest(*id, status.applied, status.digest);
                 }
-                if self.mended {
+                if self.faults_ended {
                     self.applied.insert(*id, status.applied);
                 }
             }
-            Output::Answer { token: CHANGE, .. } => {} // the operator reads the log instead
+            Output::Answer { token: MEMBERSHIP_TOKEN, .. } => {} // the operator follows the log instead
             Output::Answer { token, reply } => {
                 if let Reply::Done(_) = reply {
-                    self.record.tally.by.insert(*id);
+                    self.observations.tally.responding_nodes.insert(*id);
                 }
-                self.hear(now, *id, *token, reply);
+                self.on_response(now, *id, *token, reply);
             }
-            Output::Applied { slot, entry } => self.record.applied(*slot, entry),
+            Output::Applied { slot, entry } => self.observations.on_applied(*slot, entry),
             Output::Restored { .. } | Output::Leads { .. } | Output::Follows { .. } => {}
         }
     }
 
     fn mended(&mut self, _: Duration) {
-        self.mended = true;
+        self.faults_ended = true;
     }
 
     fn stopped(&self) -> NodeSet {
@@ -318,37 +349,37 @@ impl<P: Observed<Request: From<Request>, Output = Output> + Clone + Hash> Load<P
     }
 
     fn has_recovered(&self, nodes: NodeSet, _: &World<P>) -> bool {
-        let Some((marked, nodes)) = self.marked.zip(self.operator.members(nodes)) else { return false };
-        nodes.iter().all(|id| self.applied.get(&id).is_some_and(|applied| marked <= *applied))
+        let Some((recovery_slot, nodes)) = self.recovery_slot.zip(self.operator.members(nodes)) else { return false };
+        nodes.iter().all(|id| self.applied.get(&id).is_some_and(|applied| *applied >= recovery_slot))
     }
 
     fn complaint(&mut self, _: &World<P>) -> Option<String> {
         let history = self.history();
-        self.record.complaint(&history)
+        self.observations.find_problem(&history)
     }
 }
 
-/// The token of all status requests. They can share it, because the load only needs to know which node has answered.
-const STATUS: u64 = 0;
-/// The token of all changes of members.
-const CHANGE: u64 = 1 << 63;
+/// The token for all status requests. They can share one, because the workload only needs to know which node responded.
+const STATUS_TOKEN: u64 = 0;
+/// The token for all membership change requests.
+const MEMBERSHIP_TOKEN: u64 = 1 << 63;
 
-/// The probability that a request or an answer is lost between a client and a node. It is also the probability that a
-/// client pauses after it has opened its session, until the session has expired.
-const LOST: f64 = 0.05;
+/// The probability that a request or response is lost between a client and a node. It is also the probability that a
+/// client stalls after opening its session, for long enough that the session expires.
+const LOSS_PROBABILITY: f64 = 0.05;
 
-/// The probability that a client asks a random node, although it knows which node to ask.
-const STRAYS: f64 = 0.3;
+/// The probability that a client contacts a random node even though it knows which one to use.
+const RANDOM_NODE_PROBABILITY: f64 = 0.3;
 
-/// The probability that a client gives up an operation if the first answer is that the node has not executed it.
-const DISCOURAGED: f64 = 0.1;
+/// The probability that a client abandons an operation when its first attempt is rejected without being executed.
+const ABANDON_PROBABILITY: f64 = 0.1;
 
-/// The time that a client waits before it asks again, if a node is busy or does not know the outcome.
-const SOON: Duration = Duration::from_millis(20);
+/// How long a client waits before retrying when a node is busy or doesn't know the outcome.
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
-/// The keys. Clients only append to the lists.
+/// The keys that clients use. Appends are the only writes to the two lists.
 const KEYS: [&str; 4] = ["list1", "list2", "key1", "key2"];
 
-/// After 300 operations on a key, a new key replaces it: after `key1.0` comes `key1.1`. The checker must check all
-/// operations on a key together. With many more operations, this would take too long.
-const RENAMED_AT: u64 = 301;
+/// After 300 operations on a key, a new key replaces it, so `key1.0` is followed by `key1.1`. The checker has to
+/// consider all operations on a key together, which would take too long with many more of them.
+const KEY_RENAME_THRESHOLD: u64 = 301;

@@ -1,5 +1,8 @@
-//! A cluster that keeps a log. All leaders get commands and reads. From time to time, a random node makes a snapshot,
-//! campaigns, or becomes the target of a leadership transfer.
+//! A simulated cluster that replicates a log. Every node that believes it is the leader receives commands and reads.
+//! From time to time, a random node takes a snapshot, campaigns or becomes the target of a leadership transfer.
+//!
+//! Some runs inject *targeted faults* ([`Mix::aims`]), which strike at rare moments. In those runs, the workload also
+//! times its requests to expose stale reads.
 
 use std::{collections::BTreeMap, hash::Hash, sync::Arc, time::Duration};
 
@@ -16,95 +19,101 @@ use rand_chacha::ChaCha8Rng;
 
 use super::{Cluster, Mix, OPTIONS, Operator, random_node};
 
-/// A cluster that keeps a log.
+/// A cluster that replicates a log.
 pub type Multi<F> = Cluster<F, MultiLoad>;
 
-/// Lets every node accept commands as soon as it starts. This is for logs without a leader.
+/// Adapts `cluster` to a leaderless log, so that every node receives commands from the start.
 #[must_use]
 pub fn without_leader<F>(cluster: Multi<F>) -> Multi<F> {
-    Cluster { load: Arc::new(|rng, members| MultiLoad { leads: members, ..MultiLoad::new(rng, members) }), ..cluster }
+    Cluster { load: Arc::new(|rng, members| MultiLoad { leaders: members, ..MultiLoad::new(rng, members) }), ..cluster }
 }
 
-/// A cluster of `nodes` nodes that keep a log. `make` creates each node, with [`OPTIONS`].
+/// Creates a cluster of `nodes` nodes that replicate a log. `make` creates each node with the options [`OPTIONS`].
 ///
 /// # Panics
 ///
-/// If `nodes` is 0.
+/// Panics if `nodes` is 0.
 pub fn multi<P, F: Fn(NodeId, Quorums, Options) -> P>(nodes: u8, make: F) -> Multi<impl Fn(NodeId, Quorums) -> P> {
     let quorums = Quorums::majority(NodeSet::first(nodes)).expect("a cluster has nodes");
     let cluster = Cluster::new(quorums, move |id, quorums| make(id, quorums, OPTIONS), MultiLoad::new);
     Cluster { adapt: MultiLoad::adapt, ..cluster }
 }
 
-/// The requests to the nodes.
+/// The workload for a [`Multi`] cluster. The cluster has recovered once every running member has delivered a command
+/// that was proposed after the faults ended.
 #[derive(Clone, Debug)]
 pub struct MultiLoad {
     rng: ChaCha8Rng,
     members: NodeSet,
-    /// During the faults, the maximum time between two calls of `ask`, in milliseconds.
-    pace: u64,
-    asked: u64,
-    mended: bool,
-    /// The nodes that accept commands, because they believe that they are the leader, or because the log has no leader.
-    leads: NodeSet,
-    /// The first slot that each node has not delivered to its application since its last start.
+    /// The maximum interval between calls to `ask` while faults are being injected.
+    max_interval_ms: u64,
+    /// A counter that makes commands and read IDs unique.
+    request_number: u64,
+    faults_ended: bool,
+    /// The nodes that accept commands, either because they believe they are the leader or because the log is
+    /// leaderless.
+    leaders: NodeSet,
+    /// For each node, the first slot that it hasn't delivered to its application since it last started.
     delivered: BTreeMap<NodeId, Slot>,
-    /// The first slot in which a node has learned a command that was proposed after the faults. `None` until there is
-    /// one.
-    marked: Option<Slot>,
+    /// The slot in which a node first learned a command that was proposed after the faults ended.
+    recovery_slot: Option<Slot>,
+    /// The simulated operator, which requests membership changes.
     operator: Operator,
+    /// The optional features that are enabled for this run.
     mix: Mix,
-    /// Whether nodes are asked to take over. An aimed fault needs a leader that lasts until its moment.
-    is_restless: bool,
-    /// A node that has just begun to lead, although another one still believes that it leads.
-    successor: Option<NodeId>,
-    /// The nodes that believe that they lead, although another leader has just delivered a slot.
-    rivals: NodeSet,
-    /// With [`Mix::unlike`]: the snapshots that the nodes make next. All nodes make them at the same slots.
-    compactions: Vec<(NodeId, Slot)>,
-    /// The number of these snapshots so far.
-    snapshots: u64,
-    complaint: Option<String>,
+    /// Whether to request campaigns and leadership transfers. A targeted fault needs a leader that stays in place until
+    /// the fault strikes.
+    requests_leader_changes: bool,
+    /// A node that has just been elected while another node still believes it is the leader.
+    new_leader: Option<NodeId>,
+    /// The nodes that still believe they are the leader, although another leader has just delivered a slot.
+    competing_leaders: NodeSet,
+    /// The snapshots to request next if [`Mix::unlike`] is set. All nodes take these snapshots at the same slots.
+    pending_snapshots: Vec<(NodeId, Slot)>,
+    /// The number of such snapshots requested so far.
+    snapshot_count: u64,
+    problem: Option<String>,
 }
 
-/// A snapshot in two parts. Each of its bytes differs from those of the last snapshots, also of the same node.
-fn unlike_state(number: u64) -> Bytes {
+/// Returns snapshot data that spans two parts and repeats a single letter. Consecutive numbers give different letters,
+/// so a mixture of parts from two recent snapshots is detectable, even if the same node took both.
+fn distinct_snapshot(number: u64) -> Bytes {
     vec![b'a' + (number % 26) as u8; PART + 1].into()
 }
 
 impl MultiLoad {
     fn new(mut rng: ChaCha8Rng, members: NodeSet) -> Self {
-        let pace = rng.random_range(5..=100);
-        let (delivered, leads) = (BTreeMap::new(), NodeSet::EMPTY);
+        let max_interval_ms = rng.random_range(5..=100);
         Self {
             rng,
             members,
-            pace,
-            asked: 0,
-            mended: false,
-            leads,
-            delivered,
-            marked: None,
+            max_interval_ms,
+            request_number: 0,
+            faults_ended: false,
+            leaders: NodeSet::EMPTY,
+            delivered: BTreeMap::new(),
+            recovery_slot: None,
             operator: Operator::default(),
             mix: Mix::default(),
-            is_restless: true,
-            successor: None,
-            rivals: NodeSet::EMPTY,
-            compactions: Vec::new(),
-            snapshots: 0,
-            complaint: None,
+            requests_leader_changes: true,
+            new_leader: None,
+            competing_leaders: NodeSet::EMPTY,
+            pending_snapshots: Vec::new(),
+            snapshot_count: 0,
+            problem: None,
         }
     }
 
+    /// Enables the features in `mix` for this run.
     fn adapt(&mut self, mix: &Mix) {
         self.mix = mix.clone();
         if !mix.aims.is_empty() {
             self.operator.aim(&mut self.rng);
-            self.is_restless = self.rng.random_bool(0.3);
+            self.requests_leader_changes = self.rng.random_bool(0.3);
         }
     }
 
-    /// The number of changes of the voters that were chosen and settled.
+    /// Returns the number of changes to the set of voters that were chosen and settled.
     #[must_use]
     pub const fn changes(&self) -> u64 {
         self.operator.settled
@@ -116,23 +125,32 @@ where
     P: Observed<Request = Request<String>, Output = Output<String>, Decree = Entry<String>> + Clone + Hash,
 {
     fn ask(&mut self, now: Duration, world: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration> {
-        self.asked += 1;
+        self.request_number += 1;
+
         self.operator.follow(world);
-        if let (false, Some(next)) = (self.mended, self.operator.next(self.members, &mut self.rng)) {
-            requests.extend(self.leads.iter().map(|leader| (leader, Request::Propose(next.to_string()))));
+        let membership_change = self.operator.next(self.members, &mut self.rng);
+        if !self.faults_ended
+            && let Some(new_members) = membership_change
+        {
+            requests.extend(self.leaders.iter().map(|leader| (leader, Request::Propose(new_members.to_string()))));
         }
-        for leader in self.leads {
-            let what = if self.mended { "after" } else { "c" };
-            requests.push((leader, Request::Propose(format!("{what}{}at{leader}", self.asked))));
-            let more = if self.mix.joined { self.rng.random_range(0..3) } else { 0 };
+
+        for leader in self.leaders {
+            // The prefix lets `see` recognise the commands that were proposed after the faults ended.
+            let prefix = if self.faults_ended { "after" } else { "c" };
+            requests.push((leader, Request::Propose(format!("{prefix}{}at{leader}", self.request_number))));
+            let extra_commands = if self.mix.joined { self.rng.random_range(0..3) } else { 0 };
             requests.extend(
-                (0..more).map(|nth| (leader, Request::Propose(format!("{what}{}.{nth}at{leader}", self.asked)))),
+                (0..extra_commands)
+                    .map(|nth| (leader, Request::Propose(format!("{prefix}{}.{nth}at{leader}", self.request_number)))),
             );
-            requests.push((leader, Request::Read(self.asked)));
+            requests.push((leader, Request::Read(self.request_number)));
         }
-        if self.mended {
+        if self.faults_ended {
             return Some(now + Duration::from_millis(100));
         }
+
+        // Occasionally request a snapshot, a campaign or a leadership transfer.
         let node = random_node(self.members, &mut self.rng);
         match self.rng.random_range(0..20) {
             0..3 if !self.mix.without_snapshots && !self.mix.unlike => {
@@ -140,27 +158,34 @@ where
                     requests.push((node, Request::Compact { upto, state: format!("to {upto}").as_bytes().into() }));
                 }
             }
-            3 if self.is_restless => requests.push((node, Request::Campaign)),
-            4 if self.is_restless => requests.extend(self.leads.iter().map(|leader| (leader, Request::Transfer(node)))),
+            3 if self.requests_leader_changes => requests.push((node, Request::Campaign)),
+            4 if self.requests_leader_changes => {
+                requests.extend(self.leaders.iter().map(|leader| (leader, Request::Transfer(node))))
+            }
             _ => {}
         }
-        Some(now + Duration::from_millis(self.rng.random_range(1..=self.pace)))
+        Some(now + Duration::from_millis(self.rng.random_range(1..=self.max_interval_ms)))
     }
 
-    /// A replaced leader can answer with old data only until its next heartbeat is refused. Random requests would miss
-    /// this moment. So its successor gets a command at once, and it gets a read as soon as this command is chosen.
+    /// Makes the requests that can't wait for the next call to `ask`.
+    ///
+    /// A deposed leader can serve a stale read only until its next heartbeat is refused, and random requests would miss
+    /// that window. The new leader is therefore given a command immediately, and the old leader is given a read as soon
+    /// as that command is chosen.
     fn react(&mut self, requests: &mut Vec<(NodeId, P::Request)>) {
-        if let Some(successor) = self.successor.take() {
-            self.asked += 1;
-            requests.push((successor, Request::Propose(format!("c{}at{successor}", self.asked))));
+        if let Some(new_leader) = self.new_leader.take() {
+            self.request_number += 1;
+            requests.push((new_leader, Request::Propose(format!("c{}at{new_leader}", self.request_number))));
         }
-        for (node, upto) in std::mem::take(&mut self.compactions) {
-            self.snapshots += 1;
-            requests.push((node, Request::Compact { upto, state: unlike_state(self.snapshots) }));
+
+        for (node, upto) in std::mem::take(&mut self.pending_snapshots) {
+            self.snapshot_count += 1;
+            requests.push((node, Request::Compact { upto, state: distinct_snapshot(self.snapshot_count) }));
         }
-        for rival in std::mem::take(&mut self.rivals) {
-            self.asked += 1;
-            requests.push((rival, Request::Read(self.asked)));
+
+        for leader in std::mem::take(&mut self.competing_leaders) {
+            self.request_number += 1;
+            requests.push((leader, Request::Read(self.request_number)));
         }
     }
 
@@ -171,31 +196,33 @@ where
     fn see(&mut self, _: Duration, happening: &Happening<'_, P>) {
         match happening {
             Happening::Told(id, Output::Leads { .. }) => {
-                self.successor = Some(*id).filter(|_| !self.mix.aims.is_empty() && !self.leads.is_empty());
-                self.leads.insert(*id);
+                let has_targeted_faults = !self.mix.aims.is_empty();
+                self.new_leader = if has_targeted_faults && !self.leaders.is_empty() { Some(*id) } else { None };
+                self.leaders.insert(*id);
             }
             Happening::Told(id, Output::Installed { upto, state })
                 if self.mix.unlike && state.as_slice().first() != state.as_slice().last() =>
             {
-                self.complaint = Some(format!("{id} mixed parts of two different snapshots of the slots below {upto}"));
+                self.problem = Some(format!("{id} mixed parts of two different snapshots of the slots below {upto}"));
             }
-            Happening::Told(id, Output::Follows { .. }) => self.leads = self.leads.without(*id),
+            Happening::Told(id, Output::Follows { .. }) => self.leaders = self.leaders.without(*id),
             Happening::Crashed(id, _) => {
-                self.leads = self.leads.without(*id);
+                self.leaders = self.leaders.without(*id);
                 self.delivered.remove(id);
             }
             Happening::Fact(id, Fact::Learned { slot, value }) => {
                 self.delivered.insert(*id, slot.next());
+                // Every node takes a snapshot after every 16th slot.
                 if self.mix.unlike && slot.next().0 % 16 == 0 {
-                    self.compactions.push((*id, slot.next()));
+                    self.pending_snapshots.push((*id, slot.next()));
                 }
-                if !self.mix.aims.is_empty() && self.leads.contains(*id) {
-                    self.rivals = self.leads.without(*id);
+                if !self.mix.aims.is_empty() && self.leaders.contains(*id) {
+                    self.competing_leaders = self.leaders.without(*id);
                 }
                 if let Entry::Command(command) = value
                     && command.starts_with("after")
                 {
-                    self.marked = self.marked.or(Some(*slot));
+                    self.recovery_slot = self.recovery_slot.or(Some(*slot));
                 }
             }
             Happening::Fact(id, Fact::Installed { upto }) => _ = self.delivered.insert(*id, *upto),
@@ -204,11 +231,11 @@ where
     }
 
     fn mended(&mut self, _: Duration) {
-        self.mended = true;
+        self.faults_ended = true;
     }
 
     fn complaint(&mut self, _: &World<P>) -> Option<String> {
-        self.complaint.take()
+        self.problem.take()
     }
 
     fn stopped(&self) -> NodeSet {
@@ -216,7 +243,7 @@ where
     }
 
     fn has_recovered(&self, nodes: NodeSet, _: &World<P>) -> bool {
-        let Some((marked, nodes)) = self.marked.zip(self.operator.members(nodes)) else { return false };
-        nodes.iter().all(|id| self.delivered.get(&id).is_some_and(|delivered| marked < *delivered))
+        let Some((recovery_slot, nodes)) = self.recovery_slot.zip(self.operator.members(nodes)) else { return false };
+        nodes.iter().all(|id| self.delivered.get(&id).is_some_and(|delivered| *delivered > recovery_slot))
     }
 }

@@ -1,5 +1,5 @@
-//! A cluster in which requests and link failures happen at planned times, without random faults. It is used to measure
-//! the cost of a request, and to show that a protocol makes progress in a certain situation.
+//! A simulated cluster in which requests and link failures happen at fixed times, with no random faults. Use it to
+//! measure the cost of a request, or to show that a protocol makes progress in a particular situation.
 
 use std::{collections::VecDeque, hash::Hash, ops::RangeInclusive, time::Duration};
 
@@ -12,20 +12,20 @@ use paxos_sim::{
 };
 use serde::{Serialize, de::DeserializeOwned};
 
-/// A cluster with planned events. Run it with [`simulate_under`](paxos_sim::timed::simulate_under).
+/// A cluster with a fixed schedule of events. Run it with [`simulate_under`](paxos_sim::timed::simulate_under).
 #[derive(Debug)]
 pub struct Schedule<P: Process, F> {
     /// The quorums of the cluster.
     pub quorums: Quorums,
     /// Creates each node.
     pub make: F,
-    /// The length of each timer of a node.
+    /// Returns the range of durations for a node's timer.
     pub clock: fn(NodeId, P::Timer) -> RangeInclusive<Duration>,
-    /// The requests in the order of their times, each with its node. There must be at least one.
+    /// The requests as `(time, node, request)`, sorted by time. There must be at least one.
     pub requests: Vec<(Duration, NodeId, P::Request)>,
-    /// The links that fail: the time, the sender and the receiver.
+    /// The link failures as `(time, sender, receiver)`.
     pub cuts: Vec<(Duration, NodeId, NodeId)>,
-    /// The end of the run.
+    /// The time at which the run ends.
     pub end: Duration,
 }
 
@@ -35,7 +35,7 @@ where
     F: Fn(NodeId, Quorums) -> P,
 {
     type Process = P;
-    type Load = Requests<P>;
+    type Load = ScheduleLoad<P>;
 
     fn setting(&self) -> Setting {
         Setting::new(self.quorums)
@@ -53,8 +53,8 @@ where
         (self.clock)(node, timer)
     }
 
-    fn load(&self, _: u64) -> Requests<P> {
-        Requests { next: self.requests.clone().into(), messages: 0, syncs: 0, outputs: Vec::new() }
+    fn load(&self, _: u64) -> ScheduleLoad<P> {
+        ScheduleLoad { remaining: self.requests.clone().into(), messages: 0, syncs: 0, outputs: Vec::new() }
     }
 
     fn limits(&self) -> Limits {
@@ -65,36 +65,40 @@ where
         self.cuts.clone()
     }
 
-    /// The size is 1 for a message that proposes a value, and 0 for all others. So `Costs::byte` delays only proposals.
+    /// Returns 1 for a message that proposes a value and 0 for all others, so that `Costs::byte` delays only proposals.
     fn size(&self, message: &P::Message) -> usize {
         usize::from(P::phase(message) == Phase::Propose)
     }
 }
 
-/// The requests that are still to come, and the events since the last request of the schedule was made. Earlier events
-/// are not counted.
+/// The workload for a [`Schedule`]. It makes the scheduled requests and records what happens after the last one.
+/// Earlier events aren't counted.
 #[derive(Clone, Debug)]
-pub struct Requests<P: Process> {
-    next: VecDeque<(Duration, NodeId, P::Request)>,
-    /// The number of messages between nodes.
+pub struct ScheduleLoad<P: Process> {
+    /// The requests that haven't been made yet.
+    remaining: VecDeque<(Duration, NodeId, P::Request)>,
+    /// The number of messages sent between different nodes.
     pub messages: u32,
-    /// The number of syncs of all disks.
+    /// The total number of syncs on all disks.
     pub syncs: u32,
-    /// The outputs, each with its time and its node.
+    /// The outputs as `(time, node, output)`.
     pub outputs: Vec<(Duration, NodeId, P::Output)>,
 }
 
-impl<P: Observed + Clone + Hash> Load<P> for Requests<P> {
+impl<P: Observed + Clone + Hash> Load<P> for ScheduleLoad<P> {
     fn ask(&mut self, now: Duration, _: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration> {
-        while let Some((_, id, request)) = self.next.pop_front_if(|(at, ..)| *at <= now) {
+        while let Some((_, id, request)) = self.remaining.pop_front_if(|(due, ..)| *due <= now) {
             requests.push((id, request));
         }
-        self.next.front().map(|(at, ..)| *at)
+        self.remaining.front().map(|(due, ..)| *due)
     }
 
     fn see(&mut self, now: Duration, happening: &Happening<'_, P>) {
+        if !self.remaining.is_empty() {
+            return;
+        }
+
         match happening {
-            _ if !self.next.is_empty() => {}
             Happening::Sent(packet) if packet.from != packet.to => self.messages += 1,
             Happening::Synced(_) => self.syncs += 1,
             Happening::Told(id, output) => self.outputs.push((now, *id, (*output).clone())),

@@ -1,5 +1,5 @@
-//! The small claims hold, with exactly the expected number of states, and the book shows the same numbers.
-//! `cargo paxos check claims` also checks the larger claims.
+//! Checks that the small claims (model checker searches) hold with exactly the expected number of states, and that the
+//! book shows the same numbers. `cargo paxos check claims` checks the larger claims too.
 
 use std::{collections::BTreeSet, fs, path::Path, process};
 
@@ -11,28 +11,37 @@ use paxos_messages::{
 };
 use paxos_models::{
     changed::{Change, Changed},
-    claims::{self, Protocol, Unanswered},
+    claims::{self, DropHeartbeatReplies, Protocol},
 };
 use paxos_process::Process as _;
 use paxos_sim::{Invariant, World};
 
-use crate::is_full;
+use crate::is_full_run;
 
-/// The maximum number of states of a claim that is searched without `PAXOS_FULL`.
-const SMALL: usize = 60_000;
+/// Claims with more states than this are checked only if `PAXOS_FULL` is set.
+const MAX_STATES_BY_DEFAULT: usize = 60_000;
 
-/// A search can only resume from a state file that has the same model name.
+// The columns of the book's tables of claims. Index 0 is the empty text before a row's first `|`.
+const DESCRIPTION_COLUMN: usize = 1;
+const STATES_COLUMN: usize = 2;
+const DEPTH_COLUMN: usize = 3;
+const MEMORY_COLUMN: usize = 4;
+const NAME_COLUMN: usize = 5;
+
+/// A search can resume only from a state file that has the same model name, so the names must not change.
 #[test]
-fn the_models_keep_their_names_in_state_files() {
+fn state_files_keep_their_model_names() {
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("model-{}.states", process::id()));
     let mut names = BTreeSet::new();
+
     for claim in claims::all() {
         claim.check(Some(&file), &Limits { states: 1, ..Limits::default() }, &mut |_| {}).expect("a new file");
         let bytes = fs::read(&file).expect("the file");
         fs::remove_file(&file).expect("the file");
-        // The description follows 16 bytes of binary header.
+        // The model's name is on the first line after the 16-byte binary header.
         names.extend(String::from_utf8_lossy(&bytes[16..]).lines().next().map(str::to_owned));
     }
+
     let expected = "basic; cas; epaxos; fast; late expiry; log of basic; log of fast; multi; multi, apart; multi, \
                     changing; multi, changing, answered; multi, quiet; multi, quiet, thrifty; raft; raft, apart; raft, \
                     changing; small";
@@ -40,64 +49,89 @@ fn the_models_keep_their_names_in_state_files() {
 }
 
 #[test]
-fn the_small_claims_hold_with_their_number_of_states() {
-    let rows = rows_of_the_book();
-    for claim in claims::all().into_iter().filter(|claim| claim.quick && (is_full() || claim.states <= SMALL)) {
+fn small_claims_hold_with_the_expected_state_counts() {
+    let rows = read_book_rows();
+    for claim in claims::all()
+        .into_iter()
+        .filter(|claim| claim.quick && (is_full_run() || claim.states <= MAX_STATES_BY_DEFAULT))
+    {
         let report = claim.check(None, &Limits::default(), &mut |_| {}).expect("no file");
-        assert_eq!(report.progress.states, claim.states, "{}", claim.what);
-        assert_eq!(claim.is_kept(&report), Some(true), "{}: {:?}", claim.what, report.verdict);
-        let row = rows.iter().find(|row| row[5] == format!("`{}`", claim.name)).expect("a row of the book");
-        let (depth, mebibytes) = (report.progress.depth, report.progress.bytes.div_ceil(1 << 20));
-        assert_eq!((&row[3], &row[4]), (&depth.to_string(), &mebibytes.to_string()), "the book on {}", claim.what);
+        assert_eq!(report.progress.states, claim.states, "{}", claim.description);
+        assert_eq!(claim.is_confirmed_by(&report), Some(true), "{}: {:?}", claim.description, report.verdict);
+
+        let row = rows.iter().find(|row| row[NAME_COLUMN] == format!("`{}`", claim.name)).expect("a row of the book");
+        let depth = report.progress.depth.to_string();
+        let mebibytes = report.progress.bytes.div_ceil(1 << 20).to_string();
+        assert_eq!(
+            (&row[DEPTH_COLUMN], &row[MEMORY_COLUMN]),
+            (&depth, &mebibytes),
+            "the book on {}",
+            claim.description
+        );
     }
 }
 
-type Changing = Changed<paxos::multi::Replica<char>, Unanswered>;
+type ReconfigurableReplica = Changed<paxos::multi::Replica<char>, DropHeartbeatReplies>;
 
-/// A node that has learned that the change is settled leaves a gap in its log. So a search stops at the first such run.
+/// Makes a node report a gap in its log as soon as it learns that the membership change has settled. This violates
+/// `LogsArePrefixes`, so a search stops at the first run that gets that far.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Alarm;
+struct FailWhenSettled;
 
-impl Change<Changing> for Alarm {
-    fn step(&mut self, log: &mut Changing, event: Event<char>, out: &mut Effects<char>) {
-        log.step(event, out);
-        if log.0.configuration().is_some_and(|now| 0 < now.members.number && now.old.is_none()) {
+impl Change<ReconfigurableReplica> for FailWhenSettled {
+    fn step(&mut self, node: &mut ReconfigurableReplica, event: Event<char>, out: &mut Effects<char>) {
+        node.step(event, out);
+
+        let Changed(replica, _) = node;
+        if replica.configuration().is_some_and(|config| config.members.number > 0 && config.old.is_none()) {
             out.emit(Output::Chosen { slot: Slot(99), value: Entry::Noop });
         }
     }
 }
 
-/// A search that never completes its change would say nothing about the last rules.
+/// A search that never completed its membership change wouldn't exercise the rules for the final steps.
 #[test]
-fn each_claim_about_members_reaches_a_settled_change() {
-    for claim in claims::members().into_iter().filter(|claim| is_full() || claim.depth.is_none()) {
-        let Protocol::Changing(first, bounds) = &claim.protocol else { panic!("{} changes nothing", claim.name) };
-        let world = World::new(claim.setting, |id| Changed(claims::changeable(id, *first), Alarm));
-        let (invariants, depth) = (vec![Invariant::LogsArePrefixes], claim.depth.unwrap_or(usize::MAX));
+fn every_membership_claim_reaches_a_settled_change() {
+    for claim in claims::members().into_iter().filter(|claim| is_full_run() || claim.depth.is_none()) {
+        let Protocol::Reconfigurable(initial_members, bounds) = &claim.protocol else {
+            panic!("{} changes nothing", claim.name)
+        };
+        let world = World::new(claim.setting, |id| Changed(claims::changeable(id, *initial_members), FailWhenSettled));
+        let invariants = vec![Invariant::LogsArePrefixes];
+        let depth = claim.depth.unwrap_or(usize::MAX);
+
         let report = check(&world, bounds, &Limits { invariants, depth, ..Limits::default() }, |_| {});
         assert!(matches!(report.verdict, Verdict::Violated { .. }), "{}", claim.name);
     }
 }
 
-/// The rows of the tables of claims in the book, split at the bars. The cells are: runs, states, depth, MiB
-/// and command. The first and the last part of a row are empty.
-fn rows_of_the_book() -> Vec<Vec<String>> {
+/// Returns the rows of the book's tables of claims, without their headings. Each row is split at `|`, so its first and
+/// last elements are empty.
+fn read_book_rows() -> Vec<Vec<String>> {
     let chapter = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/src/claims.md");
     let book = fs::read_to_string(chapter).expect("the chapter");
-    let cells = |line: &str| -> Vec<String> { line.split('|').map(|cell| cell.trim().to_owned()).collect() };
-    let rows = book.lines().map(cells).filter(|row| row.len() == 7 && row[5].starts_with('`'));
-    rows.filter(|row| row[1] != "every run of").collect()
+    let split_cells = |line: &str| -> Vec<String> { line.split('|').map(|cell| cell.trim().to_owned()).collect() };
+    let rows = book.lines().map(split_cells).filter(|row| row.len() == 7 && row[NAME_COLUMN].starts_with('`'));
+    rows.filter(|row| row[DESCRIPTION_COLUMN] != "every run of").collect()
 }
 
-/// The tables in the book contain every claim with its number of states. `cargo paxos check claims --update` writes
-/// these rows.
+/// The book's tables must list every claim with its number of states. `cargo paxos check claims --update` rewrites the
+/// rows.
 #[test]
 fn the_book_shows_every_claim() {
-    let rows = rows_of_the_book();
-    let shown: Vec<_> = rows.iter().map(|row| [row[5].clone(), row[1].clone(), row[2].replace(',', "")]).collect();
-    let claimed = claims::all().into_iter().map(|claim| {
-        let limit = claim.depth.map(|depth| format!(": **not exhaustive**, runs of up to {depth} choices"));
-        [format!("`{}`", claim.name), claim.what.to_owned() + &limit.unwrap_or_default(), claim.states.to_string()]
+    let rows = read_book_rows();
+    let book_cells: Vec<_> = rows
+        .iter()
+        .map(|row| [row[NAME_COLUMN].clone(), row[DESCRIPTION_COLUMN].clone(), row[STATES_COLUMN].replace(',', "")])
+        .collect();
+
+    let expected_cells = claims::all().into_iter().map(|claim| {
+        let depth_note = claim.depth.map(|depth| format!(": **not exhaustive**, runs of up to {depth} choices"));
+        [
+            format!("`{}`", claim.name),
+            claim.description.to_owned() + &depth_note.unwrap_or_default(),
+            claim.states.to_string(),
+        ]
     });
-    assert_eq!(shown, claimed.collect::<Vec<_>>());
+    assert_eq!(book_cells, expected_cells.collect::<Vec<_>>());
 }

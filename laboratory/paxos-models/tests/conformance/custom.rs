@@ -1,4 +1,5 @@
-//! A simulation of a state machine finds a mistake in it. Without the mistake, a checkpoint restores it.
+//! Simulates a user-defined state machine. The simulation must detect a non-deterministic version, and a checkpoint
+//! must restore the correct version.
 
 use std::cell::Cell;
 
@@ -10,14 +11,14 @@ use paxos_sim::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{few, restored::has_gap};
+use crate::{default_seed_count, restored::has_gap};
 
 thread_local! {
-    /// If this is not 0, `apply` depends on more than the state and the command.
-    static MISTAKE: Cell<u64> = const { Cell::new(0) };
+    /// State outside the state machine. Unless it is 0, it leaks into `apply` and makes it non-deterministic.
+    static HIDDEN_STATE: Cell<u64> = const { Cell::new(0) };
 }
 
-/// The sum of all commands.
+/// A state machine that adds up its commands.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Sum(u64);
 
@@ -28,8 +29,9 @@ impl StateMachine for Sum {
     type Answer = u64;
 
     fn apply(&mut self, number: u64) -> u64 {
-        self.0 = self.0.wrapping_add(number).wrapping_add(MISTAKE.replace(MISTAKE.get().wrapping_mul(3)));
-        number // no answer shows the mistake
+        let noise = HIDDEN_STATE.replace(HIDDEN_STATE.get().wrapping_mul(3));
+        self.0 = self.0.wrapping_add(number).wrapping_add(noise);
+        number // the response doesn't reveal the bug
     }
 
     fn read(&self, (): ()) -> u64 {
@@ -44,15 +46,15 @@ impl Example for Sum {
 }
 
 #[test]
-fn a_state_machine_with_a_mistake_is_found() {
-    MISTAKE.set(1);
-    let found = (0..20).find_map(|seed| simulate(&custom::<Sum>(3), seed, &mut ()).violation);
-    let Some(Violation::Complaint(problem)) = found else { panic!("{found:?}") };
+fn a_non_deterministic_state_machine_is_detected() {
+    HIDDEN_STATE.set(1);
+    let violation = (0..20).find_map(|seed| simulate(&custom::<Sum>(3), seed, &mut ()).violation);
+    let Some(Violation::Complaint(problem)) = violation else { panic!("{violation:?}") };
     assert!(problem.contains("differs from the state first seen at that point"), "{problem}");
 }
 
 #[test]
-fn a_restored_state_machine_answers_like_the_original() {
-    MISTAKE.set(0);
-    a_checkpoint_answers_like_the_log(&custom::<Sum>(3), 0..few(), |service| has_gap(service.replica()));
+fn a_restored_state_machine_behaves_like_the_original() {
+    HIDDEN_STATE.set(0);
+    a_checkpoint_answers_like_the_log(&custom::<Sum>(3), 0..default_seed_count(), |service| has_gap(service.replica()));
 }

@@ -1,4 +1,4 @@
-//! Each role, replica and service answers like the original when it is restored from its checkpoint.
+//! Checks that every role, replica and service behaves like the original after it is restored from a checkpoint.
 
 use std::panic::catch_unwind;
 
@@ -21,111 +21,124 @@ use paxos_sim::{
 };
 
 use crate::{
-    Epaxos, Fault, Registers, Replica, fast_quorums, few, small_log, small_log_with_layers, store,
-    store_on_epaxos_retaining, store_on_registers, wrong,
+    BasicReplica, Bug, CasReplica, Epaxos, cluster_with_bug, default_seed_count, fast_quorums, small_log,
+    small_log_with_layers, store_on_epaxos_retaining, store_on_log, store_on_registers,
 };
 
-const ME: NodeId = NodeId(1);
-const OTHER: NodeId = NodeId(2);
-const LOW: Ballot = Ballot { round: 1, node: OTHER };
-const HIGH: Ballot = Ballot { round: 2, node: OTHER };
+const THIS_NODE: NodeId = NodeId(1);
+const PEER: NodeId = NodeId(2);
+const LOW_BALLOT: Ballot = Ballot { round: 1, node: PEER };
+const HIGH_BALLOT: Ballot = Ballot { round: 2, node: PEER };
 
 fn majority() -> Quorums {
     Quorums::majority(NodeSet::first(3)).expect("a majority of three")
 }
 
-fn restarts(system: &impl System) {
-    a_checkpoint_answers_like_the_log(system, 0..few() / 2, |_| false);
+/// Simulates `system`, and checks at every restart that restoring a checkpoint is equivalent to replaying the whole
+/// log.
+fn check_restarts(system: &impl System) {
+    a_checkpoint_answers_like_the_log(system, 0..default_seed_count() / 2, |_| false);
 }
 
-/// Whether the log shows that slots after a gap are chosen. A checkpoint has only the votes in these slots, and the
-/// node fetches the values again.
+/// Whether the replica knows of chosen slots beyond a gap in its log. A checkpoint keeps only the votes in those slots,
+/// and the node fetches their values again, so a restored replica may behave differently.
 pub(crate) fn has_gap<V: Value>(replica: &paxos_multi::Replica<V>) -> bool {
     replica.learner().is_behind()
 }
 
 #[test]
-fn replicas_of_one_decision() {
-    restarts(&simulated::basic(3, Replica::new));
-    restarts(&simulated::fast(3, paxos_fast::Replica::<String>::new));
+fn checkpoints_restore_single_decree_replicas() {
+    check_restarts(&simulated::basic(3, BasicReplica::new));
+    check_restarts(&simulated::fast(3, paxos_fast::Replica::<String>::new));
 }
 
 #[test]
-fn replicas_without_a_leader() {
-    restarts(&simulated::without_leader(simulated::multi(3, paxos_instances::OfBasic::<String>::new)));
-    restarts(&simulated::without_leader(
+fn checkpoints_restore_leaderless_replicas() {
+    check_restarts(&simulated::without_leader(simulated::multi(3, paxos_instances::OfBasic::<String>::new)));
+    check_restarts(&simulated::without_leader(
         simulated::multi(3, paxos_instances::OfFast::<String>::new).with(fast_quorums()),
     ));
-    restarts(&simulated::cas(3, Registers::new));
-    restarts(&simulated::graph(3, |id, quorums| Epaxos::new(id, quorums).retaining(0)));
+    check_restarts(&simulated::cas(3, CasReplica::new));
+    check_restarts(&simulated::epaxos(3, |id, quorums| Epaxos::new(id, quorums).retaining(0)));
 }
 
-/// The members change, and nodes lose their disks.
+/// These runs include membership changes and lost disks.
 #[test]
-fn replicas_of_multi_paxos() {
+fn checkpoints_restore_multi_paxos_replicas() {
     let replica = |id, quorums, options| paxos_multi::Replica::new(id, quorums, options).changeable(Commands::text());
     for system in [simulated::multi(3, replica), simulated::multi(3, replica).spare(2)] {
-        a_checkpoint_answers_like_the_log(&system, 0..few(), has_gap);
+        a_checkpoint_answers_like_the_log(&system, 0..default_seed_count(), has_gap);
     }
 }
 
 #[test]
-fn replicas_of_the_small_log() {
-    restarts(&simulated::multi(3, small_log));
-    restarts(&simulated::multi(3, small_log_with_layers).spare(2));
+fn checkpoints_restore_paxos_small_replicas() {
+    check_restarts(&simulated::multi(3, small_log));
+    check_restarts(&simulated::multi(3, small_log_with_layers).spare(2));
 }
 
 #[test]
-fn replicas_of_raft() {
+fn checkpoints_restore_raft_replicas() {
     let replica = |id, quorums, options| {
         paxos_raft::Replica::new(id, quorums, Options { retain: 0, ..options }).changeable(Commands::text())
     };
-    restarts(&simulated::multi(3, replica).spare(2));
+    check_restarts(&simulated::multi(3, replica).spare(2));
 }
 
-/// `custom.rs` tests another state machine.
+/// This covers the key-value store. `custom.rs` covers a user-defined state machine.
 #[test]
-fn stores_on_a_log() {
-    a_checkpoint_answers_like_the_log(&store(paxos_multi::Replica::new), 0..few(), |store| has_gap(store.replica()));
-    restarts(&store(|id, quorums, options| {
+fn checkpoints_restore_stores_on_a_log() {
+    a_checkpoint_answers_like_the_log(&store_on_log(paxos_multi::Replica::new), 0..default_seed_count(), |store| {
+        has_gap(store.replica())
+    });
+    check_restarts(&store_on_log(|id, quorums, options| {
         paxos_raft::Replica::<Batch>::new(id, quorums, Options { retain: 0, ..options })
     }));
-    restarts(&store(paxos_instances::OfBasic::new));
+    check_restarts(&store_on_log(paxos_instances::OfBasic::new));
 }
 
 #[test]
-fn stores_without_a_log() {
-    restarts(&store_on_registers());
-    restarts(&store_on_epaxos_retaining(3, 0));
+fn checkpoints_restore_stores_without_a_log() {
+    check_restarts(&store_on_registers());
+    check_restarts(&store_on_epaxos_retaining(3, 0));
 }
 
 #[test]
-fn the_coordination_service() {
+fn checkpoints_restore_the_coordination_service() {
     let system = simulated::coordination(3, |member: Member| member).spare(2);
-    a_checkpoint_answers_like_the_log(&system, 0..few() / 3, |member| has_gap(member.service().replica()));
+    a_checkpoint_answers_like_the_log(&system, 0..default_seed_count() / 3, |member| {
+        has_gap(member.service().replica())
+    });
 }
 
-/// Passes the events to a `new` process, and makes a checkpoint after each `stride` of them. The original is a process
-/// that replays all records so far.
-fn alone<P: Process + Clone>(new: &P, events: &[EventOf<P>], stride: usize) {
-    let (mut running, mut replayed) = (new.clone(), new.clone());
-    for (number, event) in events.iter().enumerate() {
-        if number.is_multiple_of(stride) {
-            a_checkpoint_answers_like(replayed.clone(), new.clone(), events[number..].iter().take(200).cloned());
+/// Feeds `events` to a copy of the process `initial`, outside any cluster, and checks a checkpoint every `stride`
+/// events. The checkpoint is compared with a process that has replayed all the records written so far.
+fn check_in_isolation<P: Process + Clone>(initial: &P, events: &[EventOf<P>], stride: usize) {
+    let mut running = initial.clone();
+    let mut replayed = initial.clone();
+
+    for (index, event) in events.iter().enumerate() {
+        if index.is_multiple_of(stride) {
+            a_checkpoint_answers_like(replayed.clone(), initial.clone(), events[index..].iter().take(200).cloned());
         }
+
         let mut out = paxos_process::Effects::new();
         running.step(event.clone(), &mut out);
-        out.records.into_iter().for_each(|record| replayed.replay(record));
+        for record in out.records {
+            replayed.replay(record);
+        }
     }
 }
 
-/// The events of the first node in a simulated run.
-fn events<S: System>(system: &S, seed: u64) -> Vec<EventOf<S::Process>> {
+/// Returns the events that `THIS_NODE` receives in a simulated run.
+fn simulated_events<S: System>(system: &S, seed: u64) -> Vec<EventOf<S::Process>> {
     let mut events = Vec::new();
     simulate(system, seed, &mut |happening: Happening<'_, S::Process>| match happening {
-        Happening::Delivered(packet) if packet.to == ME => events.push(receive(packet.from, packet.message.clone())),
-        Happening::Asked(ME, request) => events.push(Event::Request(request.clone())),
-        Happening::Fired(ME, timer) => events.push(Event::Timeout(timer)),
+        Happening::Delivered(packet) if packet.to == THIS_NODE => {
+            events.push(receive(packet.from, packet.message.clone()))
+        }
+        Happening::Asked(THIS_NODE, request) => events.push(Event::Request(request.clone())),
+        Happening::Fired(THIS_NODE, timer) => events.push(Event::Timeout(timer)),
         _ => {}
     });
     events
@@ -136,81 +149,111 @@ const fn receive<M, T, Q>(from: NodeId, message: M) -> Event<M, T, Q> {
 }
 
 #[test]
-fn roles_alone() {
-    for seed in 0..few() {
-        let basic = events(&simulated::basic(3, Replica::new), seed);
-        alone(&paxos_acceptor::single::Acceptor::new(), &basic, 1);
-        alone(&paxos_proposer::single::Proposer::new(ME, majority()), &basic, 1);
-        alone(&paxos_learner::single::Learner::new(ME, majority()), &basic, 1);
-        let fast = events(&simulated::fast(3, paxos_fast::Replica::<String>::new), seed);
-        alone(&paxos_fast::Proposer::new(ME, fast_quorums()), &fast, 1);
-        let mut log = events(&simulated::multi(3, paxos_multi::Replica::<String>::new), seed);
-        alone(&Acceptor::new(), &log, 50);
-        alone(&paxos_learner::multi::Learner::new(majority(), OPTIONS.retain), &log, 50);
-        // In a replica, the failure detector starts the elections.
-        log.iter_mut().step_by(20).for_each(|event| *event = Event::Request(multi::Request::Campaign));
-        alone(&paxos_proposer::multi::Proposer::new(ME, majority(), OPTIONS.window), &log, 50);
+fn checkpoints_restore_each_role_in_isolation() {
+    for seed in 0..default_seed_count() {
+        let basic_events = simulated_events(&simulated::basic(3, BasicReplica::new), seed);
+        check_in_isolation(&paxos_acceptor::single::Acceptor::new(), &basic_events, 1);
+        check_in_isolation(&paxos_proposer::single::Proposer::new(THIS_NODE, majority()), &basic_events, 1);
+        check_in_isolation(&paxos_learner::single::Learner::new(THIS_NODE, majority()), &basic_events, 1);
+
+        let fast_events = simulated_events(&simulated::fast(3, paxos_fast::Replica::<String>::new), seed);
+        check_in_isolation(&paxos_fast::Proposer::new(THIS_NODE, fast_quorums()), &fast_events, 1);
+
+        let mut log_events = simulated_events(&simulated::multi(3, paxos_multi::Replica::<String>::new), seed);
+        check_in_isolation(&Acceptor::new(), &log_events, 50);
+        check_in_isolation(&paxos_learner::multi::Learner::new(majority(), OPTIONS.retain), &log_events, 50);
+        // In a replica, the failure detector starts elections. A proposer on its own needs explicit requests.
+        for event in log_events.iter_mut().step_by(20) {
+            *event = Event::Request(multi::Request::Campaign);
+        }
+        check_in_isolation(
+            &paxos_proposer::multi::Proposer::new(THIS_NODE, majority(), OPTIONS.window),
+            &log_events,
+            50,
+        );
     }
 }
 
-/// All sequences of four calls, on a new acceptor and on one that has lost its data. The original is the running
-/// acceptor.
+/// Tries every sequence of four calls, both on a new Multi-Paxos acceptor and on one that has lost its data. The
+/// restored acceptor is compared with the running one.
 #[test]
-fn the_acceptor_of_a_log_after_calls_of_its_methods() {
+fn checkpoints_restore_an_acceptor_after_any_four_calls() {
     let accept =
         |ballot, slot| Message::Accept { ballot, slot: Slot(slot), value: Entry::Command('a'), chosen: Slot(0) };
     let prepare = |ballot| Message::Prepare { ballot, from: Slot(0) };
-    let messages = [prepare(LOW), prepare(HIGH), accept(LOW, 1), accept(HIGH, 0), accept(HIGH, 2)];
-    let call = |acceptor: &mut Acceptor<char>, call: usize| match call {
-        0 | 1 => acceptor.forget_below(Slot(call as u64 + 1)),
-        2 => acceptor.recall(Some(LOW), Slot(1), &mut Effects::new()),
-        _ => acceptor.step(receive(OTHER, messages[call - 3].clone()), &mut Effects::new()),
+    let messages = [
+        prepare(LOW_BALLOT),
+        prepare(HIGH_BALLOT),
+        accept(LOW_BALLOT, 1),
+        accept(HIGH_BALLOT, 0),
+        accept(HIGH_BALLOT, 2),
+    ];
+
+    // Calls 0 to 2 invoke the acceptor's methods directly, and the others each deliver one of the messages.
+    let make_call = |acceptor: &mut Acceptor<char>, kind: usize| match kind {
+        0 | 1 => acceptor.forget_below(Slot(kind as u64 + 1)),
+        2 => acceptor.recall(Some(LOW_BALLOT), Slot(1), &mut Effects::new()),
+        _ => acceptor.step(receive(PEER, messages[kind - 3].clone()), &mut Effects::new()),
     };
-    let calls = 3 + messages.len();
-    for (first, sequence) in (0..calls.pow(4)).flat_map(|n| [(Acceptor::new(), n), (Acceptor::without_memory(), n)]) {
-        let mut original = first;
-        (0..4).for_each(|turn| call(&mut original, sequence / calls.pow(turn) % calls));
-        for message in &messages {
-            a_checkpoint_answers_like(original.clone(), Acceptor::new(), [receive(OTHER, message.clone())]);
+    let call_kinds = 3 + messages.len();
+
+    // A sequence is a four-digit number in base `call_kinds`, with one digit for each call.
+    let cases = (0..call_kinds.pow(4)).flat_map(|n| [(Acceptor::new(), n), (Acceptor::without_memory(), n)]);
+    for (mut original, sequence) in cases {
+        for digit in 0..4 {
+            make_call(&mut original, sequence / call_kinds.pow(digit) % call_kinds);
         }
-        // A recovering acceptor shows its state only after the recovery.
+
+        for message in &messages {
+            a_checkpoint_answers_like(original.clone(), Acceptor::new(), [receive(PEER, message.clone())]);
+        }
+
+        // A recovering acceptor's replies don't reveal its state until the recovery ends, so compare the state
+        // directly.
         let mut restored = Acceptor::new();
-        original.checkpoint().into_iter().for_each(|record| restored.replay(record));
+        for record in original.checkpoint() {
+            restored.replay(record);
+        }
         assert_eq!(restored.memory(), original.memory());
     }
 }
 
-/// Otherwise it could open a ballot again that it had opened before it lost its disk.
+/// A proposer's checkpoint must keep the ballot that it recalled when recovering from a lost disk. Otherwise, it could
+/// reuse a ballot that it had opened before the loss.
 #[test]
-fn the_proposer_of_a_log_after_a_recovery() {
-    let new = paxos_proposer::multi::Proposer::<char>::new(OTHER, majority(), OPTIONS.window);
+fn checkpoints_restore_a_proposer_after_disk_recovery() {
+    let initial = paxos_proposer::multi::Proposer::<char>::new(PEER, majority(), OPTIONS.window);
     for (round, node) in [1, 2, u64::MAX].into_iter().flat_map(|round| (1..=3).map(move |node| (round, NodeId(node)))) {
-        let mut original = new.clone();
+        let mut original = initial.clone();
         original.replay(Record::Recalled(Some(Ballot { round, node }), Slot(0)));
-        a_checkpoint_answers_like(original, new.clone(), [Event::Request(multi::Request::Campaign)]);
+        a_checkpoint_answers_like(original, initial.clone(), [Event::Request(multi::Request::Campaign)]);
     }
 }
 
-/// The snapshots of a simulated run have only one part.
+/// The simulated runs don't cover this case, because their snapshots have only one part.
 #[test]
-fn a_snapshot_that_is_half_received() {
+fn checkpoints_restore_a_node_that_has_received_part_of_a_snapshot() {
     let parts = || SnapshotPart::cut(Slot(5), &b"a state"[..].into(), 0, 3);
-    let log: Vec<_> = parts().map(|part| receive(OTHER, Message::<String>::Snapshot(part))).collect();
-    alone(&paxos_learner::multi::Learner::new(majority(), 0), &log, 1);
-    alone(&paxos_multi::Replica::new(ME, majority(), OPTIONS), &log, 1);
+    let events: Vec<_> = parts().map(|part| receive(PEER, Message::<String>::Snapshot(part))).collect();
+    check_in_isolation(&paxos_learner::multi::Learner::new(majority(), 0), &events, 1);
+    check_in_isolation(&paxos_multi::Replica::new(THIS_NODE, majority(), OPTIONS), &events, 1);
 
-    let log: Vec<_> = parts().map(|part| receive(OTHER, paxos_instances::Message::Snapshot(part))).collect();
-    alone(&paxos_instances::OfBasic::<String>::new(ME, majority(), OPTIONS), &log, 1);
+    let events: Vec<_> = parts().map(|part| receive(PEER, paxos_instances::Message::Snapshot(part))).collect();
+    check_in_isolation(&paxos_instances::OfBasic::<String>::new(THIS_NODE, majority(), OPTIONS), &events, 1);
 
-    let (term, last) = (paxos_raft::Term(2), paxos_raft::Term(1));
-    let log: Vec<_> =
-        parts().map(|part| receive(OTHER, paxos_raft::Message::InstallSnapshot { term, last, part })).collect();
-    alone(&paxos_raft::Replica::<String>::new(ME, majority(), OPTIONS), &log, 1);
+    let term = paxos_raft::Term(2);
+    let last_term = paxos_raft::Term(1);
+    let events: Vec<_> = parts()
+        .map(|part| receive(PEER, paxos_raft::Message::InstallSnapshot { term, last: last_term, part }))
+        .collect();
+    check_in_isolation(&paxos_raft::Replica::<String>::new(THIS_NODE, majority(), OPTIONS), &events, 1);
 }
 
 #[test]
-fn a_checkpoint_without_votes_is_noticed() {
-    let panic = catch_unwind(|| a_checkpoint_answers_like_the_log(&wrong(Fault::LeavesOutVotes), 0..20, |_| false))
-        .unwrap_err();
+fn a_checkpoint_without_votes_is_detected() {
+    let panic = catch_unwind(|| {
+        a_checkpoint_answers_like_the_log(&cluster_with_bug(Bug::CheckpointOmitsVotes), 0..20, |_| false)
+    })
+    .unwrap_err();
     assert!(panic_message(&*panic).contains("a restored process responds to"));
 }

@@ -1,5 +1,5 @@
-//! Checks the traces of runs with time against the specification. In these runs, the disk of a node that restarts can
-//! contain promises and votes that the node had not sent yet.
+//! Checks that the Paxos specification allows the traces of timed Multi-Paxos simulations. In these runs, a node can
+//! restart with promises and votes on its disk that it hadn't yet sent.
 
 use paxos_judge::{TraceVerdict, judge_trace};
 use paxos_models::simulated;
@@ -8,19 +8,21 @@ use paxos_sim::{
     timed::{System, simulate},
 };
 
-use crate::part_of;
+use crate::scaled_seed_count;
 
 #[test]
 fn the_specification_allows_every_timed_run() {
     let system = simulated::multi(3, paxos_multi::Replica::<String>::new);
     let mut trace = Trace::with_quorums(Vec::new(), &system.setting().quorums);
-    for seed in 0..part_of(200) {
+
+    for seed in 0..scaled_seed_count(200) {
         trace.begin(seed);
         let run = simulate(&system, seed, &mut trace);
         assert_eq!(run.violation, None, "seed {seed}");
     }
-    let text = trace.finish().expect("writing to memory");
-    let verdict = judge_trace(text.as_slice()).expect("it is a trace");
+
+    let trace_bytes = trace.finish().expect("writing to memory");
+    let verdict = judge_trace(trace_bytes.as_slice()).expect("it is a trace");
     let TraceVerdict::Allowed { lines, chosen, .. } = verdict else { panic!("{verdict:?}") };
-    assert!(1_000 < lines && 0 < chosen, "the trace has too few lines ({lines}) or chosen values ({chosen})");
+    assert!(lines > 1_000 && chosen > 0, "the trace has too few lines ({lines}) or chosen values ({chosen})");
 }

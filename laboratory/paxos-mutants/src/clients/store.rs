@@ -31,7 +31,7 @@ pub(crate) fn check_store_histories(protocol: &str, bug: Option<Mutant>, seeds: 
             first_failing_seed(seeds, |seed| timed::simulate(&registers, seed, &mut ()).load.history())
         }
         "epaxos" => first_failing_seed(seeds, |seed| {
-            let system = simulated::graph(3 + 2 * (seed % 2) as u8, |id, quorums| WrongEpaxos::new(bug, id, quorums));
+            let system = simulated::epaxos(3 + 2 * (seed % 2) as u8, |id, quorums| WrongEpaxos::new(bug, id, quorums));
             timed::simulate(&system.without_invariants(1_500), seed, &mut ()).load.history()
         }),
         "raft" => first_failing_seed(seeds, |seed| run_store::<WrongRaft<Batch>>(seed, bug).1.into_calls()),

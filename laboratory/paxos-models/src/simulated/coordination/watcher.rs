@@ -1,4 +1,7 @@
-//! A client that watches a range. It continues at another node when its node crashes, and sometimes without a reason.
+//! A simulated client that watches a range of keys in the coordination service.
+//!
+//! It receives events by polling a *stream* on one node. When that node crashes, and occasionally at random, it opens a
+//! new stream and resumes the same watch from where it left off.
 
 use paxos_coordination::{
     Call, Events, Stream,
@@ -12,94 +15,128 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 use super::{
-    END, KEYS,
-    record::{Record, version},
+    END_OF_KEYS, KEYS,
+    observations::{Observations, to_version},
 };
 
+/// The state of one watching client.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Watcher {
-    /// The position of its watch in the record. `None` if it must begin a new one.
-    watch: Option<usize>,
-    /// Its node, and the number of its stream there.
-    stream: Option<(NodeId, u64)>,
+    /// The index of the current watch in the history, or `None` if the client has to start a new watch.
+    watch_index: Option<usize>,
+    /// The stream that currently delivers the watch's events.
+    stream: Option<StreamId>,
+    /// Whether a poll is waiting for its response.
     is_polling: bool,
-    /// The revision with which it would continue. 0 means the next change, until the node has named its revision.
-    pub(super) next: i64,
+    /// The revision from which the watch would resume. 0 stands for the next change, and is replaced once the node
+    /// reports its revision.
+    pub(super) next_revision: i64,
+}
+
+/// Identifies a stream by its node and its number on that node.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct StreamId {
+    pub(super) node: NodeId,
+    pub(super) number: u64,
 }
 
 impl Watcher {
-    /// Returns the next requests. If it needs a new stream, it uses `other`.
-    pub(super) fn turn(
+    /// Returns the calls that the client makes next, each with its node. If it has to open a stream, it uses
+    /// `new_stream`.
+    pub(super) fn next_calls(
         &mut self,
-        other: (NodeId, u64),
-        is_mended: bool,
-        record: &mut Record,
+        new_stream: StreamId,
+        faults_ended: bool,
+        observations: &mut Observations,
         rng: &mut ChaCha8Rng,
     ) -> Vec<(NodeId, Call)> {
         let mut calls = Vec::new();
-        let call = |(node, stream), kind: fn(Stream) -> Call, request: Option<Watch>| {
-            (node, kind(Stream { stream, request: Some(WatchRequest { request }) }))
+        let stream_call = |target: StreamId, kind: fn(Stream) -> Call, request: Option<Watch>| {
+            (target.node, kind(Stream { stream: target.number, request: Some(WatchRequest { request }) }))
         };
-        self.watch.take_if(|_| !is_mended && rng.random_bool(0.02));
-        let left = self.stream.take_if(|_| self.watch.is_none() || rng.random_bool(0.05));
-        let index = *self.watch.get_or_insert_with(|| {
-            self.next = [0, record.recent(rng), record.seen.compacted][rng.random_range(0..3)];
-            let end = [KEYS[2], END][rng.random_range(0..2)];
-            let keys = KEYS[rng.random_range(0..2)].into()..end.into();
-            let (start, only_deletions, with_before) = (self.next, rng.random_bool(0.2), rng.random());
+
+        // Occasionally abandon the watch, or only its stream.
+        self.watch_index.take_if(|_| !faults_ended && rng.random_bool(0.02));
+        let abandoned_stream = self.stream.take_if(|_| self.watch_index.is_none() || rng.random_bool(0.05));
+
+        // Start a new watch if there is none.
+        let index = *self.watch_index.get_or_insert_with(|| {
+            self.next_revision =
+                [0, observations.random_recent_revision(rng), observations.history.compacted][rng.random_range(0..3)];
+            let range_end = [KEYS[2], END_OF_KEYS][rng.random_range(0..2)];
+            let keys = KEYS[rng.random_range(0..2)].into()..range_end.into();
+            let start = self.next_revision;
+            let only_deletions = rng.random_bool(0.2);
+            let with_before = rng.random();
             let watch = revisions::Watch { keys, start, only_deletions, with_before, ..Default::default() };
-            record.seen.watches.push(watch);
-            record.seen.watches.len() - 1
+            observations.history.watches.push(watch);
+            observations.history.watches.len() - 1
         });
-        let watch = &record.seen.watches[index];
+
+        // Open a stream for the watch if there is none.
+        let watch = &observations.history.watches[index];
         let stream = *self.stream.get_or_insert_with(|| {
             let create = WatchCreateRequest {
                 key: watch.keys.start.clone().into(),
                 range_end: watch.keys.end.clone().into(),
-                start_revision: self.next,
+                start_revision: self.next_revision,
                 filters: watch.only_deletions.then_some(event::PUT).into_iter().collect(),
                 prev_kv: watch.with_before,
                 ..WatchCreateRequest::default()
             };
-            calls.push(call(other, Call::Watch, Some(Watch::Create(create))));
+            calls.push(stream_call(new_stream, Call::Watch, Some(Watch::Create(create))));
             self.is_polling = false;
-            other
+            new_stream
         });
-        calls.extend(left.map(|left| call(left, Call::Close, None)));
+
+        if let Some(old_stream) = abandoned_stream {
+            calls.push(stream_call(old_stream, Call::Close, None));
+        }
         if rng.random_bool(0.1) {
-            calls.push(call(stream, Call::Watch, Some(Watch::Progress(Empty {}))));
+            calls.push(stream_call(stream, Call::Watch, Some(Watch::Progress(Empty {}))));
         }
         if !self.is_polling && rng.random_bool(0.3) {
             self.is_polling = true;
-            calls.push(call(stream, Call::Poll, None));
+            calls.push(stream_call(stream, Call::Poll, None));
         }
         calls
     }
 
-    /// Receives the responses of a stream, unless it has left this stream.
-    pub(super) fn hear(&mut self, stream: u64, reply: &Reply, record: &mut Record) {
-        let Some(index) = self.watch.filter(|_| self.stream.is_some_and(|(_, own)| own == stream)) else { return };
+    /// Records the watch responses that a poll has returned. They are ignored if the client has abandoned that stream.
+    pub(super) fn on_poll_response(&mut self, stream_number: u64, reply: &Reply, observations: &mut Observations) {
+        let Some(index) = self.watch_index else { return };
+        if self.stream.is_none_or(|current| current.number != stream_number) {
+            return;
+        }
+
         self.is_polling = false;
         for response in decode::<Events>(reply).expect("the stream is open").responses {
-            let (watch, revision) = (&mut record.seen.watches[index], response.header.unwrap_or_default().revision);
+            let watch = &mut observations.history.watches[index];
+            let revision = response.header.unwrap_or_default().revision;
+
             if response.canceled {
-                (watch.compacted, self.watch) = (Some(response.compact_revision), None);
-                return record.count("watches ended by a compaction", 1);
+                watch.compacted = Some(response.compact_revision);
+                self.watch_index = None;
+                return observations.add_to_tally("watches ended by a compaction", 1);
             }
             if !response.created {
-                let event = |event: &Event| Some((version(event.kv.as_ref()?), event.prev_kv.as_ref().map(version)));
-                watch.responses.push((revision, response.events.iter().filter_map(event).collect()));
-                self.next = revision + 1;
-                record.count("events", response.events.len());
-            } else if self.next == 0 {
-                (watch.start, self.next) = (revision + 1, revision + 1);
+                let with_previous =
+                    |change: &Event| Some((to_version(change.kv.as_ref()?), change.prev_kv.as_ref().map(to_version)));
+                watch.responses.push((revision, response.events.iter().filter_map(with_previous).collect()));
+                self.next_revision = revision + 1;
+                observations.add_to_tally("events", response.events.len());
+            } else if self.next_revision == 0 {
+                // The node has confirmed a watch that starts at the next change, whose revision is now known.
+                watch.start = revision + 1;
+                self.next_revision = revision + 1;
             } else if !watch.responses.is_empty() {
-                record.count("watches continued", 1);
+                observations.add_to_tally("watches continued", 1);
             }
         }
     }
 
-    pub(super) fn crashed(&mut self, id: NodeId) {
-        self.stream.take_if(|(node, _)| *node == id);
+    /// Forgets the current stream if it was on the crashed node.
+    pub(super) fn on_crash(&mut self, id: NodeId) {
+        self.stream.take_if(|current| current.node == id);
     }
 }
