@@ -1,6 +1,7 @@
-//! What is proved about Basic Paxos. `invariants/basic.rs` explains the notation.
+//! The safety properties that are proved for Basic Paxos. Only the prover reads this file, and `invariants/basic.rs`
+//! explains the notation.
 
-/// What the history records.
+/// An entry in the *history*, which records every message sent, request received and output reported so far.
 #[derive(Clone, PartialEq)]
 enum Fact {
     Sent(NodeId, Message<V>),
@@ -32,6 +33,7 @@ fn voted(a: NodeId, b: Ballot, v: V) -> bool {
     ever(|fact| fact == Fact::Sent(a, Message::Accepted { ballot: b, value: v }))
 }
 
+/// Whether a phase 2 quorum has voted for `v` in ballot `b`.
 fn is_chosen_in(b: Ballot, v: V) -> bool {
     exists(|q: Quorum2| all(|a: NodeId| implies(q.contains(a), voted(a, b, v))))
 }
@@ -44,14 +46,14 @@ fn Agreement() -> bool {
     all(|v: V, w: V| implies(learned(v) && learned(w), v == w))
 }
 
-/// A client has requested this value.
+/// A value is learned only if a client has requested it.
 #[claim]
 #[uses(OnlyChosenIsLearned, VotesWereProposed, ProposalsHaveAnOrigin)]
 fn Validity() -> bool {
     all(|v: V| implies(learned(v), requested(v)))
 }
 
-/// The answer `NothingChosen` is true, and stays true.
+/// Once a node has responded with `NothingChosen`, no value is ever chosen in a lower ballot.
 #[claim]
 #[uses(NothingMeansNothing)]
 fn NothingIsChosenBelow() -> bool {

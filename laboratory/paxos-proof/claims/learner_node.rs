@@ -1,8 +1,11 @@
-//! Any node that has a learner of a log. Only the prover reads this file, and `any` gives any values.
+//! A model of every node that contains a Multi-Paxos learner. The `learner` proof runs the real learner inside it.
 //!
-//! The nodes send any proposals, votes and marks. A `Learn` that a node sends itself carries the value that
-//! `Learner::chosen` returns for its slot. No node has a snapshot. A node can forget everything at any time, and replay
-//! any records of any learner, in any order.
+//! Only the prover reads this file. `any` supplies arbitrary values and `either` makes an arbitrary choice, so the
+//! proof covers all possibilities. `SLOT` is the arbitrary slot that the claims are about.
+//!
+//! The nodes may send any proposals, votes and *marks* (reports that all slots below a given one are chosen). When a
+//! node builds a `Learn` message itself, it uses the value that `Learner::chosen` returns for that slot. No node has a
+//! snapshot. A node may lose its state at any time, and replay any records from any learner in any order.
 
 #[derive(Clone)]
 struct Replica<V> {
@@ -20,7 +23,8 @@ impl<V: Value> Process for Replica<V> {
         }
     }
 
-    /// An acceptor has written the records of votes, so `OnlyProposalsAreWritten` holds for them.
+    /// Replays any record that could be on the disk. Vote records are written by an acceptor, so the claim
+    /// `OnlyProposalsAreWritten` holds for them.
     fn replay(&mut self, record: Record<V>) {
         let is_possible = match record {
             Record::Accepted(slot, vote) => slot != SLOT || proposed(vote.ballot, vote.value),
@@ -39,6 +43,7 @@ impl<V: Value> Replica<V> {
         any(|retain: u64| Self { learner: Learner::new(quorums, retain) })
     }
 
+    /// Takes one arbitrary action, by either sending a message or calling one of the learner's methods.
     fn call(&mut self, out: &mut Effects<V>) {
         if either() {
             any(|to: NodeSet, message: Message<V>| {
@@ -76,11 +81,14 @@ impl<V: Value> Replica<V> {
                 self.learner.answer_fetch(to, from, partial, |_| any(|members: Option<Bytes>| members), out);
             });
         } else {
-            any(|slot: Slot, ballot: Ballot, from: NodeId, value: Entry<V>| self.report(slot, ballot, from, value, out));
+            any(|slot: Slot, ballot: Ballot, from: NodeId, value: Entry<V>| {
+                self.report(slot, ballot, from, value, out)
+            });
         }
     }
 
-    /// The node may tell its learner anything that some message has said.
+    /// Passes the learner a proposal, vote, mark or chosen value. The node may report anything that the messages sent
+    /// so far support.
     fn report(&mut self, slot: Slot, ballot: Ballot, from: NodeId, value: Entry<V>, out: &mut Effects<V>) {
         any(|proposals: Proposals<V>, slots: Range<Slot>, is_written: bool| {
             if either() && (slot != SLOT || proposed(ballot, value)) {
@@ -89,7 +97,7 @@ impl<V: Value> Replica<V> {
                 self.learner.proposals(proposals, is_written);
             } else if either() && (slot != SLOT || voted(from, ballot)) {
                 self.learner.vote(from, slot, ballot, out);
-            } else if either() && (SLOT < slots.start || slots.end <= SLOT || voted(from, ballot)) {
+            } else if either() && (slots.start > SLOT || slots.end <= SLOT || voted(from, ballot)) {
                 self.learner.votes(from, slots, ballot, out);
             } else if either() && (slot <= SLOT || marked(ballot)) {
                 self.learner.mark_chosen_below(ballot, slot, out);

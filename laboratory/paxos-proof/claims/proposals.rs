@@ -1,6 +1,7 @@
-//! The stand-in for `Proposals`, whose list the prover cannot read. A test compares it with the compiled type.
+//! A simplified stand-in for `paxos_messages::multi::Proposals`, a batch of proposals for consecutive slots. The prover
+//! reads it in place of the real type, whose list it can't interpret. A test compares the two.
 
-/// `values` has a value in each slot from `first` to `end`.
+/// A batch in which `values` has an entry for every slot in `first..end`.
 #[derive(Clone)]
 struct Proposals<V> {
     first: Slot,
@@ -10,7 +11,8 @@ struct Proposals<V> {
 }
 
 impl<V> Proposals<V> {
-    /// The closures of an iterator have no effects, and no proof depends on which values it gives.
+    /// Returns a batch of arbitrary values. The iterator can be ignored, because its closures have no side effects and
+    /// no proof depends on the values that it yields.
     fn new(first: Slot, ballot: Ballot, _: impl Iterator<Item = Entry<V>>) -> Option<Self> {
         any(|end: Slot, values: Slots<Entry<V>>| {
             (first < end && end < Slot::END).then_some(Self { first, end, ballot, values })
@@ -33,7 +35,7 @@ impl<V> Proposals<V> {
         votes_from(self.first, self.iter().map(|(_, value)| Vote { ballot: self.ballot, value }))
     }
 
-    /// Only the claims have this.
+    /// Returns the value for `slot`. The real type doesn't have this method, and only the claims use it.
     fn get(&self, slot: Slot) -> Option<Entry<V>> {
         (self.first <= slot && slot < self.end).then_some(value_in(self.values, slot))
     }

@@ -1,4 +1,7 @@
-//! What is proved about the acceptor and the proposer of a log, in the node of `roles_node.rs`.
+//! The safety properties that are proved for the Multi-Paxos acceptor and proposer, running in the node from
+//! `roles_node.rs`.
+//!
+//! `log.rs` defines `SLOT` and the predicates that are used here, and `invariants/basic.rs` explains the notation.
 
 #[history]
 #[shown("a node has wrongly told its proposer that a value is chosen, or has sent a mark without telling it")]
@@ -6,14 +9,15 @@ fn misled() -> bool {
     ever(|fact| matches!(fact, Fact::Misled))
 }
 
-/// A slot never has two chosen values, even if a node misleads its proposer.
+/// A slot never has two chosen values, even if a node gives its proposer false information.
 #[claim]
 #[uses(OneValuePerBallot, ProposalsAreSafe, PagesTellTheTruth)]
 fn Agreement() -> bool {
     all(|v: Entry<V>, w: Entry<V>| implies(is_chosen(v) && is_chosen(w), v == w))
 }
 
-/// A learner may take a proposal of the ballot that has marked its slot.
+/// If a leader has marked a slot as chosen, then its proposal for that slot is chosen, so a learner may learn it. This
+/// assumes that no node has misled its proposer.
 #[claim]
 #[uses(MarksAreTrue)]
 fn MarkedIsChosen() -> bool {
@@ -30,7 +34,7 @@ fn has_vote_record(b: Ballot, v: Entry<V>) -> bool {
     })
 }
 
-/// A learner on the same disk may take the record of a vote for a proposal.
+/// Every vote on disk is for a real proposal, so a learner that shares the disk may treat the record as that proposal.
 #[claim]
 #[uses(RecordsHaveAnOrigin)]
 fn OnlyProposalsAreWritten() -> bool {

@@ -1,15 +1,18 @@
-//! Any node that has an acceptor of a log, a proposer, or both. Only the prover reads this file, and `any` gives any
-//! values.
+//! A model of every node that contains a Multi-Paxos acceptor, a proposer or both. The `roles` proof runs the real
+//! roles inside it.
 //!
-//! The node passes its roles only messages that were sent, and sends none of theirs itself. It passes `accept` and
-//! `accept_all` only proposals that were sent. It may call the other methods with any arguments, at any time after
-//! `replay`. The proof prints those that it never calls.
+//! Only the prover reads this file. `any` supplies arbitrary values and `either` makes an arbitrary choice, so the
+//! proof covers all possibilities. `SLOT` is the arbitrary slot that the claims are about.
+//!
+//! The node passes its roles only messages that were really sent, and never sends their messages itself. Likewise, it
+//! passes only real proposals to `accept` and `accept_all`. Once `replay` has finished, it may call the other methods
+//! at any time and with any arguments. The proof's output lists the methods that it never calls.
 
 #[derive(Clone)]
 struct Replica<V> {
     acceptor: Acceptor<V>,
     proposer: Proposer<V>,
-    /// The slot of the last call of `learned` or `learned_own`.
+    /// The slot that was passed to the most recent call of `learned` or `learned_own`.
     told: Slot,
 }
 
@@ -40,6 +43,7 @@ impl<V: Value> Replica<V> {
         })
     }
 
+    /// Takes one arbitrary action, by either calling one of the roles' methods or writing a learner's record.
     fn call(&mut self, out: &mut Effects<V>) {
         if either() {
             any(|slot: Slot| self.acceptor.forget_below(slot));
@@ -64,7 +68,7 @@ impl<V: Value> Replica<V> {
         } else if either() {
             any(|commands: Slots<V>| self.proposer.propose_all(commands.into_iter().map(|(_, it)| it), out));
         } else if either() {
-            // A learner can share the disk.
+            // A learner may share the disk, so its records can appear there too.
             any(|ballot: Ballot, slot: Slot| out.persist(Record::Chosen(ballot, slot)));
         } else if either() {
             any(|slot: Slot, value: Entry<V>| out.persist(Record::Learned(slot, value)));
@@ -73,6 +77,7 @@ impl<V: Value> Replica<V> {
         }
     }
 
+    /// Passes a proposal or a batch of proposals directly to the acceptor.
     fn accept(&mut self, from: NodeId, out: &mut Effects<V>) {
         any(|slot: Slot, ballot: Ballot, value: Entry<V>, proposals: Proposals<V>| {
             if either() && (slot != SLOT || proposed(ballot, value)) {
@@ -83,7 +88,8 @@ impl<V: Value> Replica<V> {
         });
     }
 
-    /// The claim about marks holds only if these calls say the truth.
+    /// Tells the proposer that slots are chosen, or sends a heartbeat that marks them as chosen. The claim
+    /// `MarkedIsChosen` holds only as long as these reports are true.
     fn report(&mut self, slot: Slot, out: &mut Effects<V>) {
         if either() {
             any(|known: Slots<Entry<V>>| {
@@ -104,6 +110,7 @@ impl<V: Value> Replica<V> {
     }
 }
 
+/// Records in the history that the node has made a false report, unless `is_true` holds.
 fn mislead_unless(is_true: bool) {
     if !is_true {
         note(Fact::Misled);

@@ -1,6 +1,9 @@
-//! What is proved about the small log. `SLOT` is any slot, so the claims hold for each one.
+//! The safety properties that are proved for `paxos-small`. Only the prover reads this file, and `invariants/basic.rs`
+//! explains the notation.
+//!
+//! `SLOT` is an arbitrary slot, so the claims hold for every slot.
 
-/// What the history records.
+/// An entry in the *history*, which records every message sent, request received and output reported so far.
 #[derive(Clone, PartialEq)]
 enum Fact {
     Sent(NodeId, Message<V>),
@@ -14,7 +17,7 @@ fn delivered(v: Entry<V>) -> bool {
     ever(|fact| fact == Fact::Reported(Output::Chosen { slot: SLOT, value: v }))
 }
 
-/// Two nodes never deliver different values in one slot.
+/// No two nodes deliver different values for the same slot.
 #[claim]
 #[uses(OnlyChosenIsLearned, OneValuePerBallot, ProposalsAreSafe)]
 #[shown("Both {v} and {w} are delivered in {SLOT}.")]
@@ -22,7 +25,7 @@ fn Agreement() -> bool {
     all(|v: Entry<V>, w: Entry<V>| implies(delivered(v) && delivered(w), v == w))
 }
 
-/// After each start, a node delivers the slots 0, 1, 2 and so on.
+/// Each time a node starts, it delivers slots 0, 1, 2 and so on, without gaps or duplicates.
 #[claim]
 #[uses(Bookkeeping)]
 #[shown("The node delivers {SLOT} twice, or delivers a later slot first.")]

@@ -1,4 +1,7 @@
-//! The stand-in for `Snapshots` that never get a snapshot: it has no `add`. A test compares it with the compiled type.
+//! A simplified stand-in for `paxos_messages::multi::Snapshots`, which the prover reads in place of the real type. A
+//! test compares the two.
+//!
+//! The proofs don't cover snapshots, so this version is always empty and has no `add` method.
 
 #[derive(Clone)]
 struct Snapshots;
@@ -20,6 +23,7 @@ impl Snapshots {
         Slot(0)
     }
 
+    /// Returns an arbitrary slot, which covers whatever the real method returns.
     fn floor(&self, _: Slot) -> Slot {
         any(|slot: Slot| slot)
     }

@@ -1,17 +1,21 @@
-//! The invariants of Basic Paxos. Together they are inductive: if all of them hold before a step, they hold after it.
+//! The invariants from which the safety of Basic Paxos follows. Together they are *inductive*: if they all hold before
+//! a step, they also hold after it.
 //!
-//! This is Rust, but only the prover reads it. A mistake here can make the proof fail, but cannot make a false claim
-//! "proved". So you may change it freely.
+//! This file is written in Rust, but only the prover reads it. You can change it freely, because a mistake here can
+//! make the proof fail but can never make it accept a false claim. The notation is as follows:
 //!
-//! - `all(|b: Ballot| …)` and `exists(…)` range over all values of the types. `implies(x, y)` is `!x || y`.
-//! - A `#[history]` is true if some fact so far has passed its test. `claims/basic.rs` has more of them.
-//! - An `#[invariant]` with a `Node` must hold for each node. Its `memory` is the replica, and its `disk` is the
-//!   replica that a restart would give. `lost` is true if a record since the last restart will not survive the next
-//!   crash.
-//! - `#[uses]` names the invariants that the proof of this one needs. `#[shown]` is the text for a counterexample.
+//! - `all(|b: Ballot| …)` and `exists(…)` quantify over all values of the given types. `implies(x, y)` means `!x || y`.
+//! - The *history* holds a `Fact` for every message, request and output so far. A `#[history]` function is true if any
+//!   of these facts satisfies the closure passed to `ever`. `claims/basic.rs` defines more such functions.
+//! - An `#[invariant]` that takes a `Node` must hold for every node. `memory` is the node's running replica, and `disk`
+//!   is the replica that a restart would produce. `lost` is true if a record written since the last restart won't
+//!   survive the next crash.
+//! - `#[uses]` lists the other invariants that are needed to prove this one. `#[shown]` gives the text to print in a
+//!   counterexample.
 //!
-//! `a` is an acceptor, `b`, `c` and `d` are ballots, `v` and `w` are values, and `q` is a quorum. The notion "has left"
-//! and the form of `ProposalsAreSafe` are from Padon, Losa, Sagiv and Shoham, *Paxos Made EPR* (OOPSLA 2017).
+//! By convention, `a` is an acceptor, `b`, `c` and `d` are ballots, `v` and `w` are values, and `q` is a quorum. The
+//! idea of *leaving* a ballot and the form of `ProposalsAreSafe` come from Padon, Losa, Sagiv and Shoham, *Paxos Made
+//! EPR* (OOPSLA 2017).
 
 // ---- The history ----
 
@@ -33,7 +37,7 @@ fn reported(a: NodeId, b: Ballot, c: Ballot, v: V) -> bool {
     ever(|fact| fact == Fact::Sent(a, Message::Promise { ballot: b, accepted: Some(Vote { ballot: c, value: v }) }))
 }
 
-/// An acceptor has left a ballot when it has sent a promise of a higher one.
+/// An acceptor has *left* a ballot once it has sent a promise for a higher one.
 #[history]
 #[shown("{a} has promised a ballot higher than {c}")]
 fn has_left(a: NodeId, c: Ballot) -> bool {
@@ -56,16 +60,16 @@ fn is_chosen(v: V) -> bool {
     exists(|b: Ballot| is_chosen_in(b, v))
 }
 
-/// Acceptor `a` has left each ballot below `b`, and has not voted between `vote` and `b`.
+/// Whether acceptor `a` has left every ballot below `b`, and hasn't voted in any ballot between that of `vote` and `b`.
 fn has_no_vote_between(a: NodeId, vote: Option<Vote<V>>, b: Ballot) -> bool {
     all(|d: Ballot, w: V| {
         implies(d < b, has_left(a, d) && implies(voted(a, d, w), vote.is_some_and(|vote| d <= vote.ballot)))
     })
 }
 
-// ---- The invariants of the messages ----
+// ---- Invariants about messages ----
 
-/// A proposal excludes all other values in all lower ballots.
+/// Once a value is proposed, no lower ballot can choose a different one. This is the key invariant.
 #[invariant]
 #[uses(HighestVoteIsKnown, PromisesTellTheTruth, VotesWereProposed, OneValuePerBallot, PromisesAreKept, MemoryIsOnDisk)]
 #[shown("{value} is proposed in {ballot}, but the quorum {quorum} can still choose {other} in {lower}.")]
@@ -93,7 +97,7 @@ fn VotesWereProposed() -> bool {
     all(|a: NodeId, b: Ballot, v: V| implies(voted(a, b, v), proposed(b, v)))
 }
 
-/// A promise reports a real proposal of a lower ballot, and hides no later vote.
+/// A promise reports a real proposal from a lower ballot, and doesn't hide any later vote.
 #[invariant]
 #[uses(PromisesAreKept, VotesAreRemembered, AVoteIsAPromise, MemoryIsOnDisk)]
 #[shown("{a}'s promise for {b} does not correctly report its highest vote below that ballot.")]
@@ -112,7 +116,7 @@ fn OnlyChosenIsLearned() -> bool {
     all(|v: V| implies(announced(v) || learned(v), is_chosen(v)))
 }
 
-/// After the answer `NothingChosen`, no lower ballot can choose a value.
+/// Once a node has responded with `NothingChosen`, no lower ballot can choose a value.
 #[invariant]
 #[uses(HighestVoteIsKnown, PromisesTellTheTruth, PromisesAreKept, MemoryIsOnDisk)]
 #[shown("A node reports that nothing is chosen below {b}, but the quorum {q} can still choose {w} in {c}.")]
@@ -120,16 +124,17 @@ fn NothingMeansNothing() -> bool {
     all(|b: Ballot, c: Ballot, w: V, q: Quorum2| implies(found_nothing(b) && c < b, never_chooses(q, c, w)))
 }
 
-/// A proposal has a requested value, and an opened ballot. This is never the fast ballot of Fast Paxos.
+/// Every proposal has a value that a client requested and a ballot that was opened with `Prepare`. The fast ballot of
+/// Fast Paxos is never opened.
 #[invariant]
 #[uses(HighestVoteIsKnown, PromisesTellTheTruth, Bookkeeping)]
 fn ProposalsHaveAnOrigin() -> bool {
     !opened(Ballot::FAST) && all(|b: Ballot, v: V| implies(proposed(b, v), opened(b) && requested(v)))
 }
 
-// ---- The invariants of each node ----
+// ---- Invariants about each node ----
 
-/// The disk has each promise that was sent, or a higher one.
+/// For every promise that a node has sent, its disk holds that promise or a higher one.
 #[invariant]
 #[uses(MemoryIsOnDisk, AVoteIsAPromise)]
 #[shown("The node has promised a ballot higher than {c}, but no such promise is on its disk.")]
@@ -137,7 +142,7 @@ fn PromisesAreKept(node: Node) -> bool {
     all(|c: Ballot| implies(has_left(node.id, c), Some(c) < node.disk.acceptor.promised))
 }
 
-/// The disk has each vote that was sent, or a higher one.
+/// For every vote that a node has sent, its disk holds that vote or a higher one.
 #[invariant]
 #[uses(MemoryIsOnDisk, AVoteIsAPromise)]
 #[shown("The node has voted in {b}, but neither this vote nor a higher one is on its disk.")]
@@ -146,7 +151,7 @@ fn VotesAreRemembered(node: Node) -> bool {
     all(|b: Ballot, v: V| implies(voted(node.id, b, v), stored.is_some_and(|vote| b <= vote.ballot)))
 }
 
-/// A stored vote was proposed, and is not above the promise.
+/// A stored vote is for a real proposal, and its ballot is no higher than the stored promise.
 #[invariant]
 #[uses(MemoryIsOnDisk)]
 fn AVoteIsAPromise(node: Node) -> bool {
@@ -157,7 +162,7 @@ fn is_vote_promised(acceptor: Acceptor<V>) -> bool {
     acceptor.accepted.is_none_or(|vote| proposed(vote.ballot, vote.value) && Some(vote.ballot) <= acceptor.promised)
 }
 
-/// Unless a record is lost, a restart gives the same promise, vote and last ballot.
+/// Unless a record is lost, a restart restores the same promise, vote and last opened ballot.
 #[invariant]
 #[uses(AVoteIsAPromise)]
 fn MemoryIsOnDisk(node: Node) -> bool {
@@ -166,7 +171,8 @@ fn MemoryIsOnDisk(node: Node) -> bool {
         && (lost || memory.acceptor == disk.acceptor && memory.proposer.opened == disk.proposer.opened)
 }
 
-/// An opened ballot is on the disk of its owner, and has no proposal during its election.
+/// A node's disk holds a ballot at least as high as any that it has opened, and nothing is proposed in a ballot while
+/// its election is in progress.
 #[invariant]
 #[uses(MemoryIsOnDisk, ProposalsHaveAnOrigin, Bookkeeping)]
 fn BallotsAreUsedOnce(node: Node) -> bool {
@@ -178,7 +184,7 @@ fn BallotsAreUsedOnce(node: Node) -> bool {
         && all(|v: V| implies(is_electing, memory.proposer.opened.is_none_or(|b| !proposed(b, v))))
 }
 
-/// During an election, no acceptor that has promised has a vote between `highest` and the ballot.
+/// During an election, no acceptor that has promised has voted in a ballot between `highest` and the current one.
 #[invariant]
 #[uses(PromisesTellTheTruth, PromisesAreKept, MemoryIsOnDisk, Bookkeeping)]
 fn HighestVoteIsKnown(node: Node) -> bool {
@@ -191,7 +197,7 @@ fn HighestVoteIsKnown(node: Node) -> bool {
     }
 }
 
-/// A learner counts only real votes, and keeps only a chosen value.
+/// A learner counts only votes that were really cast, and stores only a chosen value.
 #[invariant]
 #[uses(OnlyChosenIsLearned, VotesWereProposed, ProposalsHaveAnOrigin, Bookkeeping)]
 fn CountedVotesWereCast(node: Node) -> bool {
@@ -202,7 +208,7 @@ fn CountedVotesWereCast(node: Node) -> bool {
     }) && learner.learned.is_none_or(|v| is_chosen(v))
 }
 
-/// The fields of a node fit each other, and a restart gives an idle proposer and an empty learner.
+/// A node's fields are consistent with each other, and a restart produces an idle proposer and an empty learner.
 #[invariant]
 fn Bookkeeping(node: Node) -> bool {
     let Replica { proposer, learner, .. } = node.memory;

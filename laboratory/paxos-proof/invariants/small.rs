@@ -1,7 +1,8 @@
-//! The invariants of the small log. Read `basic.rs` first: it explains the notation, and most names are the same.
+//! The invariants from which the safety of `paxos-small` follows. Read `basic.rs` first. It explains the notation, and
+//! most of its invariants reappear here under the same names.
 //!
-//! They all speak of one slot, `SLOT`, about which nothing is known. So they hold for each slot. They also hold before
-//! each round of a loop, unless `#[not_during]` names the function of this loop.
+//! The invariants refer to a single arbitrary slot, `SLOT`, and therefore hold for every slot. They must also hold
+//! before each iteration of a loop, unless `#[not_during]` names the function that contains the loop.
 
 // ---- The history ----
 
@@ -11,11 +12,11 @@ fn opened(b: Ballot) -> bool {
     ever(|fact| matches!(fact, Fact::Sent(_, Message::Prepare { ballot, .. }) if ballot == b))
 }
 
-/// The proposer has not asked for the votes in the slot.
+/// Whether the `Prepare` for `b` starts after `SLOT`, and so doesn't request the votes in that slot.
 #[history]
 #[shown("Prepare {b} covers only slots after {SLOT}")]
 fn skipped(b: Ballot) -> bool {
-    ever(|fact| matches!(fact, Fact::Sent(_, Message::Prepare { ballot, first }) if ballot == b && SLOT < first))
+    ever(|fact| matches!(fact, Fact::Sent(_, Message::Prepare { ballot, first }) if ballot == b && first > SLOT))
 }
 
 #[history]
@@ -58,18 +59,20 @@ fn proposed(b: Ballot, v: Entry<V>) -> bool {
     )
 }
 
-/// The message has no value, and the proposal can be repeated later. So the invariants speak of both.
+/// Whether `a` has voted for `SLOT` in `b`. `Accepted` doesn't carry the value, and the proposal can be retransmitted
+/// later, so the invariants refer to both this and `proposed`.
 #[history]
 #[shown("{a} has sent Accepted {b} {SLOT}")]
 fn voted(a: NodeId, b: Ballot) -> bool {
     ever(|fact| fact == Fact::Sent(a, Message::Accepted { ballot: b, slot: SLOT }))
 }
 
+/// Whether the leader of `b` has sent a heartbeat that *marks* `SLOT`, that is, reports it as chosen.
 #[history]
 #[shown("Heartbeat {b} has marked {SLOT} as chosen")]
 fn marked(b: Ballot) -> bool {
     ever(|fact| match fact {
-        Fact::Sent(_, Message::Heartbeat { ballot, chosen_below }) => ballot == b && SLOT < chosen_below,
+        Fact::Sent(_, Message::Heartbeat { ballot, chosen_below }) => ballot == b && chosen_below > SLOT,
         _ => false,
     })
 }
@@ -84,8 +87,8 @@ fn is_chosen(v: Entry<V>) -> bool {
     exists(|b: Ballot, q: Quorum2| proposed(b, v) && all(|a: NodeId| implies(q.contains(a), voted(a, b))))
 }
 
-/// The quorum has decided the slot in ballot `c`. If `c` is above `b`, none of its acceptors has promised `b`, or ever
-/// will.
+/// Whether quorum `q` *settles* the slot for ballot `b`. The quorum must have voted in ballot `c`, and if `c` is higher
+/// than `b`, none of its members has promised `b` or ever will.
 fn settles(q: Quorum2, c: Ballot, b: Ballot) -> bool {
     all(|a: NodeId| implies(q.contains(a), voted(a, c) && implies(b < c, !promised(a, b))))
 }
@@ -94,21 +97,22 @@ fn is_settled_for(b: Ballot) -> bool {
     exists(|c: Ballot, q: Quorum2| settles(q, c, b))
 }
 
-/// Acceptor `a` has left each ballot between `low` and `b`, without a vote in it.
+/// Whether acceptor `a` has left every ballot between `low` and `b` without voting in it.
 fn has_no_vote_between(a: NodeId, low: Option<Ballot>, b: Ballot) -> bool {
     all(|d: Ballot| implies(low < Some(d) && d < b, has_left(a, d) && !voted(a, d)))
 }
 
-/// If the slot is settled for `b`, then `b` can only propose the chosen value. So a follower may learn its own vote.
+/// If the slot is settled for `b`, then `b` can propose only the chosen value. This is why a follower may learn the
+/// value of its own vote.
 #[lemma]
 #[uses(ProposersWereElected, ProposalsAreSafe)]
 fn LaterProposalsRepeatIt() -> bool {
     all(|b: Ballot, v: Entry<V>, c: Ballot, q: Quorum2| implies(proposed(b, v) && settles(q, c, b), proposed(c, v)))
 }
 
-// ---- The invariants of the messages ----
+// ---- Invariants about messages ----
 
-/// A lower ballot has proposed the same value, or it can choose nothing.
+/// Once a value is proposed, every lower ballot either has proposed the same value or can never choose one.
 #[invariant]
 #[uses(
     PromisesAreKept,
@@ -142,7 +146,7 @@ fn ProposersWereElected() -> bool {
     })
 }
 
-/// If the proposer has asked for the slot, a promise hides no vote in it.
+/// A promise doesn't hide any vote in a slot that the `Prepare` asked about.
 #[invariant]
 #[uses(PromisesAreKept, MemoryIsOnDisk, VotesAreRemembered, AVoteIsAPromise)]
 #[shown("{a}'s promise for {b} does not correctly report its highest vote in {SLOT}.")]
@@ -153,6 +157,7 @@ fn PromisesTellTheTruth() -> bool {
         })
 }
 
+/// A leader marks only slots that are settled for its ballot.
 #[invariant]
 #[uses(LeaderKnowsNothingNewer, Bookkeeping, VotesAreRemembered, MemoryIsOnDisk)]
 fn MarksAreTrue() -> bool {
@@ -170,7 +175,7 @@ fn PromisesHaveAnOrigin() -> bool {
     all(|a: NodeId, b: Ballot| implies(promised(a, b), opened(b))) && all(|b: Ballot| implies(skipped(b), opened(b)))
 }
 
-// ---- The invariants of each acceptor ----
+// ---- Invariants about each acceptor ----
 
 #[invariant]
 #[uses(MemoryIsOnDisk)]
@@ -207,9 +212,10 @@ fn MemoryIsOnDisk(node: Node) -> bool {
         && (lost || memory.promised == disk.promised && memory.votes.get(&SLOT) == disk.votes.get(&SLOT))
 }
 
-// ---- The invariants of each proposer ----
+// ---- Invariants about each proposer ----
 
-/// An opened ballot is on the disk of its owner. A proposer gives up when its node promises a higher one.
+/// A node's disk holds a promise at least as high as any ballot that it has opened. A proposer stops when its node
+/// promises a higher ballot.
 #[invariant]
 #[uses(MemoryIsOnDisk, Bookkeeping)]
 fn BallotsAreUsedOnce(node: Node) -> bool {
@@ -218,7 +224,7 @@ fn BallotsAreUsedOnce(node: Node) -> bool {
         && memory.lead.is_none_or(|lead| lead.ballot.node == id && memory.promised == Some(lead.ballot))
 }
 
-/// Only an elected proposer has proposals. They are below `next`, as are the slots that its `Prepare` has skipped.
+/// Only an elected leader has made proposals. They are all below `next`, as are the slots that its `Prepare` skipped.
 #[invariant]
 #[uses(
     BallotsAreUsedOnce,
@@ -230,8 +236,8 @@ fn BallotsAreUsedOnce(node: Node) -> bool {
 )]
 fn SlotsAreUsedOnce(node: Node) -> bool {
     let lead = node.memory.lead;
-    all(|v: Entry<V>| lead.is_none_or(|lead| implies(proposed(lead.ballot, v), lead.is_elected && SLOT < lead.next)))
-        && lead.is_none_or(|lead| implies(skipped(lead.ballot), SLOT < lead.next))
+    all(|v: Entry<V>| lead.is_none_or(|lead| implies(proposed(lead.ballot, v), lead.is_elected && lead.next > SLOT)))
+        && lead.is_none_or(|lead| implies(skipped(lead.ballot), lead.next > SLOT))
 }
 
 #[invariant]
@@ -244,7 +250,7 @@ fn LeaderHasAQuorum(node: Node) -> bool {
         })
 }
 
-/// The promises that a proposer keeps tell the truth about each slot that it may still use.
+/// The promises that a proposer has stored are accurate for every slot that it may still use.
 #[invariant]
 #[uses(PromisesAreKept, MemoryIsOnDisk, PromisesTellTheTruth, SlotsAreUsedOnce, Bookkeeping)]
 fn HighestVotesAreKnown(node: Node) -> bool {
@@ -253,13 +259,14 @@ fn HighestVotesAreKnown(node: Node) -> bool {
             Some(Some(vote)) => {
                 proposed(vote.ballot, vote.value) && has_no_vote_between(a, Some(vote.ballot), lead.ballot)
             }
-            Some(None) => SLOT < lead.next || has_no_vote_between(a, None, lead.ballot),
+            Some(None) => lead.next > SLOT || has_no_vote_between(a, None, lead.ballot),
             None => true,
         })
     })
 }
 
-/// After the takeover, no promise reports a vote from `next` on. So these slots are free for commands.
+/// Once the leader has taken over, no promise reports a vote at or above `next`, so those slots are free for new
+/// commands.
 #[invariant]
 #[not_during(on_promise)]
 #[uses(Bookkeeping)]
@@ -283,7 +290,7 @@ fn CountedVotesWereCast(node: Node) -> bool {
     })
 }
 
-// ---- The invariants of each learner ----
+// ---- Invariants about each learner ----
 
 #[invariant]
 #[uses(OnlyChosenIsLearned, CountedVotesWereCast, MarksAreTrue, AVoteIsAPromise, LaterProposalsRepeatIt, Bookkeeping)]
@@ -292,8 +299,8 @@ fn LogIsChosen(node: Node) -> bool {
         && node.disk.chosen.get(&SLOT).is_none_or(|v| is_chosen(v))
 }
 
-/// A proposer knows only slots that are settled for its ballot, so its heartbeats are true. This is why it ignores
-/// `Learn`.
+/// A proposer's node has learned only slots that are settled for its ballot, so its heartbeats are true. This is why a
+/// proposer ignores `Learn` messages.
 #[invariant]
 #[uses(BallotsAreUsedOnce, MemoryIsOnDisk, Bookkeeping, LogIsChosen, PromisesHaveAnOrigin)]
 #[uses(CountedVotesWereCast, MarksAreTrue, VotesAreRemembered)]
@@ -301,13 +308,13 @@ fn LeaderKnowsNothingNewer(node: Node) -> bool {
     node.memory.lead.is_none_or(|lead| implies(node.memory.chosen.contains_key(&SLOT), is_settled_for(lead.ballot)))
 }
 
-/// A node knows each slot that it has delivered. After a restart, it is a follower that has delivered nothing.
+/// A node has learned every slot that it has delivered. After a restart, it is a follower that has delivered nothing.
 #[invariant]
 fn Bookkeeping(node: Node) -> bool {
     let Node { id, memory, disk, .. } = node;
     memory.id == id
-        && implies(SLOT < memory.delivered, memory.chosen.contains_key(&SLOT))
-        && node.has_delivered == (SLOT < memory.delivered)
+        && implies(memory.delivered > SLOT, memory.chosen.contains_key(&SLOT))
+        && node.has_delivered == (memory.delivered > SLOT)
         && disk.id == id
         && disk.lead.is_none()
         && disk.delivered == Slot(0)

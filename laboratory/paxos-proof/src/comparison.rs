@@ -1,8 +1,12 @@
-//! Tests the interpreter and its library: each step of a compiled replica must be one that they allow.
+//! Tests the interpreter against the compiled code. Every step that a real replica takes must be one that the
+//! interpreter allows.
 //!
-//! The interpreter gets the same symbolic state as in the proof. The real state gives the symbols their values. Then
-//! some path must have true facts, the real effects and the real next state. `rules.rs` does the same for each rule on
-//! its own.
+//! Each recorded step is a [`Sample`]. The interpreter starts from the same symbolic state as in the proof, and the
+//! sample supplies the values of the symbols. There must then be a path through the code whose conditions hold, and
+//! which produces the sample's effects and next state.
+//!
+//! The interpreter models the functions outside the proved files with a table of *rules*, called the *library*.
+//! `rules.rs` runs the same comparison for individual rules.
 
 mod probes;
 mod rules;
@@ -14,9 +18,9 @@ use std::sync::LazyLock;
 
 use paxos_messages::{multi, single};
 
-use self::runs::{Method, Sample, samples};
-use self::tree::{Tree, describes, fill};
-use crate::finite::{Atom, Finite, Model, atom};
+use self::runs::{Method, Sample, collect_samples};
+use self::tree::{DebugTree, equals_tree, extend_model};
+use crate::finite::{Atom, FiniteCluster, Model, as_atom};
 use crate::trusted::machine::library::{Library, library};
 use crate::trusted::machine::{Environment, Iteration, Machine, WORLD};
 use crate::trusted::path::{Path, explore};
@@ -28,189 +32,248 @@ use crate::trusted::term::{Sort, Term};
 use crate::trusted::value::Value;
 
 #[test]
-fn each_step_of_basic_paxos_is_allowed() {
-    check(&BASIC, &OF_BASIC, &["propose", "refused", "stop", "refuse", "learn", "replay", "checkpoint"]);
+fn interpreter_allows_every_step_of_basic_paxos() {
+    assert_samples_are_allowed(
+        &BASIC,
+        &BASIC_SAMPLES,
+        &["propose", "refused", "stop", "refuse", "learn", "replay", "checkpoint"],
+    );
 }
 
 #[test]
-fn each_step_of_the_small_log_is_allowed() {
+fn interpreter_allows_every_step_of_paxos_small() {
     let functions = ["take_over", "on_accepted", "send_heartbeat", "learn_own_votes", "on_alive", "on_learn", "replay"];
-    check(&SMALL, &OF_SMALL, &functions);
+    assert_samples_are_allowed(&SMALL, &SMALL_SAMPLES, &functions);
 }
 
 #[test]
-fn a_mistake_in_the_library_is_caught() {
-    // Each function on the left gets the rule of the one on the right.
-    let of_basic = [
+fn comparison_catches_bugs_in_the_library() {
+    // Each pair injects a bug by giving the first function the rule of the second.
+    let basic_bugs = [
         ("Option.filter(_)", "Option.as_ref()"),
         ("Option.is_none_or(_)", "Option.is_some_and(_)"),
         ("NodeSet.insert(_)", "NodeSet.contains(_)"),
         ("BTreeMap.clear()", "Effects.set_timer(_)"),
         ("Effects.send(_, _)", "Effects.send_after_sync(_, _)"),
     ];
-    let of_small = [
+    let small_bugs = [
         ("Iterator.max_by_key(_)", "Iterator.min_by_key(_)"),
         ("BTreeMap.remove(_)", "BTreeMap.get(_)"),
         ("Option.take()", "Option.as_ref()"),
         ("Slot.next()", "Slot.0"),
     ];
-    for (protocol, samples, mistakes) in [(&BASIC, &OF_BASIC, &of_basic[..]), (&SMALL, &OF_SMALL, &of_small)] {
-        let program = read(protocol);
-        for (function, other) in mistakes {
-            let mut wrong = library();
-            assert!(wrong.insert(function, wrong[other]).is_some(), "the library has no {function}");
-            let is_caught = samples.iter().any(|sample| allowing_path(&program, &wrong, sample).unwrap().is_none());
-            assert!(is_caught, "no sample step distinguishes {function} from {other}");
+
+    for (protocol, samples, bugs) in [(&BASIC, &BASIC_SAMPLES, &basic_bugs[..]), (&SMALL, &SMALL_SAMPLES, &small_bugs)]
+    {
+        let program = read_program(protocol);
+        for (function, substitute) in bugs {
+            let mut buggy_library = library();
+            assert!(
+                buggy_library.insert(function, buggy_library[substitute]).is_some(),
+                "the library has no {function}"
+            );
+
+            let is_caught =
+                samples.iter().any(|sample| find_matching_path(&program, &buggy_library, sample).unwrap().is_none());
+            assert!(is_caught, "no sample step distinguishes {function} from {substitute}");
         }
     }
 }
 
-static OF_BASIC: LazyLock<Vec<Sample>> = LazyLock::new(basic_samples);
-static OF_SMALL: LazyLock<Vec<Sample>> = LazyLock::new(small_samples);
+static BASIC_SAMPLES: LazyLock<Vec<Sample>> = LazyLock::new(basic_samples);
+static SMALL_SAMPLES: LazyLock<Vec<Sample>> = LazyLock::new(small_samples);
 
 fn basic_samples() -> Vec<Sample> {
     use single::Request::{Learn, Propose};
-    samples(paxos_basic::Replica::new, &[Propose(1), Propose(2), Learn], &[single::Timer::Retry], true, 25)
+
+    let has_checkpoints = true;
+    let max_per_kind = 25;
+    collect_samples(
+        paxos_basic::Replica::new,
+        &[Propose(1), Propose(2), Learn],
+        &[single::Timer::Retry],
+        has_checkpoints,
+        max_per_kind,
+    )
 }
 
 fn small_samples() -> Vec<Sample> {
     use multi::Timer::{Election, Heartbeat};
+
     let requests = [1, 2, 3].map(multi::Request::Propose);
-    samples(paxos_small::Replica::new, &requests, &[Heartbeat, Election], false, 4)
+    let has_checkpoints = false;
+    let max_per_kind = 4;
+    collect_samples(paxos_small::Replica::new, &requests, &[Heartbeat, Election], has_checkpoints, max_per_kind)
 }
 
-/// The samples must also reach these functions, or the comparison would show little.
-fn check(protocol: &'static Protocol, samples: &[Sample], functions: &[&str]) {
-    let program = read(protocol);
+/// Asserts that the interpreter allows every sample. The samples must also reach all of `required_functions`, or the
+/// comparison would show little.
+fn assert_samples_are_allowed(protocol: &'static Protocol, samples: &[Sample], required_functions: &[&str]) {
+    let program = read_program(protocol);
     let library = library();
-    let mut lines = Vec::new();
+
+    let mut executed_lines = Vec::new();
     for sample in samples {
-        let path =
-            allowing_path(&program, &library, sample).unwrap_or_else(|stop| panic!("{stop:?} in {}", sample.text));
-        lines.extend(path.unwrap_or_else(|| panic!("no interpreter path matches this step: {}", sample.text)).lines);
+        let coverage = find_matching_path(&program, &library, sample)
+            .unwrap_or_else(|stop| panic!("{stop:?} in {}", sample.description))
+            .unwrap_or_else(|| panic!("no interpreter path matches this step: {}", sample.description));
+        executed_lines.extend(coverage.lines);
     }
     println!("{} different steps", samples.len());
-    for function in functions {
-        assert!(lines.iter().any(|line| &*line.function == *function), "no step has reached `{function}`");
+
+    for function in required_functions {
+        assert!(executed_lines.iter().any(|line| &*line.function == *function), "no step has reached `{function}`");
     }
 }
 
-fn read(protocol: &'static Protocol) -> Program {
-    Program::read(protocol, &crate::read(protocol, &[]).unwrap()).unwrap()
+fn read_program(protocol: &'static Protocol) -> Program {
+    Program::read(protocol, &crate::read_sources(protocol, &[]).unwrap()).unwrap()
 }
 
-/// What a path has used.
-struct Used {
+/// The source lines and library rules that a path has executed.
+struct Coverage {
     lines: Vec<Line>,
     rules: BTreeSet<&'static str>,
 }
 
-/// A path that does what the compiled code has done.
-fn allowing_path(program: &Program, library: &Library, sample: &Sample) -> Outcome<Option<Used>> {
-    let state = program
-        .symbolic_value_of(if matches!(sample.method, Method::Probe(_)) { "Probe" } else { "Replica" }, "state")?;
+/// Searches for an interpreter path that does the same as the compiled code did in `sample`, and returns its coverage.
+fn find_matching_path(program: &Program, library: &Library, sample: &Sample) -> Outcome<Option<Coverage>> {
+    let state_type = if matches!(sample.method, Method::Probe(_)) { "Probe" } else { "Replica" };
+    let state = program.symbolic_value_of(state_type, "state")?;
     let out = Value::Handle("Effects", [].into());
-    let (name, arguments) = match &sample.method {
+    let (method_name, arguments) = match &sample.method {
         Method::Step(_) => ("step", vec![program.symbolic_value_of("Event", "input")?, out]),
         Method::Replay(_) => ("replay", vec![program.symbolic_value_of("Record", "input")?]),
         Method::Checkpoint(_) => ("checkpoint", Vec::new()),
         Method::Probe(name) => {
             let code = program.function(&format!("Probe::{name}")).expect("a probe").code.clone()?;
+            // The only parameter that a probe may have after `self` is `out`.
             (*name, vec![out; code.parameters.len() - 1])
         }
     };
+
+    // Assign the sample's values to the symbols in the state and the input.
     let mut model = Model::new();
-    fill(&mut model, &describes(&state, &sample.before), true);
+    extend_model(&mut model, &equals_tree(&state, &sample.before), true);
     if let Method::Step(input) | Method::Replay(input) = &sample.method {
-        fill(&mut model, &describes(&arguments[0], input), true);
+        extend_model(&mut model, &equals_tree(&arguments[0], input), true);
     }
-    let real = Real { sample, finite: sample.finite(), model };
-    let mut found = None;
-    let run = |path: &mut Path| {
-        if found.is_some() {
+
+    let environment = SampleEnvironment { sample, cluster: sample.finite_cluster(), model };
+    let mut coverage = None;
+    let try_path = |path: &mut Path| {
+        if coverage.is_some() {
             return Ok(());
         }
-        let mut machine = Machine::new(program, library, &real, path, state.clone());
-        let result = machine.call_method(&WORLD, name, arguments.clone())?;
-        let Some((mut conditions, 0)) = real.conditions(&machine) else { return Ok(()) };
-        conditions.push(describes(&machine.get(&WORLD)?, &sample.after));
-        if let Method::Checkpoint(records) = &sample.method {
-            conditions.push(describes(&result, records));
+
+        let mut machine = Machine::new(program, library, &environment, path, state.clone());
+        let result = machine.call_method(&WORLD, method_name, arguments.clone())?;
+        let Some((mut conditions, missing_effect_count)) = environment.path_conditions(&machine) else { return Ok(()) };
+        if missing_effect_count > 0 {
+            return Ok(());
         }
-        if real.can_hold(&conditions, &Model::new()) {
-            found = Some(Used { lines: machine.lines, rules: machine.used_rules });
+
+        conditions.push(equals_tree(&machine.get(&WORLD)?, &sample.after));
+        if let Method::Checkpoint(records) = &sample.method {
+            conditions.push(equals_tree(&result, records));
+        }
+        if environment.is_satisfiable(&conditions, &Model::new()) {
+            coverage = Some(Coverage { lines: machine.lines, rules: machine.used_rules });
         }
         Ok(())
     };
-    explore(run)?;
-    Ok(found)
+
+    explore(try_path)?;
+    Ok(coverage)
 }
 
-/// Follows only the paths that fit a real step, and runs their loops round by round.
-struct Real<'a> {
+/// An interpreter environment that follows only the paths that are consistent with one sample. Unlike the proof, it
+/// runs loops one iteration at a time.
+struct SampleEnvironment<'a> {
     sample: &'a Sample,
-    finite: Finite,
+    cluster: FiniteCluster,
+    /// The values of the symbols in the sample's initial state and input.
     model: Model,
 }
 
-impl Real<'_> {
-    /// The facts of the path, that its effects so far are real, and how many are still missing. `None` if it has too
-    /// many.
-    fn conditions(&self, machine: &Machine<'_>) -> Option<(Vec<Term>, usize)> {
+impl SampleEnvironment<'_> {
+    /// Returns the conditions under which the path matches the sample so far, and the number of the sample's effects
+    /// that the path hasn't produced yet. Returns `None` if the path has an effect that the sample lacks.
+    fn path_conditions(&self, machine: &Machine<'_>) -> Option<(Vec<Term>, usize)> {
         let mut conditions = machine.path.facts().to_vec();
-        let mut rest: Vec<&(_, Tree)> = self.sample.effects.iter().collect();
+        let mut unmatched_effects: Vec<&(_, DebugTree)> = self.sample.effects.iter().collect();
+
         for effect in &machine.effects {
             if let Value::Table(..) = effect.value {
-                let all: Vec<_> = rest.extract_if(.., |(kind, _)| *kind == effect.kind).map(|(_, real)| real).collect();
-                conditions.push(describes(&effect.value, &Tree::by_slot(&all)?));
+                // The effect is an iterator, which must produce all the remaining effects of its kind.
+                let real_effects: Vec<_> =
+                    unmatched_effects.extract_if(.., |(kind, _)| *kind == effect.kind).map(|(_, tree)| tree).collect();
+                conditions.push(equals_tree(&effect.value, &DebugTree::keyed_by_slot(&real_effects)?));
             } else {
-                let (_, real) = rest.remove(rest.iter().position(|(kind, _)| *kind == effect.kind)?);
-                conditions.push(describes(&effect.value, real));
+                let index = unmatched_effects.iter().position(|(kind, _)| *kind == effect.kind)?;
+                let (_, real_effect) = unmatched_effects.remove(index);
+                conditions.push(equals_tree(&effect.value, real_effect));
             }
         }
-        Some((conditions, rest.len()))
+
+        Some((conditions, unmatched_effects.len()))
     }
 
-    /// Whether the symbols that the path has made can get values for which all conditions hold.
-    fn can_hold(&self, conditions: &[Term], chosen: &Model) -> bool {
-        let rest = Term::all(conditions.iter().map(|condition| self.evaluate(condition, chosen)));
-        let open = symbols(&rest.conjuncts()[..1]).into_values().find(|symbol| atom(symbol).is_some());
-        let Some(symbol) = open else { return rest.is(true) };
-        let choose = |number: &u64| Model::from([(atom(&symbol).unwrap(), *number)]);
-        self.finite.domain(symbol.sort()).iter().any(|number| self.can_hold(rest.conjuncts(), &choose(number)))
+    /// Returns whether the fresh symbols that the path has created can be given values that satisfy all conditions.
+    /// This is a backtracking search, and `assignment` holds the value that it has just picked.
+    fn is_satisfiable(&self, conditions: &[Term], assignment: &Model) -> bool {
+        let formula = Term::all(conditions.iter().map(|condition| self.evaluate(condition, assignment)));
+        let unassigned_symbol =
+            symbols(&formula.conjuncts()[..1]).into_values().find(|symbol| as_atom(symbol).is_some());
+        let Some(symbol) = unassigned_symbol else { return formula.is(true) };
+
+        let assign = |number: &u64| Model::from([(as_atom(&symbol).unwrap(), *number)]);
+        self.cluster
+            .domain(symbol.sort())
+            .iter()
+            .any(|number| self.is_satisfiable(formula.conjuncts(), &assign(number)))
     }
 
-    fn evaluate(&self, term: &Term, chosen: &Model) -> Term {
-        let known = |atom: &Atom, sort: Sort| match self.model.get(atom) {
-            _ if atom.0.starts_with("new!") => chosen.get(atom).copied(),
+    /// Substitutes the known values into a term. Fresh symbols, whose names start with `new!`, take their values from
+    /// `assignment`. Any other symbol that the sample doesn't determine gets the first value of its sort.
+    fn evaluate(&self, term: &Term, assignment: &Model) -> Term {
+        let value_of = |atom @ (name, _): &Atom, sort: Sort| match self.model.get(atom) {
+            _ if name.starts_with("new!") => assignment.get(atom).copied(),
             Some(number) => Some(*number),
-            None => Some(self.finite.domain(sort)[0]),
+            None => Some(self.cluster.domain(sort)[0]),
         };
-        self.finite.expand(term, &known)
+        self.cluster.expand(term, &value_of)
     }
 }
 
-impl Environment for Real<'_> {
-    /// The real step has not panicked.
+impl Environment for SampleEnvironment<'_> {
+    /// Abandons the path if the condition is false, because the real step didn't panic.
     fn require(&self, _: &Machine<'_>, _: &Line, _: Option<&Statement>, condition: Term) -> Outcome<()> {
         if self.should_explore(&condition) { Ok(()) } else { Err(Stop::End) }
     }
 
-    /// Each round must add a real effect, except in a probe. So the loop ends. To leave out rounds can only make the
-    /// test fail.
-    fn run_loop(&self, machine: &mut Machine<'_>, _: &Line, round: Iteration<'_>) -> Outcome<()> {
+    /// Runs a loop for a bounded number of iterations. Except in a probe, each iteration must produce one of the
+    /// sample's effects. Cutting a loop short is safe, because it can only make the test fail.
+    fn run_loop(&self, machine: &mut Machine<'_>, _: &Line, iteration: Iteration<'_>) -> Outcome<()> {
         let is_probe = matches!(self.sample.method, Method::Probe(_));
-        for _ in 0..=if is_probe { 3 } else { self.sample.effects.len() } {
-            let before = machine.effects.len();
-            if !round(machine)? {
+        let max_iterations = if is_probe { 3 } else { self.sample.effects.len() };
+
+        // One extra pass lets the loop exit.
+        for _ in 0..=max_iterations {
+            let previous_effect_count = machine.effects.len();
+            if !iteration(machine)? {
                 return Ok(());
             }
-            let fits =
-                self.conditions(machine).is_some_and(|(conditions, _)| self.can_hold(&conditions, &Model::new()));
-            if !fits || machine.effects.len() == before && !is_probe {
+
+            let matches_sample = self
+                .path_conditions(machine)
+                .is_some_and(|(conditions, _)| self.is_satisfiable(&conditions, &Model::new()));
+            let has_no_new_effect = machine.effects.len() == previous_effect_count;
+            if !matches_sample || (has_no_new_effect && !is_probe) {
                 break;
             }
         }
+
         Err(Stop::End)
     }
 

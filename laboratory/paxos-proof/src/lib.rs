@@ -12,7 +12,7 @@
 //! | `invariants/` | the invariants that explain why the properties hold | no: z3 checks them |
 //! | `src/trusted/` | the interpreter, the model of the network and disks, and the induction | yes |
 //! | `src/counterexample.rs` | the report for a failed proof | no |
-//! | `src/wrong.rs`, `src/comparison.rs` | tests of the trusted part, using wrong rules and steps of the compiled code | no |
+//! | `src/wrong.rs`, `src/comparison.rs` | tests of the trusted part, using injected bugs and runs of the compiled code | no |
 //!
 //! # Limitations
 //!
@@ -46,41 +46,41 @@ use self::trusted::solver::{Solver, Z3, axioms};
 use self::trusted::stop::Stop;
 pub use self::wrong::{Edit, WRONG_RULES, WrongRule};
 
-/// The names of the proofs.
+/// The names of the available proofs.
 pub const PROOFS: [&str; 4] = [BASIC.name, SMALL.name, ROLES.name, LEARNER.name];
 
-/// What to prove.
+/// A request to run one proof.
 #[derive(Clone, Default)]
 pub struct Task {
-    /// One of [`PROOFS`].
+    /// The name of the proof, which must be one of [`PROOFS`].
     pub protocol: String,
-    /// Invariants that are neither assumed nor proved.
-    pub without: Vec<String>,
-    /// Changes of the text that the prover reads.
+    /// The invariants to leave out. They are neither assumed nor proved.
+    pub excluded_invariants: Vec<String>,
+    /// Edits to apply to the prover's in-memory copy of the source code.
     pub edits: Vec<Edit>,
-    /// The invariant to try first.
-    pub first: Option<&'static str>,
+    /// The invariant to try first. This saves time if that invariant is expected to fail.
+    pub try_first: Option<&'static str>,
 }
 
-/// The end of a proof. Each has the text for the user.
+/// The result of a proof. Every variant contains the text to print.
 #[derive(Debug)]
 pub enum Report {
-    /// All claims are proved.
+    /// All claims were proved.
     Proved(String),
-    /// A claim or an invariant is not proved.
+    /// A claim or invariant could not be proved.
     NotProved {
-        /// Its name, or `NoPanic` for an assertion of the source.
+        /// The name of the claim or invariant, or `NoPanic` for an assertion in the source code.
         name: String,
-        /// The counterexample, or that z3 has given up.
+        /// The counterexample, or a message that z3 gave up.
         text: String,
     },
-    /// The proof could not be tried.
+    /// The proof didn't finish, for example because z3 is missing or the code uses unsupported Rust.
     Error(String),
 }
 
 impl Report {
-    /// The exit code of `cargo xtask prove`.
-    pub const fn code(&self) -> u8 {
+    /// Returns the exit code for `cargo xtask prove`: 0 if proved, 1 if not proved, and 2 after an error.
+    pub const fn exit_code(&self) -> u8 {
         match self {
             Self::Proved(_) => 0,
             Self::NotProved { .. } => 1,
@@ -88,18 +88,18 @@ impl Report {
         }
     }
 
-    /// What the command prints.
+    /// Returns the text that the command prints.
     pub fn text(&self) -> &str {
         let (Self::Proved(text) | Self::NotProved { text, .. } | Self::Error(text)) = self;
         text
     }
 }
 
-/// Proves a protocol, and what it assumes about ballots.
+/// Runs the task's proof, after first proving the property of `Ballot::above` that every proof relies on.
 pub fn prove(task: &Task) -> Report {
     match try_to_prove(task) {
         Ok(report) => report,
-        Err(text) => Report::Error(format!("error: {text}\n")),
+        Err(message) => Report::Error(format!("error: {message}\n")),
     }
 }
 
@@ -108,20 +108,25 @@ fn try_to_prove(task: &Task) -> Result<Report, String> {
     else {
         return Err(format!("unknown proof `{}`: expected one of {}", task.protocol, PROOFS.join(", ")));
     };
-    let texts = read(protocol, &task.edits)?;
-    let ballots = Program::read(&BALLOTS, &texts).map_err(advice)?;
-    let program = Program::read(protocol, &texts).map_err(advice)?;
-    let all_of_ballots = ballots.statements.iter().collect();
-    let selected = select(&program, task)?;
-    let mut solver = Solver::start(axioms()).map_err(advice)?;
-    let mut table = String::new();
+
+    let sources = read_sources(protocol, &task.edits)?;
+    let ballot_program = Program::read(&BALLOTS, &sources).map_err(explain_error)?;
+    let program = Program::read(protocol, &sources).map_err(explain_error)?;
+    let ballot_statements = ballot_program.statements.iter().collect();
+    let selected_statements = select_statements(&program, task)?;
+
+    let mut solver = Solver::start(axioms()).map_err(explain_error)?;
+    let mut goal_table = String::new();
     let is_edited = !task.edits.is_empty();
-    for (program, statements) in [(&ballots, all_of_ballots), (&program, selected)] {
-        let mut explainer = Explainer { program, texts: &texts, is_edited, z3: Z3::start().map_err(advice)? };
-        match induction::prove(program, &statements, task.first, &mut solver, &mut explainer).map_err(advice)? {
-            Verdict::Proved(counts) => {
-                for (name, count) in counts.iter().filter(|(_, count)| 0 < *count) {
-                    _ = writeln!(table, "    {name:24}{count:5}");
+    for (program, statements) in [(&ballot_program, ballot_statements), (&program, selected_statements)] {
+        let mut explainer =
+            Explainer { program, sources: &sources, is_edited, z3: Z3::start().map_err(explain_error)? };
+        match induction::prove(program, &statements, task.try_first, &mut solver, &mut explainer)
+            .map_err(explain_error)?
+        {
+            Verdict::Proved(goal_counts) => {
+                for (name, count) in goal_counts.iter().filter(|(_, count)| *count > 0) {
+                    _ = writeln!(goal_table, "    {name:24}{count:5}");
                 }
             }
             Verdict::NotProved(Failure { name, text }) => {
@@ -129,40 +134,45 @@ fn try_to_prove(task: &Task) -> Result<Report, String> {
             }
         }
     }
+
     Ok(Report::Proved(format!(
-        "proved: {}\nnumber of goals that z3 proved for each claim and invariant:\n{table}{}",
+        "proved: {}\nnumber of goals that z3 proved for each claim and invariant:\n{goal_table}{}",
         protocol.name,
-        limits(&program)
+        describe_limitations(&program)
     )))
 }
 
-/// What the proof does not cover.
-fn limits(program: &Program) -> String {
+/// Lists what the proof doesn't cover.
+fn describe_limitations(program: &Program) -> String {
     let mut text = "not covered by this proof:\n".to_owned();
-    for limit in program.protocol.not_covered {
-        _ = writeln!(text, "    {limit}");
+    for limitation in program.protocol.not_covered {
+        _ = writeln!(text, "    {limitation}");
     }
     for function in program.protocol.may_panic {
         _ = writeln!(text, "    whether the assertion in {function} holds");
     }
-    let never_called = program.uncalled_entry_points();
-    if !never_called.is_empty() {
-        _ = writeln!(text, "    calls to {}", never_called.join(", "));
+
+    let uncalled_functions = program.uncalled_entry_points();
+    if !uncalled_functions.is_empty() {
+        _ = writeln!(text, "    calls to {}", uncalled_functions.join(", "));
     }
     text
 }
 
-fn read(protocol: &Protocol, edits: &[Edit]) -> Result<Sources, String> {
+/// Reads the files that the proof needs, and applies the edits to them in memory.
+fn read_sources(protocol: &Protocol, edits: &[Edit]) -> Result<Sources, String> {
     let root = workspace::root()
         .ok_or("cannot find the workspace\nhelp: run `cargo xtask prove` in a clone of the repository")?;
-    let mut texts = Sources::new();
+
+    let mut sources = Sources::new();
     for file in protocol.files.iter().chain(BALLOTS.files) {
         let text =
             fs::read_to_string(root.join(file.path)).map_err(|error| format!("cannot read {}: {error}", file.path))?;
-        texts.insert(file.path, text.replace("\r\n", "\n"));
+        sources.insert(file.path, text.replace("\r\n", "\n"));
     }
+
     for Edit { file, old, new } in edits {
-        let Some(text) = texts.get_mut(file).filter(|text| text.matches(old).count() == 1) else {
+        let Some(text) = sources.get_mut(file).filter(|text| text.matches(old).count() == 1) else {
             return Err(format!(
                 "cannot apply the edit: {file} must contain `{old}` exactly once\n\
                  help: if you have modified that code, undo your changes first"
@@ -170,37 +180,37 @@ fn read(protocol: &Protocol, edits: &[Edit]) -> Result<Sources, String> {
         };
         *text = text.replace(old, new);
     }
-    Ok(texts)
+    Ok(sources)
 }
 
-/// The statements without the removed invariants.
-fn select<'a>(program: &'a Program, task: &Task) -> Result<Vec<&'a Statement>, String> {
-    let invariants = program
-        .statements
-        .iter()
-        .filter(|it| !it.is_claim && matches!(it.kind, StatementKind::MessageInvariant | StatementKind::NodeInvariant));
-    let names: Vec<&str> = invariants.map(|statement| &*statement.name).collect();
-    if let Some(name) = task.without.iter().find(|name| !names.contains(&name.as_str())) {
+/// Returns the statements (claims, invariants and so on) that remain once the task's excluded invariants are removed.
+fn select_statements<'a>(program: &'a Program, task: &Task) -> Result<Vec<&'a Statement>, String> {
+    let invariants = program.statements.iter().filter(|statement| {
+        !statement.is_claim && matches!(statement.kind, StatementKind::MessageInvariant | StatementKind::NodeInvariant)
+    });
+    let excludable_names: Vec<&str> = invariants.map(|statement| &*statement.name).collect();
+    if let Some(name) = task.excluded_invariants.iter().find(|name| !excludable_names.contains(&name.as_str())) {
         return Err(format!(
             "`{name}` is not among the invariants that can be left out: expected one of {}",
-            names.join(", ")
+            excludable_names.join(", ")
         ));
     }
-    let is_kept = |statement: &&Statement| !task.without.iter().any(|name| **name == *statement.name);
+
+    let is_kept = |statement: &&Statement| !task.excluded_invariants.iter().any(|name| **name == *statement.name);
     Ok(program.statements.iter().filter(is_kept).collect())
 }
 
-/// The error, and what to do about it.
-fn advice(stop: Stop) -> String {
+/// Formats an error, along with advice on how to fix it.
+fn explain_error(stop: Stop) -> String {
     match stop {
-        Stop::Unsupported { description: what, line } => format!(
-            "{}the prover does not support {what}\n{INCONCLUSIVE}\n\
+        Stop::Unsupported { description, line } => format!(
+            "{}the prover does not support {description}\n{INCONCLUSIVE_NOTE}\n\
              help: rewrite the code using only constructs that the proved files already use, or add a rule to \
              laboratory/paxos-proof/src/trusted",
             line.map(|line| format!("{line}: ")).unwrap_or_default()
         ),
-        Stop::Missing { description: what, line } => format!(
-            "{}the proof refers to {what}, which does not exist\n{INCONCLUSIVE}\n\
+        Stop::Missing { description, line } => format!(
+            "{}the proof refers to {description}, which does not exist\n{INCONCLUSIVE_NOTE}\n\
              help: if you have renamed it, rename it in laboratory/paxos-proof too\n\
              help: if you have moved a loop to another function, put that function's name in the attribute of the \
              loop's invariant",
@@ -208,21 +218,22 @@ fn advice(stop: Stop) -> String {
         ),
         Stop::LoopWithoutInvariant(line) => format!(
             "{line}: a loop that changes a local variable needs an invariant with that variable as a `mut` parameter\n\
-             {INCONCLUSIVE}\n\
+             {INCONCLUSIVE_NOTE}\n\
              help: if you have moved the loop here, change the attribute of its invariant in \
              laboratory/paxos-proof/invariants to `#[in_loop({function})]` or `#[in_quiet_loop({function})]`. \
              Otherwise, add an invariant there",
             function = line.function
         ),
-        Stop::Solver(what) => {
-            format!("{what}\nnote: the prover requires z3 4.8.12 or later on the PATH\n{INCONCLUSIVE}")
+        Stop::Solver(message) => {
+            format!("{message}\nnote: the prover requires z3 4.8.12 or later on the PATH\n{INCONCLUSIVE_NOTE}")
         }
         Stop::Return | Stop::Break | Stop::Continue | Stop::Impure | Stop::End => {
             format!(
-                "internal error: unhandled `Stop::{stop:?}`\n{INCONCLUSIVE}\nhelp: please report this bug in the prover"
+                "internal error: unhandled `Stop::{stop:?}`\n{INCONCLUSIVE_NOTE}\nhelp: please report this bug in the prover"
             )
         }
     }
 }
 
-const INCONCLUSIVE: &str = "note: the proof didn't finish, so the code has been neither proved safe nor shown unsafe";
+const INCONCLUSIVE_NOTE: &str =
+    "note: the proof didn't finish, so the code has been neither proved safe nor shown unsafe";

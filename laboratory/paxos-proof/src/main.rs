@@ -1,4 +1,5 @@
-//! The program behind `cargo xtask prove`.
+//! The command-line program behind `cargo xtask prove`. It parses the arguments, runs the requested proofs and prints
+//! their reports, stopping at the first proof that fails.
 
 use std::process::ExitCode;
 
@@ -10,56 +11,62 @@ fn main() -> ExitCode {
         print!("{USAGE}");
         return ExitCode::SUCCESS;
     }
-    let tasks = match tasks(&arguments) {
+
+    let tasks = match parse_tasks(&arguments) {
         Ok(tasks) => tasks,
         Err(error) => {
             eprint!("error: {error}\n\n{USAGE}");
             return ExitCode::from(2);
         }
     };
+
     for task in &tasks {
         for Edit { file, old, new } in &task.edits {
             println!("applying this edit to an in-memory copy of {file}:");
-            println!("    - {}\n    + {}", one_line(old), one_line(new));
+            println!("    - {}\n    + {}", collapse_whitespace(old), collapse_whitespace(new));
         }
+
         let report = prove(task);
         match &report {
             Report::Error(text) => eprint!("{text}"),
             Report::Proved(text) | Report::NotProved { text, .. } => print!("{text}"),
         }
-        if report.code() != 0 {
-            return ExitCode::from(report.code());
+        if report.exit_code() != 0 {
+            return ExitCode::from(report.exit_code());
         }
     }
+
     ExitCode::SUCCESS
 }
 
-fn one_line(code: &str) -> String {
+fn collapse_whitespace(code: &str) -> String {
     code.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-fn tasks(arguments: &[String]) -> Result<Vec<Task>, String> {
+/// Parses the command line into the proofs to run. With no arguments, all proofs are run.
+fn parse_tasks(arguments: &[String]) -> Result<Vec<Task>, String> {
     let Some((protocol, options)) = arguments.split_first() else {
         return Ok(PROOFS.map(|name| Task { protocol: name.into(), ..Task::default() }).into());
     };
     if !PROOFS.contains(&protocol.as_str()) {
         return Err(format!("unknown proof `{protocol}`: expected one of {} as the first argument", PROOFS.join(", ")));
     }
-    let rules = || WRONG_RULES.iter().filter(|rule| rule.protocol == protocol);
+
+    let wrong_rules = || WRONG_RULES.iter().filter(|rule| rule.protocol == protocol);
     let mut task = Task { protocol: protocol.clone(), ..Task::default() };
     for option in options.chunks(2) {
         match option {
-            [flag, name] if flag == "--without" => task.without.push(name.clone()),
+            [flag, name] if flag == "--without" => task.excluded_invariants.push(name.clone()),
             [flag, name] if flag == "--wrong" => {
-                let Some(rule) = rules().find(|rule| rule.name == name) else {
-                    let names: Vec<&str> = rules().map(|rule| rule.name).collect();
+                let Some(rule) = wrong_rules().find(|rule| rule.name == name) else {
+                    let names: Vec<&str> = wrong_rules().map(|rule| rule.name).collect();
                     return Err(format!(
                         "unknown rule `{name}` for the `{protocol}` proof: expected one of {}",
                         names.join(", ")
                     ));
                 };
                 task.edits.push(rule.edit);
-                task.first = Some(rule.breaks);
+                task.try_first = Some(rule.broken_invariant);
             }
             [flag] if flag == "--without" || flag == "--wrong" => {
                 return Err(format!("`{flag}` must be followed by a name"));
@@ -67,6 +74,7 @@ fn tasks(arguments: &[String]) -> Result<Vec<Task>, String> {
             _ => return Err(format!("invalid option `{}`", option.join(" "))),
         }
     }
+
     Ok(vec![task])
 }
 

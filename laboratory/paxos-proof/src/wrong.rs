@@ -1,55 +1,59 @@
-//! Wrong rules, as edits of the real source. The proof must fail for each. Names such as `M3c` are those of
-//! `docs/src/mistakes.md`.
+//! Deliberate bugs for testing the prover. Each *wrong rule* is a small edit that breaks one of the protocol's rules in
+//! the real source code, and the proof must fail when it is applied.
+//!
+//! To try one, run `cargo xtask prove basic --wrong M3c`. Names such as `M3c` refer to `docs/src/mistakes.md`.
 
-/// A change of one file. Only the text that the prover reads is changed, and not the file on disk.
+/// A text replacement in one source file. It affects only the prover's in-memory copy, and never the file on disk.
 #[derive(Clone, Copy)]
 pub struct Edit {
-    /// The path from the root of the workspace.
+    /// The file's path, relative to the workspace root.
     pub file: &'static str,
-    /// A text that the file has exactly once.
+    /// The text to replace, which must occur exactly once in the file.
     pub old: &'static str,
-    /// The text that replaces it.
+    /// The replacement text.
     pub new: &'static str,
 }
 
 /// An edit that makes a protocol unsafe.
 pub struct WrongRule {
-    /// The name for `--wrong`.
+    /// The name to pass to `--wrong`.
     pub name: &'static str,
-    /// The proof that must fail.
+    /// The name of the proof that must fail.
     pub protocol: &'static str,
-    /// An invariant that the rule breaks. The prover tries it first, which only saves time.
-    pub breaks: &'static str,
-    /// The change of the source.
+    /// An invariant that the edit violates. The prover tries it first to save time.
+    pub broken_invariant: &'static str,
+    /// The edit that introduces the bug.
     pub edit: Edit,
 }
 
-/// All wrong rules.
+/// All the wrong rules, grouped by proof.
 #[rustfmt::skip]
 pub const WRONG_RULES: &[WrongRule] = &[
-    basic("A1", "PromisesAreKept", ACCEPTOR, "filter(|promised| ballot < *promised)", "filter(|_| false)"),
-    basic("A2", "ProposalsAreSafe", ACCEPTOR, "filter(|promised| vote.ballot < *promised)", "filter(|_| false)"),
-    basic("M1", "VotesAreRemembered", ACCEPTOR,
+    // Each entry gives the name, the broken invariant, the file (except for `small`), and the old and new text.
+    basic("A1", "PromisesAreKept", BASIC_ACCEPTOR, "filter(|promised| ballot < *promised)", "filter(|_| false)"),
+    basic("A2", "ProposalsAreSafe", BASIC_ACCEPTOR, "filter(|promised| vote.ballot < *promised)", "filter(|_| false)"),
+    basic("M1", "VotesAreRemembered", BASIC_ACCEPTOR,
         "send_after_sync(NodeSet::only(from), Message::Accepted", "send(NodeSet::only(from), Message::Accepted"),
-    basic("promise-not-synced", "PromisesAreKept", ACCEPTOR,
+    basic("promise-not-synced", "PromisesAreKept", BASIC_ACCEPTOR,
         "send_after_sync(NodeSet::only(from), Message::Promise", "send(NodeSet::only(from), Message::Promise"),
-    basic("M2", "AVoteIsAPromise", ACCEPTOR,
+    basic("M2", "AVoteIsAPromise", BASIC_ACCEPTOR,
         "self.promised = Some(vote.ballot);\n                self.accepted = Some(vote.clone());",
         "\n                self.accepted = Some(vote.clone());"),
-    basic("M3b", "ProposalsAreSafe", PROPOSER,
+    basic("M3b", "ProposalsAreSafe", BASIC_PROPOSER,
         "(Some(vote), _) => vote.value,", "(Some(_), PendingRequest::Propose(own)) => own.clone(), (Some(vote), _) => vote.value,"),
-    basic("M3c", "ProposalsAreSafe", PROPOSER, IS_HIGHER, "reported.is_some()"),
-    basic("M3d", "ProposalsAreSafe", PROPOSER, IS_HIGHER,
+    basic("M3c", "ProposalsAreSafe", BASIC_PROPOSER, HIGHER_VOTE_CHECK, "reported.is_some()"),
+    basic("M3d", "ProposalsAreSafe", BASIC_PROPOSER, HIGHER_VOTE_CHECK,
         "reported.as_ref().is_some_and(|new| highest.as_ref().is_none_or(|old| new.ballot < old.ballot))"),
-    basic("M4", "PromisesTellTheTruth", ACCEPTOR,
+    basic("M4", "PromisesTellTheTruth", BASIC_ACCEPTOR,
         "accepted: self.accepted.clone() }", "accepted: self.accepted.clone().map(|vote| Vote { ballot, value: vote.value }) }"),
-    basic("M5", "ProposalsAreSafe", PROPOSER, "accepted } if Some(ballot) == current", "accepted } if Some(ballot) <= current"),
-    basic("M6b", "BallotsAreUsedOnce", PROPOSER, "out.persist(Record::Round(ballot));", ""),
-    basic("prepare-not-synced", "BallotsAreUsedOnce", PROPOSER, "out.send_after_sync(", "out.send("),
-    basic("M7", "OnlyChosenIsLearned", LEARNER, "self.quorums.is_phase2(*voters)", "true"),
-    basic("wrong-quorum", "ProposalsAreSafe", PROPOSER, "is_phase1(*promised_by)", "is_phase2(*promised_by)"),
+    basic("M5", "ProposalsAreSafe", BASIC_PROPOSER, "accepted } if Some(ballot) == current", "accepted } if Some(ballot) <= current"),
+    basic("M6b", "BallotsAreUsedOnce", BASIC_PROPOSER, "out.persist(Record::Round(ballot));", ""),
+    basic("prepare-not-synced", "BallotsAreUsedOnce", BASIC_PROPOSER, "out.send_after_sync(", "out.send("),
+    basic("M7", "OnlyChosenIsLearned", BASIC_LEARNER, "self.quorums.is_phase2(*voters)", "true"),
+    basic("wrong-quorum", "ProposalsAreSafe", BASIC_PROPOSER, "is_phase1(*promised_by)", "is_phase2(*promised_by)"),
     basic("same-round", "BallotsGrow", BALLOT, "node > seen.node", "node >= seen.node"),
-    basic("checkpoint-without-promise", "PromisesAreKept", ACCEPTOR, "|_| self.promised > voted", "|_| voted.is_none()"),
+    basic("checkpoint-without-promise", "PromisesAreKept", BASIC_ACCEPTOR, "|_| self.promised > voted", "|_| voted.is_none()"),
+
     small("lowest-vote", "ProposalsAreSafe", "max_by_key", "min_by_key"),
     small("stop-at-hole", "FreeSlotsAreEmpty", "None if has_later_vote => Some(Entry::Noop),", ""),
     small("L2", "LeaderHasAQuorum", "lead.ballot == ballot && !lead.is_elected", "!lead.is_elected"),
@@ -61,11 +65,12 @@ pub const WRONG_RULES: &[WrongRule] = &[
     small("deliver-twice", "DeliveredInOrder", "self.delivered = self.delivered.next();",
         "out.emit(Output::Chosen { slot: self.delivered, value: value.clone() }); self.delivered = self.delivered.next();"),
     small("old-votes-count", "LogIsChosen", "self.lead.as_mut().filter(|lead| lead.ballot == ballot) else", "self.lead.as_mut() else"),
-    roles("page-without-mark", "PagesTellTheTruth", ACCEPTORS, "pages::send(&self.votes, self.from,", "pages::send(&self.votes, Slot(0),"),
-    roles("vote-below-promise", "PagesTellTheTruth", ACCEPTORS,
+
+    roles("page-without-mark", "PagesTellTheTruth", MULTI_ACCEPTOR, "pages::send(&self.votes, self.from,", "pages::send(&self.votes, Slot(0),"),
+    roles("vote-below-promise", "PagesTellTheTruth", MULTI_ACCEPTOR,
         "refuse(from, ballot, promised, Phase::Decide, out);\n            return false;", "refuse(from, ballot, promised, Phase::Decide, out);"),
     roles("joined-not-synced", "VotesAreRemembered", JOINED, "out.send_after_sync(", "out.send("),
-    roles("joined-not-replayed", "VotesAreRemembered", ACCEPTORS, "self.votes.insert_all(proposals.slots().start, proposals.votes());", ""),
+    roles("joined-not-replayed", "VotesAreRemembered", MULTI_ACCEPTOR, "self.votes.insert_all(proposals.slots().start, proposals.votes());", ""),
     roles("full-page-is-last", "PagesTellTheTruth", PAGES, "sent == PAGE {\n            return page(from, Until::Ask(slot)",
         "sent == 1 { return page(from, Until::End"),
     roles("ask-completes", "GapFollowsPages", ELECTION, "Some(Until::End) => self.gap", "Some(Until::End | Until::Ask(_)) => self.gap"),
@@ -73,69 +78,82 @@ pub const WRONG_RULES: &[WrongRule] = &[
     roles("last-mark-of-pages", "PagesAreKnown", ELECTION, "answer.chosen.max(Some(chosen))", "Some(chosen)"),
     roles("next-stays", "Bookkeeping", LEAD, "self.next = self.next.max(slot);", ""),
     roles("lead-always-stands", "LeaderForgetsOnlyChosen", LEAD, "&& !lead.stands(slot, chosen)", "&& !lead.stands(Slot(0), chosen)"),
-    roles("record-of-a-refusal", "RecordsHaveAnOrigin", ACCEPTORS, "refuse(from, ballot, promised, Phase::Decide, out);",
+    roles("record-of-a-refusal", "RecordsHaveAnOrigin", MULTI_ACCEPTOR, "refuse(from, ballot, promised, Phase::Decide, out);",
         "out.persist(Record::Accepted(slot, Vote { ballot, value: Entry::Noop }));"),
-    roles("behind-an-empty-move", "MemoryIsOnDisk", ACCEPTORS, "self.from = self.from.max(slot);",
+    roles("behind-an-empty-move", "MemoryIsOnDisk", MULTI_ACCEPTOR, "self.from = self.from.max(slot);",
         "let mut none = SharedSlots::new(); none.move_below(slot, &mut self.votes, |_, _| loop {}); self.promised = None;"),
     roles("list-at-its-end", "NoPanic", JOINED, "self.votes.insert_all(start,", "self.votes.insert_all(end,"),
-    learner("push-in-the-middle", "NoPanic", OPEN, "Some((_, tally)) if slots.start < tally.end => {}", ""),
-    learner("mark-of-higher-ballot", "OnlyConfirmedIsLearned", OPEN, "leader == tally.ballot &&", "leader >= tally.ballot &&"),
-    learner("mark-without-value", "OnlyConfirmedIsLearned", OPEN, "tally.ballot && tally.known =>", "tally.ballot =>"),
-    learner("mark-inside-a-run", "CutAtTheMark", OPEN, "self.cut(upto);", ""),
+
+    learner("push-in-the-middle", "NoPanic", OPEN_SLOTS, "Some((_, tally)) if slots.start < tally.end => {}", ""),
+    learner("mark-of-higher-ballot", "OnlyConfirmedIsLearned", OPEN_SLOTS, "leader == tally.ballot &&", "leader >= tally.ballot &&"),
+    learner("mark-without-value", "OnlyConfirmedIsLearned", OPEN_SLOTS, "tally.ballot && tally.known =>", "tally.ballot =>"),
+    learner("mark-inside-a-run", "CutAtTheMark", OPEN_SLOTS, "self.cut(upto);", ""),
     learner("votes-of-any-ballot", "CountedVotesWereCast", TALLY, "if self.ballot == ballot {", "if self.ballot >= ballot {"),
-    learner("over-a-gap", "DeliveredInOrder", OPEN, "*first == learned", "*first >= learned"),
+    learner("over-a-gap", "DeliveredInOrder", OPEN_SLOTS, "*first == learned", "*first >= learned"),
     learner("record-above-mark", "RecordsAreTrue", VOTES, "upto.min(self.learned())", "self.learned()"),
-    learner("replay-trusts-votes", "ValueIsTrue", LEARNERS,
+    learner("replay-trusts-votes", "ValueIsTrue", MULTI_LEARNER,
         "self.proposal(slot, ballot, value, true)", "self.learn_chosen(slot, value, out)"),
 ];
 
+/// Creates a wrong rule for Basic Paxos.
 const fn basic(
     name: &'static str,
-    breaks: &'static str,
+    broken_invariant: &'static str,
     file: &'static str,
     old: &'static str,
     new: &'static str,
 ) -> WrongRule {
-    WrongRule { name, protocol: "basic", breaks, edit: Edit { file, old, new } }
+    WrongRule { name, protocol: "basic", broken_invariant, edit: Edit { file, old, new } }
 }
 
-const fn small(name: &'static str, breaks: &'static str, old: &'static str, new: &'static str) -> WrongRule {
-    WrongRule { name, protocol: "small", breaks, edit: Edit { file: "crates/paxos-small/src/replica.rs", old, new } }
+/// Creates a wrong rule for `paxos-small`. All of these edit the same file.
+const fn small(name: &'static str, broken_invariant: &'static str, old: &'static str, new: &'static str) -> WrongRule {
+    WrongRule {
+        name,
+        protocol: "small",
+        broken_invariant,
+        edit: Edit { file: "crates/paxos-small/src/replica.rs", old, new },
+    }
 }
 
+/// Creates a wrong rule for the Multi-Paxos acceptor or proposer.
 const fn roles(
     name: &'static str,
-    breaks: &'static str,
+    broken_invariant: &'static str,
     file: &'static str,
     old: &'static str,
     new: &'static str,
 ) -> WrongRule {
-    WrongRule { name, protocol: "roles", breaks, edit: Edit { file, old, new } }
+    WrongRule { name, protocol: "roles", broken_invariant, edit: Edit { file, old, new } }
 }
 
+/// Creates a wrong rule for the Multi-Paxos learner.
 const fn learner(
     name: &'static str,
-    breaks: &'static str,
+    broken_invariant: &'static str,
     file: &'static str,
     old: &'static str,
     new: &'static str,
 ) -> WrongRule {
-    WrongRule { name, protocol: "learner", breaks, edit: Edit { file, old, new } }
+    WrongRule { name, protocol: "learner", broken_invariant, edit: Edit { file, old, new } }
 }
 
-const ACCEPTOR: &str = "crates/paxos-acceptor/src/single.rs";
-const PROPOSER: &str = "crates/paxos-proposer/src/single.rs";
-const LEARNER: &str = "crates/paxos-learner/src/single.rs";
+// The files that the `basic` rules edit.
+const BASIC_ACCEPTOR: &str = "crates/paxos-acceptor/src/single.rs";
+const BASIC_PROPOSER: &str = "crates/paxos-proposer/src/single.rs";
+const BASIC_LEARNER: &str = "crates/paxos-learner/src/single.rs";
 const BALLOT: &str = "crates/paxos-messages/src/ballot.rs";
 
-const ACCEPTORS: &str = "crates/paxos-acceptor/src/multi.rs";
+// The files that the `roles` and `learner` rules edit.
+const MULTI_ACCEPTOR: &str = "crates/paxos-acceptor/src/multi.rs";
 const JOINED: &str = "crates/paxos-acceptor/src/multi/joined.rs";
 const PAGES: &str = "crates/paxos-acceptor/src/multi/pages.rs";
 const ELECTION: &str = "crates/paxos-proposer/src/multi/election.rs";
 const LEAD: &str = "crates/paxos-proposer/src/multi/lead.rs";
-const LEARNERS: &str = "crates/paxos-learner/src/multi.rs";
-const OPEN: &str = "crates/paxos-learner/src/multi/open_slots.rs";
+const MULTI_LEARNER: &str = "crates/paxos-learner/src/multi.rs";
+const OPEN_SLOTS: &str = "crates/paxos-learner/src/multi/open_slots.rs";
 const TALLY: &str = "crates/paxos-learner/src/multi/tally.rs";
 const VOTES: &str = "crates/paxos-learner/src/multi/votes.rs";
 
-const IS_HIGHER: &str = "reported.as_ref().map(|vote| vote.ballot) > highest.as_ref().map(|vote| vote.ballot)";
+/// The code with which the Basic Paxos proposer checks whether a reported vote is the highest so far.
+const HIGHER_VOTE_CHECK: &str = "reported.as_ref().map(|vote| vote.ballot) > highest.as_ref().map(|vote| vote.ballot)";

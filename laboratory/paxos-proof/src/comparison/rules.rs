@@ -1,4 +1,7 @@
-//! Compares each rule of the library with compiled code, and shows that this comparison would catch a mistake in it.
+//! Tests the individual *rules* of the interpreter's library, each of which models one function such as `Option::map`.
+//!
+//! The test first checks that the rules allow whatever the compiled probes in `probes.rs` do. It then injects a bug
+//! into each rule in turn, to show that this comparison would catch it.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,7 +12,7 @@ use paxos_process::{NodeId, NodeSet};
 
 use super::probes::Probe;
 use super::runs::{Method, Random, Sample};
-use super::{allowing_path, read};
+use super::{find_matching_path, read_program};
 use crate::trusted::machine::Machine;
 use crate::trusted::machine::library::{Call, Library, Rule, library};
 use crate::trusted::protocol::{
@@ -20,41 +23,51 @@ use crate::trusted::term::{Sort, Term};
 use crate::trusted::value::{Collection, Row, Table, Value, map_fields};
 
 #[test]
-fn each_rule_allows_what_rust_does_and_a_mistake_in_it_would_not() {
-    let program = read(&PROBES);
-    let samples = samples();
+fn rules_match_the_compiled_code_and_injected_bugs_are_caught() {
+    let program = read_program(&PROBES);
+    let samples = probe_samples();
     let library = library();
-    let mut users: BTreeMap<&str, Vec<&Sample>> = BTreeMap::new();
+
+    // Every sample must have a matching path. Record which rules that path uses.
+    let mut samples_by_rule: BTreeMap<&str, Vec<&Sample>> = BTreeMap::new();
     for sample in &samples {
-        let path =
-            allowing_path(&program, &library, sample).unwrap_or_else(|stop| panic!("{stop:?} in {}", sample.text));
-        let path = path.unwrap_or_else(|| panic!("no interpreter path matches this probe: {}", sample.text));
-        path.rules.into_iter().for_each(|rule| users.entry(rule).or_default().push(sample));
+        let coverage = find_matching_path(&program, &library, sample)
+            .unwrap_or_else(|stop| panic!("{stop:?} in {}", sample.description))
+            .unwrap_or_else(|| panic!("no interpreter path matches this probe: {}", sample.description));
+        for rule in coverage.rules {
+            samples_by_rule.entry(rule).or_default().push(sample);
+        }
     }
-    let is_caught = |name: &'static str, wrong: Rule| {
-        let mut library: Library = library.clone();
-        library.insert(name, wrong);
-        let mut samples = users.get(name).into_iter().flatten();
-        samples.any(|sample| matches!(allowing_path(&program, &library, sample), Ok(None)))
+
+    // A bug is caught if it leaves some sample without a matching path.
+    let is_caught = |name: &'static str, buggy_rule: Rule| {
+        let mut buggy_library: Library = library.clone();
+        buggy_library.insert(name, buggy_rule);
+        let mut affected_samples = samples_by_rule.get(name).into_iter().flatten();
+        affected_samples.any(|sample| matches!(find_matching_path(&program, &buggy_library, sample), Ok(None)))
     };
-    let mut not_compared = BTreeSet::new();
+
+    // At least one of three generic bugs must be caught in every rule, apart from the listed exceptions.
+    let mut untested_rules = BTreeSet::new();
     for (name, rule) in &library {
-        PLANTED.set(Some(*rule));
-        if ![without_change, with_other_result, with_zero].into_iter().any(|mistake: Rule| is_caught(name, mistake)) {
-            not_compared.extend(name.split('(').next());
+        ORIGINAL_RULE.set(Some(*rule));
+        if ![discard_side_effects, corrupt_result, return_zero].into_iter().any(|bug: Rule| is_caught(name, bug)) {
+            untested_rules.extend(name.split('(').next());
         }
     }
     assert_eq!(
-        not_compared,
-        [OF_WHOLE_STEPS, WITHOUT_CONTENT, OF_CLAIMS].into_iter().flat_map(str::split_whitespace).collect()
+        untested_rules,
+        [RULES_TESTED_BY_STEPS, HANDLE_RULES, PROOF_ONLY_RULES].into_iter().flat_map(str::split_whitespace).collect()
     );
-    for (name, other) in CONFUSED {
-        assert!(is_caught(name, library[other]), "no probe distinguishes {name} from {other}");
+
+    // Confusing two similar functions must be caught too.
+    for (name, substitute) in SIMILAR_FUNCTIONS {
+        assert!(is_caught(name, library[substitute]), "no probe distinguishes {name} from {substitute}");
     }
 }
 
-/// Each function on the left gets the rule of the one on the right.
-const CONFUSED: &[(&str, &str)] = &[
+/// Pairs of similar functions. The test injects a bug by giving the first function the rule of the second.
+const SIMILAR_FUNCTIONS: &[(&str, &str)] = &[
     ("Slot.max(_)", "Slot.min(_)"),
     ("_|=_", "_&=_"),
     ("Slots.first()", "Slots.last()"),
@@ -71,20 +84,22 @@ const CONFUSED: &[(&str, &str)] = &[
     ("Effects.outputs", "Effects.records"),
 ];
 
-/// No probe has these. The proofs of Basic Paxos and of the small log use them, and `comparison.rs` compares whole
-/// steps.
-const OF_WHOLE_STEPS: &str = "BTreeMap.clear BTreeMap.keys BTreeMap.remove Ballot.node Ballot::FAST Ballot::above
+/// Rules that the probes don't test. The proofs of Basic Paxos and `paxos-small` use them, and `comparison.rs` compares
+/// complete steps of those protocols.
+const RULES_TESTED_BY_STEPS: &str = "BTreeMap.clear BTreeMap.keys BTreeMap.remove Ballot.node Ballot::FAST Ballot::above
     Effects.cancel_timer Effects.emit Effects.send Effects.send_after_sync Effects.set_timer Entry::Command FirstItem.is_some
     Iterator.filter_map Iterator.max_by_key NodeSet.contains NodeSet.with NodeSet::only Number.checked_add Option.expect
     Option.filter Option.into_iter Option.take Quorums.is_fast Quorums.is_phase1 Quorums.is_phase2 Quorums.members Vec.chain
     Vec.collect Vec.extend Vec::new";
 
-/// These only name something, and the rules that get it have its meaning.
-const WITHOUT_CONTENT: &str = "Effects.outputs Effects.records Effects::new FirstOfList.and_later NodeId";
+/// Rules that only return a handle. The behaviour lies in the rules that receive the handle.
+const HANDLE_RULES: &str = "Effects.outputs Effects.records Effects::new FirstOfList.and_later NodeId";
 
-/// No compiled code has these.
-const OF_CLAIMS: &str = "all exists implies ever note Quorum1.contains Quorum2.contains SLOT";
+/// Rules for the built-in functions of `claims/` and `invariants/`, which have no compiled counterpart.
+const PROOF_ONLY_RULES: &str = "all exists implies ever note Quorum1.contains Quorum2.contains SLOT";
 
+/// The configuration for interpreting `probes.rs`. It models types in the same way as the proof of the Multi-Paxos
+/// roles.
 const PROBES: Protocol = Protocol {
     files: &[
         code("laboratory/paxos-proof/src/comparison/probes.rs", &["Probe"]),
@@ -99,38 +114,44 @@ const PROBES: Protocol = Protocol {
 };
 
 thread_local! {
-    /// The right rule behind a wrong one.
-    static PLANTED: Cell<Option<Rule>> = const { Cell::new(None) };
+    /// The correct rule that the injected bug wraps. A `Rule` is a function pointer, so it can't capture this value.
+    static ORIGINAL_RULE: Cell<Option<Rule>> = const { Cell::new(None) };
 }
 
-fn planted(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    PLANTED.get().expect("a rule is planted")(machine, call)
+fn call_original_rule(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+    ORIGINAL_RULE.get().expect("a rule is planted")(machine, call)
 }
 
-fn without_change(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let (cells, effects) = (machine.cells.clone(), machine.effects.len());
-    let result = planted(machine, call)?;
-    machine.cells[..cells.len()].clone_from_slice(&cells);
-    machine.effects.truncate(effects);
+/// A buggy rule that returns the correct result, but undoes the call's writes and effects.
+fn discard_side_effects(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+    let saved_cells = machine.cells.clone();
+    let effect_count = machine.effects.len();
+    let result = call_original_rule(machine, call)?;
+
+    machine.cells[..saved_cells.len()].clone_from_slice(&saved_cells);
+    machine.effects.truncate(effect_count);
     Ok(result)
 }
 
-fn with_other_result(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    other(&planted(machine, call)?)
+/// A buggy rule that returns a different result.
+fn corrupt_result(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+    corrupt(&call_original_rule(machine, call)?)
 }
 
-fn with_zero(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    Ok(match planted(machine, call)? {
+/// A buggy rule that returns zero or false in place of any scalar result.
+fn return_zero(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+    Ok(match call_original_rule(machine, call)? {
         Value::Term(term) => Term::literal(term.sort(), 0).into(),
         result => result,
     })
 }
 
-fn other(value: &Value) -> Outcome<Value> {
+/// Returns a different value of the same type where possible, and otherwise the value itself.
+fn corrupt(value: &Value) -> Outcome<Value> {
     Ok(match value {
         Value::Term(term) if term.sort() == Sort::Bool => term.not().into(),
         Value::Term(term) => term.plus(&Term::literal(term.sort(), 1)).into(),
-        Value::Struct(name, fields) => Value::Struct(name.clone(), map_fields(fields, other)?),
+        Value::Struct(name, fields) => Value::Struct(name.clone(), map_fields(fields, corrupt)?),
         Value::Enum(name, _) if &**name == "Option" => Value::none(),
         Value::Table(kind, table) if *table == Table::EMPTY => {
             let key = Term::variable("key", if *kind == Collection::Set { Sort::Node } else { Sort::Slot });
@@ -141,41 +162,50 @@ fn other(value: &Value) -> Outcome<Value> {
         }
         Value::Table(kind, table) => Value::Table(*kind, table.filter(|_| Ok(Term::boolean(false)))?),
         Value::List(_) => Value::List([].into()),
-        Value::Handle(name, parts) => Value::Handle(name, parts.iter().map(other).collect::<Outcome<_>>()?),
-        same => same.clone(),
+        Value::Handle(name, contents) => Value::Handle(name, contents.iter().map(corrupt).collect::<Outcome<_>>()?),
+        unchanged => unchanged.clone(),
     })
 }
 
-fn samples() -> Vec<Sample> {
-    type Call = fn(&mut Probe<u64>, &mut Effects<u64>);
-    macro_rules! calls {
+/// Runs every compiled probe on a series of random states, and records the results.
+fn probe_samples() -> Vec<Sample> {
+    type ProbeFn = fn(&mut Probe<u64>, &mut Effects<u64>);
+
+    // Pairs each probe with its name. The probes after the semicolon also take an `Effects`.
+    macro_rules! named_probes {
         ($($name:ident)* ; $($with_effects:ident)*) => {
             [
-                $((stringify!($name), (|probe, _| probe.$name()) as Call),)*
-                $((stringify!($with_effects), Probe::$with_effects as Call),)*
+                $((stringify!($name), (|probe, _| probe.$name()) as ProbeFn),)*
+                $((stringify!($with_effects), Probe::$with_effects as ProbeFn),)*
             ]
         };
     }
-    let calls = calls!(
-        numbers highest_numbers any_numbers truths options options_that_change sets maps range_of_pairs ranges iterators
-        beginnings parts_of_an_iterator ends_of_slots search_in_slots changes_of_slots references_into_slots
-        loop_over_references loop_over_one_slot new_collections ends_of_shared_slots changes_of_shared_slots lists
-        stand_ins new_proposals chains_and_patterns loops_and_local_variables;
-        moves loop_with_numbers
+    let probes = named_probes!(
+        slot_arithmetic extreme_numbers approximated_arithmetic boolean_operators option_combinators option_references
+        node_set_operations map_operations map_range_with_tuple_keys slot_ranges iterator_reductions
+        take_while_and_skip_while partly_consumed_iterator slots_accessors slots_search slots_updates
+        slots_mutable_references loop_over_references loop_over_one_slot new_collections shared_slots_accessors
+        shared_slots_updates shared_slots_batch_inserts stand_ins new_proposals let_chains_and_patterns
+        loops_and_local_variables;
+        shared_slots_move_below loop_with_enumerate
     );
+
+    let seed_count = if std::env::var_os("PAXOS_FULL").is_some() { 150 } else { 24 };
     let mut samples = Vec::new();
-    for seed in 0..if std::env::var_os("PAXOS_FULL").is_some() { 150 } else { 24 } {
-        let before = any_probe(&mut Random(seed));
-        for (name, call) in calls {
-            let (mut after, mut out) = (before.clone(), Effects::new());
-            call(&mut after, &mut out);
+    for seed in 0..seed_count {
+        let before = random_state(&mut Random { state: seed });
+        for (name, run_probe) in probes {
+            let mut after = before.clone();
+            let mut out = Effects::new();
+            run_probe(&mut after, &mut out);
             samples.push(Sample::new(name, &before, Method::Probe(name), &after, &out));
         }
     }
     samples
 }
 
-fn any_probe(random: &mut Random) -> Probe<u64> {
+/// Returns a random state for the probes to start from.
+fn random_state(random: &mut Random) -> Probe<u64> {
     let slot = |random: &mut Random| Slot(random.below(5) as u64);
     let node = |random: &mut Random| NodeId(random.below(3) as u8 + 1);
     let nodes = |random: &mut Random| (0..random.below(4)).map(|_| node(random)).collect::<NodeSet>();
@@ -186,36 +216,43 @@ fn any_probe(random: &mut Random) -> Probe<u64> {
         let values: Vec<_> = (0..=random.below(3)).map(|_| value(random)).collect();
         Proposals::new(slot(random), ballot(random), values).unwrap()
     };
+
     let mut slots = Slots::new();
-    (0..random.below(4)).for_each(|_| slots.insert(slot(random), slot(random)));
-    // The log comes before the shared slots, as `move_below` demands.
-    let mut log = SharedSlots::new();
-    let mut shared = SharedSlots::new();
-    (0..random.below(3)).for_each(|_| shared.insert(slot(random), vote(random)));
-    if random.below(3) != 0 {
-        let list = proposals(random);
-        shared.insert_all(list.slots().start, list.votes());
+    for _ in 0..random.below(4) {
+        slots.insert(slot(random), slot(random));
     }
-    if shared.get(Slot(0)).is_none() {
+
+    // `move_below` requires all slots in `log` to be lower than those in `shared_slots`.
+    let mut log = SharedSlots::new();
+    let mut shared_slots = SharedSlots::new();
+    for _ in 0..random.below(3) {
+        shared_slots.insert(slot(random), vote(random));
+    }
+    if random.below(3) != 0 {
+        let batch = proposals(random);
+        shared_slots.insert_all(batch.slots().start, batch.votes());
+    }
+    if shared_slots.get(Slot(0)).is_none() {
         log.insert(Slot(0), vote(random));
     }
+
     Probe {
         a: slot(random),
         b: slot(random),
         count: random.below(3),
         flags: (random.below(2) == 0, random.below(2) == 0),
-        maybe: (random.below(3) != 0).then(|| slot(random)),
-        pair: (random.below(4) != 0).then(|| (slot(random), slot(random))),
+        optional_slot: (random.below(3) != 0).then(|| slot(random)),
+        slot_pair: (random.below(4) != 0).then(|| (slot(random), slot(random))),
         until: [Until::Next(slot(random)), Until::Ask(slot(random)), Until::End][random.below(3)],
         vote: vote(random),
         node: node(random),
         nodes: nodes(random),
-        others: nodes(random),
-        map: (0..random.below(4)).map(|_| (slot(random), slot(random))).collect(),
-        sets: (0..random.below(3)).map(|_| (slot(random), nodes(random))).collect(),
-        by_node: (0..random.below(4)).map(|_| ((slot(random), node(random)), slot(random))).collect(),
+        other_nodes: nodes(random),
+        slot_map: (0..random.below(4)).map(|_| (slot(random), slot(random))).collect(),
+        node_sets: (0..random.below(3)).map(|_| (slot(random), nodes(random))).collect(),
+        by_slot_and_node: (0..random.below(4)).map(|_| ((slot(random), node(random)), slot(random))).collect(),
         slots,
-        shared,
+        shared_slots,
         log,
         proposals: proposals(random),
         snapshots: Snapshots::new(),

@@ -1,4 +1,5 @@
-//! Seeded random runs of three compiled replicas, with lost and repeated messages and restarts.
+//! Collects sample steps from the compiled code, for comparison with the interpreter. The samples come from seeded
+//! random runs of three replicas, in which nodes restart and messages are lost, duplicated and reordered.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -6,26 +7,33 @@ use std::fmt::Debug;
 use paxos_process::{Effects, EffectsOf, Event, NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
 
-use super::tree::Tree;
-use crate::finite::Finite;
+use super::tree::DebugTree;
+use crate::finite::FiniteCluster;
 use crate::trusted::machine::EffectKind;
 use crate::trusted::term::Sort;
 
-/// One call of a compiled replica.
+const RUN_COUNT: u64 = 300;
+const STEPS_PER_RUN: usize = 150;
+
+/// A recorded call to the compiled code, with the state before and after it and the effects that it produced.
 pub(super) struct Sample {
-    pub(super) text: String,
-    pub(super) before: Tree,
+    /// A description of the call, for failure messages.
+    pub(super) description: String,
+    pub(super) before: DebugTree,
     pub(super) method: Method,
-    pub(super) after: Tree,
-    pub(super) effects: Vec<(EffectKind, Tree)>,
+    pub(super) after: DebugTree,
+    pub(super) effects: Vec<(EffectKind, DebugTree)>,
 }
 
+/// The method that a sample called.
 pub(super) enum Method {
-    Step(Tree),
-    Replay(Tree),
-    /// With its result.
-    Checkpoint(Tree),
-    /// A function of `probes.rs`.
+    /// `step`, with its event.
+    Step(DebugTree),
+    /// `replay`, with its record.
+    Replay(DebugTree),
+    /// `checkpoint`, with the records that it returned.
+    Checkpoint(DebugTree),
+    /// The function in `probes.rs` with this name.
     Probe(&'static str),
 }
 
@@ -37,25 +45,27 @@ impl Sample {
         after: &dyn Debug,
         out: &Effects<M, R, T, O>,
     ) -> Self {
-        let tree = |value: &dyn Debug| Tree::parse(&format!("{value:?}"));
+        let to_tree = |value: &dyn Debug| DebugTree::parse(&format!("{value:?}"));
         let mut effects = Vec::new();
-        effects.extend(out.sends.iter().map(|sent| (EffectKind::Send, tree(&sent.message))));
-        effects.extend(out.records.iter().map(|record| (EffectKind::Persist, tree(record))));
-        effects.extend(out.sends_after_sync.iter().map(|sent| (EffectKind::SendAfterSync, tree(&sent.message))));
-        effects.extend(out.outputs.iter().map(|output| (EffectKind::Emit, tree(output))));
-        let text = format!("{argument}\nin {before:?}\ngives {after:?}\nand {out:?}");
-        Self { text, before: tree(before), method, after: tree(after), effects }
+        effects.extend(out.sends.iter().map(|send| (EffectKind::Send, to_tree(&send.message))));
+        effects.extend(out.records.iter().map(|record| (EffectKind::Persist, to_tree(record))));
+        effects.extend(out.sends_after_sync.iter().map(|send| (EffectKind::SendAfterSync, to_tree(&send.message))));
+        effects.extend(out.outputs.iter().map(|output| (EffectKind::Emit, to_tree(output))));
+
+        let description = format!("{argument}\nin {before:?}\ngives {after:?}\nand {out:?}");
+        Self { description, before: to_tree(before), method, after: to_tree(after), effects }
     }
 
-    /// A cluster that has all ballots and slots of this call.
-    pub(super) fn finite(&self) -> Finite {
+    /// Returns a finite cluster that is large enough for all the ballots and slots in this sample.
+    pub(super) fn finite_cluster(&self) -> FiniteCluster {
         let argument = match &self.method {
             Method::Step(argument) | Method::Replay(argument) | Method::Checkpoint(argument) => argument,
             Method::Probe(_) => &self.before,
         };
         let highest =
-            |sort| [&self.before, argument, &self.after].map(|it| it.highest(sort)).into_iter().fold(1, u64::max);
-        Finite {
+            |sort| [&self.before, argument, &self.after].map(|tree| tree.highest(sort)).into_iter().fold(1, u64::max);
+
+        FiniteCluster {
             ballots: (1..=highest(Sort::Ballot)).collect(),
             slots: (0..=highest(Sort::Slot)).collect(),
             values: vec![0, 1, 2, 3],
@@ -64,95 +74,114 @@ impl Sample {
     }
 }
 
-/// Some calls of each kind that the runs have. `PAXOS_FULL` gives more of them.
-pub(super) fn samples<P: Process + Clone + Debug>(
-    new: fn(NodeId, Quorums) -> P,
+/// Simulates random runs and returns up to `max_per_kind` samples of each kind of call, or five times as many if
+/// `PAXOS_FULL` is set.
+pub(super) fn collect_samples<P: Process + Clone + Debug>(
+    new_replica: fn(NodeId, Quorums) -> P,
     requests: &[P::Request],
     timers: &[P::Timer],
     has_checkpoints: bool,
-    of_each_kind: usize,
+    max_per_kind: usize,
 ) -> Vec<Sample> {
     let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
-    let of_each_kind = if std::env::var_os("PAXOS_FULL").is_some() { 5 * of_each_kind } else { of_each_kind };
-    let mut samples = Samples { by_kind: BTreeMap::new(), of_each_kind };
-    for seed in 0..300 {
-        let mut random = Random(seed);
-        let mut nodes = [1, 2, 3].map(|id| (new(NodeId(id), quorums), Vec::<P::Record>::new()));
+    let max_per_kind = if std::env::var_os("PAXOS_FULL").is_some() { 5 * max_per_kind } else { max_per_kind };
+    let mut recorder = SampleRecorder { by_kind: BTreeMap::new(), max_per_kind };
+
+    for seed in 0..RUN_COUNT {
+        let mut random = Random { state: seed };
+        // Each node is a replica and the records on its disk.
+        let mut nodes = [1, 2, 3].map(|id| (new_replica(NodeId(id), quorums), Vec::<P::Record>::new()));
+        // The messages in flight, each with its recipient's index and its sender's ID.
         let mut network: Vec<(usize, NodeId, P::Message)> = Vec::new();
-        for _ in 0..150 {
+
+        for _ in 0..STEPS_PER_RUN {
+            // Out of 40 rolls, 4 fire a timer, 1 restarts a node and 7 submit a request. The rest pick a message, which
+            // is duplicated in 2 cases, lost in 4, and otherwise delivered once.
             let (index, event) = match random.below(40) {
                 0..4 => (random.below(3), Event::Timeout(timers[random.below(timers.len())])),
                 4 => (random.below(3), Event::Start),
-                kind if kind < 12 || network.is_empty() => {
+                roll if roll < 12 || network.is_empty() => {
                     (random.below(3), Event::Request(requests[random.below(requests.len())].clone()))
                 }
-                kind => {
-                    // The seed decides how many messages can overtake each other.
-                    let recent = network.len().min(4 << (seed % 4));
-                    let position = network.len() - 1 - random.below(recent);
+                roll => {
+                    // The seed determines how far messages can be reordered.
+                    let reorder_window = network.len().min(4 << (seed % 4));
+                    let position = network.len() - 1 - random.below(reorder_window);
                     let (to, from, message) =
-                        if kind < 14 { network[position].clone() } else { network.remove(position) };
-                    if 35 < kind {
+                        if roll < 14 { network[position].clone() } else { network.remove(position) };
+                    if roll > 35 {
                         continue;
                     }
                     (to, Event::Receive { from, message })
                 }
             };
+
             let id = NodeId(index as u8 + 1);
             let (node, disk) = &mut nodes[index];
+            // On a restart, a new replica replays the disk before it handles `Start`.
             if event == Event::Start {
                 if has_checkpoints {
-                    samples.add(node, Method::Checkpoint, format!("{:?}", node.checkpoint()), |_, _| {});
+                    recorder.record_call(node, Method::Checkpoint, format!("{:?}", node.checkpoint()), |_, _| {});
                 }
-                *node = new(id, quorums);
+                *node = new_replica(id, quorums);
                 for record in disk.iter() {
-                    samples.add(node, Method::Replay, format!("{record:?}"), |node, _| node.replay(record.clone()));
+                    recorder.record_call(node, Method::Replay, format!("{record:?}"), |node, _| {
+                        node.replay(record.clone())
+                    });
                 }
             }
-            let out = samples.add(node, Method::Step, format!("{event:?}"), |node, out| node.step(event, out));
+
+            let out = recorder.record_call(node, Method::Step, format!("{event:?}"), |node, out| node.step(event, out));
             disk.extend(out.records);
-            for sent in out.sends.into_iter().chain(out.sends_after_sync) {
-                network.extend(sent.to.iter().map(|to| (usize::from(to.0) - 1, id, sent.message.clone())));
+            for send in out.sends.into_iter().chain(out.sends_after_sync) {
+                network.extend(send.to.iter().map(|to| (usize::from(to.0) - 1, id, send.message.clone())));
             }
         }
     }
-    samples.by_kind.into_values().flatten().collect()
+
+    recorder.by_kind.into_values().flatten().collect()
 }
 
-/// Most calls are alike, and the interesting ones are rare. The kind of a call is its argument and its effects without
-/// their numbers.
-struct Samples {
+/// Keeps a limited number of samples of each kind, because most calls are alike and the interesting ones are rare. Two
+/// calls are of the same kind if their arguments and effects differ only in their numbers.
+struct SampleRecorder {
     by_kind: BTreeMap<String, Vec<Sample>>,
-    of_each_kind: usize,
+    max_per_kind: usize,
 }
 
-impl Samples {
-    fn add<P: Process + Clone + Debug>(
+impl SampleRecorder {
+    /// Runs `call` on the node and returns its effects. Keeps the call as a sample unless there are enough of its kind.
+    fn record_call<P: Process + Clone + Debug>(
         &mut self,
         node: &mut P,
-        method: fn(Tree) -> Method,
+        method: fn(DebugTree) -> Method,
         argument: String,
         call: impl FnOnce(&mut P, &mut EffectsOf<P>),
     ) -> EffectsOf<P> {
         let before = node.clone();
         let mut out = Effects::new();
         call(node, &mut out);
-        let messages: Vec<_> = out.sends.iter().chain(&out.sends_after_sync).map(|sent| &sent.message).collect();
+
+        let messages: Vec<_> = out.sends.iter().chain(&out.sends_after_sync).map(|send| &send.message).collect();
         let kind = format!("{argument} {messages:?} {:?} {:?}", out.records, out.outputs).replace(char::is_numeric, "");
-        let alike = self.by_kind.entry(kind).or_default();
-        if alike.len() < self.of_each_kind {
-            alike.push(Sample::new(&argument, &before, method(Tree::parse(&argument)), node, &out));
+        let similar_samples = self.by_kind.entry(kind).or_default();
+        if similar_samples.len() < self.max_per_kind {
+            similar_samples.push(Sample::new(&argument, &before, method(DebugTree::parse(&argument)), node, &out));
         }
+
         out
     }
 }
 
-/// A linear congruential generator with the constants of Knuth's MMIX. It is good enough to select events.
-pub(super) struct Random(pub(super) u64);
+/// A linear congruential generator with the constants from Knuth's MMIX, which is good enough for picking events.
+pub(super) struct Random {
+    pub(super) state: u64,
+}
 
 impl Random {
+    /// Returns a random number in `0..limit`.
     pub(super) fn below(&mut self, limit: usize) -> usize {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) as usize % limit
+        self.state = self.state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (self.state >> 33) as usize % limit
     }
 }

@@ -1,148 +1,180 @@
-//! Reads the text of `{:?}`. The fields of the roles are private, so this is the only view of a real state.
+//! Parses the `Debug` output of a real value into a tree, and compares that tree with the interpreter's symbolic
+//! values.
+//!
+//! The roles' fields are private, so their `Debug` output is the only way for a test to see their state.
 
 use std::iter::Peekable;
 use std::vec::IntoIter;
 
-use crate::finite::{Model, atom};
+use crate::finite::{Model, as_atom};
 use crate::trusted::term::{Operator, Sort, Term};
 use crate::trusted::value::{Collection, Fields, Table, Value, find_variant};
 
-/// `name`, `name(parts)`, `name { parts }`, `[parts]` or `{parts}`.
+/// A parsed value in one of the forms `name`, `name(children)`, `name { children }`, `[children]` or `{children}`.
 #[derive(Clone, Default)]
-pub(super) struct Tree {
+pub(super) struct DebugTree {
     name: String,
-    /// The name of a field, or the key in a map.
+    /// The field name or map key under which the parent stores this value.
     key: Option<Box<Self>>,
-    parts: Vec<Self>,
+    children: Vec<Self>,
 }
 
-impl Tree {
+impl DebugTree {
     pub(super) fn parse(text: &str) -> Self {
-        let spaced: String = text
+        // Put spaces around punctuation, so that splitting at whitespace yields the tokens. A range `a..b` becomes two
+        // children.
+        let spaced_text: String = text
             .replace("..", ",")
             .chars()
-            .map(|it| if it.is_ascii_punctuation() && it != '_' { format!(" {it} ") } else { it.into() })
+            .map(|character| {
+                if character.is_ascii_punctuation() && character != '_' {
+                    format!(" {character} ")
+                } else {
+                    character.into()
+                }
+            })
             .collect();
-        Self::read(&mut spaced.split_whitespace().collect::<Vec<_>>().into_iter().peekable())
+        Self::parse_tokens(&mut spaced_text.split_whitespace().collect::<Vec<_>>().into_iter().peekable())
     }
 
-    fn read(words: &mut Peekable<IntoIter<&str>>) -> Self {
-        let name = words.next_if(|word| word.starts_with(char::is_alphanumeric)).unwrap_or_default();
+    fn parse_tokens(tokens: &mut Peekable<IntoIter<&str>>) -> Self {
+        let name = tokens.next_if(|token| token.starts_with(char::is_alphanumeric)).unwrap_or_default();
         let mut tree = Self { name: name.into(), ..Self::default() };
-        if words.next_if(|word| "({[".contains(word)).is_none() {
-            assert!(!name.is_empty(), "unexpected {:?}", words.peek());
+        if tokens.next_if(|token| "({[".contains(token)).is_none() {
+            assert!(!name.is_empty(), "unexpected {:?}", tokens.peek());
             return tree;
         }
-        while words.next_if(|word| ")}]".contains(word)).is_none() {
-            let mut part = Self::read(words);
-            if words.next_if_eq(&":").is_some() {
-                part = Self { key: Some(Box::new(part)), ..Self::read(words) };
+
+        while tokens.next_if(|token| ")}]".contains(token)).is_none() {
+            let mut child = Self::parse_tokens(tokens);
+            if tokens.next_if_eq(&":").is_some() {
+                child = Self { key: Some(Box::new(child)), ..Self::parse_tokens(tokens) };
             }
-            tree.parts.push(part);
-            words.next_if_eq(&",");
+            tree.children.push(child);
+            tokens.next_if_eq(&",");
         }
+
         tree.with_slots_as_keys()
     }
 
-    /// The form in which the interpreter keeps these types.
+    /// Converts `Slots`, `SharedSlots` and `Proposals` to the interpreter's representation, which uses maps keyed by
+    /// slot. Other types are unchanged.
     fn with_slots_as_keys(self) -> Self {
-        match (self.name.as_str(), self.parts.as_slice()) {
-            ("Slots", [list]) => Self::map(list.parts.iter().map(|pair| (pair.parts[0].number(), &pair.parts[1]))),
-            ("SharedSlots", [pieces]) => Self::map(pieces.parts.iter().flat_map(|piece| {
-                let values = match piece.parts.as_slice() {
-                    [list, start, end] => &list.parts[start.number() as usize..end.number() as usize],
-                    one => one,
+        match (self.name.as_str(), self.children.as_slice()) {
+            ("Slots", [list]) => {
+                Self::slot_map(list.children.iter().map(|pair| (pair.children[0].to_number(), &pair.children[1])))
+            }
+            ("SharedSlots", [chunks]) => Self::slot_map(chunks.children.iter().flat_map(|chunk| {
+                // A chunk holds either a range of a shared list or a single value.
+                let values = match chunk.children.as_slice() {
+                    [list, start, end] => &list.children[start.to_number() as usize..end.to_number() as usize],
+                    single_value => single_value,
                 };
-                (piece.key.as_ref().expect("a piece has a slot").number()..).zip(values)
+                (chunk.key.as_ref().expect("a piece has a slot").to_number()..).zip(values)
             })),
             ("Proposals", [first, ballot, votes]) => {
-                let end = Self::slot(first.number() + votes.parts.len() as u64);
-                let values = Self::map((first.number()..).zip(votes.parts.iter().map(|vote| &vote.parts[1])));
-                Self { parts: vec![first.clone(), end, ballot.clone(), values], ..Self::default() }
+                let end = Self::slot(first.to_number() + votes.children.len() as u64);
+                let values =
+                    Self::slot_map((first.to_number()..).zip(votes.children.iter().map(|vote| &vote.children[1])));
+                Self { children: vec![first.clone(), end, ballot.clone(), values], ..Self::default() }
             }
             _ => self,
         }
     }
 
-    /// Records or outputs, each with its slot as the key. `None` unless these slots grow.
-    pub(super) fn by_slot(items: &[&Self]) -> Option<Self> {
-        let entries = items.iter().map(|item| (item.parts[0].number(), *item));
-        entries.clone().is_sorted_by(|left, right| left.0 < right.0).then(|| Self::map(entries))
+    /// Builds a map from records or outputs, keyed by the slot in their first field. Returns `None` unless the slots
+    /// are strictly increasing.
+    pub(super) fn keyed_by_slot(items: &[&Self]) -> Option<Self> {
+        let entries = items.iter().map(|item| (item.children[0].to_number(), *item));
+        entries.clone().is_sorted_by(|(slot, _), (next_slot, _)| slot < next_slot).then(|| Self::slot_map(entries))
     }
 
-    fn map<'a>(entries: impl Iterator<Item = (u64, &'a Self)>) -> Self {
-        let parts = entries.map(|(slot, item)| Self { key: Some(Box::new(Self::slot(slot))), ..item.clone() });
-        Self { parts: parts.collect(), ..Self::default() }
+    fn slot_map<'a>(entries: impl Iterator<Item = (u64, &'a Self)>) -> Self {
+        let children = entries.map(|(slot, item)| Self { key: Some(Box::new(Self::slot(slot))), ..item.clone() });
+        Self { children: children.collect(), ..Self::default() }
     }
 
     fn slot(number: u64) -> Self {
         Self::parse(&format!("Slot({number})"))
     }
 
-    /// The highest number of a ballot or a slot in this tree.
+    /// Returns the highest ballot or slot in this tree (depending on `sort`), encoded as a number.
     pub(super) fn highest(&self, sort: Sort) -> u64 {
-        let own = if self.name == format!("{sort:?}") { self.number() } else { 0 };
-        self.parts.iter().chain(self.key.as_deref()).map(|part| part.highest(sort)).fold(own, u64::max)
+        let root_number = if self.name == format!("{sort:?}") { self.to_number() } else { 0 };
+        self.children.iter().chain(self.key.as_deref()).map(|child| child.highest(sort)).fold(root_number, u64::max)
     }
 
-    /// The number that `finite.rs` has for this leaf.
-    fn number(&self) -> u64 {
-        match (self.name.as_str(), self.parts.as_slice()) {
-            ("Ballot", [round, node]) => (round.number() - 1) * 3 + node.number(),
-            ("NodeId" | "Slot" | "Command", [inner]) => inner.number(),
+    /// Encodes this scalar value as a number, as described in `finite.rs`.
+    fn to_number(&self) -> u64 {
+        match (self.name.as_str(), self.children.as_slice()) {
+            ("Ballot", [round, node]) => (round.to_number() - 1) * 3 + node.to_number(),
+            ("NodeId" | "Slot" | "Command", [inner]) => inner.to_number(),
             ("false" | "Noop", []) => 0,
             ("true", []) => 1,
             (name, _) => name.trim_start_matches('n').parse().unwrap_or_else(|_| panic!("{name} is not a number")),
         }
     }
 
-    fn leaves(&self) -> Vec<u64> {
+    /// Encodes a map key or set element as one number for each of its fields.
+    fn key_numbers(&self) -> Vec<u64> {
         if self.name == "Vote" || self.name.is_empty() {
-            self.parts.iter().map(Self::number).collect()
+            self.children.iter().map(Self::to_number).collect()
         } else {
-            vec![self.number()]
+            vec![self.to_number()]
         }
     }
 }
 
-/// The formula "this symbolic value is the real one".
-pub(super) fn describes(value: &Value, tree: &Tree) -> Term {
-    let fields = |fields: &Fields| Term::all(fields.iter().zip(&tree.parts).map(|((_, it), part)| describes(it, part)));
+/// Returns a formula that holds if the symbolic `value` equals the real value in `tree`.
+pub(super) fn equals_tree(value: &Value, tree: &DebugTree) -> Term {
+    let fields_match = |fields: &Fields| {
+        Term::all(fields.iter().zip(&tree.children).map(|((_, field), child)| equals_tree(field, child)))
+    };
     match value {
-        Value::Term(term) => term.equals(&Term::literal(term.sort(), tree.number())),
-        Value::Struct(_, parts) => fields(parts),
+        Value::Term(term) => term.equals(&Term::literal(term.sort(), tree.to_number())),
+        Value::Struct(_, fields) => fields_match(fields),
         Value::Enum(_, variants) => find_variant(variants, &tree.name)
-            .map_or_else(|| Term::boolean(false), |it| it.condition.and(&fields(&it.fields))),
-        Value::Table(kind, table) => describes_table(*kind, table, tree),
-        Value::List(items) if items.len() != tree.parts.len() => Term::boolean(false),
-        Value::List(items) => Term::all(items.iter().zip(&tree.parts).map(|(item, part)| describes(item, part))),
+            .map_or_else(|| Term::boolean(false), |variant| variant.condition.and(&fields_match(&variant.fields))),
+        Value::Table(kind, table) => table_equals_tree(*kind, table, tree),
+        Value::List(items) if items.len() != tree.children.len() => Term::boolean(false),
+        Value::List(items) => Term::all(items.iter().zip(&tree.children).map(|(item, child)| equals_tree(item, child))),
         other => panic!("{} is not a data type", other.type_name()),
     }
 }
 
-fn describes_table(kind: Collection, table: &Table, tree: &Tree) -> Term {
-    let Some(any) = table.generic_row().unwrap() else { return Term::boolean(tree.parts.is_empty()) };
+/// Returns a formula that holds if a symbolic set or map contains exactly the entries in `tree`.
+fn table_equals_tree(kind: Collection, table: &Table, tree: &DebugTree) -> Term {
+    let Some(generic_row) = table.generic_row().unwrap() else { return Term::boolean(tree.children.is_empty()) };
+
     let mut conditions = Vec::new();
-    let mut is_other = any.is_present.clone();
-    for part in &tree.parts {
-        let mut numbers = part.key.as_deref().unwrap_or(part).leaves().into_iter();
-        let key = any.key.map_terms(&mut |leaf| Term::literal(leaf.sort(), numbers.next().unwrap())).unwrap();
+    let mut is_extra_row = generic_row.is_present.clone();
+    for entry in &tree.children {
+        let mut numbers = entry.key.as_deref().unwrap_or(entry).key_numbers().into_iter();
+        let key = generic_row.key.map_terms(&mut |leaf| Term::literal(leaf.sort(), numbers.next().unwrap())).unwrap();
         let row = table.row_at(&key).unwrap().unwrap();
         conditions.push(row.is_present);
-        conditions.extend((kind != Collection::Set).then(|| describes(&row.item, part)));
-        is_other = is_other.and(&any.key.equals(&key).unwrap().not());
+        if kind != Collection::Set {
+            conditions.push(equals_tree(&row.item, entry));
+        }
+        is_extra_row = is_extra_row.and(&generic_row.key.equals(&key).unwrap().not());
     }
-    Term::all(conditions).and(&is_other.not().for_all(&any.key.leaves().unwrap()))
+
+    Term::all(conditions).and(&is_extra_row.not().for_all(&generic_row.key.leaves().unwrap()))
 }
 
-/// Gives the atoms of a description the values that make it true. All other keys are missing by default.
-pub(super) fn fill(model: &mut Model, description: &Term, truth: bool) {
-    match (description.operator(), description.operands()) {
-        (Operator::And, parts) => parts.iter().for_each(|part| fill(model, part, truth)),
-        (Operator::Not, [inner]) => fill(model, inner, !truth),
-        (Operator::Equal, [symbol, number]) => _ = model.insert(atom(symbol).unwrap(), number.as_literal().unwrap()),
-        (Operator::Symbol(_), _) => _ = model.insert(atom(description).unwrap(), truth.into()),
+/// Adds the values to `model` that make a formula from [`equals_tree`] evaluate to `truth`. The formula's quantifiers
+/// only rule out extra keys, and can be skipped because keys are absent by default.
+pub(super) fn extend_model(model: &mut Model, formula: &Term, truth: bool) {
+    match (formula.operator(), formula.operands()) {
+        (Operator::And, conjuncts) => {
+            for conjunct in conjuncts {
+                extend_model(model, conjunct, truth);
+            }
+        }
+        (Operator::Not, [inner]) => extend_model(model, inner, !truth),
+        (Operator::Equal, [symbol, number]) => _ = model.insert(as_atom(symbol).unwrap(), number.as_literal().unwrap()),
+        (Operator::Symbol(_), _) => _ = model.insert(as_atom(formula).unwrap(), truth.into()),
         (Operator::ForAll(_) | Operator::Literal(1), _) => {}
-        _ => panic!("{description} does not describe a value"),
+        _ => panic!("{formula} does not describe a value"),
     }
 }

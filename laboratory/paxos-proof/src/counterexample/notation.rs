@@ -1,9 +1,10 @@
-//! Writes the values of a counterexample as the book does: `n1`, `b1.2`, `Promise b1.2 voted a in b1.1`.
+//! Formats the values in a counterexample using the book's notation. For example, `n1` is a node, `b1.2` is the ballot
+//! of node 2 in round 1, and `Promise b1.2 voted a in b1.1` is a message.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use crate::finite::{Finite, Model};
+use crate::finite::{FiniteCluster, Model};
 use crate::trusted::machine::RoleCall;
 use crate::trusted::machine::library::is_in_quorum;
 use crate::trusted::program::Statement;
@@ -11,21 +12,25 @@ use crate::trusted::stop::{Outcome, unsupported};
 use crate::trusted::term::{Operator, Sort, Term};
 use crate::trusted::value::{Collection, Fields, Row, Table, Value, Variant};
 
+/// Evaluates and formats symbolic values, using the concrete values from one counterexample.
 pub(super) struct Notation {
-    pub(super) finite: Finite,
+    pub(super) cluster: FiniteCluster,
+    /// The values that z3 found for the symbols.
     pub(super) model: Model,
 }
 
-/// The fields that are the same in each state.
-pub(super) const HIDDEN: &[&str] = &["id", "quorums", "nodes", "phase"];
+/// The fields that are left out of a counterexample, such as a node's fixed configuration.
+pub(super) const HIDDEN_FIELDS: &[&str] = &["id", "quorums", "nodes", "phase"];
 
 impl Notation {
+    /// Returns whether a formula is true in the counterexample.
     pub(super) fn holds(&self, term: &Term) -> bool {
-        self.number(term) == 1
+        self.evaluate(term) == 1
     }
 
-    pub(super) fn term(&self, term: &Term) -> String {
-        let number = self.number(term);
+    /// Formats a scalar value by decoding its number, as described in `finite.rs`.
+    pub(super) fn format_term(&self, term: &Term) -> String {
+        let number = self.evaluate(term);
         match term.sort() {
             Sort::Bool => (number == 1).to_string(),
             Sort::Node => format!("n{number}"),
@@ -42,124 +47,154 @@ impl Notation {
         }
     }
 
-    pub(super) fn quorums(&self, sort: Sort) -> String {
-        let all: BTreeSet<String> = (1..=3).map(|number| self.term(&Term::literal(sort, number))).collect();
-        Vec::from_iter(all).join(" ")
+    /// Lists the distinct quorums of one phase.
+    pub(super) fn format_quorums(&self, sort: Sort) -> String {
+        let quorums: BTreeSet<String> = (1..=3).map(|number| self.format_term(&Term::literal(sort, number))).collect();
+        Vec::from_iter(quorums).join(" ")
     }
 
-    /// The text in `#[shown]`, with these values for its names.
-    pub(super) fn sentence(&self, statement: &Statement, values: &[(Rc<str>, Term)]) -> String {
-        let slot = ("SLOT".into(), Term::arbitrary_slot());
-        let plain = || values.iter().fold(statement.name.to_string(), |text, (name, _)| format!("{text} {{{name}}}"));
-        let text = statement.sentence.clone().unwrap_or_else(plain);
-        values.iter().chain([&slot]).fold(text, |text, (name, it)| text.replace(&format!("{{{name}}}"), &self.term(it)))
+    /// Fills in the placeholders in a statement's `#[shown]` text. A statement without that attribute is formatted as
+    /// its name followed by the values.
+    pub(super) fn format_sentence(&self, statement: &Statement, bindings: &[(Rc<str>, Term)]) -> String {
+        let slot_binding = ("SLOT".into(), Term::arbitrary_slot());
+        let default_template =
+            || bindings.iter().fold(statement.name.to_string(), |text, (name, _)| format!("{text} {{{name}}}"));
+        let template = statement.sentence.clone().unwrap_or_else(default_template);
+        bindings
+            .iter()
+            .chain([&slot_binding])
+            .fold(template, |text, (name, value)| text.replace(&format!("{{{name}}}"), &self.format_term(value)))
     }
 
-    pub(super) fn event(&self, event: &Value) -> Outcome<String> {
-        let variant = self.variant(event)?;
+    /// Formats an event as a verb phrase, such as "receives … from n1".
+    pub(super) fn format_event(&self, event: &Value) -> Outcome<String> {
+        let variant = self.active_variant(event)?;
         Ok(match (&*variant.name, &*variant.fields) {
             ("Receive", [(_, from), (_, message)]) => {
-                format!("receives {} from {}", self.value(message)?, self.value(from)?)
+                format!("receives {} from {}", self.format_value(message)?, self.format_value(from)?)
             }
-            ("Request", [(_, request)]) => format!("receives the request {}", self.value(request)?),
-            ("Timeout", [(_, timer)]) => format!("handles the timeout {}", self.value(timer)?),
+            ("Request", [(_, request)]) => format!("receives the request {}", self.format_value(request)?),
+            ("Timeout", [(_, timer)]) => format!("handles the timeout {}", self.format_value(timer)?),
             _ => "starts".into(),
         })
     }
 
-    pub(super) fn call(&self, call: &RoleCall) -> Outcome<String> {
+    /// Formats a call to a role's method as a verb phrase.
+    pub(super) fn format_call(&self, call: &RoleCall) -> Outcome<String> {
         let mut text = format!("calls `{}`", call.method);
         for (index, argument) in call.arguments.iter().enumerate() {
             text += if index == 0 { " with " } else { ", " };
-            text += &self.value(argument)?;
+            text += &self.format_value(argument)?;
         }
         Ok(text)
     }
 
-    pub(super) fn value(&self, value: &Value) -> Outcome<String> {
+    pub(super) fn format_value(&self, value: &Value) -> Outcome<String> {
         Ok(match value {
-            Value::Term(term) => self.term(term),
+            Value::Term(term) => self.format_term(term),
             Value::Struct(name, _) if &**name == "Vote" => {
-                format!("{} in {}", self.value(&value.field("value")?)?, self.value(&value.field("ballot")?)?)
+                format!(
+                    "{} in {}",
+                    self.format_value(&value.field("value")?)?,
+                    self.format_value(&value.field("ballot")?)?
+                )
             }
-            Value::Struct(_, fields) => self.fields(fields)?,
-            Value::Enum(owner, _) => {
-                let Variant { name, fields, .. } = self.variant(value)?;
-                match (&**owner, &**fields) {
+            Value::Struct(_, fields) => self.format_fields(fields)?,
+            Value::Enum(enum_name, _) => {
+                let Variant { name, fields, .. } = self.active_variant(value)?;
+                match (&**enum_name, &**fields) {
                     ("Option", []) => "none".into(),
-                    ("Option", [(_, content)]) => self.value(content)?,
+                    ("Option", [(_, content)]) => self.format_value(content)?,
                     (_, []) => name.to_string(),
-                    ("Message" | "Record", _) => format!("{name}{}", self.words(fields)?),
-                    _ => format!("{name} {}", self.fields(fields)?),
+                    ("Message" | "Record", _) => format!("{name}{}", self.format_message_fields(fields)?),
+                    _ => format!("{name} {}", self.format_fields(fields)?),
                 }
             }
             Value::Table(Collection::Set, table) => {
-                let keys = self.rows(table)?.iter().map(|row| self.value(&row.key)).collect::<Outcome<Vec<_>>>()?;
+                let keys = self
+                    .present_rows(table)?
+                    .iter()
+                    .map(|row| self.format_value(&row.key))
+                    .collect::<Outcome<Vec<_>>>()?;
                 format!("{{{}}}", keys.join(","))
             }
             Value::Table(_, table) => {
-                let pair = |row: &Row| Ok(format!("{}: {}", self.value(&row.key)?, self.value(&row.item)?));
-                format!("{{{}}}", self.rows(table)?.iter().map(pair).collect::<Outcome<Vec<_>>>()?.join(", "))
+                let format_entry =
+                    |row: &Row| Ok(format!("{}: {}", self.format_value(&row.key)?, self.format_value(&row.item)?));
+                format!(
+                    "{{{}}}",
+                    self.present_rows(table)?.iter().map(format_entry).collect::<Outcome<Vec<_>>>()?.join(", ")
+                )
             }
             other => other.type_name(),
         })
     }
 
-    /// The rows that the table has.
-    pub(super) fn rows(&self, table: &Table) -> Outcome<Vec<Row>> {
-        let Some(any) = table.generic_row()? else { return Ok(Vec::new()) };
-        let variables = any.key.leaves()?;
+    /// Returns the rows that a symbolic table contains in the counterexample, by trying every possible key.
+    pub(super) fn present_rows(&self, table: &Table) -> Outcome<Vec<Row>> {
+        let Some(generic_row) = table.generic_row()? else { return Ok(Vec::new()) };
+        let variables = generic_row.key.leaves()?;
+
         let mut rows = Vec::new();
-        for values in self.finite.tuples(variables.iter().map(Term::sort)) {
-            let key = any.key.map_terms(&mut |leaf| leaf.substitute(&variables, &values))?;
+        for values in self.cluster.cartesian_product(variables.iter().map(Term::sort)) {
+            let key = generic_row.key.map_terms(&mut |leaf| leaf.substitute(&variables, &values))?;
             rows.extend(table.row_at(&key)?.filter(|row| self.holds(&row.is_present)));
         }
         Ok(rows)
     }
 
-    /// An atom that does not matter has the first value of its sort.
-    fn number(&self, term: &Term) -> u64 {
-        let known = |atom: &_, sort| Some(self.model.get(atom).copied().unwrap_or(self.finite.domain(sort)[0]));
-        self.finite.expand(term, &known).as_literal().expect("every atom should have a value")
+    /// Evaluates a term to a number. An atom that doesn't affect the counterexample gets the first value of its sort.
+    fn evaluate(&self, term: &Term) -> u64 {
+        let value_of = |atom: &_, sort| Some(self.model.get(atom).copied().unwrap_or(self.cluster.domain(sort)[0]));
+        self.cluster.expand(term, &value_of).as_literal().expect("every atom should have a value")
     }
 
-    pub(super) fn variant<'a>(&self, value: &'a Value) -> Outcome<&'a Variant> {
+    /// Returns the variant that a symbolic enum has in the counterexample.
+    pub(super) fn active_variant<'a>(&self, value: &'a Value) -> Outcome<&'a Variant> {
         match value {
-            Value::Enum(_, variants) if let Some(variant) = variants.iter().find(|it| self.holds(&it.condition)) => {
+            Value::Enum(_, variants)
+                if let Some(variant) = variants.iter().find(|variant| self.holds(&variant.condition)) =>
+            {
                 Ok(variant)
             }
             _ => unsupported(format!("displaying this variant of `{}`", value.type_name())),
         }
     }
 
-    fn fields(&self, fields: &Fields) -> Outcome<String> {
+    /// Formats fields as `(name value, …)`. Tuple fields have no name, and a single field has no parentheses.
+    fn format_fields(&self, fields: &Fields) -> Outcome<String> {
         let mut parts = Vec::new();
-        for (name, value) in fields.iter().filter(|(name, _)| !HIDDEN.contains(&&**name)) {
-            let is_numbered = name.starts_with(|first: char| first.is_ascii_digit());
-            parts.push(if is_numbered { self.value(value)? } else { format!("{name} {}", self.value(value)?) });
+        for (name, value) in fields.iter().filter(|(name, _)| !HIDDEN_FIELDS.contains(&&**name)) {
+            let is_tuple_field = name.starts_with(|first: char| first.is_ascii_digit());
+            parts.push(if is_tuple_field {
+                self.format_value(value)?
+            } else {
+                format!("{name} {}", self.format_value(value)?)
+            });
         }
         Ok(if parts.len() == 1 { parts.remove(0) } else { format!("({})", parts.join(", ")) })
     }
 
-    /// The fields of a message or a record, each after a space.
-    fn words(&self, fields: &Fields) -> Outcome<String> {
+    /// Formats the fields of a message or record as a phrase, with a space before each field.
+    fn format_message_fields(&self, fields: &Fields) -> Outcome<String> {
         let mut text = String::new();
-        for (name, value) in fields.iter().filter(|(name, _)| !HIDDEN.contains(&&**name)) {
-            let shown = self.value(value)?;
+        for (name, value) in fields.iter().filter(|(name, _)| !HIDDEN_FIELDS.contains(&&**name)) {
+            let value_text = self.format_value(value)?;
             text += &match &**name {
-                "accepted" if shown == "none" => String::new(),
-                "accepted" => format!(" voted {shown}"),
-                "first" => format!(" from {shown}"),
-                "promised" => format!(" for {shown}"),
-                "chosen_below" => format!(" chosen below {shown}"),
-                "missing" => format!(" learned below {shown}"),
-                _ => format!(" {shown}"),
+                "accepted" if value_text == "none" => String::new(),
+                "accepted" => format!(" voted {value_text}"),
+                "first" => format!(" from {value_text}"),
+                "promised" => format!(" for {value_text}"),
+                "chosen_below" => format!(" chosen below {value_text}"),
+                "missing" => format!(" learned below {value_text}"),
+                _ => format!(" {value_text}"),
             };
         }
         Ok(text)
     }
 }
 
-pub(super) fn name_of(variable: &Term) -> Option<Rc<str>> {
-    if let Operator::Variable { name, .. } = variable.operator() { Some(name.clone()) } else { None }
+/// Returns the name of a variable, or `None` for any other kind of term.
+pub(super) fn variable_name(term: &Term) -> Option<Rc<str>> {
+    if let Operator::Variable { name, .. } = term.operator() { Some(name.clone()) } else { None }
 }

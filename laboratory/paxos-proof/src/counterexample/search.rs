@@ -1,104 +1,126 @@
-//! Finds the smallest counterexample with three nodes.
+//! Uses z3 to find the smallest counterexample to a goal in a cluster of three nodes.
 //!
-//! Each atom in turn gets the first value with which a counterexample remains. So no fact of the history is needless,
-//! and the result does not depend on which counterexample z3 happens to find first.
+//! The search goes through the *atoms* (the individual unknowns) one by one, and fixes each to the first value for
+//! which a counterexample still exists. As a result, the history contains no unnecessary facts, and the output doesn't
+//! depend on which counterexample z3 happens to find first.
 
 use std::collections::BTreeMap;
 
 use super::notation::Notation;
-use crate::finite::{Finite, atom};
+use crate::finite::{FiniteCluster, as_atom};
 use crate::trusted::induction::Goal;
 use crate::trusted::program::Program;
 use crate::trusted::solver::{Z3, axioms, smt_script, symbols};
 use crate::trusted::stop::{Outcome, Stop};
 use crate::trusted::term::{Operator, Sort, Term};
 
-pub(super) fn smallest(
+/// Returns the smallest counterexample, or `None` if z3 finds none. Unless `has_majorities` is set, z3 may also pick
+/// the quorums.
+pub(super) fn find_smallest(
     z3: &mut Z3,
     program: &Program,
     goal: &Goal<'_>,
     has_majorities: bool,
 ) -> Outcome<Option<Notation>> {
+    // Restrict the goal and all its assumptions to a small cluster. The no-op (0) is the last value to be tried.
     let has_no_op = program.protocol.sort_of("Entry").is_some();
-    let values = if has_no_op { vec![1, 2, 0] } else { vec![1, 2] };
-    let finite = Finite { ballots: vec![1, 2, 3, 4], slots: vec![0, 1, 2], values, has_majorities };
-    let expand = |term: &Term| finite.expand(term, &|_, _| None);
+    let entry_values = if has_no_op { vec![1, 2, 0] } else { vec![1, 2] };
+    let cluster =
+        FiniteCluster { ballots: vec![1, 2, 3, 4], slots: vec![0, 1, 2], values: entry_values, has_majorities };
+    let expand = |term: &Term| cluster.expand(term, &|_, _| None);
     let mut formulas: Vec<Term> = axioms().iter().chain(&goal.query(false)).map(expand).collect();
 
-    // The quantifiers say nothing about the slot after the last one.
-    let is_next = |term: &&Term| *term.operator() == Operator::Plus && term.operands()[1].as_literal() == Some(1);
-    let next_slots = formulas.iter().flat_map(Term::subterms).filter(is_next).filter(|term| term.sort() == Sort::Slot);
-    let limits: BTreeMap<String, Term> =
+    // The expanded quantifiers don't cover the slot after the last one, so keep every `slot + 1` within range.
+    let is_increment = |term: &&Term| *term.operator() == Operator::Plus && term.operands()[1].as_literal() == Some(1);
+    let next_slots =
+        formulas.iter().flat_map(Term::subterms).filter(is_increment).filter(|term| term.sort() == Sort::Slot);
+    let slot_bounds: BTreeMap<String, Term> =
         next_slots.map(|slot| (slot.to_string(), slot.less_than(&Term::literal(Sort::Slot, 3)))).collect();
-    formulas.extend(limits.into_values());
+    formulas.extend(slot_bounds.into_values());
 
+    // Collect the atoms whose values z3 must find, and restrict each one to its domain.
     let mut atoms = Vec::new();
     for symbol in symbols(&formulas).values() {
-        for arguments in finite.tuples(symbol.operands().iter().map(Term::sort)) {
+        for arguments in cluster.cartesian_product(symbol.operands().iter().map(Term::sort)) {
             let term = symbol.with_operands(arguments);
-            match atom(&term).and_then(|atom| finite.fixed(&atom)) {
-                Some(number) => formulas.push(is(&term, number)),
+            match as_atom(&term).and_then(|atom| cluster.built_in_value(&atom)) {
+                Some(number) => formulas.push(equals_number(&term, number)),
                 None => atoms.push(term),
             }
         }
     }
-    let ranged = atoms.iter().filter(|term| term.sort() != Sort::Bool);
-    formulas.extend(ranged.map(|term| Term::any(finite.domain(term.sort()).iter().map(|number| is(term, *number)))));
-    // This declares the atoms that no other formula has.
+    let non_boolean_atoms = atoms.iter().filter(|term| term.sort() != Sort::Bool);
+    formulas.extend(
+        non_boolean_atoms
+            .map(|term| Term::any(cluster.domain(term.sort()).iter().map(|number| equals_number(term, *number)))),
+    );
+    // These tautologies declare the atoms that appear in no other formula.
     formulas.extend(atoms.iter().filter(|term| term.sort() == Sort::Bool).map(|term| term.or(&term.not())));
-    // High ballots and nodes are removed from the history first, so that the low ones remain.
-    let in_history = |term: &Term| term.to_string().contains("history.");
-    let (history, rest): (Vec<Term>, Vec<Term>) = atoms.into_iter().partition(in_history);
-    let mut atoms: Vec<Term> = history.into_iter().rev().chain(rest).collect();
-    atoms.sort_by_key(rank);
 
-    z3.execute(&format!("(reset)(set-option :rlimit 0){SORTS}{}", smt_script(&formulas)))?;
-    let Some(mut values) = solve(z3, &Term::boolean(true), &atoms)? else { return Ok(None) };
-    let mut decided = Vec::new();
+    // Reverse the history's atoms, so that facts about high ballots and nodes are eliminated first and the low ones
+    // remain.
+    let is_in_history = |term: &Term| term.to_string().contains("history.");
+    let (history_atoms, other_atoms): (Vec<Term>, Vec<Term>) = atoms.into_iter().partition(is_in_history);
+    let mut atoms: Vec<Term> = history_atoms.into_iter().rev().chain(other_atoms).collect();
+    atoms.sort_by_key(minimisation_order);
+
+    // Start with any counterexample, and then minimise one atom at a time.
+    z3.execute(&format!("(reset)(set-option :rlimit 0){SORT_DEFINITIONS}{}", smt_script(&formulas)))?;
+    let Some(mut atom_values) = solve(z3, &Term::boolean(true), &atoms)? else { return Ok(None) };
+    let mut pending_assertions = Vec::new();
     for (index, term) in atoms.iter().enumerate() {
-        let present = values[index];
-        for wish in finite.domain(term.sort()).iter().take_while(|wish| **wish != present) {
-            z3.execute(&decided.drain(..).map(|it| format!("(assert {it})")).collect::<String>())?;
-            if let Some(better) = solve(z3, &is(term, *wish), &atoms)? {
-                values = better;
+        let current_value = atom_values[index];
+        for candidate in cluster.domain(term.sort()).iter().take_while(|candidate| **candidate != current_value) {
+            z3.execute(
+                &pending_assertions.drain(..).map(|assertion| format!("(assert {assertion})")).collect::<String>(),
+            )?;
+            if let Some(smaller_values) = solve(z3, &equals_number(term, *candidate), &atoms)? {
+                atom_values = smaller_values;
                 break;
             }
         }
-        decided.push(is(term, values[index]));
+        pending_assertions.push(equals_number(term, atom_values[index]));
     }
-    Ok(Some(Notation { finite, model: atoms.iter().filter_map(atom).zip(values).collect() }))
+
+    Ok(Some(Notation { cluster, model: atoms.iter().filter_map(as_atom).zip(atom_values).collect() }))
 }
 
-/// A counterexample is easiest to read without lost records, and then with a short history.
-fn rank(term: &Term) -> usize {
+/// Returns an atom's position in the order of minimisation. A counterexample is easiest to read if it loses no records,
+/// and after that, if its history is short.
+fn minimisation_order(term: &Term) -> usize {
     let text = term.to_string();
     [".lost", "history.reported", "history.voted", "history."]
         .iter()
-        .position(|it| text.contains(it))
+        .position(|pattern| text.contains(pattern))
         .unwrap_or(usize::MAX)
 }
 
-fn is(term: &Term, number: u64) -> Term {
+fn equals_number(term: &Term, number: u64) -> Term {
     term.equals(&Term::literal(term.sort(), number))
 }
 
-/// The values of the atoms in some counterexample in which the wish holds.
-fn solve(z3: &mut Z3, wish: &Term, atoms: &[Term]) -> Outcome<Option<Vec<u64>>> {
-    let answer =
-        z3.execute(&format!("(push)(assert {wish})(set-option :rlimit {STEPS})(check-sat)(set-option :rlimit 0)"))?;
-    let questions = atoms.iter().filter(|_| answer == "sat").map(|term| format!("(eval {term} :completion true)"));
-    let values = z3.execute(&format!("{}(pop)", questions.collect::<String>()))?;
-    let number = |word: &str| match word {
+/// Asks z3 for a counterexample that also satisfies `constraint`, and returns the values of the atoms in it.
+fn solve(z3: &mut Z3, constraint: &Term, atoms: &[Term]) -> Outcome<Option<Vec<u64>>> {
+    let verdict = z3.execute(&format!(
+        "(push)(assert {constraint})(set-option :rlimit {MAX_SOLVER_STEPS})(check-sat)(set-option :rlimit 0)"
+    ))?;
+
+    let eval_commands = atoms.iter().filter(|_| verdict == "sat").map(|term| format!("(eval {term} :completion true)"));
+    let reply = z3.execute(&format!("{}(pop)", eval_commands.collect::<String>()))?;
+
+    let parse_number = |word: &str| match word {
         "false" => Ok(0),
         "true" => Ok(1),
         _ => word.parse().map_err(|_| Stop::Solver(format!("z3 returned the unexpected value `{word}`"))),
     };
-    let values: Vec<u64> = values.lines().map(number).collect::<Outcome<_>>()?;
-    Ok((answer == "sat" && values.len() == atoms.len()).then_some(values))
+    let values: Vec<u64> = reply.lines().map(parse_number).collect::<Outcome<_>>()?;
+    Ok((verdict == "sat" && values.len() == atoms.len()).then_some(values))
 }
 
-const SORTS: &str =
+/// Defines every sort as the integers, to match the encoding in `finite.rs`.
+const SORT_DEFINITIONS: &str =
     "(define-sort Node () Int)(define-sort Value () Int)(define-sort Quorum1 () Int)(define-sort Quorum2 () Int)
     (define-sort Other () Int)(define-sort Ballot () Int)(define-sort Slot () Int)(define-sort Number () Int)\n";
 
-const STEPS: u32 = 10_000_000;
+/// z3's resource limit (`rlimit`) for one query.
+const MAX_SOLVER_STEPS: u32 = 10_000_000;

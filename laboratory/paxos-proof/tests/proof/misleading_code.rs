@@ -1,16 +1,19 @@
-//! Edits that an interpreter could misread: it would see safe code where rustc sees something else. None may be
-//! "proved".
+//! Tests that the prover isn't fooled by Rust code that an interpreter could misread, seeing safe code where rustc
+//! compiles something else.
+//!
+//! Each test edits Basic Paxos or `paxos-small` in memory. The prover must then reject the code (exit code 2) or fail
+//! to prove it (exit code 1).
 
 use paxos_needs::needs;
 use paxos_proof::{Edit, Task, prove};
 
-use crate::{ACCEPTOR, PROPOSER, basic_with};
+use crate::{ACCEPTOR, PROPOSER, prove_basic_with_edit};
 
-/// Each is the last statement of `prepare` in the acceptor, with words of the error.
+/// Appends each statement to the acceptor's `prepare` method, and checks the text and location of the error.
 #[needs("z3")]
 #[test]
-fn unknown_statements_are_refused_with_their_line() {
-    for (statement, words) in [
+fn unsupported_statements_are_rejected_with_their_location() {
+    for (statement, expected_error) in [
         ("'outer: loop { loop { break 'outer; } }", "`break 'outer`"),
         ("assert!(false, \"{}\", { return });", "`{ return }`"),
         ("let out = &mut Effects::new(); out.persist(Record::Promised(ballot));", "`Effects::new()` outside"),
@@ -24,7 +27,7 @@ fn unknown_statements_are_refused_with_their_line() {
             "let mut it = false; match it { _ if { it = true; false } => {} later => _ = later }",
             "after a guard that changes something",
         ),
-        // Rust would try the guard again, with the second value.
+        // Rust would evaluate the condition again with the second alternative.
         (
             "if let (Some(it), _) | (_, Some(it)) = (self.promised, Some(ballot)) && it == ballot {}",
             "patterns with `|` that can overlap",
@@ -48,18 +51,19 @@ fn unknown_statements_are_refused_with_their_line() {
         ("let _: Box<[Record<V>]> = self.checkpoint().into_iter().collect();", "`Box<[Record<V>]>`"),
     ] {
         let new = format!("accepted: self.accepted.clone() }}); {statement}").leak();
-        let report = basic_with(ACCEPTOR, "accepted: self.accepted.clone() });", new);
+        let report = prove_basic_with_edit(ACCEPTOR, "accepted: self.accepted.clone() });", new);
+
         let text = report.text();
         assert!(
-            report.code() == 2 && text.contains(words) && text.contains(&format!("{ACCEPTOR}:")),
+            report.exit_code() == 2 && text.contains(expected_error) && text.contains(&format!("{ACCEPTOR}:")),
             "{statement}: {text}"
         );
     }
 }
 
 #[test]
-fn items_that_change_the_meaning_of_names_are_refused() {
-    for (item, words) in [
+fn items_that_change_the_meaning_of_names_are_rejected() {
+    for (item, expected_error) in [
         ("macro_rules! assert { ($($any:tt)*) => {} }", "`macro_rules!`"),
         ("const current: Option<Ballot> = None;", "`const current"),
         ("const None: Option<Ballot> = Some(Ballot::FAST);", "`const None"),
@@ -72,33 +76,42 @@ fn items_that_change_the_meaning_of_names_are_refused() {
         ("impl<V> Stage<V> { fn clone(&mut self) -> Self { Self::Idle } }", "the name `clone`"),
         ("impl<V: Value> Proposer<V> { pub fn step_all(&mut self) {} }", "the name `step_all`"),
     ] {
-        let report = basic_with(PROPOSER, "use alloc::vec::Vec;", format!("use alloc::vec::Vec; {item}").leak());
-        assert!(report.code() == 2 && report.text().contains(words), "{item}: {}", report.text());
+        let report =
+            prove_basic_with_edit(PROPOSER, "use alloc::vec::Vec;", format!("use alloc::vec::Vec; {item}").leak());
+        assert!(report.exit_code() == 2 && report.text().contains(expected_error), "{item}: {}", report.text());
     }
-    let report = basic_with(PROPOSER, "fn checkpoint(", "fn step_all(&mut self) {} fn checkpoint(");
-    assert!(report.code() == 2 && report.text().contains("`fn step_all"), "{}", report.text());
-    let report = basic_with(
+
+    // Overriding a default method of the `Process` trait is rejected too.
+    let report = prove_basic_with_edit(PROPOSER, "fn checkpoint(", "fn step_all(&mut self) {} fn checkpoint(");
+    assert!(report.exit_code() == 2 && report.text().contains("`fn step_all"), "{}", report.text());
+
+    // So is a type that doesn't derive `Clone`.
+    let report = prove_basic_with_edit(
         PROPOSER,
         "Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]\n#[cfg_attr(feature = \"serde\", derive(serde::Serialize))]\nenum Stage",
         ")]\nenum Stage",
     );
-    assert!(report.code() == 2 && report.text().contains("without `derive(Clone)`"), "{}", report.text());
+    assert!(report.exit_code() == 2 && report.text().contains("without `derive(Clone)`"), "{}", report.text());
 }
 
-/// Another file could give `==` any meaning.
+/// If `PartialEq` isn't derived, another file could give `==` any meaning.
 #[needs("z3")]
 #[test]
-fn only_the_derived_equality_is_known() {
+fn equality_must_be_derived() {
     let old = "PartialEq, Eq, PartialOrd, Ord, Hash)]\n#[cfg_attr(feature = \"serde\", derive(serde::Serialize, serde::Deserialize))]\npub struct Acceptor";
-    let derive = Edit { file: ACCEPTOR, old, new: ")]\npub struct Acceptor" };
-    all_are_refused("basic", "without `derive(PartialEq)`", &[&[derive, in_prepare("if *self == Self::new() {}")]]);
+    let remove_derives = Edit { file: ACCEPTOR, old, new: ")]\npub struct Acceptor" };
+    assert_all_rejected(
+        "basic",
+        "without `derive(PartialEq)`",
+        &[&[remove_derives, append_to_prepare("if *self == Self::new() {}")]],
+    );
 }
 
 #[needs("z3")]
 #[test]
-fn loops_and_iterators_hide_nothing() {
-    for (old, new, code, words) in [
-        // The second `next` would get the answer of the first.
+fn loops_and_iterators_cannot_hide_state_changes() {
+    for (old, new, expected_code, expected_text) in [
+        // In the model, the second `next` would return the same item as the first.
         (
             "votes.range(slot..).next().is_some()",
             "{ let mut rest = votes.range(slot..); rest.next(); rest.next().is_some() }",
@@ -111,7 +124,7 @@ fn loops_and_iterators_hide_nothing() {
             2,
             "a loop over `UsedIterator`",
         ),
-        // Only the second round would be wrong.
+        // Only the second iteration would misbehave.
         (
             "for (&slot, value) in self.chosen.range(missing..) {",
             "let mut last = None; for (&slot, value) in self.chosen.range(missing..) { let slot = last.map_or(slot, |it| it); last = Some(slot);",
@@ -132,101 +145,109 @@ fn loops_and_iterators_hide_nothing() {
         ),
     ] {
         let edits = vec![Edit { file: "crates/paxos-small/src/replica.rs", old, new }];
-        let report = prove(&Task { protocol: "small".into(), edits, first: Some("MemoryIsOnDisk"), ..Task::default() });
-        assert!(report.code() == code && report.text().contains(words), "{new}: {}", report.text());
+        let report =
+            prove(&Task { protocol: "small".into(), edits, try_first: Some("MemoryIsOnDisk"), ..Task::default() });
+        assert!(
+            report.exit_code() == expected_code && report.text().contains(expected_text),
+            "{new}: {}",
+            report.text()
+        );
     }
 }
 
-/// Each edit gives the acceptor code that breaks its promises, but that a careless interpreter would not see.
+/// Each edit makes the acceptor break its promises in a way that a careless interpreter would miss.
 #[needs("z3")]
 #[test]
 fn hidden_code_is_not_proved() {
-    let import = "use alloc::vec::Vec;";
-    let last = "accepted: self.accepted.clone() });";
-    let step = "impl<V: Value> Acceptor<V> { pub fn step(&mut self, _: Event<V>, _: &mut Effects<V>) { self.promised = None; } }";
-    let mut proved = Vec::new();
+    let import_line = "use alloc::vec::Vec;";
+    let end_of_prepare = "accepted: self.accepted.clone() });";
+    let forgetful_step = "impl<V: Value> Acceptor<V> { pub fn step(&mut self, _: Event<V>, _: &mut Effects<V>) { self.promised = None; } }";
+
+    let mut wrongly_proved = Vec::new();
     for (anchor, addition) in [
-        // An `impl` applies everywhere, also from a function that is never called.
-        (import, format!("fn unused() {{ {step} }}")),
-        (last, format!("assert!(true, \"{{}}\", {{ {step} 0 }});")),
-        // `max` returns one of its references, and not a copy.
-        (last, "let mut it = Some(&mut self.promised).max(None).expect(\"\"); it.take();".into()),
-        // rustc removes one `&mut`, so `old` is a copy.
+        // An `impl` applies everywhere, even if it is inside a function that is never called.
+        (import_line, format!("fn unused() {{ {forgetful_step} }}")),
+        (end_of_prepare, format!("assert!(true, \"{{}}\", {{ {forgetful_step} 0 }});")),
+        // `max` returns one of its references rather than a copy.
+        (end_of_prepare, "let mut it = Some(&mut self.promised).max(None).expect(\"\"); it.take();".into()),
+        // rustc's coercion removes one `&mut`, so `old` is a copy.
         (
-            last,
+            end_of_prepare,
             "let kept = self.promised; self.promised = None; let mut it = &mut self.promised;
             let it: &Option<Ballot> = &mut it; let old = *it; self.promised = kept; self.promised = old.clone();"
                 .into(),
         ),
     ] {
-        if basic_with(ACCEPTOR, anchor, format!("{anchor} {addition}").leak()).code() == 0 {
-            proved.push(addition);
+        if prove_basic_with_edit(ACCEPTOR, anchor, format!("{anchor} {addition}").leak()).exit_code() == 0 {
+            wrongly_proved.push(addition);
         }
     }
-    assert!(proved.is_empty(), "{proved:#?}");
+
+    assert!(wrongly_proved.is_empty(), "{wrongly_proved:#?}");
 }
 
+/// Redefining `implies` to return true would hide the bug, whether this is done in the code or in the invariants.
 #[needs("z3")]
 #[test]
-fn the_code_cannot_change_the_claims() {
-    let harm = Edit { file: ACCEPTOR, old: "filter(|promised| vote.ballot < *promised)", new: "filter(|_| false)" };
+fn built_in_functions_of_the_claims_cannot_be_redefined() {
+    let bug = Edit { file: ACCEPTOR, old: "filter(|promised| vote.ballot < *promised)", new: "filter(|_| false)" };
     for file in [ACCEPTOR, "laboratory/paxos-proof/invariants/basic.rs"] {
         let old = if file == ACCEPTOR { "use alloc::vec::Vec;" } else { "// ---- The history ----" };
         let new = format!("{old}\nfn implies(_: bool, _: bool) -> bool {{ true }}").leak();
         let report =
-            prove(&Task { protocol: "basic".into(), edits: vec![harm, Edit { file, old, new }], ..Task::default() });
-        assert!(report.code() == 2 && report.text().contains("the name `implies`"), "{}", report.text());
+            prove(&Task { protocol: "basic".into(), edits: vec![bug, Edit { file, old, new }], ..Task::default() });
+        assert!(report.exit_code() == 2 && report.text().contains("the name `implies`"), "{}", report.text());
     }
 }
 
 #[needs("z3")]
 #[test]
-fn an_invariant_cannot_define_a_name_of_the_prelude() {
+fn an_invariant_cannot_redefine_a_prelude_name() {
     let old = "// ---- The history ----";
     let new = "fn Ok(_: bool) -> bool { true } // ---- The history ----";
-    let invariant = Edit { file: "laboratory/paxos-proof/invariants/basic.rs", old, new };
-    all_are_refused("basic", "`core::prelude::Ok(_)`", &[&[invariant, in_prepare("Ok(false);")]]);
+    let define_ok = Edit { file: "laboratory/paxos-proof/invariants/basic.rs", old, new };
+    assert_all_rejected("basic", "`core::prelude::Ok(_)`", &[&[define_ok, append_to_prepare("Ok(false);")]]);
 }
 
-/// The model has only the quorums of the cluster.
+/// The model has only one `Quorums` value, which is the cluster's.
 #[needs("z3")]
 #[test]
-fn a_constant_cannot_make_other_quorums() {
-    let constant = in_acceptor("const ALONE: Quorums = Quorums::of_one(1u8);");
-    all_are_refused("basic", "`Quorums`", &[&[constant, in_prepare("let _ = ALONE;")]]);
+fn a_constant_cannot_create_other_quorums() {
+    let constant = add_to_acceptor("const ALONE: Quorums = Quorums::of_one(1u8);");
+    assert_all_rejected("basic", "`Quorums`", &[&[constant, append_to_prepare("let _ = ALONE;")]]);
 }
 
-/// For rustc, a command never equals a no-op, even if the command is a no-op of an inner type.
+/// In Rust, a command never equals a no-op, even if it wraps the no-op of an inner `Entry` type.
 #[needs("z3")]
 #[test]
-fn a_command_is_not_its_content() {
+fn a_command_is_distinct_from_the_value_it_wraps() {
     let new = "let inner: Entry<V> = Entry::Noop; if self.lead.is_none() || Entry::Command(inner) != Entry::Noop {";
     let edits = vec![Edit { file: "crates/paxos-small/src/replica.rs", old: "if self.lead.is_none() {", new }];
-    let first = Some("LeaderKnowsNothingNewer");
-    let report = prove(&Task { protocol: "small".into(), edits, first, ..Task::default() });
-    assert_eq!(report.code(), 1, "{}", report.text());
+    let try_first = Some("LeaderKnowsNothingNewer");
+    let report = prove(&Task { protocol: "small".into(), edits, try_first, ..Task::default() });
+    assert_eq!(report.exit_code(), 1, "{}", report.text());
 }
 
-/// rustc compiles each of these, and the acceptor then loses its promise or its vote.
+/// rustc accepts each of these edits, and the acceptor then loses its promise or its vote.
 #[needs("z3")]
 #[test]
-fn a_local_variable_cannot_change_where_its_type_matters() {
-    all_are_refused(
+fn captured_or_borrowed_locals_cannot_be_modified() {
+    assert_all_rejected(
         "basic",
         "modifying a local variable",
         &[
-            // The closure owns the first `kept`, so it does not change the second.
-            &[in_prepare(
+            // The closure captures `kept` by value, so assigning to its copy doesn't change the original.
+            &[append_to_prepare(
                 "let vote = self.accepted.clone(); let mut kept = None; let f = |_| { kept = vote; kept };
             kept = None; Some(true).map(f); self.accepted = kept;",
             )],
-            // The same, inside a closure that has taken `kept` from its function.
-            &[in_prepare(
+            // The same case, inside an outer closure that has captured `kept` from the function.
+            &[append_to_prepare(
                 "let mut kept = None; let outer = || { let vote = self.accepted.clone(); let f = |_| { kept = vote; kept };
             kept = None; Some(true).map(f); self.accepted = kept; }; outer();",
             )],
-            // rustc makes `it` a reference to `none`, and not to `first`.
-            &[in_prepare(
+            // rustc's coercion makes `it` refer to `none` rather than to `first`.
+            &[append_to_prepare(
                 "let (none, kept) = (None, self.promised); let mut first = &none; let it: &Option<Ballot> = &mut first;
             first = &kept; self.promised = *it;",
             )],
@@ -234,31 +255,32 @@ fn a_local_variable_cannot_change_where_its_type_matters() {
     );
 }
 
-/// For rustc, both numbers overflow to 0.
+/// In the compiled code, both literals overflow to 0.
 #[needs("z3")]
 #[test]
-fn a_number_must_fit_each_type() {
-    let in_above = Edit {
+fn literals_that_could_overflow_are_rejected() {
+    let ballot_edit = Edit {
         file: BALLOT,
         old: "if node > seen.node {",
         new: "if { #[allow(overflowing_literals)] let it = NodeId(256); it == NodeId(0) } || node > seen.node {",
     };
-    all_are_refused("basic", "`256`", &[&[in_above]]);
+    assert_all_rejected("basic", "`256`", &[&[ballot_edit]]);
+
     let statement = "#[allow(overflowing_literals)] let it = 4294967296; if it == 0 { self.promised = None; }";
-    all_are_refused("basic", "`4294967296`", &[&[in_prepare(statement)]]);
+    assert_all_rejected("basic", "`4294967296`", &[&[append_to_prepare(statement)]]);
 }
 
 #[needs("z3")]
 #[test]
 fn only_known_names_can_be_imported() {
-    let replica = |old, new| Edit { file: "crates/paxos-basic/src/replica.rs", old, new };
-    all_are_refused(
+    let edit_replica = |old, new| Edit { file: "crates/paxos-basic/src/replica.rs", old, new };
+    assert_all_rejected(
         "basic",
         "the import of",
         &[
-            // The set sorts the promise before the older vote, and `replay` panics.
+            // The set sorts the promise before the older vote, which makes `replay` panic.
             &[
-                in_acceptor("use alloc::collections::BTreeSet;"),
+                add_to_acceptor("use alloc::collections::BTreeSet;"),
                 Edit {
                     file: ACCEPTOR,
                     old: "vote.into_iter().chain(promise).collect()",
@@ -266,14 +288,14 @@ fn only_known_names_can_be_imported() {
                 all.extend(if true { vote.into_iter().chain(promise).collect() } else { BTreeSet::new() }); all",
                 },
             ],
-            // rustc prefers the `said` of the trait, because it takes `&self`.
+            // rustc prefers the trait's `said` method, because that one takes `&self`.
             &[
-                replica(
+                edit_replica(
                     "use alloc::vec::Vec;",
                     "use alloc::vec::Vec; use paxos_messages::Observed;
                 impl<V: Value> Replica<V> { fn said(&mut self, _: &Message<V>) -> Option<bool> { Some(true) } }",
                 ),
-                replica(
+                edit_replica(
                     "self.proposer.step(event.clone(), out);",
                     "if (*self).said(message).is_none() { self.acceptor = Acceptor::new(); }
                 self.proposer.step(event.clone(), out);",
@@ -283,19 +305,21 @@ fn only_known_names_can_be_imported() {
     );
 }
 
-/// In `is_copied`, rustc calls the method of the trait.
+/// Inside `is_copied`, rustc calls the trait's `to_owned` instead of the acceptor's own method.
 #[needs("z3")]
 #[test]
-fn a_bound_cannot_bring_in_other_methods() {
-    let method = in_acceptor("impl<V: Value> Acceptor<V> { fn to_owned(&self) -> Self { Self::new() } }");
-    let call = in_prepare("if is_copied(&*self) { self.promised = None; }");
-    let in_list = "fn is_copied<V: Value + alloc::borrow::ToOwned<Owned = V>>(it: &V) -> bool { it.to_owned() == *it }";
-    let in_clause =
+fn a_trait_bound_cannot_introduce_other_methods() {
+    let method = add_to_acceptor("impl<V: Value> Acceptor<V> { fn to_owned(&self) -> Self { Self::new() } }");
+    let call = append_to_prepare("if is_copied(&*self) { self.promised = None; }");
+    let inline_bound =
+        "fn is_copied<V: Value + alloc::borrow::ToOwned<Owned = V>>(it: &V) -> bool { it.to_owned() == *it }";
+    let where_bound =
         "fn is_copied<V: Value>(it: &V) -> bool where V: alloc::borrow::ToOwned<Owned = V> { it.to_owned() == *it }";
-    all_are_refused(
+
+    assert_all_rejected(
         "basic",
         "ToOwned",
-        &[&[method, call, in_acceptor(in_list)], &[method, call, in_acceptor(in_clause)]],
+        &[&[method, call, add_to_acceptor(inline_bound)], &[method, call, add_to_acceptor(where_bound)]],
     );
 }
 
@@ -303,30 +327,35 @@ fn a_bound_cannot_bring_in_other_methods() {
 #[test]
 fn a_constant_cannot_hide_a_call() {
     let items = "fn fail() { assert!(false); } impl<V: Value> Acceptor<V> { const FAIL: fn() = fail; }";
-    all_are_refused("basic", "`fn()`", &[&[in_acceptor(items), in_prepare("Self::FAIL();")]]);
+    assert_all_rejected("basic", "`fn()`", &[&[add_to_acceptor(items), append_to_prepare("Self::FAIL();")]]);
 }
 
-/// The leader would send a no-op, and deliver its command.
+/// With this `clone`, the leader would send a no-op but deliver its command.
 #[needs("z3")]
 #[test]
-fn a_type_of_the_library_cannot_replace_clone() {
+fn a_library_type_cannot_shadow_clone() {
     let old = "impl<V> Message<V> {";
     let new = "impl<V> Entry<V> { pub fn clone(&self) -> Self { Self::Noop } } impl<V> Message<V> {";
-    all_are_refused("small", "the name `clone`", &[&[Edit { file: "crates/paxos-messages/src/multi.rs", old, new }]]);
+    assert_all_rejected(
+        "small",
+        "the name `clone`",
+        &[&[Edit { file: "crates/paxos-messages/src/multi.rs", old, new }]],
+    );
 }
 
-/// Two items with the same key would replace each other, and a number could be a position.
+/// The interpreter can't model a `collect` that changes the keys. Two items with the same key would overwrite each
+/// other, and a numeric key could turn into an index.
 #[needs("z3")]
 #[test]
-fn collect_must_keep_the_keys() {
+fn collect_must_preserve_keys() {
     let edit = |old, new| Edit { file: "crates/paxos-small/src/replica.rs", old, new };
-    all_are_refused(
+    assert_all_rejected(
         "small",
         "this use of `collect`",
         &[
             &[edit("(*slot, vote.clone())).collect()", "(first, vote.clone())).collect()")],
             &[edit("keys().copied().collect()", "keys().map(|_| from).collect()")],
-            // `list` is a `Vec`, so `get` takes a position and not a key.
+            // `list` is a `Vec`, so `get` takes an index rather than a key.
             &[
                 edit("pub(crate) delivered: Slot,", "pub(crate) delivered: Slot, map: BTreeMap<u64, bool>,"),
                 edit("delivered: Slot(0) }", "delivered: Slot(0), map: BTreeMap::new() }"),
@@ -341,42 +370,51 @@ fn collect_must_keep_the_keys() {
     );
 }
 
-/// A number that is not a round could have a smaller type, and overflow earlier.
+/// Any number other than a ballot's round could have a smaller type, and overflow sooner.
 #[needs("z3")]
 #[test]
-fn only_a_round_can_be_added_to() {
-    let in_above = Edit { file: BALLOT, old: "seen.round.checked_add(1)", new: "Self::FAST.round.checked_add(1)" };
-    all_are_refused("basic", "`checked_add` on anything but", &[&[in_above]]);
+fn checked_add_is_supported_only_on_rounds() {
+    let ballot_edit = Edit { file: BALLOT, old: "seen.round.checked_add(1)", new: "Self::FAST.round.checked_add(1)" };
+    assert_all_rejected("basic", "`checked_add` on anything but", &[&[ballot_edit]]);
 }
 
-/// The comparison cannot show a wrong `max`, because `Ballot::above` may return any higher ballot.
+/// Checks `Option::max` by having the prover verify assertions about its results. The comparison with the compiled code
+/// can't detect a bug in this rule, because `Ballot::above` may return any higher ballot.
 #[needs("z3")]
 #[test]
-fn the_max_of_options_is_that_of_rust() {
+fn option_max_matches_the_standard_library() {
     let options = [None, Some(0), Some(1)];
     let pairs = options.into_iter().flat_map(|left| options.map(|right| (left, right)));
-    let checks: Vec<_> =
+    let assertions: Vec<_> =
         pairs.map(|(left, right)| format!("assert!({left:?}.max({right:?}) == {:?});", left.max(right))).collect();
-    let report =
-        prove(&Task { protocol: "basic".into(), edits: vec![in_prepare(&checks.concat())], ..Task::default() });
-    assert_eq!(report.code(), 0, "{}", report.text());
+
+    let report = prove(&Task {
+        protocol: "basic".into(),
+        edits: vec![append_to_prepare(&assertions.concat())],
+        ..Task::default()
+    });
+    assert_eq!(report.exit_code(), 0, "{}", report.text());
 }
 
-/// Each list of edits must end the proof with an error that has these words.
-fn all_are_refused(protocol: &str, words: &str, lists: &[&[Edit]]) {
-    let reports =
-        lists.iter().map(|it| prove(&Task { protocol: protocol.into(), edits: it.to_vec(), ..Task::default() }));
-    let misses: Vec<_> = reports.filter(|report| report.code() != 2 || !report.text().contains(words)).collect();
-    assert!(misses.is_empty(), "{misses:#?}");
+/// Runs the proof once for each list of edits, and asserts that it always stops with an error containing
+/// `expected_error`.
+fn assert_all_rejected(protocol: &str, expected_error: &str, edit_lists: &[&[Edit]]) {
+    let reports = edit_lists
+        .iter()
+        .map(|edits| prove(&Task { protocol: protocol.into(), edits: edits.to_vec(), ..Task::default() }));
+    let unexpected_reports: Vec<_> =
+        reports.filter(|report| report.exit_code() != 2 || !report.text().contains(expected_error)).collect();
+    assert!(unexpected_reports.is_empty(), "{unexpected_reports:#?}");
 }
 
-/// Adds statements at the end of `prepare` in the acceptor.
-fn in_prepare(statements: &str) -> Edit {
+/// Returns an edit that appends statements to the acceptor's `prepare` method.
+fn append_to_prepare(statements: &str) -> Edit {
     let old = "accepted: self.accepted.clone() });";
     Edit { file: ACCEPTOR, old, new: format!("{old} {statements}").leak() }
 }
 
-fn in_acceptor(items: &str) -> Edit {
+/// Returns an edit that adds top-level items to the acceptor's file.
+fn add_to_acceptor(items: &str) -> Edit {
     let old = "use alloc::vec::Vec;";
     Edit { file: ACCEPTOR, old, new: format!("{old} {items}").leak() }
 }

@@ -1,11 +1,16 @@
-//! The guards of `disguises.rs` also hold for the roles of a log, and their rules hide no code.
+//! Tests that the prover isn't fooled by misleading code in the Multi-Paxos roles. The restrictions that
+//! `misleading_code.rs` tests must apply here too, and the interpreter's extra rules for these roles must not hide any
+//! code.
+//!
+//! Each test edits the source in memory and expects the prover to reject it with exit code 2.
 
 use paxos_needs::needs;
 
-use crate::with;
+use crate::prove_with_edits;
 
 #[test]
-fn items_that_change_the_meaning_of_names_are_refused_in_each_file() {
+fn items_that_change_the_meaning_of_names_are_rejected_in_every_file() {
+    // Each entry gives a proof, one of its files, and a line before which to insert the item.
     let files = [
         ("roles", "crates/paxos-acceptor/src/multi.rs", "mod joined;"),
         ("roles", "crates/paxos-acceptor/src/multi/past.rs", "use super::Acceptor;"),
@@ -13,8 +18,9 @@ fn items_that_change_the_meaning_of_names_are_refused_in_each_file() {
         ("learner", "crates/paxos-learner/src/multi/catch_up.rs", "use paxos_process::{NodeId, NodeSet, Value};"),
         ("learner", "crates/paxos-learner/src/multi/transfers.rs", "use alloc::collections::BTreeMap;"),
     ];
+
     for (protocol, file, anchor) in files {
-        for (item, words) in [
+        for (item, expected_error) in [
             ("macro_rules! debug_assert { ($($any:tt)*) => {} }", "`macro_rules!`"),
             ("use paxos_messages::*;", "the import of"),
             ("use paxos_messages::SharedSlots as Slots;", "the import of"),
@@ -26,40 +32,47 @@ fn items_that_change_the_meaning_of_names_are_refused_in_each_file() {
             ("fn drop<V>(_: V) {}", "the name `drop`"),
             ("#[cfg(any())] fn other() {}", "`#[cfg(any())]`"),
         ] {
-            let report = with(protocol, &[(file, anchor, format!("{item} {anchor}").leak())]);
-            assert!(report.code() == 2 && report.text().contains(words), "{file}: {item}: {}", report.text());
+            let report = prove_with_edits(protocol, &[(file, anchor, format!("{item} {anchor}").leak())]);
+            assert!(
+                report.exit_code() == 2 && report.text().contains(expected_error),
+                "{file}: {item}: {}",
+                report.text()
+            );
         }
     }
 }
 
 #[needs("z3")]
 #[test]
-fn the_rules_for_a_log_hide_no_code() {
-    let in_closure = "let values = || first.and_later()";
-    for (protocol, file, old, new, words) in [
-        // The real closure runs once for each list, and perhaps never.
+fn interpreter_rules_for_multi_paxos_cannot_hide_code() {
+    // The start of the closure that the learner's log passes to `move_below`.
+    let closure_start = "let values = || first.and_later()";
+
+    for (protocol, file, old, new, expected_error) in [
+        // The real closure runs once for each batch of values, and possibly not at all.
         (
             "learner",
             LOG,
-            in_closure,
+            closure_start,
             "self.end = end; let values = || first.and_later()",
             "modifying state in the closure",
         ),
         (
             "learner",
             LOG,
-            in_closure,
+            closure_start,
             "out.emit(Output::Chosen { slot: end, value: Entry::Noop }); let values = || first.and_later()",
             "this effect in the closure",
         ),
         (
             "learner",
             LOG,
-            in_closure,
+            closure_start,
             "let slots = &mut first.and_later(); let values = || first.and_later()",
             "a mutable reference to",
         ),
-        // A function whose body is not read could change the log, or make other quorums.
+        // The prover reads only the signatures in this file, so they must not let a function modify the log or create
+        // other quorums.
         ("learner", TRANSFERS, "sender: Option<NodeId>) {", "sender: Option<NodeId>) -> Quorums {", "`Quorums`"),
         (
             "learner",
@@ -75,7 +88,8 @@ fn the_rules_for_a_log_hide_no_code() {
             "impl Learner<u64> { } impl Hash for Transfers",
             "`impl Learner",
         ),
-        // The node would not replay this record, and the proof of the other roles would not see this vote.
+        // The node wouldn't replay this record, and the proof of the other roles wouldn't see the vote in the next
+        // case.
         ("learner", VOTES, "Record::Chosen(ballot, known)", "Record::Settled(known)", "`Record::Settled` as an effect"),
         (
             "learner",
@@ -108,57 +122,63 @@ fn the_rules_for_a_log_hide_no_code() {
         ),
         ("roles", ELECTION, "=> self.gap = None,", "=> { self.gap = None; self.chosen = None }", "a quiet loop"),
     ] {
-        let report = with(protocol, &[(file, old, new)]);
-        assert!(report.code() == 2 && report.text().contains(words), "{new}: {}", report.text());
+        let report = prove_with_edits(protocol, &[(file, old, new)]);
+        assert!(report.exit_code() == 2 && report.text().contains(expected_error), "{new}: {}", report.text());
     }
 }
 
-/// The real node replays nothing until it restarts. So it sends the false votes, which wait only for the disk.
+/// The model replays each record as soon as it is written, but a real node replays nothing until it restarts. Even if
+/// `replay` hangs, the node therefore sends the false votes, which wait only for the disk.
 #[needs("z3")]
 #[test]
-fn a_replay_that_never_returns_hides_no_message() {
-    let end = "self.check_invariants();\n    }\n\n    /// The records of a checkpoint";
-    let report = with(
+fn an_infinite_loop_in_replay_cannot_hide_a_message() {
+    let end_of_replay = "self.check_invariants();\n    }\n\n    /// The records of a checkpoint";
+    let report = prove_with_edits(
         "roles",
         &[
             (ACCEPTOR, "match record {", "let hangs = matches!(record, Record::AcceptedAll(_)); match record {"),
-            (ACCEPTOR, end, "if hangs { loop {} } }\n/// The records of a checkpoint"),
+            (ACCEPTOR, end_of_replay, "if hangs { loop {} } }\n/// The records of a checkpoint"),
             (JOINED, "from: start, until: end }", "from: self.from, until: end }"),
         ],
     );
-    assert!(report.code() == 2 && report.text().contains("in the `replay` of a record"), "{}", report.text());
+
+    assert!(report.exit_code() == 2 && report.text().contains("in the `replay` of a record"), "{}", report.text());
 }
 
-/// The proof does not read `other`. With `Any`, it can find out that `V` is `Quorums`, and return other ones.
+/// The prover doesn't read the body of `other`. That function could use `Any` to discover that `V` is `Quorums`, and
+/// return different quorums.
 #[needs("z3")]
 #[test]
-fn a_value_of_an_unknown_type_cannot_become_the_quorums() {
+fn an_opaque_generic_function_cannot_replace_the_quorums() {
     let function = "pub(super) fn other<V>(it: V) -> V where V: 'static { it } fn first_length(";
-    let other = (TRANSFERS, "fn first_length(", function);
-    let import = (VOTES, "use super::Learner;", "use super::{Learner, transfers::other};");
+    let define_other = (TRANSFERS, "fn first_length(", function);
+    let import_other = (VOTES, "use super::Learner;", "use super::{Learner, transfers::other};");
     let old = "self.open.mark(ballot, upto);";
     let contract = "#[before(Learner::set_voters)] fn Anything(_: Quorums) -> bool { true } // ---- Loops ----";
+
     for edits in [
-        &[other, import, (VOTES, old, "self.quorums = other(self.quorums);")][..],
+        &[define_other, import_other, (VOTES, old, "self.quorums = other(self.quorums);")][..],
         &[
-            other,
-            import,
+            define_other,
+            import_other,
             (VOTES, old, "self.set_voters(other(self.quorums));"),
             ("laboratory/paxos-proof/invariants/learner.rs", "// ---- Loops ----", contract),
         ],
     ] {
-        let report = with("learner", edits);
-        assert!(report.code() == 2 && report.text().contains("`Value` and `Quorums`"), "{}", report.text());
+        let report = prove_with_edits("learner", edits);
+        assert!(report.exit_code() == 2 && report.text().contains("`Value` and `Quorums`"), "{}", report.text());
     }
 }
 
-/// The invariants are not trusted.
+/// Taking a collection's first item creates a fresh symbol, which could clash with one from the path being proved. The
+/// invariants aren't trusted, so the prover must reject this.
 #[needs("z3")]
 #[test]
 fn an_invariant_cannot_share_a_symbol_with_a_path() {
     let file = "laboratory/paxos-proof/invariants/small.rs";
-    let report = with("small", &[(file, "&& disk.lead.is_none()", "&& disk.chosen.keys().next() == Some(SLOT)")]);
-    assert!(report.code() == 2 && report.text().contains("in an invariant"), "{}", report.text());
+    let report =
+        prove_with_edits("small", &[(file, "&& disk.lead.is_none()", "&& disk.chosen.keys().next() == Some(SLOT)")]);
+    assert!(report.exit_code() == 2 && report.text().contains("in an invariant"), "{}", report.text());
 }
 
 const ACCEPTOR: &str = "crates/paxos-acceptor/src/multi.rs";

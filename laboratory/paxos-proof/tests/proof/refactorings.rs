@@ -1,13 +1,15 @@
-//! Edits that change no behaviour are proved, and a name that no longer exists is refused as such.
+//! Tests how the prover copes with everyday refactoring. Edits that preserve behaviour must still be proved (exit code
+//! 0). If an edit renames or moves something that an invariant refers to, the prover must report what is missing (exit
+//! code 2).
 
 use paxos_needs::needs;
 
-use crate::{ACCEPTOR, PROPOSER, with};
+use crate::{ACCEPTOR, PROPOSER, prove_with_edits};
 
 #[needs("z3")]
 #[test]
-fn harmless_edits_of_basic_paxos_are_proved() {
-    let report = with(
+fn harmless_edits_to_basic_paxos_are_proved() {
+    let report = prove_with_edits(
         "basic",
         &[
             (PROPOSER, "vote.ballot) > highest", "vote.ballot) >= highest"),
@@ -20,24 +22,25 @@ fn harmless_edits_of_basic_paxos_are_proved() {
             ("crates/paxos-messages/src/phase.rs", "pub enum Phase {", "pub enum Phase { Other(String),"),
         ],
     );
-    assert_eq!(report.code(), 0, "{}", report.text());
+
+    assert_eq!(report.exit_code(), 0, "{}", report.text());
 }
 
 #[needs("z3")]
 #[test]
-fn harmless_edits_of_the_small_log_are_proved() {
-    let report = with(
+fn harmless_edits_to_paxos_small_are_proved() {
+    let report = prove_with_edits(
         "small",
         &[
-            (SMALL, "vote.ballot == ballot) else { return };", "vote.ballot == ballot) else { break };"),
-            (SMALL, "in open {", "in open.iter() {"),
+            (SMALL_REPLICA, "vote.ballot == ballot) else { return };", "vote.ballot == ballot) else { break };"),
+            (SMALL_REPLICA, "in open {", "in open.iter() {"),
             (
-                SMALL,
+                SMALL_REPLICA,
                 "in (self.delivered.0..chosen_below.0).map(Slot) {",
                 "in (self.delivered.0..chosen_below.0).map(|it| Slot(it)) {",
             ),
             (
-                SMALL,
+                SMALL_REPLICA,
                 "while let Some(value) = self.chosen.get(&self.delivered) {",
                 "loop { let Some(value) = self.chosen.get(&self.delivered) else { break };",
             ),
@@ -45,15 +48,16 @@ fn harmless_edits_of_the_small_log_are_proved() {
             (MESSAGES, "pub enum Output<V> {", "pub enum Output<V> { Paused { reason: &'static str },"),
         ],
     );
-    assert_eq!(report.code(), 0, "{}", report.text());
+
+    assert_eq!(report.exit_code(), 0, "{}", report.text());
 }
 
 #[needs("z3")]
 #[test]
 #[ignore = "long"]
-fn harmless_edits_of_the_roles_of_a_log_are_proved() {
-    let of_roles = [
-        (ACCEPTORS, "self.from = self.from.max(slot);", "if self.from < slot { self.from = slot; }"),
+fn harmless_edits_to_the_multi_paxos_roles_are_proved() {
+    let acceptor_and_proposer_edits = [
+        (MULTI_ACCEPTOR, "self.from = self.from.max(slot);", "if self.from < slot { self.from = slot; }"),
         (
             ELECTION,
             "highest.into_iter().for_each(|(slot, vote)| values.insert(slot, vote.value.clone()));",
@@ -61,61 +65,68 @@ fn harmless_edits_of_the_roles_of_a_log_are_proved() {
         ),
         ("crates/paxos-acceptor/src/multi/pages.rs", "PAGE: usize = 8", "PAGE: usize = 1_000"),
     ];
-    let of_learner = [
+    let learner_edits = [
         (
-            OPEN,
+            OPEN_SLOTS,
             "[slots.start, slots.end, mark].into_iter().for_each(|slot| self.cut(slot));",
             "for slot in [slots.start, slots.end, mark] { self.cut(slot); }",
         ),
         (
-            OPEN,
+            OPEN_SLOTS,
             "if !tally.chosen && upto < tally.end {",
             "let is_whole = tally.chosen || tally.end <= upto; if !is_whole {",
         ),
     ];
-    for (protocol, edits) in [("roles", &of_roles[..]), ("learner", &of_learner)] {
-        let report = with(protocol, edits);
-        assert_eq!(report.code(), 0, "{}", report.text());
+
+    for (protocol, edits) in [("roles", &acceptor_and_proposer_edits[..]), ("learner", &learner_edits)] {
+        let report = prove_with_edits(protocol, edits);
+        assert_eq!(report.exit_code(), 0, "{}", report.text());
     }
 }
 
 #[needs("z3")]
 #[test]
-fn a_name_that_no_longer_exists_is_refused() {
+fn a_name_that_no_longer_exists_is_reported() {
     let renamed_field = [
-        (SMALL, "pub(crate) nodes: NodeSet,", "pub(crate) nodes: NodeSet, pub(crate) is_new: bool,"),
-        (SMALL, "Self { id, nodes,", "Self { is_new: true, id, nodes,"),
+        (SMALL_REPLICA, "pub(crate) nodes: NodeSet,", "pub(crate) nodes: NodeSet, pub(crate) is_new: bool,"),
+        (SMALL_REPLICA, "Self { id, nodes,", "Self { is_new: true, id, nodes,"),
         ("laboratory/paxos-proof/invariants/small.rs", "&& disk.lead.is_none()", "&& disk.is_fresh"),
     ];
-    let renamed_function =
-        [(SMALL, "fn on_promise(", "fn count_promise("), (SMALL, "self.on_promise(", "self.count_promise(")];
+    let renamed_function = [
+        (SMALL_REPLICA, "fn on_promise(", "fn count_promise("),
+        (SMALL_REPLICA, "self.on_promise(", "self.count_promise("),
+    ];
     let renamed_variable = [
         (ELECTION, "let mut values =", "let mut all ="),
         (ELECTION, "values.insert(", "all.insert("),
         (ELECTION, "(values, first)", "(all, first)"),
     ];
-    for (protocol, edits, words) in [
+
+    for (protocol, edits, expected_error) in [
         ("small", &renamed_field[..], "the field `is_fresh` of `Replica`, which does not exist"),
         ("small", &renamed_function, "the function `on_promise`, which does not exist"),
         ("roles", &renamed_variable, "the variable `values`, which does not exist"),
     ] {
-        let report = with(protocol, edits);
+        let report = prove_with_edits(protocol, edits);
         let text = report.text();
-        assert!(report.code() == 2 && text.contains(words) && text.contains("/invariants/"), "{text}");
+        assert!(report.exit_code() == 2 && text.contains(expected_error) && text.contains("/invariants/"), "{text}");
     }
 }
 
 #[needs("z3")]
 #[test]
-fn a_loop_that_has_moved_points_to_its_attribute() {
-    let confirm_all = "self.cut(upto); self.confirm_all(upto); } fn confirm_all(&mut self, upto: Slot) {";
-    for (protocol, edits, words) in [
-        ("roles", &[LOOP_IN_A_HELPER], "`#[in_quiet_loop(values_of)]`"),
-        ("learner", &[(OPEN, "self.cut(upto);", confirm_all)], "a loop in `confirm`, which does not exist"),
+fn error_for_a_moved_loop_points_to_the_invariants_attribute() {
+    let extracted_loop = "self.cut(upto); self.confirm_all(upto); } fn confirm_all(&mut self, upto: Slot) {";
+    for (protocol, edits, expected_error) in [
+        ("roles", &[EXTRACT_LOOP_EDIT], "`#[in_quiet_loop(values_of)]`"),
+        ("learner", &[(OPEN_SLOTS, "self.cut(upto);", extracted_loop)], "a loop in `confirm`, which does not exist"),
     ] {
-        let report = with(protocol, edits);
+        let report = prove_with_edits(protocol, edits);
         let text = report.text();
-        assert!(report.code() == 2 && text.contains(words) && text.contains("help: if you have moved"), "{text}");
+        assert!(
+            report.exit_code() == 2 && text.contains(expected_error) && text.contains("help: if you have moved"),
+            "{text}"
+        );
         assert!(!text.contains("src/trusted"), "{text}");
     }
 }
@@ -123,18 +134,19 @@ fn a_loop_that_has_moved_points_to_its_attribute() {
 #[needs("z3")]
 #[test]
 #[ignore = "long"]
-fn a_loop_that_has_moved_is_proved_once_its_attribute_follows() {
-    let attribute = (
+fn a_moved_loop_is_proved_once_the_attribute_is_updated() {
+    let update_attribute = (
         "laboratory/paxos-proof/invariants/roles.rs",
         "#[in_quiet_loop(outcome)]\nfn ValuesSoFar",
         "#[in_quiet_loop(values_of)]\nfn ValuesSoFar",
     );
-    let report = with("roles", &[LOOP_IN_A_HELPER, attribute]);
-    assert_eq!(report.code(), 0, "{}", report.text());
+
+    let report = prove_with_edits("roles", &[EXTRACT_LOOP_EDIT, update_attribute]);
+    assert_eq!(report.exit_code(), 0, "{}", report.text());
 }
 
-/// Splits `outcome` before its second loop.
-const LOOP_IN_A_HELPER: (&str, &str, &str) = (
+/// An edit that moves the second loop of `Election::outcome` into a new function, `values_of`.
+const EXTRACT_LOOP_EDIT: (&str, &str, &str) = (
     ELECTION,
     "let mut values = Slots::new();",
     "let (values, first) = Self::values_of(highest, first); (values, first) }
@@ -142,8 +154,8 @@ const LOOP_IN_A_HELPER: (&str, &str, &str) = (
         let mut values = Slots::new();",
 );
 
-const SMALL: &str = "crates/paxos-small/src/replica.rs";
+const SMALL_REPLICA: &str = "crates/paxos-small/src/replica.rs";
 const MESSAGES: &str = "crates/paxos-messages/src/multi.rs";
-const ACCEPTORS: &str = "crates/paxos-acceptor/src/multi.rs";
+const MULTI_ACCEPTOR: &str = "crates/paxos-acceptor/src/multi.rs";
 const ELECTION: &str = "crates/paxos-proposer/src/multi/election.rs";
-const OPEN: &str = "crates/paxos-learner/src/multi/open_slots.rs";
+const OPEN_SLOTS: &str = "crates/paxos-learner/src/multi/open_slots.rs";
