@@ -7,7 +7,7 @@
 #[shown("A new ballot is not higher than the given one, or does not belong to the node that created it.")]
 fn BallotsGrow() -> bool {
     all(|seen: Ballot, node: NodeId| {
-        let is_unsigned = seen.round >= 0 && seen.node >= 0 && node >= 0;
+        let is_unsigned = 0 <= seen.round && 0 <= seen.node && 0 <= node;
         implies(is_unsigned, grows(None, node) && grows(Some(seen), node))
     })
 }

@@ -38,5 +38,5 @@ fn LogIsConfirmed(node: Node) -> bool {
 #[uses(LogHasNoGap, NothingOpenIsLearned, TalliesHaveValues, TalliesAreApart)]
 #[shown("The node delivers {SLOT} twice, or delivers a later slot first.")]
 fn DeliveredInOrder(node: Node) -> bool {
-    node.is_in_order && node.has_delivered == (node.memory.learner.learned() > SLOT)
+    node.is_in_order && node.has_delivered == (SLOT < node.memory.learner.learned())
 }

@@ -81,9 +81,7 @@ impl<V: Value> Replica<V> {
                 self.learner.answer_fetch(to, from, partial, |_| any(|members: Option<Bytes>| members), out);
             });
         } else {
-            any(|slot: Slot, ballot: Ballot, from: NodeId, value: Entry<V>| {
-                self.report(slot, ballot, from, value, out)
-            });
+            any(|slot: Slot, ballot: Ballot, from: NodeId, value: Entry<V>| self.report(slot, ballot, from, value, out));
         }
     }
 
@@ -97,7 +95,7 @@ impl<V: Value> Replica<V> {
                 self.learner.proposals(proposals, is_written);
             } else if either() && (slot != SLOT || voted(from, ballot)) {
                 self.learner.vote(from, slot, ballot, out);
-            } else if either() && (slots.start > SLOT || slots.end <= SLOT || voted(from, ballot)) {
+            } else if either() && (SLOT < slots.start || slots.end <= SLOT || voted(from, ballot)) {
                 self.learner.votes(from, slots, ballot, out);
             } else if either() && (slot <= SLOT || marked(ballot)) {
                 self.learner.mark_chosen_below(ballot, slot, out);

@@ -21,9 +21,7 @@ enum Fact {
 fn proposed(b: Ballot, v: Entry<V>) -> bool {
     ever(|fact| match fact {
         Fact::Sent(_, Message::Accept { ballot, slot, value, .. }) => ballot == b && slot == SLOT && value == v,
-        Fact::Sent(_, Message::AcceptAll { proposals, .. }) => {
-            proposals.ballot() == b && proposals.get(SLOT) == Some(v)
-        }
+        Fact::Sent(_, Message::AcceptAll { proposals, .. }) => proposals.ballot() == b && proposals.get(SLOT) == Some(v),
         _ => false,
     })
 }
@@ -34,7 +32,7 @@ fn voted(a: NodeId, b: Ballot) -> bool {
     ever(|fact| match fact {
         Fact::Sent(by, Message::Accepted { ballot, slot }) => by == a && ballot == b && slot == SLOT,
         Fact::Sent(by, Message::AcceptedAll { ballot, from, until }) => {
-            by == a && ballot == b && from <= SLOT && until > SLOT
+            by == a && ballot == b && from <= SLOT && SLOT < until
         }
         _ => false,
     })
@@ -45,9 +43,9 @@ fn voted(a: NodeId, b: Ballot) -> bool {
 #[shown("the leader of {b} has marked {SLOT} as chosen")]
 fn marked(b: Ballot) -> bool {
     ever(|fact| match fact {
-        Fact::Sent(_, Message::Accept { ballot, chosen, .. }) => ballot == b && chosen > SLOT,
-        Fact::Sent(_, Message::AcceptAll { proposals, chosen }) => proposals.ballot() == b && chosen > SLOT,
-        Fact::Sent(_, Message::Heartbeat { ballot, chosen, .. }) => ballot == b && chosen > SLOT,
+        Fact::Sent(_, Message::Accept { ballot, chosen, .. }) => ballot == b && SLOT < chosen,
+        Fact::Sent(_, Message::AcceptAll { proposals, chosen }) => proposals.ballot() == b && SLOT < chosen,
+        Fact::Sent(_, Message::Heartbeat { ballot, chosen, .. }) => ballot == b && SLOT < chosen,
         _ => false,
     })
 }

@@ -12,7 +12,7 @@
 #[history]
 #[shown("a record says that the leader of {b} has marked {SLOT} as chosen")]
 fn has_mark_record(b: Ballot) -> bool {
-    ever(|fact| matches!(fact, Fact::Written(Record::Chosen(ballot, upto)) if ballot == b && upto > SLOT))
+    ever(|fact| matches!(fact, Fact::Written(Record::Chosen(ballot, upto)) if ballot == b && SLOT < upto))
 }
 
 #[history]
@@ -38,7 +38,7 @@ fn ProposalsAreTrue(proposals: Proposals<V>, _: bool) -> bool {
 
 #[before(Learner::votes)]
 fn VotesAreTrue(from: NodeId, slots: Range<Slot>, ballot: Ballot) -> bool {
-    slots.start > SLOT || slots.end <= SLOT || voted(from, ballot)
+    SLOT < slots.start || slots.end <= SLOT || voted(from, ballot)
 }
 
 #[before(Learner::mark_chosen_below)]
@@ -97,12 +97,7 @@ fn CutAtTheGap(self__tallies: Slots<Tally>, slots: Range<Slot>, mark: Slot, mut 
 /// No tally crosses the end of the range, and no unvisited tally with known values crosses the mark.
 #[in_loop(change)]
 #[uses(TalliesAreApart, NothingOpenIsLearned)]
-fn CutAtTheEnd(
-    self__tallies: Slots<Tally>,
-    slots: Range<Slot>,
-    mark: Option<(Ballot, Slot)>,
-    done: BTreeMap<Slot, ()>,
-) -> bool {
+fn CutAtTheEnd(self__tallies: Slots<Tally>, slots: Range<Slot>, mark: Option<(Ballot, Slot)>, done: BTreeMap<Slot, ()>) -> bool {
     let upto = mark.map_or(Slot(0), |(_, upto)| upto);
     all(|s: Slot| !crosses(self__tallies, s, slots.end))
         && all(|s: Slot| done.contains_key(&s) || !(crosses(self__tallies, s, upto) && is_known(self__tallies, s)))
@@ -114,8 +109,7 @@ fn CutAtTheEnd(
 #[invariant]
 #[uses(TalliesAreTrue, MarkWasSent, NothingOpenIsLearned)]
 fn RecordsAreTrue() -> bool {
-    all(|b: Ballot| implies(has_mark_record(b), marked(b)))
-        && all(|v: Entry<V>| implies(has_value_record(v), is_confirmed(v)))
+    all(|b: Ballot| implies(has_mark_record(b), marked(b))) && all(|v: Entry<V>| implies(has_value_record(v), is_confirmed(v)))
 }
 
 #[invariant]
@@ -147,12 +141,12 @@ fn NothingOpenIsLearned(node: Node) -> bool {
 
 #[invariant]
 fn MarkWasSent(node: Node) -> bool {
-    node.memory.learner.open.mark.is_none_or(|(b, upto)| implies(upto > SLOT, marked(b)))
+    node.memory.learner.open.mark.is_none_or(|(b, upto)| implies(SLOT < upto, marked(b)))
 }
 
 /// Whether `test` holds for the tally that starts at `s`, if there is one and it covers `SLOT`.
 fn for_the_slot(node: Node, s: Slot, test: impl Fn()) -> bool {
-    node.memory.learner.open.tallies.get(s).is_none_or(|tally| implies(s <= SLOT && tally.end > SLOT, test(tally)))
+    node.memory.learner.open.tallies.get(s).is_none_or(|tally| implies(s <= SLOT && SLOT < tally.end, test(tally)))
 }
 
 #[invariant]
@@ -168,9 +162,7 @@ fn TalliesAreTrue(node: Node) -> bool {
     let kept = node.memory.learner.proposed.get(SLOT);
     all(|s: Slot| {
         for_the_slot(node, s, |tally| {
-            kept.is_none_or(|it| {
-                if tally.chosen { is_confirmed(it.value) } else { !tally.known || proposed(tally.ballot, it.value) }
-            })
+            kept.is_none_or(|it| if tally.chosen { is_confirmed(it.value) } else { !tally.known || proposed(tally.ballot, it.value) })
         })
     })
 }

@@ -39,9 +39,7 @@ fn denied(a: NodeId, c: Ballot) -> bool {
 #[shown("a promise reports a vote for {v} in {SLOT}, cast in {c}")]
 fn reported(c: Ballot, v: Entry<V>) -> bool {
     ever(|fact| match fact {
-        Fact::Sent(_, Message::Promise { from, accepted, .. }) => {
-            from == SLOT && accepted == Some(Vote { ballot: c, value: v })
-        }
+        Fact::Sent(_, Message::Promise { from, accepted, .. }) => from == SLOT && accepted == Some(Vote { ballot: c, value: v }),
         _ => false,
     })
 }
@@ -50,7 +48,7 @@ fn reported(c: Ballot, v: Entry<V>) -> bool {
 fn covers(from: Slot, until: Until) -> bool {
     from <= SLOT
         && match until {
-            Until::Next(end) | Until::Ask(end) => end > SLOT,
+            Until::Next(end) | Until::Ask(end) => SLOT < end,
             Until::End => true,
         }
 }
@@ -65,13 +63,7 @@ fn never_chooses(q: Quorum2, c: Ballot) -> bool {
 /// The page that is being built starts at the last vote visited so far. `src/trusted/machine/loops.rs` explains
 /// `#[in_loop]` and its parameter names.
 #[in_loop(send)]
-fn PagesHaveNoGap(
-    votes: SharedSlots<Vote<Entry<V>>>,
-    first: Slot,
-    mut from: Slot,
-    mut accepted: Option<Vote<Entry<V>>>,
-    done: BTreeMap<Slot, ()>,
-) -> bool {
+fn PagesHaveNoGap(votes: SharedSlots<Vote<Entry<V>>>, first: Slot, mut from: Slot, mut accepted: Option<Vote<Entry<V>>>, done: BTreeMap<Slot, ()>) -> bool {
     all(|s: Slot| implies(done.contains_key(&s), s <= from))
         && if done.contains_key(&from) { accepted == votes.get(from) } else { from == first && accepted.is_none() }
         && first <= from
@@ -85,30 +77,20 @@ fn AnyAnswer(mut voted: bool) -> bool {
 
 /// The first gap in an acceptor's reply moves past `SLOT` only if a page covers that slot.
 #[in_quiet_loop(take)]
-fn GapFollowsPages(
-    old__self__gap: Option<Slot>,
-    mut self__gap: Option<Slot>,
-    self__pages: BTreeMap<Slot, Until>,
-) -> bool {
+fn GapFollowsPages(old__self__gap: Option<Slot>, mut self__gap: Option<Slot>, self__pages: BTreeMap<Slot, Until>) -> bool {
     let has_page = exists(|s: Slot| self__pages.get(&s).is_some_and(|until| covers(s, until)));
     implies(is_behind(self__gap), is_behind(old__self__gap) || has_page)
 }
 
 /// Whether `SLOT` comes before the first gap in a reply, or the reply has no gap.
 fn is_behind(gap: Option<Slot>) -> bool {
-    gap.is_none_or(|gap| gap > SLOT)
+    gap.is_none_or(|gap| SLOT < gap)
 }
 
 /// `highest` holds a real proposal, whose ballot is at least as high as any report from the quorum visited so far.
 #[in_quiet_loop(outcome)]
 #[uses(PagesAreKnown, AnswersHaveAnOrigin)]
-fn HighestSoFar(
-    mut highest: Slots<Vote<Entry<V>>>,
-    quorum: NodeSet,
-    first: Slot,
-    self__reports: BTreeMap<(Slot, NodeId), Vote<Entry<V>>>,
-    done: BTreeMap<(Slot, NodeId), ()>,
-) -> bool {
+fn HighestSoFar(mut highest: Slots<Vote<Entry<V>>>, quorum: NodeSet, first: Slot, self__reports: BTreeMap<(Slot, NodeId), Vote<Entry<V>>>, done: BTreeMap<(Slot, NodeId), ()>) -> bool {
     all(|s: Slot| implies(highest.get(s).is_some(), first <= s))
         && highest.get(SLOT).is_none_or(|vote| proposed(vote.ballot, vote.value))
         && all(|a: NodeId| {
@@ -142,8 +124,7 @@ fn PagesTellTheTruth() -> bool {
 #[invariant]
 #[uses(AVoteIsAPromise)]
 fn AnswersHaveAnOrigin() -> bool {
-    all(|c: Ballot, v: Entry<V>| implies(reported(c, v), proposed(c, v)))
-        && all(|b: Ballot| implies(answered(b), opened(b)))
+    all(|c: Ballot, v: Entry<V>| implies(reported(c, v), proposed(c, v))) && all(|b: Ballot| implies(answered(b), opened(b)))
 }
 
 #[invariant]
@@ -154,9 +135,7 @@ fn RecordsHaveAnOrigin() -> bool {
 #[invariant]
 #[uses(LeaderIsSafe, LeaderRemembers, Bookkeeping)]
 fn ProposalsAreSafe() -> bool {
-    all(|b: Ballot, v: Entry<V>, c: Ballot, q: Quorum2| {
-        implies(proposed(b, v) && c < b, proposed(c, v) || never_chooses(q, c))
-    })
+    all(|b: Ballot, v: Entry<V>, c: Ballot, q: Quorum2| implies(proposed(b, v) && c < b, proposed(c, v) || never_chooses(q, c)))
 }
 
 #[invariant]
@@ -199,10 +178,7 @@ fn AVoteIsAPromise(node: Node) -> bool {
 }
 
 fn is_vote_promised(acceptor: Acceptor<V>) -> bool {
-    acceptor
-        .votes
-        .get(SLOT)
-        .is_none_or(|vote| proposed(vote.ballot, vote.value) && Some(vote.ballot) <= acceptor.promised)
+    acceptor.votes.get(SLOT).is_none_or(|vote| proposed(vote.ballot, vote.value) && Some(vote.ballot) <= acceptor.promised)
 }
 
 /// Unless a record is lost, a restart restores the same promise, votes and last opened ballot. The disk may hold
@@ -211,7 +187,7 @@ fn is_vote_promised(acceptor: Acceptor<V>) -> bool {
 #[uses(Bookkeeping)]
 fn MemoryIsOnDisk(node: Node) -> bool {
     let Node { memory, disk, lost, .. } = node;
-    let has_vote = memory.acceptor.from > SLOT || memory.acceptor.votes.get(SLOT) == disk.acceptor.votes.get(SLOT);
+    let has_vote = SLOT < memory.acceptor.from || memory.acceptor.votes.get(SLOT) == disk.acceptor.votes.get(SLOT);
     disk.proposer.opened <= memory.proposer.opened
         && (lost || memory.proposer.opened == disk.proposer.opened)
         && (lost || memory.acceptor.promised == disk.acceptor.promised && has_vote)
@@ -246,10 +222,8 @@ fn BallotsAreUsedOnce(node: Node) -> bool {
 #[uses(BallotsAreUsedOnce, MemoryIsOnDisk, LeadersWereElected, LeaderRemembers, Bookkeeping)]
 fn SlotsAreUsedOnce(node: Node) -> bool {
     all(|v: Entry<V>| while_electing(node, |_, b| !proposed(b, v) && !marked(b)))
-        && all(|v: Entry<V>| while_leading(node, |lead, b| implies(proposed(b, v), lead.next > SLOT)))
-        && while_leading(node, |lead, b| {
-            implies(marked(b), misled() || lead.next > SLOT && lead.proposed.get(SLOT).is_none())
-        })
+        && all(|v: Entry<V>| while_leading(node, |lead, b| implies(proposed(b, v), SLOT < lead.next)))
+        && while_leading(node, |lead, b| implies(marked(b), misled() || SLOT < lead.next && lead.proposed.get(SLOT).is_none()))
 }
 
 /// Whether the election knows enough about acceptor `a`. Either the acceptor has reported `SLOT` as chosen, or it has
@@ -267,10 +241,7 @@ fn is_known(election: Election<V>, a: NodeId, b: Ballot) -> bool {
 fn PagesAreKnown(node: Node) -> bool {
     all(|a: NodeId, s: Slot| {
         while_electing(node, |election, b| {
-            let page = election
-                .answers
-                .get(&a)
-                .is_some_and(|answer| answer.pages.get(&s).is_some_and(|until| covers(s, until)));
+            let page = election.answers.get(&a).is_some_and(|answer| answer.pages.get(&s).is_some_and(|until| covers(s, until)));
             implies(page, is_known(election, a, b))
         })
     }) && all(|a: NodeId| {
@@ -279,9 +250,7 @@ fn PagesAreKnown(node: Node) -> bool {
             implies(is_complete && election.from <= SLOT, is_known(election, a, b))
         })
     }) && all(|a: NodeId| {
-        while_electing(node, |election, _| {
-            election.reports.get(&(SLOT, a)).is_none_or(|it| proposed(it.ballot, it.value))
-        })
+        while_electing(node, |election, _| election.reports.get(&(SLOT, a)).is_none_or(|it| proposed(it.ballot, it.value)))
     })
 }
 
@@ -312,10 +281,7 @@ fn LeaderRemembers(node: Node) -> bool {
 fn LeaderForgetsOnlyChosen(node: Node) -> bool {
     all(|v: Entry<V>| {
         while_leading(node, |lead, b| {
-            implies(
-                proposed(b, v),
-                misled() || is_chosen(v) || lead.proposed.get(SLOT).is_some_and(|vote| vote.value == v),
-            )
+            implies(proposed(b, v), misled() || is_chosen(v) || lead.proposed.get(SLOT).is_some_and(|vote| vote.value == v))
         })
     })
 }
@@ -331,9 +297,7 @@ fn Bookkeeping(node: Node) -> bool {
         && memory.proposer.opened.is_none_or(|b| b.node == id)
         && while_leading(node, |lead, _| chosen <= lead.next)
         && while_leading(node, |lead, _| chosen <= SLOT || lead.proposed.get(SLOT).is_none())
-        && all(|s: Slot| {
-            while_leading(node, |lead, _| lead.recovered.get(s).is_none() || lead.next <= s && s < lead.serves_from)
-        })
+        && all(|s: Slot| while_leading(node, |lead, _| lead.recovered.get(s).is_none() || lead.next <= s && s < lead.serves_from))
         && disk.proposer.id == id
         && disk.proposer.opened.is_none_or(|b| b.node == id)
         && matches!(disk.proposer.stage, Stage::Idle)

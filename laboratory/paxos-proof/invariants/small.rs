@@ -16,7 +16,7 @@ fn opened(b: Ballot) -> bool {
 #[history]
 #[shown("Prepare {b} covers only slots after {SLOT}")]
 fn skipped(b: Ballot) -> bool {
-    ever(|fact| matches!(fact, Fact::Sent(_, Message::Prepare { ballot, first }) if ballot == b && first > SLOT))
+    ever(|fact| matches!(fact, Fact::Sent(_, Message::Prepare { ballot, first }) if ballot == b && SLOT < first))
 }
 
 #[history]
@@ -72,7 +72,7 @@ fn voted(a: NodeId, b: Ballot) -> bool {
 #[shown("Heartbeat {b} has marked {SLOT} as chosen")]
 fn marked(b: Ballot) -> bool {
     ever(|fact| match fact {
-        Fact::Sent(_, Message::Heartbeat { ballot, chosen_below }) => ballot == b && chosen_below > SLOT,
+        Fact::Sent(_, Message::Heartbeat { ballot, chosen_below }) => ballot == b && SLOT < chosen_below,
         _ => false,
     })
 }
@@ -236,8 +236,8 @@ fn BallotsAreUsedOnce(node: Node) -> bool {
 )]
 fn SlotsAreUsedOnce(node: Node) -> bool {
     let lead = node.memory.lead;
-    all(|v: Entry<V>| lead.is_none_or(|lead| implies(proposed(lead.ballot, v), lead.is_elected && lead.next > SLOT)))
-        && lead.is_none_or(|lead| implies(skipped(lead.ballot), lead.next > SLOT))
+    all(|v: Entry<V>| lead.is_none_or(|lead| implies(proposed(lead.ballot, v), lead.is_elected && SLOT < lead.next)))
+        && lead.is_none_or(|lead| implies(skipped(lead.ballot), SLOT < lead.next))
 }
 
 #[invariant]
@@ -259,7 +259,7 @@ fn HighestVotesAreKnown(node: Node) -> bool {
             Some(Some(vote)) => {
                 proposed(vote.ballot, vote.value) && has_no_vote_between(a, Some(vote.ballot), lead.ballot)
             }
-            Some(None) => lead.next > SLOT || has_no_vote_between(a, None, lead.ballot),
+            Some(None) => SLOT < lead.next || has_no_vote_between(a, None, lead.ballot),
             None => true,
         })
     })
@@ -313,8 +313,8 @@ fn LeaderKnowsNothingNewer(node: Node) -> bool {
 fn Bookkeeping(node: Node) -> bool {
     let Node { id, memory, disk, .. } = node;
     memory.id == id
-        && implies(memory.delivered > SLOT, memory.chosen.contains_key(&SLOT))
-        && node.has_delivered == (memory.delivered > SLOT)
+        && implies(SLOT < memory.delivered, memory.chosen.contains_key(&SLOT))
+        && node.has_delivered == (SLOT < memory.delivered)
         && disk.id == id
         && disk.lead.is_none()
         && disk.delivered == Slot(0)
