@@ -12,26 +12,31 @@ use std::{
 
 use proc_macro::TokenStream;
 
-/// Ignores a test if one of these tools is missing: `#[needs("openssl", "etcdctl")]`. It must stand above `#[test]`.
+/// Marks a test as ignored if any of the listed tools is missing, as in `#[needs("openssl", "etcdctl")]`. Place it
+/// above `#[test]`.
 ///
-/// A tool is the name of a program, `grpcio` for this package of Python, or `namespaces` for those of Linux. If
-/// `PAXOS_TOOLS` is `required`, as in CI, a missing tool is an error.
+/// Each tool is either the name of a program, `grpcio` for the Python package, or `namespaces` for Linux namespaces. If
+/// `PAXOS_TOOLS` is set to `required`, as it is in CI, a missing tool is a compile error.
 #[proc_macro_attribute]
 pub fn needs(tools: TokenStream, test: TokenStream) -> TokenStream {
     let is_required = env::var_os("PAXOS_TOOLS").is_some_and(|value| value == "required");
+
     let mut code: TokenStream =
-        before_test(&tools.to_string(), is_required).parse().expect("the generated code should be valid Rust");
+        test_prefix(&tools.to_string(), is_required).parse().expect("the generated code should be valid Rust");
+
     code.extend(test);
     code
 }
 
-/// The code in front of a test that needs these tools.
-fn before_test(tools: &str, is_required: bool) -> String {
+/// Generates the code to put in front of a test that needs `tools`, a comma-separated list. This is empty if all the
+/// tools are available. Otherwise it is an `#[ignore]` attribute, or a `compile_error!` if `is_required` is true.
+fn test_prefix(tools: &str, is_required: bool) -> String {
     let tools = tools.split(',').map(|tool| tool.trim().trim_matches('"'));
-    let missing: Vec<&str> = tools.filter(|tool| !is_present(tool)).collect();
+    let missing: Vec<&str> = tools.filter(|tool| !is_available(tool)).collect();
     if missing.is_empty() {
         return String::new();
     }
+
     let missing = missing.join(", ");
     if is_required {
         return format!(
@@ -39,8 +44,9 @@ fn before_test(tools: &str, is_required: bool) -> String {
              help: see `.ci/run` for the packages to install\");"
         );
     }
-    // Because of `option_env!`, cargo compiles the test again when the variable gets any new value. The test can
-    // already have an `ignore`.
+
+    // `option_env!` makes cargo recompile the test whenever the variable's value changes. `unused_attributes` is
+    // allowed because the test may already have an `#[ignore]`.
     format!(
         "const _: Option<&str> = option_env!(\"PAXOS_TOOLS\");
         #[allow(unused_attributes)]
@@ -48,23 +54,25 @@ fn before_test(tools: &str, is_required: bool) -> String {
     )
 }
 
-fn is_present(tool: &str) -> bool {
-    let namespaces = ["--net", "--pid", "--fork", "--mount-proc", "true"];
+fn is_available(tool: &str) -> bool {
+    let unshare_args = ["--net", "--pid", "--fork", "--mount-proc", "true"];
     match tool {
-        // Debian installs the package only for its own Python.
+        // Debian installs the package only for the system's Python, which may not be the first one on the `PATH`.
         "grpcio" => ["/usr/bin/python3", "python3"].iter().any(|python| succeeds(python, &["-c", "import grpc"])),
         "namespaces" => {
-            succeeds("unshare", &namespaces) || succeeds("unshare", &[&["--map-root-user"], &namespaces[..]].concat())
+            succeeds("unshare", &unshare_args)
+                || succeeds("unshare", &[&["--map-root-user"], &unshare_args[..]].concat())
         }
         program => {
             let path = env::var_os("PATH").unwrap_or_default();
-            // Only root has this folder on its `PATH`, but the tests with namespaces use it.
-            let mut folders = env::split_paths(&path).chain([PathBuf::from("/usr/sbin")]);
-            folders.any(|folder| folder.join(format!("{program}{}", env::consts::EXE_SUFFIX)).is_file())
+            // `/usr/sbin` is only on root's `PATH`, but the tests that use namespaces run programs from it.
+            let mut directories = env::split_paths(&path).chain([PathBuf::from("/usr/sbin")]);
+            directories.any(|directory| directory.join(format!("{program}{}", env::consts::EXE_SUFFIX)).is_file())
         }
     }
 }
 
+/// Runs a program silently and returns whether it succeeded.
 fn succeeds(program: &str, arguments: &[&str]) -> bool {
     let status = Command::new(program).args(arguments).stdout(Stdio::null()).stderr(Stdio::null()).status();
     status.is_ok_and(|status| status.success())
@@ -75,10 +83,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_missing_tool_ignores_the_test_or_is_an_error() {
+    fn a_missing_tool_ignores_the_test_unless_tools_are_required() {
         let tools = r#""cargo", "no-such-tool""#;
-        assert!(before_test(tools, false).contains(r#"#[ignore = "needs no-such-tool. "#));
-        assert!(before_test(tools, true).starts_with(r#"compile_error!("this test needs no-such-tool, "#));
-        assert_eq!(before_test(r#""cargo""#, false), "");
+        assert!(test_prefix(tools, false).contains(r#"#[ignore = "needs no-such-tool. "#));
+        assert!(test_prefix(tools, true).starts_with(r#"compile_error!("this test needs no-such-tool, "#));
+        assert_eq!(test_prefix(r#""cargo""#, false), "");
     }
 }

@@ -1,9 +1,10 @@
-//! Shows the logs of the nodes when a test fails.
+//! Prints the nodes' logs when a test fails.
 
 use std::{fs, path::PathBuf, thread};
 
-/// A directory with files `*.log`. If a failing test drops this value, it prints their last lines. So it must be
-/// dropped before the directory is removed.
+/// A guard that prints the end of each `*.log` file in a directory if it is dropped during a panic.
+///
+/// Drop it before the directory is removed.
 pub struct Logs(pub PathBuf);
 
 impl Drop for Logs {
@@ -11,18 +12,21 @@ impl Drop for Logs {
         if !thread::panicking() {
             return;
         }
-        // No error may cause a second panic, which would end all tests.
+
+        // Don't unwrap here: a second panic would abort the whole test program.
         let mut files: Vec<_> = fs::read_dir(&self.0).into_iter().flatten().flatten().map(|file| file.path()).collect();
         files.sort();
-        for file in files.iter().filter(|file| file.extension().is_some_and(|it| it == "log")) {
+
+        for file in files.iter().filter(|file| file.extension().is_some_and(|extension| extension == "log")) {
             let text = fs::read_to_string(file).unwrap_or_else(|error| error.to_string());
             eprintln!("{}:{}", file.display(), last_lines(&text));
         }
     }
 }
 
-/// The end of a text. Each line is indented, and has a newline in front of it.
+/// Formats the last 12 lines of `text` for a failure message. Each line is indented and preceded by a newline.
 #[must_use]
 pub fn last_lines(text: &str) -> String {
-    text.lines().skip(text.lines().count().saturating_sub(12)).map(|line| format!("\n           | {line}")).collect()
+    let skipped_lines = text.lines().count().saturating_sub(12);
+    text.lines().skip(skipped_lines).map(|line| format!("\n           | {line}")).collect()
 }

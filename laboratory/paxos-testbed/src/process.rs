@@ -1,4 +1,4 @@
-//! Starts processes, and ends each one by its process ID.
+//! Runs, signals and kills child processes. A process is only ever identified by its process ID.
 
 use std::{
     fs::File,
@@ -11,62 +11,70 @@ use std::{
 
 use crate::wait::{WAIT_LIMIT, poll};
 
-/// Runs a command to its end. Returns its exit code, stdout and stderr. The code is -1 after a signal.
+/// Runs a command to completion and returns its exit code, stdout and stderr. The exit code is -1 if a signal killed
+/// the process.
 pub fn run(command: &mut Command) -> (i32, String, String) {
     let Output { status, stdout, stderr } = command.output().unwrap();
-    let text = |bytes| String::from_utf8(bytes).unwrap();
-    (status.code().unwrap_or(-1), text(stdout), text(stderr))
+    let to_text = |bytes| String::from_utf8(bytes).unwrap();
+    (status.code().unwrap_or(-1), to_text(stdout), to_text(stderr))
 }
 
-/// Sends a signal, such as `TERM`.
+/// Sends the signal `name`, such as `TERM`, to a process.
 pub fn signal(process_id: u64, name: &str) {
     let (code, _, stderr) = run(Command::new("kill").args([format!("-{name}"), process_id.to_string()]));
     assert_eq!(code, 0, "cannot send SIG{name} to process {process_id}: {stderr}");
 }
 
-/// A process that is killed when it is dropped.
+/// A child process that is killed when this guard is dropped.
 pub struct Guard {
     child: Child,
-    lines: Receiver<String>,
+    /// The lines of the child's stdout, which a background thread reads.
+    stdout_lines: Receiver<String>,
 }
 
 impl Guard {
     /// Starts a process whose stdout the test can read with [`line`](Self::line).
     pub fn spawn(command: &mut Command) -> Self {
-        let mut child = start(command.stdout(Stdio::piped()));
-        let (sender, lines) = channel();
+        let mut child = spawn_or_panic(command.stdout(Stdio::piped()));
+
+        let (sender, stdout_lines) = channel();
         let stdout = BufReader::new(child.stdout.take().unwrap());
         thread::spawn(move || stdout.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
-        Self { child, lines }
+
+        Self { child, stdout_lines }
     }
 
-    /// Starts a process whose stdout and stderr go to one file.
+    /// Starts a process with both stdout and stderr redirected to `file`.
     pub fn spawn_into(command: &mut Command, file: File) -> Self {
-        Self { child: start(command.stdout(file.try_clone().unwrap()).stderr(file)), lines: channel().1 }
+        let child = spawn_or_panic(command.stdout(file.try_clone().unwrap()).stderr(file));
+        let (_, disconnected_receiver) = channel();
+        Self { child, stdout_lines: disconnected_receiver }
     }
 
-    /// The next line of its stdout, or `None` if the process ends first.
+    /// Waits for the next line of the process's stdout. Returns `None` if the process exits first, and panics after
+    /// [`WAIT_LIMIT`].
     #[track_caller]
     pub fn line(&self) -> Option<String> {
         self.line_within(WAIT_LIMIT)
     }
 
-    /// The same as [`line`](Self::line), for a process that needs longer, because it builds a program first.
+    /// Like [`line`](Self::line), but with a custom timeout, for example for a process that has to build a program
+    /// first.
     #[track_caller]
-    pub fn line_within(&self, limit: Duration) -> Option<String> {
-        match self.lines.recv_timeout(limit) {
+    pub fn line_within(&self, timeout: Duration) -> Option<String> {
+        match self.stdout_lines.recv_timeout(timeout) {
             Ok(line) => Some(line),
             Err(RecvTimeoutError::Disconnected) => None,
-            Err(RecvTimeoutError::Timeout) => panic!("the process didn't print a line within {limit:?}"),
+            Err(RecvTimeoutError::Timeout) => panic!("the process didn't print a line within {timeout:?}"),
         }
     }
 
-    /// Sends a signal, such as `TERM`.
+    /// Sends the signal `name`, such as `TERM`, to the process.
     pub fn signal(&self, name: &str) {
         signal(self.child.id().into(), name);
     }
 
-    /// How the process has ended, or `None` while it runs.
+    /// Returns the process's exit status, or `None` if it is still running.
     pub fn status(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().unwrap()
     }
@@ -76,13 +84,13 @@ impl Guard {
         self.status().is_none()
     }
 
-    /// Waits until the process ends.
+    /// Waits for the process to exit and returns its exit status. Panics after [`WAIT_LIMIT`].
     #[track_caller]
     pub fn wait(&mut self) -> ExitStatus {
         poll(|| self.status().ok_or("the process hasn't exited"))
     }
 
-    /// Waits until the process ends, and returns its exit code. It is `None` after a signal.
+    /// Waits for the process to exit and returns its exit code, or `None` if a signal killed it.
     #[track_caller]
     pub fn exit_code(&mut self) -> Option<i32> {
         self.wait().code()
@@ -91,11 +99,11 @@ impl Guard {
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        let _ = self.child.kill(); // it may have ended
+        let _ = self.child.kill(); // it may have exited already
         let _ = self.child.wait();
     }
 }
 
-fn start(command: &mut Command) -> Child {
+fn spawn_or_panic(command: &mut Command) -> Child {
     command.spawn().unwrap_or_else(|error| panic!("cannot start {command:?}: {error}"))
 }

@@ -1,4 +1,4 @@
-//! A TCP relay in front of a node, which can delay or lose its traffic.
+//! A TCP proxy that sits in front of a node and can delay or drop its traffic.
 
 use std::{
     io::{Read, Write},
@@ -8,124 +8,148 @@ use std::{
     time::Duration,
 };
 
-/// An address whose connections lead to a node. It listens until this process ends. Clones control the same relay.
+/// A TCP proxy that forwards connections to a node and injects network faults.
+///
+/// It keeps listening until this process exits. Clones control the same relay.
 #[derive(Clone)]
 pub struct Relay {
     address: SocketAddr,
     state: Arc<Mutex<State>>,
-    change: Arc<Condvar>,
+    /// Wakes the threads that are waiting for [`heal`](Self::heal).
+    healed: Arc<Condvar>,
 }
 
+/// The relay's connection count and its current faults.
 #[derive(Default)]
 struct State {
-    /// The number of connections so far.
-    accepted: usize,
-    /// The number of forgotten connections. These are the oldest ones.
-    forgotten: usize,
+    /// The number of connections accepted so far. Connections are numbered from 0 in this order.
+    accepted_count: usize,
+    /// Connections with a lower number than this are *forgotten*: the relay silently discards their traffic.
+    forgotten_below: usize,
+    /// Whether new connections have to wait until the relay is healed.
     is_cut: bool,
+    /// The delay that limits the bandwidth, or zero for no limit.
     time_per_byte: Duration,
-    /// Answers with this text wait.
-    mark: Option<&'static str>,
+    /// Responses that contain this text are held back.
+    hold_marker: Option<&'static str>,
+    /// Whether any response has been held back.
     has_held: bool,
 }
 
 impl Relay {
-    /// Starts a relay that passes everything on.
+    /// Starts a relay that forwards all traffic to `node`, initially without faults.
     #[must_use]
     pub fn to(node: SocketAddr) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let relay = Self { address: listener.local_addr().unwrap(), state: Arc::default(), change: Arc::default() };
-        let clone = relay.clone();
+        let relay = Self { address: listener.local_addr().unwrap(), state: Arc::default(), healed: Arc::default() };
+
+        let listening_relay = relay.clone();
         thread::spawn(move || {
-            listener.incoming().map_while(Result::ok).for_each(|caller| clone.connect(&caller, node));
+            for client in listener.incoming().map_while(Result::ok) {
+                listening_relay.connect(&client, node);
+            }
         });
+
         relay
     }
 
-    /// The address for callers.
+    /// The address that clients should connect to.
     #[must_use]
     pub const fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// The number of connections so far.
+    /// The number of connections accepted so far.
     #[must_use]
     pub fn accepted(&self) -> usize {
-        self.state().accepted
+        self.state().accepted_count
     }
 
-    /// The open connections carry nothing more, and neither end gets an error. New connections work.
+    /// Silently drops all further traffic on the open connections, so that neither end sees an error. New connections
+    /// still work.
     pub fn forget_all(&self) {
         let mut state = self.state();
-        state.forgotten = state.accepted;
+        state.forgotten_below = state.accepted_count;
     }
 
-    /// The same as [`forget_all`](Self::forget_all), but new connections wait.
+    /// Simulates a network partition. This is like [`forget_all`](Self::forget_all), but new connections also stall
+    /// until [`heal`](Self::heal) is called.
     pub fn cut(&self) {
         self.state().is_cut = true;
         self.forget_all();
     }
 
-    /// Limits each direction of each connection.
+    /// Limits the bandwidth of each connection, separately for each direction.
     pub fn throttle(&self, bytes_per_second: u32) {
         self.state().time_per_byte = Duration::from_secs(1) / bytes_per_second;
     }
 
-    /// When one read from the node contains `mark`, these bytes wait, and the relay reads no further on this
-    /// connection. The empty mark holds all answers.
-    pub fn hold_answers_with(&self, mark: &'static str) {
-        self.state().mark = Some(mark);
+    /// Holds back responses that contain `marker` until [`heal`](Self::heal) is called.
+    ///
+    /// The marker must arrive within a single read from the node. The relay then stops reading from the node on that
+    /// connection. An empty marker holds back all responses.
+    pub fn hold_answers_with(&self, marker: &'static str) {
+        self.state().hold_marker = Some(marker);
     }
 
-    /// Whether an answer has had to wait.
+    /// Whether the relay has ever held back a response.
     #[must_use]
     pub fn has_held(&self) -> bool {
         self.state().has_held
     }
 
-    /// Ends a cut and a limit, and passes the held answers on. Forgotten connections stay forgotten.
+    /// Ends any partition, removes the bandwidth limit and releases the held responses. Connections that were dropped
+    /// by [`forget_all`](Self::forget_all) or [`cut`](Self::cut) stay dead.
     pub fn heal(&self) {
         let mut state = self.state();
-        *state = State { is_cut: false, time_per_byte: Duration::ZERO, mark: None, ..*state };
-        self.change.notify_all();
+        *state = State { is_cut: false, time_per_byte: Duration::ZERO, hold_marker: None, ..*state };
+        self.healed.notify_all();
     }
 
-    fn connect(&self, caller: &TcpStream, node: SocketAddr) {
-        let mut state = self.change.wait_while(self.state(), |state| state.is_cut).unwrap();
-        let number = state.accepted;
-        state.accepted += 1;
+    /// Connects a new client to the node, and starts one forwarding thread for each direction.
+    fn connect(&self, client: &TcpStream, node: SocketAddr) {
+        let mut state = self.healed.wait_while(self.state(), |state| state.is_cut).unwrap();
+        let connection_number = state.accepted_count;
+        state.accepted_count += 1;
         drop(state);
+
         let Ok(node) = TcpStream::connect(node) else { return };
-        for (from, to, is_answer) in [(caller, &node, false), (&node, caller, true)] {
-            let [from, to] = [from, to].map(|end| end.try_clone().unwrap());
+        for (from, to, is_response) in [(client, &node, false), (&node, client, true)] {
+            let [from, to] = [from, to].map(|stream| stream.try_clone().unwrap());
             let relay = self.clone();
-            thread::spawn(move || relay.forward(from, to, number, is_answer));
+            thread::spawn(move || relay.forward(from, to, connection_number, is_response));
         }
     }
 
-    fn forward(&self, mut from: TcpStream, mut to: TcpStream, number: usize, is_answer: bool) {
-        let is_forgotten = || number < self.state().forgotten;
+    /// Copies one direction of a connection until it is closed, applying the current faults. `is_response` is true for
+    /// the direction from the node to the client.
+    fn forward(&self, mut from: TcpStream, mut to: TcpStream, connection_number: usize, is_response: bool) {
+        let is_forgotten = || connection_number < self.state().forgotten_below;
+
         let mut buffer = [0; 8_192];
         while let Ok(length @ 1..) = from.read(&mut buffer) {
-            if is_answer {
-                self.hold(&buffer[..length]);
+            if is_response {
+                self.hold_if_marked(&buffer[..length]);
             }
             if !is_forgotten() && to.write_all(&buffer[..length]).is_err() {
                 break;
             }
-            let pause = self.state().time_per_byte * length as u32;
-            thread::sleep(pause);
+
+            let delay = self.state().time_per_byte * length as u32;
+            thread::sleep(delay);
         }
+
         if !is_forgotten() {
             let _ = to.shutdown(Shutdown::Both); // the connection may already be closed
         }
     }
 
-    fn hold(&self, answer: &[u8]) {
+    /// Blocks for as long as `response` contains the marker set by [`hold_answers_with`](Self::hold_answers_with).
+    fn hold_if_marked(&self, response: &[u8]) {
         let mut state = self.state();
-        while state.mark.is_some_and(|mark| String::from_utf8_lossy(answer).contains(mark)) {
+        while state.hold_marker.is_some_and(|marker| String::from_utf8_lossy(response).contains(marker)) {
             state.has_held = true;
-            state = self.change.wait(state).unwrap();
+            state = self.healed.wait(state).unwrap();
         }
     }
 

@@ -1,4 +1,4 @@
-//! Waits for a condition, and fails a test that hangs.
+//! Polls for conditions with a timeout, so that a test fails instead of hanging.
 
 use std::{
     fmt::Display,
@@ -6,35 +6,36 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// The limit for one wait. It is much longer than any step takes, so it only ends a test that hangs.
+/// The default timeout for a wait. It is much longer than any step of a test should take, so it only expires if the
+/// test hangs.
 pub const WAIT_LIMIT: Duration = Duration::from_secs(60);
 
-/// Polls until `condition` returns true, at most for [`WAIT_LIMIT`].
+/// Polls until `condition` returns true. After [`WAIT_LIMIT`], panics with `description`.
 #[track_caller]
-pub fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    poll(|| condition().then_some(()).ok_or(what));
+pub fn eventually(description: &str, mut condition: impl FnMut() -> bool) {
+    poll(|| if condition() { Ok(()) } else { Err(description) });
 }
 
-/// Repeats `attempt` until it has a result. After [`WAIT_LIMIT`], the test fails with the last error.
+/// Retries `attempt` until it succeeds, and returns its result. After [`WAIT_LIMIT`], panics with the last error.
 #[track_caller]
 pub fn poll<T, E: Display>(attempt: impl FnMut() -> Result<T, E>) -> T {
     Deadline::after(WAIT_LIMIT).poll(attempt)
 }
 
-/// The end of one wait.
+/// The time at which a wait gives up.
 pub struct Deadline {
-    begin: Instant,
-    limit: Duration,
+    started_at: Instant,
+    timeout: Duration,
 }
 
 impl Deadline {
-    /// Begins a wait.
+    /// Creates a deadline that expires `timeout` from now.
     #[must_use]
-    pub fn after(limit: Duration) -> Self {
-        Self { begin: Instant::now(), limit }
+    pub fn after(timeout: Duration) -> Self {
+        Self { started_at: Instant::now(), timeout }
     }
 
-    /// The same as [`poll`], with this deadline.
+    /// Like [`poll`], but gives up at this deadline.
     #[track_caller]
     pub fn poll<T, E: Display>(&self, mut attempt: impl FnMut() -> Result<T, E>) -> T {
         loop {
@@ -46,20 +47,20 @@ impl Deadline {
         }
     }
 
-    /// Fails the test if the deadline has passed. This is for a loop that must not block its thread.
+    /// Panics with `description` if the deadline has passed. Use this in a loop that must not block its thread.
     #[track_caller]
-    pub fn check(&self, what: impl Display) {
-        assert!(!self.has_passed(), "still waiting after {:?}: {what}", self.limit);
+    pub fn check(&self, description: impl Display) {
+        assert!(!self.has_passed(), "still waiting after {:?}: {description}", self.timeout);
     }
 
-    /// Whether the time is over.
+    /// Whether the deadline has passed.
     #[must_use]
     pub fn has_passed(&self) -> bool {
-        self.limit <= self.begin.elapsed()
+        self.started_at.elapsed() >= self.timeout
     }
 
-    /// Sleeps between two attempts. The pause grows, because most attempts start a process.
+    /// Sleeps between two attempts. The delay grows from 5 ms to 200 ms, because most attempts have to start a process.
     pub fn pause(&self) {
-        thread::sleep((self.begin.elapsed() / 2).clamp(Duration::from_millis(5), Duration::from_millis(200)));
+        thread::sleep((self.started_at.elapsed() / 2).clamp(Duration::from_millis(5), Duration::from_millis(200)));
     }
 }

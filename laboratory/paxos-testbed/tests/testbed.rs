@@ -1,4 +1,5 @@
-//! If the testbed silently did nothing, other tests would pass without their faults.
+//! Tests of the testbed itself. If it silently did nothing, other tests would pass without experiencing the faults that
+//! they are meant to test.
 
 use std::{
     io::{self, Write as _},
@@ -9,16 +10,19 @@ use std::{
 use paxos_testbed::{Deadline, Relay, WAIT_LIMIT, reserve_address, reserve_addresses};
 
 #[test]
-fn a_reserved_port_is_not_given_out_again_although_it_is_free() {
-    let first = reserve_address();
-    assert!((0..50).all(|_| !reserve_addresses(3).contains(&first)));
-    assert!(UdpSocket::bind((first.ip(), first.port() / 100 * 100)).is_err(), "another process could claim its block");
-    TcpListener::bind(first).unwrap();
+fn a_reserved_port_stays_free_but_is_not_reserved_again() {
+    let address = reserve_address();
+    assert!((0..50).all(|_| !reserve_addresses(3).contains(&address)));
+
+    // Ports are claimed in blocks of 100, by binding the block's first port for UDP.
+    let block_start = address.port() / 100 * 100;
+    assert!(UdpSocket::bind((address.ip(), block_start)).is_err(), "another process could claim its block");
+    TcpListener::bind(address).unwrap();
 }
 
 #[test]
 #[should_panic(expected = "the last error")]
-fn a_wait_ends_with_its_last_error() {
+fn a_timeout_reports_the_last_error() {
     Deadline::after(Duration::ZERO).poll(|| Err::<(), _>("the last error"));
 }
 
@@ -26,15 +30,21 @@ fn a_wait_ends_with_its_last_error() {
 fn only_a_forgotten_connection_loses_its_bytes() {
     let node = TcpListener::bind("127.0.0.1:0").unwrap();
     let relay = Relay::to(node.local_addr().unwrap());
-    let connect = || (TcpStream::connect(relay.address()).unwrap(), node.accept().unwrap().0);
-    let old = connect();
+    let connect = || {
+        let client = TcpStream::connect(relay.address()).unwrap();
+        let (server, _) = node.accept().unwrap();
+        (client, server)
+    };
+
+    let (old_client, old_server) = connect();
     relay.forget_all();
-    // The relay closes a forgotten connection only when both ends have finished.
-    old.1.shutdown(Shutdown::Write).unwrap();
-    for ((mut caller, called), expected) in [(old, ""), (connect(), "hello")] {
-        caller.write_all(b"hello").unwrap();
-        drop(caller);
-        called.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
-        assert_eq!(io::read_to_string(called).unwrap(), expected);
+    // The relay only closes a forgotten connection once both ends have finished sending.
+    old_server.shutdown(Shutdown::Write).unwrap();
+
+    for ((mut client, server), expected) in [((old_client, old_server), ""), (connect(), "hello")] {
+        client.write_all(b"hello").unwrap();
+        drop(client);
+        server.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
+        assert_eq!(io::read_to_string(server).unwrap(), expected);
     }
 }

@@ -1,7 +1,7 @@
-//! The commands `backup` and `restore`. The tests of `paxos-server` run restored clusters.
+//! Tests of `paxos backup` and `paxos restore`. Running a restored cluster is covered by the `paxos-server` tests.
 
 use crate::{
-    diagnoses::reports,
+    diagnostics::assert_reports,
     local::Local,
     support::{ends_with, paxos},
 };
@@ -11,12 +11,14 @@ use crate::{
 fn backups_are_taken_checked_and_restored() {
     let mut cluster = Local::start_with("--protocol raft");
     cluster.ok("put colour blue");
-    cluster.all_equal();
+    cluster.wait_for_convergence();
+
     cluster.stop_node("n3");
     cluster.follow("backups", &[]);
     cluster.follow("backup_pipes", &[]);
+
     cluster.stop_node("n2");
-    let mut without_quorum = paxos("backup none --cluster cluster --deadline 300ms");
-    ends_with(without_quorum.current_dir(cluster.path()), 4, &["needs a leader with a quorum"]);
-    reports(&mut without_quorum, 4, &["`--node 1`"], &[]);
+    let mut backup_without_quorum = paxos("backup none --cluster cluster --deadline 300ms");
+    ends_with(backup_without_quorum.current_dir(cluster.path()), 4, &["needs a leader with a quorum"]);
+    assert_reports(&mut backup_without_quorum, 4, &["`--node 1`"], &[]);
 }

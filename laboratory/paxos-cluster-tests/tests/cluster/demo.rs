@@ -1,4 +1,5 @@
-//! Tests of `paxos demo`: it must show and check its run, and it must leave no process and no file, however it ends.
+//! Tests of `paxos demo`. It must show and check its run, and leave no processes or files behind, no matter how it
+//! exits.
 
 use std::{
     fs,
@@ -9,23 +10,24 @@ use std::{
 use crate::local::transcript::follow;
 use crate::support::{Guard, eventually, nothing_is_left, paxos, processes_of};
 
-/// A demonstration whose temporary directories are in `place`. Unix reads `TMPDIR`, and Windows reads `TMP`.
-fn demo(place: &Path, arguments: &str) -> Command {
+/// Builds a `paxos demo` command that keeps its temporary files in `temp_dir`. Unix reads `TMPDIR`, and Windows reads
+/// `TMP`.
+fn demo_command(temp_dir: &Path, arguments: &str) -> Command {
     let mut command = paxos(&format!("demo {arguments}"));
-    command.env("TMPDIR", place).env("TMP", place).env_remove("NO_COLOR");
+    command.env("TMPDIR", temp_dir).env("TMP", temp_dir).env_remove("NO_COLOR");
     command
 }
 
-/// Starts a demonstration, and waits until it prints these words.
-fn until(place: &Path, arguments: &str, words: &str) -> Guard {
-    let demo = Guard::spawn(&mut demo(place, arguments));
-    while !demo.line().expect("the program continues").contains(words) {}
+/// Starts a demo and waits until it prints `expected_text`.
+fn start_and_wait_for(temp_dir: &Path, arguments: &str, expected_text: &str) -> Guard {
+    let demo = Guard::spawn(&mut demo_command(temp_dir, arguments));
+    while !demo.line().expect("the program continues").contains(expected_text) {}
     demo
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
-fn each_demonstration_shows_its_steps_and_passes_its_checks() {
+fn each_demo_shows_its_steps_and_passes_its_checks() {
     follow("demo");
 }
 
@@ -37,73 +39,82 @@ fn values_and_commands_come_from_files_and_stdin() {
 
 #[test]
 fn a_killed_leader_waits_until_its_port_is_free() {
-    let place = tempfile::tempdir().unwrap();
-    let demo = Guard::spawn(&mut demo(place.path(), "--kills 20"));
+    let temp_dir = tempfile::tempdir().unwrap();
+    let demo = Guard::spawn(&mut demo_command(temp_dir.path(), "--kills 20"));
+
     let mut addresses = std::collections::BTreeMap::new();
-    // The test listens at the port of a killed node, so that the node cannot start. If the node has already started
-    // again, the test tries this with the next killed node.
-    let (victim, thief) = loop {
+    // Bind the port of a killed node, so that it can't restart. If it has already restarted, try again with the next
+    // node that is killed.
+    let (victim, port_blocker) = loop {
         let line = demo.line().expect("the program continues");
         if let Some((node, rest)) = line.trim_start().split_once(" at ") {
             addresses.insert(node.to_owned(), rest.split(',').next().unwrap().to_owned());
         }
-        if let Some((before, _)) = line.split_once(" is dead") {
-            let victim = before.split_whitespace().last().unwrap().to_owned();
-            if let Ok(thief) = std::net::TcpListener::bind(&addresses[&victim]) {
-                break (victim, thief);
+        if let Some((prefix, _)) = line.split_once(" is dead") {
+            let victim = prefix.split_whitespace().last().unwrap().to_owned();
+            if let Ok(port_blocker) = std::net::TcpListener::bind(&addresses[&victim]) {
+                break (victim, port_blocker);
             }
         }
     };
-    let directory = fs::read_dir(place.path()).unwrap().next().unwrap().unwrap().path();
+
+    let directory = fs::read_dir(temp_dir.path()).unwrap().next().unwrap().unwrap().path();
     let log = || fs::read_to_string(directory.join(format!("{victim}.log"))).unwrap();
     eventually("it finds its port taken", || log().contains("cannot listen on"));
-    drop(thief);
+
+    drop(port_blocker);
     while !demo.line().expect("the program continues").contains(&format!("{victim} is back")) {}
+
     drop(demo);
-    eventually("the nodes end", || processes_of(place.path()).is_empty());
+    eventually("the nodes end", || processes_of(temp_dir.path()).is_empty());
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
-fn an_interrupted_demonstration_leaves_nothing() {
-    for (arguments, words) in [("--kills 20", "is dead"), (SLOW, "Prepare")] {
-        let place = tempfile::tempdir().unwrap();
-        let mut demo = until(place.path(), arguments, words);
-        assert!(!cfg!(target_os = "linux") || !processes_of(place.path()).is_empty());
+fn an_interrupted_demo_leaves_nothing_behind() {
+    // Interrupt the demo in the middle of its run. 130 is the conventional exit code after SIGINT.
+    for (arguments, expected_text) in [("--kills 20", "is dead"), (SLOW_DEMO_ARGUMENTS, "Prepare")] {
+        let temp_dir = tempfile::tempdir().unwrap();
+        let mut demo = start_and_wait_for(temp_dir.path(), arguments, expected_text);
+        assert!(!cfg!(target_os = "linux") || !processes_of(temp_dir.path()).is_empty());
         demo.signal("INT");
         assert_eq!(demo.exit_code(), Some(130));
-        nothing_is_left(place.path());
+        nothing_is_left(temp_dir.path());
     }
+
+    // Interrupt it while it is starting.
     for arguments in ["", "basic"] {
-        let place = tempfile::tempdir().unwrap();
-        let mut demo = Guard::spawn(&mut demo(place.path(), arguments));
-        eventually("it has a directory", || fs::read_dir(place.path()).unwrap().next().is_some());
+        let temp_dir = tempfile::tempdir().unwrap();
+        let mut demo = Guard::spawn(&mut demo_command(temp_dir.path(), arguments));
+        eventually("it has a directory", || fs::read_dir(temp_dir.path()).unwrap().next().is_some());
         demo.signal("INT");
         assert_eq!(demo.exit_code(), Some(130), "{arguments:?}, interrupted at its start");
-        nothing_is_left(place.path());
+        nothing_is_left(temp_dir.path());
     }
 }
 
 #[test]
-fn a_demonstration_without_a_reader_leaves_nothing() {
-    let place = tempfile::tempdir().unwrap();
-    let mut demo = demo(place.path(), "basic --delay 20ms");
+fn a_demo_whose_stdout_is_closed_leaves_nothing_behind() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let mut demo = demo_command(temp_dir.path(), "basic --delay 20ms");
     let mut child = demo.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+
     drop(child.stdout.take());
     assert_eq!(child.wait().unwrap().code(), Some(4));
-    nothing_is_left(place.path());
+    nothing_is_left(temp_dir.path());
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
-fn a_killed_demonstration_leaves_no_process() {
-    let place = tempfile::tempdir().unwrap();
-    drop(until(place.path(), SLOW, "Prepare")); // SIGKILL: it cannot end its nodes, but their stdin is closed
-    eventually("the nodes end", || processes_of(place.path()).is_empty());
+fn a_killed_demo_leaves_no_processes_behind() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    // Dropping the guard sends SIGKILL. The demo can't stop its nodes, but their stdin is closed.
+    drop(start_and_wait_for(temp_dir.path(), SLOW_DEMO_ARGUMENTS, "Prepare"));
+    eventually("the nodes end", || processes_of(temp_dir.path()).is_empty());
 }
 
-/// A long message delay, so that the test can end the program in the middle of the run.
-const SLOW: &str = "basic --delay 1s";
+/// Arguments for a demo with a long message delay, so that a test can stop it in the middle of its run.
+const SLOW_DEMO_ARGUMENTS: &str = "basic --delay 1s";
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: `script` of util-linux")]

@@ -1,4 +1,5 @@
-//! Tests of a node that stops because the others contradict what it knows to be chosen. They follow its advice.
+//! Tests of a node that stops because its peers contradict a value that it knows to be chosen. The node records this in
+//! a `disagreement` file and prints advice on saving its data, which the tests follow.
 
 use std::fs;
 
@@ -7,121 +8,150 @@ use serde_json::Value;
 
 use crate::{
     local::Local,
-    old_copies::{copy, founded, kv, restore},
+    old_copies::{copy_data, kv_ok, restore_data, start_store},
     support::{Cluster, Guard, answered, ends_with, eventually, last_message, paxos, run, succeeds},
 };
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
-fn the_only_node_with_the_right_log_says_how_to_save_it_and_keeps_it() {
-    let mut cluster = founded("raft");
-    (1..=3).for_each(|node| cluster.kill(node));
-    let copies = [1, 2].map(|node| (node, copy(&cluster.data(node), "old")));
+fn the_only_node_with_the_correct_log_keeps_it_and_explains_how_to_save_it() {
+    let mut cluster = start_store("raft");
+    for node in 1..=3 {
+        cluster.kill(node);
+    }
+    let copies = [1, 2].map(|node| (node, copy_data(&cluster.data_dir(node), "old")));
+
     assert!((1..=3).all(|node| cluster.start(node)));
-    (0..8).for_each(|number| _ = kv(&cluster, &format!("put count {number}")));
-    eventually("n3 has all writes", || stale(&cluster, 3).contains("count\t7"));
-    let right = term(&cluster);
-    cluster.node(3).signal("TERM");
-    assert_eq!(cluster.node(3).exit_code(), Some(0));
-    (1..=3).for_each(|node| cluster.kill(node));
-    copies.iter().for_each(|(node, copy)| restore(copy, &cluster.data(*node)));
-    // A handover of n3 can have begun one more term.
+    for number in 0..8 {
+        kv_ok(&cluster, &format!("put count {number}"));
+    }
+    eventually("n3 has all writes", || stale_range(&cluster, 3).contains("count\t7"));
+    let last_good_term = highest_term(&cluster);
+    cluster.process(3).signal("TERM");
+    assert_eq!(cluster.process(3).exit_code(), Some(0));
+    for node in 1..=3 {
+        cluster.kill(node);
+    }
+
+    // Roll n1 and n2 back, and restart them until their term is higher than n3's. While stopping, n3 may have started
+    // one more term by transferring leadership.
+    for (node, old_copy) in &copies {
+        restore_data(old_copy, &cluster.data_dir(*node));
+    }
     eventually("the old copies have a later term", || {
-        (1..=2).for_each(|node| cluster.kill(node));
-        (1..=2).all(|node| cluster.start(node)) && right + 1 < term(&cluster)
+        for node in 1..=2 {
+            cluster.kill(node);
+        }
+        (1..=2).all(|node| cluster.start(node)) && highest_term(&cluster) > last_good_term + 1
     });
-    let advice = stops(&mut cluster, 3);
+    let advice = start_and_expect_advice(&mut cluster, 3);
     assert!(advice.contains("Agreement: "), "{advice}");
 
-    // This file is never synced. Without it, n3 would let the leader replace its entries.
-    fs::remove_file(cluster.data(3).join("chosen")).unwrap();
-    let log = fs::read(cluster.data(3).join("wal")).unwrap();
-    assert_eq!(stops(&mut cluster, 3), advice);
-    assert_eq!(saved(&advice), "colour\tblue\ncount\t7\n");
-    assert!(log == fs::read(cluster.data(3).join("wal")).unwrap());
+    // The `chosen` file is never synced, so it can be lost. n3 must still stay down, because without the file it would
+    // let the leader overwrite its entries.
+    fs::remove_file(cluster.data_dir(3).join("chosen")).unwrap();
+    let wal_before = fs::read(cluster.data_dir(3).join("wal")).unwrap();
+    assert_eq!(start_and_expect_advice(&mut cluster, 3), advice);
+    assert_eq!(save_as_advised(&advice), "colour\tblue\ncount\t7\n");
+    assert!(wal_before == fs::read(cluster.data_dir(3).join("wal")).unwrap());
 }
 
 #[test]
-fn the_advice_works_with_the_other_logs() {
+fn the_advice_also_works_for_multi_paxos_and_basic_paxos() {
     for protocol in ["multi", "basic"] {
-        let mut cluster = founded(protocol);
-        // n3 stores that the first write is chosen only with its next vote. So it must learn this before the second
-        // write.
-        eventually("n3 has the first write", || stale(&cluster, 3).contains("colour\tblue"));
-        kv(&cluster, "put count 7");
-        eventually("n3 has all writes", || stale(&cluster, 3).contains("count\t7"));
-        (1..=3).for_each(|node| cluster.kill(node));
-        fs::write(cluster.data(3).join("disagreement"), PANIC).unwrap();
-        let advice = stops(&mut cluster, 3);
+        let mut cluster = start_store(protocol);
+        // n3 only records that the first write is chosen along with its next vote, so it has to learn that write before
+        // the second one is made.
+        eventually("n3 has the first write", || stale_range(&cluster, 3).contains("colour\tblue"));
+        kv_ok(&cluster, "put count 7");
+        eventually("n3 has all writes", || stale_range(&cluster, 3).contains("count\t7"));
+
+        for node in 1..=3 {
+            cluster.kill(node);
+        }
+        fs::write(cluster.data_dir(3).join("disagreement"), DISAGREEMENT_MESSAGE).unwrap();
+        let advice = start_and_expect_advice(&mut cluster, 3);
         if protocol == "multi" {
-            assert!(saved(&advice).contains("colour\tblue"));
+            assert!(save_as_advised(&advice).contains("colour\tblue"));
             continue;
         }
+
         assert!(advice.contains("remove the file `disagreement` from its copy"), "{advice}");
-        copy(&cluster.data(3), "kept");
-        fs::remove_file(cluster.data(3).join("disagreement")).unwrap();
+        copy_data(&cluster.data_dir(3), "kept");
+        fs::remove_file(cluster.data_dir(3).join("disagreement")).unwrap();
         assert!(cluster.start(3));
-        assert!(stale(&cluster, 3).contains("colour\tblue"));
+        assert!(stale_range(&cluster, 3).contains("colour\tblue"));
     }
 }
 
 #[test]
-fn a_node_of_a_single_decision_stays_down_too() {
-    let mut cluster = Cluster::start_all();
+fn a_single_decree_node_stays_down_too() {
+    let mut cluster = Cluster::start_single_decree();
     cluster.kill(3);
-    fs::write(cluster.data(3).join("disagreement"), PANIC).unwrap();
-    stops(&mut cluster, 3);
+    fs::write(cluster.data_dir(3).join("disagreement"), DISAGREEMENT_MESSAGE).unwrap();
+    start_and_expect_advice(&mut cluster, 3);
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
-fn the_supervisor_leaves_it_down_and_the_status_repeats_the_advice() {
+fn the_supervisor_leaves_the_node_down_and_the_status_repeats_the_advice() {
     let mut local = Local::start();
-    fs::write(local.directory().join("n3/disagreement"), PANIC).unwrap();
-    local.signal("n3", "KILL");
-    let event = local.until("n3 stays down", |_, event| event["event"] == "stays away");
-    assert!(event["why"].as_str().unwrap().contains(ONLY_COPY), "{event}");
-    let (code, status, _) = local.kv("status");
-    assert!(code == 1 && status.contains(ONLY_COPY) && !status.contains("members replace"), "{status}");
+    fs::write(local.directory().join("n3/disagreement"), DISAGREEMENT_MESSAGE).unwrap();
+    local.signal_node("n3", "KILL");
 
+    let event = local.wait_for_event("n3 stays down", |_, event| event["event"] == "stays away");
+    assert!(event["why"].as_str().unwrap().contains(ONLY_COPY_WARNING), "{event}");
+    let (code, status, _) = local.run_kv("status");
+    assert!(code == 1 && status.contains(ONLY_COPY_WARNING) && !status.contains("members replace"), "{status}");
+
+    // The node still prints its advice after it has been removed from the cluster.
     answered(paxos("members remove 3 --cluster").arg(local.directory()));
-    let description = local.directory().join("cluster.toml");
+    let config_path = local.directory().join("cluster.toml");
     eventually("the removal is stored", || LocalCluster::open(&local.directory()).unwrap().removed().len() == 1);
-    ends_with(paxos("node --id 3 --config").arg(description), 4, &[ONLY_COPY]);
+    ends_with(paxos("node --id 3 --config").arg(config_path), 4, &[ONLY_COPY_WARNING]);
     local.stop();
 }
 
-/// Starts a node that must fail with the advice, and returns its error.
-fn stops(cluster: &mut Cluster, node: usize) -> String {
+/// Starts a node, asserts that it exits with the advice to save its data, and returns its error message.
+fn start_and_expect_advice(cluster: &mut Cluster, node: usize) -> String {
     cluster.spawn(node, |command| command);
-    assert_eq!(cluster.node(node).exit_code(), Some(4));
+    assert_eq!(cluster.process(node).exit_code(), Some(4));
+
     let log = cluster.log(node);
     let error = last_message(&log, |line| line.starts_with("error"));
-    error.filter(|error| error.contains(ONLY_COPY)).unwrap_or_else(|| panic!("{log}"))
+    error.filter(|error| error.contains(ONLY_COPY_WARNING)).unwrap_or_else(|| panic!("{log}"))
 }
 
-/// Runs the commands in `advice`, starts the cluster that they create, and returns its keys.
-fn saved(advice: &str) -> String {
-    let place = tempfile::tempdir().unwrap();
+/// Runs the commands in `advice`, starts the cluster that they create, and returns its keys and values.
+fn save_as_advised(advice: &str) -> String {
+    let temp_dir = tempfile::tempdir().unwrap();
     for command in advice.split('`').filter_map(|text| text.strip_prefix("paxos ")) {
-        succeeds(paxos(command).current_dir(&place));
+        succeeds(paxos(command).current_dir(&temp_dir));
     }
+
     let mut supervisor = paxos("cluster --cluster saved-n3 --stop-with-stdin");
-    let _supervisor = Guard::spawn(supervisor.current_dir(&place).stdin(std::process::Stdio::piped()));
-    answered(paxos("kv range --cluster saved-n3 --deadline 20s").current_dir(&place))
+    let _supervisor = Guard::spawn(supervisor.current_dir(&temp_dir).stdin(std::process::Stdio::piped()));
+    answered(paxos("kv range --cluster saved-n3 --deadline 20s").current_dir(&temp_dir))
 }
 
-fn stale(cluster: &Cluster, node: usize) -> String {
-    run(&mut paxos(&format!("kv range --stale --deadline 20s --to {}", cluster.addresses[node - 1]))).1
+/// Returns the keys and values that `node` has applied, using a stale read.
+fn stale_range(cluster: &Cluster, node: usize) -> String {
+    let mut range = paxos(&format!("kv range --stale --deadline 20s --to {}", cluster.addresses[node - 1]));
+    let (_, stdout, _) = run(&mut range);
+    stdout
 }
 
-/// The highest term of the nodes, after a leader has answered.
-fn term(cluster: &Cluster) -> u64 {
-    kv(cluster, "get colour");
-    let status: Value = serde_json::from_str(&run(&mut cluster.kv("status --json")).1).unwrap();
+/// Waits until a leader responds, and then returns the highest term of any node.
+fn highest_term(cluster: &Cluster) -> u64 {
+    kv_ok(cluster, "get colour");
+    let (_, stdout, _) = run(&mut cluster.kv_command("status --json"));
+    let status: Value = serde_json::from_str(&stdout).unwrap();
+
+    // A ballot such as `b7.2` stands for term 7.
     let ballots = status["nodes"].as_array().unwrap().iter().filter_map(|node| node["ballot"].as_str());
     ballots.map(|ballot| ballot[1..].split('.').next().unwrap().parse().unwrap()).max().unwrap_or(0)
 }
 
-const PANIC: &str = "Agreement: s1 is Noop, but is now reported as Command";
-const ONLY_COPY: &str = "may have the only copy of acknowledged writes";
+/// The contents of the `disagreement` files that the tests create.
+const DISAGREEMENT_MESSAGE: &str = "Agreement: s1 is Noop, but is now reported as Command";
+const ONLY_COPY_WARNING: &str = "may have the only copy of acknowledged writes";

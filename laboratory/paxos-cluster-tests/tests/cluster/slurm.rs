@@ -1,9 +1,10 @@
-//! The script of the book for a sweep on a cluster with Slurm.
+//! Tests `docs/scripts/sweep.slurm`, the book's script for splitting a sweep (a simulation of many seeds) across a
+//! Slurm cluster.
 
 use crate::local::transcript::follow;
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
-fn a_repeated_part_has_the_same_seeds() {
+fn a_resubmitted_part_runs_the_same_seeds() {
     follow("slurm");
 }

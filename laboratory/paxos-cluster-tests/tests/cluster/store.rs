@@ -1,5 +1,5 @@
-//! Tests of `paxos cluster`, `paxos node` and `paxos kv`: a replicated store of real processes, and the failures that
-//! it must survive.
+//! Tests of `paxos cluster`, `paxos node` and `paxos kv` on a replicated store of real processes, including the
+//! failures that it must survive.
 
 use std::fs::{self, File};
 
@@ -15,20 +15,27 @@ use crate::{
 fn every_operation_reports_its_outcome() {
     let mut local = Local::start();
     local.follow("operations", &[]);
+
     eventually("the status names the new leader", || {
-        assert_eq!(local.ok("transfer 3"), "n3 leads"); // again, if another node has been elected since then
-        local.kv("status").1.contains("n3 is the leader.")
+        assert_eq!(local.ok("transfer 3"), "n3 leads"); // retried, in case another node has been elected since
+        let (_, stdout, _) = local.run_kv("status");
+        stdout.contains("n3 is the leader.")
     });
-    local.all_equal();
+
+    local.wait_for_convergence();
     for node in ["n1", "n2", "n3"] {
-        let mut get = paxos(&format!("kv get shape --stale {}", local.by_address(|name| name == node, None)));
-        eventually(&format!("{node} returns the value"), || run(&mut get).1 == "rounder\n");
+        let mut get = paxos(&format!("kv get shape --stale {}", local.address_options(|name| name == node, None)));
+        eventually(&format!("{node} returns the value"), || {
+            let (_, stdout, _) = run(&mut get);
+            stdout == "rounder\n"
+        });
     }
-    // Two of three nodes are stopped, so a write cannot succeed. Its outcome is unknown, or the client knows that it
-    // was not executed.
+
+    // With two of the three nodes stopped, a write can't succeed. The client reports either that the outcome is unknown
+    // or that the write wasn't executed.
     local.stop_node("n1");
     local.stop_node("n2");
-    let (code, _, stderr) = local.kv("put colour red --deadline 2s");
+    let (code, _, stderr) = local.run_kv("put colour red --deadline 2s");
     assert!(
         (code == 3 && stderr.contains("unknown")) || (code == 4 && stderr.contains("was not executed")),
         "{stderr}"
@@ -37,46 +44,51 @@ fn every_operation_reports_its_outcome() {
 }
 
 #[test]
-fn the_spans_of_the_log_describe_each_step() {
-    let place = tempfile::tempdir().unwrap();
-    let file = place.path().join("node.toml");
+fn log_spans_identify_the_node_phase_ballot_and_slot() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let config_path = temp_dir.path().join("node.toml");
     fs::write(
-        &file,
+        &config_path,
         "cluster = \"alone\"\nlog-format = \"json\"\nelection = \"50..80\"\n[peers]\n1 = \"127.0.0.1:0\"\n",
     )
     .unwrap();
-    let start = |arguments: &str, environment: &str| {
+    let node_command = |arguments: &str, env_heartbeat: &str| {
         let mut command = paxos(&format!("node --new-cluster {arguments} --config"));
-        command.arg(&file).env("RUST_LOG", "debug").env("PAXOS_HEARTBEAT", environment);
+        command.arg(&config_path).env("RUST_LOG", "debug").env("PAXOS_HEARTBEAT", env_heartbeat);
         command
     };
-    // The election timeout in the file is too short for the heartbeat in the environment. A heartbeat on the command
-    // line has priority.
-    let too_short = "is too short for a --heartbeat of 40ms";
-    ends_with(start("--id 1", "40ms").env_remove("RUST_LOG"), 2, &[too_short]);
-    ends_with(&mut start("", "10ms"), 2, &["PAXOS_ID"]);
-    let log = place.path().join("log");
-    let mut command = start("--id 1 --heartbeat 10ms", "40ms");
-    let node = Guard::spawn(command.stderr(File::create(&log).unwrap()));
-    let ready: Value = serde_json::from_str(&node.line().expect("it is ready")).unwrap();
-    let to = ready["address"].as_str().unwrap();
-    succeeds(&mut paxos(&format!("kv put --to {to} --name alone colour blue")));
-    // Another thread writes the log, so its last line can be incomplete.
-    let about = |kind: &str| {
+
+    // The election timeout in the file is too short for the heartbeat interval in the environment.
+    let too_short_message = "is too short for a --heartbeat of 40ms";
+    ends_with(node_command("--id 1", "40ms").env_remove("RUST_LOG"), 2, &[too_short_message]);
+    ends_with(&mut node_command("", "10ms"), 2, &["PAXOS_ID"]);
+
+    // A heartbeat interval on the command line overrides the environment.
+    let log_path = temp_dir.path().join("log");
+    let mut command = node_command("--id 1 --heartbeat 10ms", "40ms");
+    let node = Guard::spawn(command.stderr(File::create(&log_path).unwrap()));
+    let ready_event: Value = serde_json::from_str(&node.line().expect("it is ready")).unwrap();
+    let address = ready_event["address"].as_str().unwrap();
+    succeeds(&mut paxos(&format!("kv put --to {address} --name alone colour blue")));
+
+    // Returns the span of the first log line whose message starts with `prefix`. A background thread writes the log, so
+    // its last line may be incomplete.
+    let span_of = |prefix: &str| {
         let mut span = Value::Null;
-        eventually(kind, || {
-            let log = fs::read_to_string(&log).unwrap();
+        eventually(prefix, || {
+            let log = fs::read_to_string(&log_path).unwrap();
             let mut lines = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-            let line = lines.find(|line| line["message"].as_str().is_some_and(|text| text.starts_with(kind)));
+            let line = lines.find(|line| line["message"].as_str().is_some_and(|text| text.starts_with(prefix)));
             span = line.map_or(Value::Null, |line| line["span"].clone());
             !span.is_null()
         });
         span
     };
-    let span = about("Accept ");
+
+    let span = span_of("Accept ");
     assert_eq!((&span["node"], &span["phase"]), (&json!("n1"), &json!("propose")));
     assert!(span["ballot"].is_string() && span["slot"].is_string(), "{span}");
-    assert_eq!(about("Prepare")["phase"], "elect");
+    assert_eq!(span_of("Prepare")["phase"], "elect");
 }
 
 #[test]
@@ -87,7 +99,7 @@ fn a_node_reports_invalid_options() {
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell and signals")]
-fn the_history_of_a_load_is_complete_without_earlier_loads() {
+fn the_history_of_a_load_can_be_checked_without_earlier_loads() {
     let mut local = Local::start();
     local.follow("history", &[]);
     local.stop();
@@ -95,22 +107,25 @@ fn the_history_of_a_load_is_complete_without_earlier_loads() {
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
-fn an_interrupted_load_does_not_wait_for_answers_that_do_not_come() {
+fn an_interrupted_load_does_not_wait_for_missing_responses() {
     let mut local = Local::start();
-    let history = local.path().join("history.ndjson");
+    let history_path = local.path().join("history.ndjson");
     // Without the interrupt, these clients would wait for ten minutes.
     let mut command = local.kv_command("load --clients 4 --seconds 600 --deadline 600s --json --history");
-    let mut load = Guard::spawn(command.arg(&history));
+    let mut load = Guard::spawn(command.arg(&history_path));
     eventually("the load has begun", || local.status()["nodes"][0]["keys"].as_u64() > Some(0));
+
     local.stop_node("n1");
     local.stop_node("n2");
     load.signal("INT");
-    let figures: Value = serde_json::from_str(&load.line().expect("figures")).unwrap();
+
+    let summary: Value = serde_json::from_str(&load.line().expect("figures")).unwrap();
     assert_eq!(load.exit_code(), Some(1));
-    assert!(figures["unknown"].as_u64() > Some(0) && figures["trouble"] == "outcome unknown: interrupted", "{figures}");
-    let text = fs::read_to_string(&history).unwrap();
-    let unknown = text.lines().filter(|line| line.contains(r#""outcome":"unknown""#)).count();
-    assert_eq!(Some(unknown as u64), figures["unknown"].as_u64());
-    succeeds(paxos("kv judge").arg(&history));
+    assert!(summary["unknown"].as_u64() > Some(0) && summary["trouble"] == "outcome unknown: interrupted", "{summary}");
+
+    let history = fs::read_to_string(&history_path).unwrap();
+    let unknown_count = history.lines().filter(|line| line.contains(r#""outcome":"unknown""#)).count();
+    assert_eq!(Some(unknown_count as u64), summary["unknown"].as_u64());
+    succeeds(paxos("kv judge").arg(&history_path));
     local.stop();
 }

@@ -1,4 +1,8 @@
-//! Commands of the program under test, and a cluster whose nodes a test starts one by one.
+//! Shared test support: functions that run the `paxos` program and check its output, and a [`Cluster`] whose nodes a
+//! test starts one by one.
+//!
+//! The program exits with 0 on success, 1 if a check failed or the answer is "no", 2 for invalid arguments, 3 if the
+//! outcome is unknown, and 4 if the command itself failed.
 
 use std::{
     fs::File,
@@ -12,141 +16,150 @@ pub(crate) use paxos_testbed::{Guard, eventually, run};
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// The program under test, with arguments that are separated by spaces.
+/// Builds a command that runs the program under test with the space-separated `arguments`.
 pub(crate) fn paxos(arguments: &str) -> Command {
     let mut command = Command::new(crate::PROGRAM);
     command.args(arguments.split_whitespace()).env_remove("RUST_LOG").stdin(Stdio::null());
-    // The quick program would build the laboratory with cargo. With this variable it finds no cargo, so a test never
-    // builds it.
+    // `paxos-quick` runs cargo to build the laboratory's commands on first use. Point it at a cargo that doesn't exist,
+    // so that a test never starts that build.
     command.env("CARGO", "no-cargo-in-tests");
     command
 }
 
-/// Runs a client command like [`run`]. Repeats it while its exit code is 4, but not longer than [`WAIT_LIMIT`]. This
-/// code means that nothing was executed: if the machine has stalled, a client may not reach the leader.
-pub(crate) fn executed(command: &mut Command) -> (i32, String, String) {
+/// Runs a client command like [`run`], but retries it for up to [`WAIT_LIMIT`] while it exits with 4.
+///
+/// That exit code means that nothing was executed, which can happen if the machine stalls and the client fails to reach
+/// the leader.
+pub(crate) fn run_with_retries(command: &mut Command) -> (i32, String, String) {
     let deadline = Deadline::after(WAIT_LIMIT);
     loop {
-        let ended = run(command);
-        if ended.0 != 4 || deadline.has_passed() {
-            return ended;
+        let (code, stdout, stderr) = run(command);
+        if code != 4 || deadline.has_passed() {
+            return (code, stdout, stderr);
         }
         deadline.pause();
     }
 }
 
-/// Runs a command that must succeed without a message on stderr. Returns its stdout.
+/// Runs a command, asserts that it succeeds without writing to stderr, and returns its stdout.
 pub(crate) fn succeeds(command: &mut Command) -> String {
-    succeeds_with(run, command)
+    assert_success(run, command)
 }
 
-/// The same as [`succeeds`] for a client command, which is repeated until it is [`executed`].
+/// Like [`succeeds`], but for a client command, which is retried as in [`run_with_retries`].
 pub(crate) fn answered(command: &mut Command) -> String {
-    succeeds_with(executed, command)
+    assert_success(run_with_retries, command)
 }
 
-fn succeeds_with(run: fn(&mut Command) -> (i32, String, String), command: &mut Command) -> String {
-    let (code, stdout, stderr) = run(command);
+fn assert_success(runner: fn(&mut Command) -> (i32, String, String), command: &mut Command) -> String {
+    let (code, stdout, stderr) = runner(command);
     assert_eq!((code, stderr.as_str()), (0, ""), "{command:?}: {stdout}");
     stdout
 }
 
-/// Runs a command that must succeed. Returns the JSON value that it prints.
+/// Runs a command that must succeed, and parses its stdout as JSON.
 pub(crate) fn json_of(command: &mut Command) -> Value {
     serde_json::from_str(&succeeds(command)).unwrap()
 }
 
-/// Runs a command that must end with this exit code, and print all these words on stderr. Returns its stdout.
-pub(crate) fn ends_with(command: &mut Command, expected: i32, words: &[&str]) -> String {
-    // Only a leader can refuse a request with 1, so the command must reach one.
-    let (code, stdout, stderr) = if expected == 1 { executed(command) } else { run(command) };
-    assert_eq!(code, expected, "{command:?}: {stdout}{stderr}");
-    for words in words {
-        assert!(stderr.contains(words), "{command:?}: {words:?} in {stderr}");
+/// Runs a command, asserts that it exits with `expected_code` and that its stderr contains all of `expected_messages`,
+/// and returns its stdout.
+pub(crate) fn ends_with(command: &mut Command, expected_code: i32, expected_messages: &[&str]) -> String {
+    // Exit code 1 means that a leader rejected the request, so retry until the command reaches one.
+    let (code, stdout, stderr) = if expected_code == 1 { run_with_retries(command) } else { run(command) };
+
+    assert_eq!(code, expected_code, "{command:?}: {stdout}{stderr}");
+    for message in expected_messages {
+        assert!(stderr.contains(message), "{command:?}: {message:?} in {stderr}");
     }
     stdout
 }
 
-/// The last line of `log` that `is_wanted`, together with the `help:` and `note:` lines that continue it.
-pub(crate) fn last_message(log: &str, is_wanted: impl Fn(&str) -> bool) -> Option<String> {
+/// Returns the last line of `log` that satisfies `predicate`, together with the `help:` and `note:` lines that follow
+/// it.
+pub(crate) fn last_message(log: &str, predicate: impl Fn(&str) -> bool) -> Option<String> {
     let is_advice = |line: &str| line.starts_with("help: ") || line.starts_with("note: ");
     let lines: Vec<_> = log.lines().collect();
-    let first = lines.iter().rposition(|line| !is_advice(line) && is_wanted(line))?;
-    let advice = lines[first + 1..].iter().take_while(|line| is_advice(line)).count();
-    Some(lines[first..=first + advice].join("\n"))
+
+    let start = lines.iter().rposition(|line| !is_advice(line) && predicate(line))?;
+    let advice_count = lines[start + 1..].iter().take_while(|line| is_advice(line)).count();
+    Some(lines[start..=start + advice_count].join("\n"))
 }
 
-/// The same command, started by a shell after the command `before`.
-pub(crate) fn after(before: &str, command: &Command) -> Command {
+/// Wraps `command` in a shell that first runs `prelude`, such as `ulimit -n 64`.
+pub(crate) fn after(prelude: &str, command: &Command) -> Command {
     let mut shell = Command::new("sh");
-    shell.args(["-c", &format!("{before}; exec \"$0\" \"$@\"")]).arg(command.get_program()).args(command.get_args());
+    shell.args(["-c", &format!("{prelude}; exec \"$0\" \"$@\"")]).arg(command.get_program()).args(command.get_args());
     shell
 }
 
-/// Adds options, which are separated by spaces, to the command of a node.
-pub(crate) fn with(options: &str) -> impl Fn(Command) -> Command {
+/// Returns a function that appends the space-separated `options` to a node's command. See [`Cluster::start_with`].
+pub(crate) fn extra_options(options: &str) -> impl Fn(Command) -> Command {
     move |mut command| {
         command.args(options.split(' '));
         command
     }
 }
 
-/// Starts a node as a member of a new cluster.
-pub(crate) fn founding(command: Command) -> Command {
-    with("--new-cluster")(command)
+/// Appends `--new-cluster` to a node's command, which makes the node a founding member of a new cluster.
+pub(crate) fn new_cluster_flag(command: Command) -> Command {
+    extra_options("--new-cluster")(command)
 }
 
-/// Three nodes that a test starts one by one. If the test fails, it prints their logs.
+/// Three nodes, numbered from 1, that a test starts and stops individually. Their logs are printed if the test fails.
 pub(crate) struct Cluster {
-    /// The protocol of the store. It is empty for nodes that decide only once.
+    /// The protocol of the key-value store, or an empty string for single-decree nodes (`paxos node basic`).
     pub(crate) protocol: &'static str,
-    /// The address of each node, as `--peers` and `--to` expect it.
+    /// Each node's address, in the format that `--peers` and `--to` expect.
     pub(crate) addresses: Vec<String>,
-    nodes: Vec<Option<Guard>>,
+    processes: Vec<Option<Guard>>,
     _logs: Logs,
     directory: TempDir,
 }
 
 impl Cluster {
-    /// Selects ports and directories for three nodes that decide once, and starts none.
-    pub(crate) fn new() -> Self {
-        Self::store("")
+    /// Prepares three single-decree nodes without starting them.
+    pub(crate) fn single_decree() -> Self {
+        Self::with_protocol("")
     }
 
-    /// Selects ports and directories for three nodes of a store on this protocol, and starts none.
-    pub(crate) fn store(protocol: &'static str) -> Self {
+    /// Reserves ports and a directory for a store with three nodes, without starting them.
+    pub(crate) fn with_protocol(protocol: &'static str) -> Self {
         let addresses = reserve_addresses(3).iter().map(SocketAddr::to_string).collect();
         let directory = tempfile::tempdir().unwrap();
-        Self { protocol, addresses, nodes: vec![None, None, None], _logs: Logs(directory.path().into()), directory }
+        Self { protocol, addresses, processes: vec![None, None, None], _logs: Logs(directory.path().into()), directory }
     }
 
-    /// Starts three nodes that decide once.
-    pub(crate) fn start_all() -> Self {
-        let mut cluster = Self::new();
+    /// Starts three single-decree nodes.
+    pub(crate) fn start_single_decree() -> Self {
+        let mut cluster = Self::single_decree();
         assert!((1..=3).all(|node| cluster.start(node)));
         cluster
     }
 
-    /// The command of one node.
-    pub(crate) fn command(&self, node: usize) -> Command {
+    /// Builds the command that starts `node`.
+    pub(crate) fn node_command(&self, node: usize) -> Command {
         let peers: Vec<_> = (1..).zip(&self.addresses).map(|(id, address)| format!("{id}={address}")).collect();
-        // Some retries must wait for a long time. Otherwise, a node with a slow disk would never finish a ballot.
-        let what = if self.protocol.is_empty() { "node basic --retry 50..2000" } else { "node" };
-        let mut command = paxos(&format!("{what} --id {node} --peers {} --data", peers.join(",")));
-        command.arg(self.data(node)).env("PAXOS_PROTOCOL", self.protocol);
+        // Allow long retry delays, or a node with a slow disk would never finish a ballot.
+        let subcommand = if self.protocol.is_empty() { "node basic --retry 50..2000" } else { "node" };
+
+        let mut command = paxos(&format!("{subcommand} --id {node} --peers {} --data", peers.join(",")));
+        command.arg(self.data_dir(node)).env("PAXOS_PROTOCOL", self.protocol);
         command.stderr(File::create(self.log_path(node)).unwrap());
         command
     }
 
-    /// Starts a node, and returns whether it is ready. If it is not, the output of the test has its log.
+    /// Starts a node and returns whether it became ready. If it didn't, its log is printed.
     pub(crate) fn start(&mut self, node: usize) -> bool {
-        self.start_as(node, |command| command)
+        self.start_with(node, |command| command)
     }
 
-    /// Starts a node with a command that `wrap` has changed. The log of the node goes to the same file as with `start`.
-    pub(crate) fn start_as(&mut self, node: usize, wrap: impl FnOnce(Command) -> Command) -> bool {
-        self.spawn(node, wrap);
-        let line = self.node(node).line().unwrap_or_else(|| self.node(node).wait().to_string());
+    /// Like [`start`](Self::start), but lets `customise` change the node's command first. The node still logs to the
+    /// same file.
+    pub(crate) fn start_with(&mut self, node: usize, customise: impl FnOnce(Command) -> Command) -> bool {
+        self.spawn(node, customise);
+
+        let line = self.process(node).line().unwrap_or_else(|| self.process(node).wait().to_string());
         let is_ready = line.starts_with(&format!("n{node} is ready at "));
         if !is_ready {
             eprintln!("n{node} with the protocol {:?} is not ready: {line}\n{}", self.protocol, self.log(node));
@@ -154,27 +167,27 @@ impl Cluster {
         is_ready
     }
 
-    /// Starts a node like [`start_as`](Self::start_as), but does not wait until it is ready.
-    pub(crate) fn spawn(&mut self, node: usize, wrap: impl FnOnce(Command) -> Command) {
-        let mut command = wrap(self.command(node));
-        self.nodes[node - 1] = Some(Guard::spawn(command.stderr(File::create(self.log_path(node)).unwrap())));
+    /// Like [`start_with`](Self::start_with), but doesn't wait for the node to become ready.
+    pub(crate) fn spawn(&mut self, node: usize, customise: impl FnOnce(Command) -> Command) {
+        let mut command = customise(self.node_command(node));
+        self.processes[node - 1] = Some(Guard::spawn(command.stderr(File::create(self.log_path(node)).unwrap())));
     }
 
     /// Kills a node with SIGKILL.
     pub(crate) fn kill(&mut self, node: usize) {
-        self.nodes[node - 1] = None;
+        self.processes[node - 1] = None;
     }
 
-    /// The process of a running node.
-    pub(crate) fn node(&mut self, node: usize) -> &mut Guard {
-        self.nodes[node - 1].as_mut().unwrap()
+    /// Returns the process of a node that has been started.
+    pub(crate) fn process(&mut self, node: usize) -> &mut Guard {
+        self.processes[node - 1].as_mut().unwrap()
     }
 
-    pub(crate) fn data(&self, node: usize) -> PathBuf {
+    pub(crate) fn data_dir(&self, node: usize) -> PathBuf {
         self.directory.path().join(format!("n{node}"))
     }
 
-    /// The log of a node since its last start.
+    /// Returns what a node has logged since it was last started.
     pub(crate) fn log(&self, node: usize) -> String {
         std::fs::read_to_string(self.log_path(node)).unwrap()
     }
@@ -183,24 +196,26 @@ impl Cluster {
         self.directory.path().join(format!("n{node}.log"))
     }
 
-    /// A `paxos kv` command for the nodes of the store.
-    pub(crate) fn kv(&self, arguments: &str) -> Command {
+    /// Builds a `paxos kv` command that is addressed to all the nodes.
+    pub(crate) fn kv_command(&self, arguments: &str) -> Command {
         paxos(&format!("kv {arguments} --deadline 20s --to {}", self.addresses.join(",")))
     }
 
-    /// Sends a proposal to a node, and returns the answer as JSON.
+    /// Proposes `value` at a single-decree node, and returns the response as JSON.
     pub(crate) fn propose(&self, node: usize, value: &str) -> Value {
         let mut propose = paxos(&format!("propose --json --timeout 20s --to {} {value}", self.addresses[node - 1]));
         serde_json::from_str(&answered(&mut propose)).unwrap()
     }
 
+    /// Asks a single-decree node which value has been chosen, and returns the response as JSON.
     pub(crate) fn learn(&self, node: usize) -> Value {
         let mut learn = paxos(&format!("learn --json --timeout 20s --from {}", self.addresses[node - 1]));
         serde_json::from_str(&answered(&mut learn)).unwrap()
     }
 }
 
-/// The running processes with `path` on their command line. The list is empty on a system without `/proc`.
+/// Returns the command lines of all running processes that mention `path`. The list is empty on systems without
+/// `/proc`.
 pub(crate) fn processes_of(path: &Path) -> Vec<String> {
     let path = path.to_str().unwrap();
     let command_lines = std::fs::read_dir("/proc").into_iter().flatten().filter_map(|entry| {
@@ -210,8 +225,8 @@ pub(crate) fn processes_of(path: &Path) -> Vec<String> {
     command_lines.filter(|line| line.contains(path)).collect()
 }
 
-/// Checks that a command whose temporary directories are in `place` has left no process and no file.
-pub(crate) fn nothing_is_left(place: &Path) {
-    assert_eq!(processes_of(place), Vec::<String>::new());
-    assert_eq!(std::fs::read_dir(place).unwrap().count(), 0, "a directory is left");
+/// Asserts that a command whose temporary files were in `temp_dir` has left no processes or files behind.
+pub(crate) fn nothing_is_left(temp_dir: &Path) {
+    assert_eq!(processes_of(temp_dir), Vec::<String>::new());
+    assert_eq!(std::fs::read_dir(temp_dir).unwrap().count(), 0, "a directory is left");
 }

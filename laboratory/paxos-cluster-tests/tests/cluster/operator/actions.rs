@@ -1,4 +1,4 @@
-//! What an operator does. An action that is not possible now returns `None`, and has done nothing.
+//! The actions that the simulated operator can take, and the mistakes that it makes along the way.
 
 use std::fs;
 
@@ -6,358 +6,442 @@ use paxos_kv::client::{Config, NodeId, blocking::Client};
 use paxos_node::Key;
 
 use super::{
-    advice::commands,
-    site::{NAME, Site},
+    advice::quoted_commands,
+    site::{CLUSTER_NAME, Site},
 };
 
-/// What goes wrong while a node is added.
+/// A mistake or mishap that occurs while a node is being added.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Slip {
+pub(super) enum Mistake {
+    /// Everything goes as planned.
     Nothing,
-    /// The node is started before it is added, and with this flag.
+    /// The node is started, with this extra flag, before it has been added.
     NodeFirst(&'static str),
+    /// The command gives an address at which the node isn't listening.
     WrongAddress,
+    /// The operator interrupts the command and then runs it again.
     CtrlC,
-    /// Two terminals run the command at the same time.
+    /// The command is run in two terminals at the same time.
     Twice,
-    /// The new machine does not start, and the operator gives up.
+    /// The new node is never started, and the operator abandons the change.
     NeverStarted,
 }
 
+/// Performs an action. Returns `None`, without having changed the cluster, if the action isn't currently possible.
 type Action = fn(&mut Site) -> Option<()>;
 
-/// Each action, with its weight.
+/// All the actions, as `(weight, description, action)`. The weight is the action's relative probability of being
+/// picked.
 const ACTIONS: [(usize, &str, Action); 16] = [
-    (3, "add a node", Site::add),
-    (3, "replace a node", Site::replace),
-    (2, "promote a learner", Site::promote),
-    (2, "remove a node", Site::remove),
-    (2, "move a node", Site::relocate),
-    (4, "start a node with the service file of its old address", Site::use_old_service),
-    (2, "stop a node", Site::stop),
-    (3, "do what `members` says about failed nodes", Site::repair),
+    (3, "add a node", Site::add_node),
+    (3, "replace a node", Site::replace_node),
+    (2, "promote a learner", Site::promote_learner),
+    (2, "remove a node", Site::remove_node),
+    (2, "move a node", Site::move_node),
+    (4, "start a node with the service file of its old address", Site::start_at_old_address),
+    (2, "stop a node", Site::stop_node),
+    (3, "do what `members` says about failed nodes", Site::repair_failed_voter),
     (1, "lose the majority", Site::lose_majority),
     (1, "restart all nodes", Site::restart_all),
-    (1, "write today's members into a service file", Site::update_service),
-    (2, "bring an old file back", Site::use_old_file),
-    (3, "give a node a new disk", Site::new_disk),
-    (2, "start a removed node", Site::start_removed),
-    (1, "transfer the leadership", Site::transfer),
-    (2, "write enough for a snapshot", Site::compact),
+    (1, "write today's members into a service file", Site::update_service_file),
+    (2, "bring an old file back", Site::restore_old_file),
+    (3, "give a node a new disk", Site::replace_disk),
+    (2, "start a removed node", Site::start_removed_node),
+    (1, "transfer the leadership", Site::transfer_leadership),
+    (2, "write enough for a snapshot", Site::trigger_snapshot),
 ];
 
 impl Site {
-    /// Carries out one random action.
-    pub(super) fn act(&mut self) {
+    /// Picks random actions until one is possible, and performs it.
+    pub(super) fn perform_random_action(&mut self) {
+        // Remember the files that list the members, so that `restore_old_file` can bring them back later.
         for name in self.members().iter().map(|id| format!("n{id}/members.toml")).chain(["cluster.toml".into()]) {
             if let Ok(text) = fs::read_to_string(self.path(&name)) {
-                self.copies.entry(name).or_insert(text);
+                self.old_files.entry(name).or_insert(text);
             }
         }
-        let done = (0..1_000).find_map(|_| {
-            let (_, name, action) = self.random.pick(ACTIONS.iter().flat_map(|it| vec![it; it.0]))?;
-            action(self).map(|()| name)
+
+        let performed = (0..1_000).find_map(|_| {
+            let weighted_actions = ACTIONS.iter().flat_map(|entry @ (weight, ..)| vec![entry; *weight]);
+            let (_, description, action) = self.random.pick(weighted_actions)?;
+            action(self).map(|()| description)
         });
-        self.note(format!("# ---------- done: {}", done.unwrap()));
+        self.add_to_journal(format!("# ---------- done: {}", performed.unwrap()));
     }
 
-    /// Runs `members WORDS ID=ADDRESS` for the machine `id`.
-    pub(super) fn bring(&mut self, words: &str, id: u8, slip: Slip) {
-        self.note(format!("# slip: {slip:?}"));
-        let mut line = self.tool(&format!("members {words} {}", self.peer(id)));
-        let mut second = None;
-        match slip {
-            Slip::Nothing => {}
-            Slip::NodeFirst(flag) => {
-                self.machine(id).service = self.service_of_today(id) + flag;
+    /// Adds machine `id` to the cluster with `paxos members SUBCOMMAND ID=ADDRESS`, making `mistake` along the way.
+    pub(super) fn add_member(&mut self, subcommand: &str, id: u8, mistake: Mistake) {
+        self.add_to_journal(format!("# slip: {mistake:?}"));
+        let mut line = self.command_line(&format!("members {subcommand} {}", self.peer_entry(id)));
+        let mut second_terminal = None;
+
+        match mistake {
+            Mistake::Nothing => {}
+            Mistake::NodeFirst(flag) => {
+                self.machine(id).service_command = self.current_node_command(id) + flag;
                 self.start(id);
-                if words == "add" {
-                    self.settle();
+                if subcommand == "add" {
+                    self.wait_until_settled();
                 }
             }
-            Slip::WrongAddress => {
-                self.machine(id).service = self.service_of_today(id) + " --join";
+            Mistake::WrongAddress => {
+                self.machine(id).service_command = self.current_node_command(id) + " --join";
                 self.start(id);
-                line = line.replace(&self.peer(id), &format!("{id}={}", self.free_address()));
+                line = line.replace(&self.peer_entry(id), &format!("{id}={}", self.take_unused_address()));
             }
-            Slip::CtrlC => self.interrupt(&line),
-            Slip::Twice => second = Some(self.spawn(&line)),
-            Slip::NeverStarted => {
-                let removal = self.until("the command says how to give up", |site| {
-                    commands(&site.run(&format!("{line} --wait 300ms")).1)
-                        .find(|it| it.contains("remove"))
-                        .map(str::to_owned)
+            Mistake::CtrlC => self.run_and_interrupt(&line),
+            Mistake::Twice => second_terminal = Some(self.spawn(&line)),
+            Mistake::NeverStarted => {
+                let removal = self.wait_for("the command says how to give up", |site| {
+                    let (_, output) = site.run(&format!("{line} --wait 300ms"));
+                    quoted_commands(&output).find(|command| command.contains("remove")).map(str::to_owned)
                 });
-                self.follow(&removal);
-                return assert!(!self.members().contains(&id));
+                self.run_advised_command(&removal);
+                assert!(!self.members().contains(&id));
+                return;
             }
         }
-        let is_done = self.change(&line);
-        drop(second);
-        assert_eq!(if words.contains("--learner") { &self.learners } else { &self.voters }.contains(&id), is_done);
-        assert!(!self.machines[&id].service.is_empty(), "no text says how n{id} is started");
+
+        let is_added = self.change_members(&line);
+        drop(second_terminal);
+
+        let expected_set = if subcommand.contains("--learner") { &self.learners } else { &self.voters };
+        assert_eq!(expected_set.contains(&id), is_added);
+        assert!(!self.machines[&id].service_command.is_empty(), "no text says how n{id} is started");
     }
 
-    /// Presses Ctrl-C after a random number of lines.
-    fn interrupt(&mut self, line: &str) {
-        let (mut process, lines) = (self.spawn(line), self.random.pick(0..5).unwrap());
-        self.until("the command prints lines or ends", |site| {
+    /// Runs a command, and presses Ctrl-C once it has printed a random number of lines.
+    fn run_and_interrupt(&mut self, line: &str) {
+        let mut process = self.spawn(line);
+        let line_count = self.random.pick(0..5).unwrap();
+        self.wait_for("the command prints lines or ends", |site| {
             let output = process.output();
-            if lines <= output.lines().count() || process.code().is_some() {
+            if output.lines().count() >= line_count || process.exit_code().is_some() {
                 return Some(());
             }
-            site.start_as_printed(&output);
+            site.start_printed_node(&output);
             None
         });
-        // A program in the background of a script ignores SIGINT, and so do its child processes.
+
+        // Also send SIGTERM, because a script's background jobs and their child processes ignore SIGINT.
         process.signal("INT");
         process.signal("TERM");
-        let code = self.until("the command ends", |_| process.code());
-        self.note_output(code, &(process.output() + "\n^C"));
-        // The operator thinks that the change hangs, and restarts nodes in the middle of it.
+        let code = self.wait_for("the command ends", |_| process.exit_code());
+        self.add_output_to_journal(code, &(process.output() + "\n^C"));
+
+        // Sometimes the operator thinks that the change is stuck, and restarts the nodes in the middle of it.
         if self.random.one_in(2) {
-            self.running().into_iter().for_each(|id| self.start(id));
+            for id in self.running() {
+                self.start(id);
+            }
         }
     }
 
-    /// A new machine. Sometimes it has the address of a removed node.
-    fn next_machine(&mut self) -> u8 {
-        let is_free = |at: &String| self.members().iter().all(|id| self.machines[id].address != *at);
-        let free: Vec<_> = self.machines.values().map(|it| it.address.clone()).filter(is_free).collect();
+    /// Adds a machine and returns its ID. The machine sometimes reuses the address of a removed node.
+    fn provision_machine(&mut self) -> u8 {
+        let is_free = |address: &String| self.members().iter().all(|id| self.machines[id].address != *address);
+        let reusable_addresses: Vec<_> =
+            self.machines.values().map(|machine| machine.address.clone()).filter(is_free).collect();
+
         let id = self.new_machine();
-        if let Some(address) = self.random.pick(free).filter(|_| self.random.one_in(2)) {
+        if let Some(address) = self.random.pick(reusable_addresses)
+            && self.random.one_in(2)
+        {
             self.machine(id).address = address;
         }
         id
     }
 
-    fn add(&mut self) -> Option<()> {
-        let id = (self.members().len() < 6).then(|| self.next_machine())?;
-        let (words, slip) = match self.random.pick(0..4)? {
-            0 => ("add --learner", self.random.pick([Slip::Nothing, Slip::CtrlC, Slip::Twice])?),
-            1 => ("add", Slip::NodeFirst(self.random.pick(["", " --new-cluster"])?)),
-            _ => ("add", self.random.pick(SLIPS)?),
+    /// Adds a voter or a learner, unless the cluster already has six members.
+    fn add_node(&mut self) -> Option<()> {
+        if self.members().len() >= 6 {
+            return None;
+        }
+
+        let id = self.provision_machine();
+        let (subcommand, mistake) = match self.random.pick(0..4)? {
+            0 => ("add --learner", self.random.pick([Mistake::Nothing, Mistake::CtrlC, Mistake::Twice])?),
+            1 => ("add", Mistake::NodeFirst(self.random.pick(["", " --new-cluster"])?)),
+            _ => ("add", self.random.pick(MISTAKES)?),
         };
-        self.bring(words, id, slip);
+        self.add_member(subcommand, id, mistake);
         Some(())
     }
 
-    fn replace(&mut self) -> Option<()> {
-        let old = self.random.pick(self.voters.clone()).filter(|_| 1 < self.voters.len())?;
-        if 0 < self.spare() && self.random.one_in(2) {
-            self.kill(old);
+    /// Replaces a voter, which may be dead, with a new node.
+    fn replace_node(&mut self) -> Option<()> {
+        let old_id = self.random.pick(self.voters.clone()).filter(|_| self.voters.len() > 1)?;
+        if self.spare_voters() > 0 && self.random.one_in(2) {
+            self.kill(old_id);
         }
-        let (new, slip) = (self.next_machine(), self.random.pick(SLIPS)?);
-        self.bring(&format!("replace {old}"), new, slip);
-        assert_ne!(self.voters.contains(&old), self.voters.contains(&new));
-        if self.voters.contains(&new) && self.random.one_in(3) {
-            let other = self.new_machine();
-            let line = self.tool(&format!("members replace {old} {}", self.peer(other)));
-            let (_, output) =
-                self.until("a second operator is refused", |site| Some(site.run(&line)).filter(|it| it.0 == 1));
+
+        let new_id = self.provision_machine();
+        let mistake = self.random.pick(MISTAKES)?;
+        self.add_member(&format!("replace {old_id}"), new_id, mistake);
+        assert_ne!(self.voters.contains(&old_id), self.voters.contains(&new_id));
+
+        // Sometimes a second operator tries to replace the same node, is rejected, and follows the advice.
+        if self.voters.contains(&new_id) && self.random.one_in(3) {
+            let other_id = self.new_machine();
+            let line = self.command_line(&format!("members replace {old_id} {}", self.peer_entry(other_id)));
+            let (_, output) = self
+                .wait_for("a second operator is refused", |site| Some(site.run(&line)).filter(|(code, _)| *code == 1));
             if self.members().len() < 5 {
-                self.follow(commands(&output).next().unwrap());
+                self.run_advised_command(quoted_commands(&output).next().unwrap());
             }
         }
         Some(())
     }
 
-    fn promote(&mut self) -> Option<()> {
+    fn promote_learner(&mut self) -> Option<()> {
         let id = self.random.pick(&self.learners & &self.running())?;
-        self.change_with_slips(&format!("members promote {id}"));
+        self.change_members_with_mistakes(&format!("members promote {id}"));
         assert!(self.voters.contains(&id));
         Some(())
     }
 
-    fn remove(&mut self) -> Option<()> {
+    /// Removes any member except the last voter.
+    fn remove_node(&mut self) -> Option<()> {
         let id = self.random.pick(self.members()).filter(|id| self.voters != [*id].into())?;
-        self.change_with_slips(&format!("members remove {id}"));
+        self.change_members_with_mistakes(&format!("members remove {id}"));
         assert!(!self.members().contains(&id));
         Some(())
     }
 
-    fn change_with_slips(&mut self, words: &str) {
+    /// Runs a membership change. The operator may interrupt it first, and may repeat it after it has succeeded.
+    fn change_members_with_mistakes(&mut self, arguments: &str) {
         if self.random.one_in(3) {
-            self.interrupt(&self.tool(words));
+            self.run_and_interrupt(&self.command_line(arguments));
         }
         for _ in 0..self.random.pick([1, 1, 2]).unwrap() {
-            self.change(&self.tool(words));
+            self.change_members(&self.command_line(arguments));
         }
     }
 
-    fn relocate(&mut self) -> Option<()> {
-        let id = self.dispensable()?;
+    /// Moves a node to a new address. It is restarted either before or after `paxos members move`.
+    fn move_node(&mut self) -> Option<()> {
+        let id = self.pick_dispensable_member()?;
         self.kill(id);
+
         let machine = self.machine(id);
-        machine.earlier =
-            Some((machine.address.clone(), machine.service.clone())).filter(|it| it.1.contains("--peers"));
-        self.machine(id).address = self.free_address();
-        self.machine(id).service = self.service_of_today(id);
-        let is_node_first = self.random.one_in(2);
-        if is_node_first {
+        let has_peers_option = machine.service_command.contains("--peers");
+        machine.before_move = has_peers_option.then(|| (machine.address.clone(), machine.service_command.clone()));
+        self.machine(id).address = self.take_unused_address();
+        self.machine(id).service_command = self.current_node_command(id);
+
+        let starts_before_move = self.random.one_in(2);
+        if starts_before_move {
             self.start(id);
         }
-        if is_node_first && self.random.one_in(2) {
+        if starts_before_move && self.random.one_in(2) {
             self.move_as_advised();
             return Some(());
         }
-        self.change_with_slips(&format!("members move {}", self.peer(id)));
-        if !is_node_first {
+
+        self.change_members_with_mistakes(&format!("members move {}", self.peer_entry(id)));
+        if !starts_before_move {
             self.start(id);
         }
         Some(())
     }
 
-    fn use_old_service(&mut self) -> Option<()> {
-        let id = self.dispensable()?;
+    /// Moves a node back to its previous address by restarting it with its old service file.
+    fn start_at_old_address(&mut self) -> Option<()> {
+        let id = self.pick_dispensable_member()?;
         let machine = self.machine(id);
-        (machine.address, machine.service) = machine.earlier.take()?;
+        let (address, service_command) = machine.before_move.take()?;
+        machine.address = address;
+        machine.service_command = service_command;
+
         self.start(id);
         self.move_as_advised();
         Some(())
     }
 
+    /// Waits until `paxos members` suggests a `members move` command, and runs it.
     fn move_as_advised(&mut self) {
-        let command = self.until("`members` notices that a node has moved", |site| {
-            site.attend_to_nodes();
-            commands(&site.run(&site.tool("members")).1).find(|it| it.contains("members move")).map(str::to_owned)
+        let command = self.wait_for("`members` notices that a node has moved", |site| {
+            site.follow_node_advice();
+            let (_, output) = site.run(&site.command_line("members"));
+            quoted_commands(&output).find(|command| command.contains("members move")).map(str::to_owned)
         });
-        self.follow(&command);
+        self.run_advised_command(&command);
     }
 
-    /// A member without which the others have a quorum.
-    fn dispensable(&mut self) -> Option<u8> {
-        let needed = if self.spare() == 0 { &self.voters & &self.running() } else { [].into() };
-        self.random.pick(&self.members() - &needed)
+    /// Picks a member that can be stopped without losing the quorum.
+    fn pick_dispensable_member(&mut self) -> Option<u8> {
+        let essential_voters = if self.spare_voters() == 0 { &self.voters & &self.running() } else { [].into() };
+        self.random.pick(&self.members() - &essential_voters)
     }
 
-    fn stop(&mut self) -> Option<()> {
-        let id = self.dispensable()?;
-        let (mut process, signal) = (self.machine(id).process.take()?, self.random.pick(["TERM", "KILL"])?);
-        self.note(format!("# kill -{signal} n{id}"));
+    fn stop_node(&mut self) -> Option<()> {
+        let id = self.pick_dispensable_member()?;
+        let mut process = self.machine(id).process.take()?;
+        let signal = self.random.pick(["TERM", "KILL"])?;
+
+        self.add_to_journal(format!("# kill -{signal} n{id}"));
         process.signal(signal);
-        self.until("the node ends", |_| process.code());
+        self.wait_for("the node ends", |_| process.exit_code());
         Some(())
     }
 
-    fn repair(&mut self) -> Option<()> {
-        let failed = *(&self.voters - &self.running()).first()?;
-        self.until("`members` says what to do", |site| {
-            let output = site.run(&site.tool("members")).1;
+    /// Follows the advice of `paxos members` about a failed voter, by either replacing it or restarting the stopped
+    /// nodes.
+    fn repair_failed_voter(&mut self) -> Option<()> {
+        let failed_id = *(&self.voters - &self.running()).first()?;
+        self.wait_for("`members` says what to do", |site| {
+            let (_, output) = site.run(&site.command_line("members"));
             let advice = output.lines().find(|line| line.starts_with("Not responding: "))?;
-            match commands(advice).find(|it| it.contains(&format!("replace {failed} ")) && site.random.one_in(2)) {
-                Some(command) => _ = site.follow(command),
-                None => site.start_named(advice),
+            match quoted_commands(advice)
+                .find(|command| command.contains(&format!("replace {failed_id} ")) && site.random.one_in(2))
+            {
+                Some(command) => _ = site.run_advised_command(command),
+                None => site.start_named_nodes(advice),
             }
             Some(())
         });
         Some(())
     }
 
+    /// Kills all the voters but one, and then repairs the cluster.
     fn lose_majority(&mut self) -> Option<()> {
-        let survivor = self.random.pick(&self.voters & &self.running()).filter(|_| 1 < self.voters.len())?;
-        (&self.voters - &[survivor].into()).into_iter().for_each(|id| self.kill(id));
+        let survivor = self.random.pick(&self.voters & &self.running()).filter(|_| self.voters.len() > 1)?;
+        for id in &self.voters - &[survivor].into() {
+            self.kill(id);
+        }
         if self.random.one_in(2) {
             self.start(survivor);
         }
-        assert!(self.report().is_none_or(|report| report["tolerates"] == 0));
-        self.repair()
+
+        assert!(self.members_report().is_none_or(|report| report["tolerates"] == 0));
+        self.repair_failed_voter()
     }
 
     fn restart_all(&mut self) -> Option<()> {
-        self.members().into_iter().for_each(|id| self.kill(id));
-        self.members().into_iter().for_each(|id| self.start(id));
+        for id in self.members() {
+            self.kill(id);
+        }
+        for id in self.members() {
+            self.start(id);
+        }
         Some(())
     }
 
-    fn update_service(&mut self) -> Option<()> {
+    /// Writes the current members and a random flag into a node's service file, and restarts the node.
+    fn update_service_file(&mut self) -> Option<()> {
         let id = self.random.pick(self.members())?;
-        self.machine(id).service = self.service_of_today(id) + self.random.pick(FLAGS)?;
+        self.machine(id).service_command = self.current_node_command(id) + self.random.pick(EMPTY_DIRECTORY_FLAGS)?;
         self.start(id);
         Some(())
     }
 
-    fn use_old_file(&mut self) -> Option<()> {
+    /// Restarts a node with an outdated version of either the shared `cluster.toml` or its own `members.toml`.
+    fn restore_old_file(&mut self) -> Option<()> {
         let id = self.random.pick(self.members())?;
         let is_shared = self.setup.file && self.random.one_in(2);
         let name = if is_shared { "cluster.toml".into() } else { format!("n{id}/members.toml") };
-        let old = self.copies.remove(&name).filter(|old| *old != fs::read_to_string(self.path(&name)).unwrap())?;
-        // A command needs the address of one running member.
-        self.running().iter().find(|id| old.contains(&format!("\n{id} = {:?}", self.machines[id].address)))?;
+        let old_text = self.old_files.remove(&name)?;
+        if old_text == fs::read_to_string(self.path(&name)).unwrap() {
+            return None;
+        }
+
+        // Commands only work if the old file has the current address of at least one running member.
+        let is_listed = |id: &u8| old_text.contains(&format!("\n{id} = {:?}", self.machines[id].address));
+        if !self.running().iter().any(is_listed) {
+            return None;
+        }
+
         self.kill(id);
-        self.note(format!("# {name} is again {old:?}"));
-        fs::write(self.path(&name), old).unwrap();
+        self.add_to_journal(format!("# {name} is again {old_text:?}"));
+        fs::write(self.path(&name), old_text).unwrap();
         self.start(id);
         Some(())
     }
 
-    fn new_disk(&mut self) -> Option<()> {
-        let id = self.dispensable()?;
+    /// Restarts a node with an empty data directory, and starts any nodes that it needs for its recovery.
+    fn replace_disk(&mut self) -> Option<()> {
+        let id = self.pick_dispensable_member()?;
         if self.random.one_in(2) {
-            self.machine(id).service = self.service_of_today(id) + self.random.pick(FLAGS)?;
+            self.machine(id).service_command =
+                self.current_node_command(id) + self.random.pick(EMPTY_DIRECTORY_FLAGS)?;
         }
-        self.erase(id);
+        self.erase_data(id);
         self.start(id);
-        // Until the operator has read its log, such a node can be a second cluster.
-        let is_doubtful = self.machines[&id].service.contains("--new-cluster");
-        self.until("`kv status` names the nodes that a recovery needs", |site| {
-            site.attend_to_nodes();
+
+        // With `--new-cluster`, the node may run as a second cluster until the operator has read its log.
+        let may_be_second_cluster = self.machines[&id].service_command.contains("--new-cluster");
+        self.wait_for("`kv status` names the nodes that a recovery needs", |site| {
+            site.follow_node_advice();
             if site.setup.protocol == "raft" || !site.voters.contains(&id) || site.voters.is_subset(&site.running()) {
                 return Some(());
             }
-            let output = site.run(&site.tool("kv status")).1;
-            output
-                .lines()
-                .filter_map(|line| line.split_once(". Start "))
-                .for_each(|(_, nodes)| site.start_named(nodes));
+
+            let (_, output) = site.run(&site.command_line("kv status"));
+            for (_, nodes) in output.lines().filter_map(|line| line.split_once(". Start ")) {
+                site.start_named_nodes(nodes);
+            }
             None
         });
-        if is_doubtful {
-            self.settle();
+
+        if may_be_second_cluster {
+            self.wait_until_settled();
         }
         Some(())
     }
 
-    fn start_removed(&mut self) -> Option<()> {
-        let removed = self.machines.iter().filter(|(id, it)| !self.members().contains(id) && !it.service.is_empty());
-        let removed: Vec<_> =
-            removed.map(|(id, _)| *id).filter(|id| self.path(&format!("n{id}/wal")).exists()).collect();
-        let id = self.random.pick(removed)?;
+    /// Starts a former member that still has its service file and its data.
+    fn start_removed_node(&mut self) -> Option<()> {
+        let former_members = self
+            .machines
+            .iter()
+            .filter(|(id, machine)| !self.members().contains(id) && !machine.service_command.is_empty());
+        let candidates: Vec<_> =
+            former_members.map(|(id, _)| *id).filter(|id| self.path(&format!("n{id}/wal")).exists()).collect();
+
+        let id = self.random.pick(candidates)?;
         self.start(id);
-        // If it has taken the address of a member, this member could not start.
+
+        // If a member has reused this node's address, wait for the node to exit. Until then, that member couldn't
+        // start.
         if self.members().iter().any(|other| self.machines[other].address == self.machines[&id].address) {
-            self.settle();
+            self.wait_until_settled();
         }
         Some(())
     }
 
-    fn transfer(&mut self) -> Option<()> {
+    fn transfer_leadership(&mut self) -> Option<()> {
         let id = self.random.pick(&self.voters & &self.running())?;
-        self.ask(&format!("kv transfer {id}"));
+        self.run_until_success(&format!("kv transfer {id}"));
         Some(())
     }
 
-    /// A store makes a snapshot after 8 MiB of writes. All go to one key, so the snapshot is small.
-    fn compact(&mut self) -> Option<()> {
-        self.setup.snapshots.then_some(())?;
+    /// Writes more than the 8 MiB after which a store takes a snapshot. All the writes go to the same key, so the
+    /// snapshot stays small.
+    fn trigger_snapshot(&mut self) -> Option<()> {
+        if !self.setup.snapshots {
+            return None;
+        }
+
         let nodes = self.voters.iter().map(|id| (NodeId(*id), self.machines[id].address.parse().unwrap()));
         let key = self.setup.key.then(|| Key::read(self.path("key")).unwrap());
-        let client = Client::new(Config { key, ..Config::new(nodes.collect(), NAME.into()) }).unwrap();
+        let client = Client::new(Config { key, ..Config::new(nodes.collect(), CLUSTER_NAME.into()) }).unwrap();
+
         for size in [250_000; 35].into_iter().chain([1]) {
-            self.until("a large write", |_| client.put("large", vec![b'x'; size]).ok());
+            self.wait_for("a large write", |_| client.put("large", vec![b'x'; size]).ok());
         }
         Some(())
     }
 }
 
-const SLIPS: [Slip; 7] = [
-    Slip::Nothing,
-    Slip::NodeFirst(" --join"),
-    Slip::WrongAddress,
-    Slip::CtrlC,
-    Slip::CtrlC,
-    Slip::Twice,
-    Slip::NeverStarted,
+/// The mistakes to pick from when adding or replacing a voter. `CtrlC` is listed twice to make it more likely.
+const MISTAKES: [Mistake; 7] = [
+    Mistake::Nothing,
+    Mistake::NodeFirst(" --join"),
+    Mistake::WrongAddress,
+    Mistake::CtrlC,
+    Mistake::CtrlC,
+    Mistake::Twice,
+    Mistake::NeverStarted,
 ];
-/// What a service file can say about an empty directory.
-const FLAGS: [&str; 5] = ["", "", " --join", " --new-cluster", " --expect-data"];
+/// The flags that a service file may contain to tell a node what an empty data directory means.
+const EMPTY_DIRECTORY_FLAGS: [&str; 5] = ["", "", " --join", " --new-cluster", " --expect-data"];

@@ -1,4 +1,5 @@
-//! The operator follows the advice that nodes and commands print. The test fails if an error has no advice that helps.
+//! Makes the simulated operator follow the advice that nodes and commands print. The test fails if an error comes
+//! without advice that resolves it.
 
 use std::collections::BTreeSet;
 
@@ -6,163 +7,205 @@ use super::site::Site;
 use crate::support::last_message;
 
 impl Site {
-    /// Runs a command that changes the members, and follows its advice until it succeeds. Returns false if the operator
-    /// has followed the advice to give up.
-    pub(super) fn change(&mut self, line: &str) -> bool {
+    /// Runs a membership change command, following its advice and retrying until it succeeds. Returns false if the
+    /// operator followed the advice to abandon the change instead.
+    pub(super) fn change_members(&mut self, line: &str) -> bool {
         let mut line = line.to_owned();
-        let is_done = self.until("the change succeeds", |site| {
+        let has_succeeded = self.wait_for("the change succeeds", |site| {
             let mut process = site.spawn(&line);
-            let code = site.until("the command ends", |site| {
-                let code = process.code();
-                site.start_as_printed(&process.output());
+            let code = site.wait_for("the command ends", |site| {
+                let code = process.exit_code();
+                site.start_printed_node(&process.output());
                 code
             });
+
             let output = process.output();
-            site.note_output(code, &output);
+            site.add_output_to_journal(code, &output);
             if code == 0 {
                 return Some(true);
             }
             assert!([1, 3, 4].contains(&code), "the command is invalid");
-            let gives_up = line != site.with_true_addresses(&line) && site.random.one_in(3);
-            if let Some(correction) = commands(&output).find(|command| command.contains("members move")) {
-                if let Some(removal) = commands(&output).find(|it| it.contains("members remove") && gives_up) {
-                    return Some(!site.follow(removal));
+
+            // If the command has a wrong address, the operator either corrects it or gives up and removes the node.
+            let gives_up = line != site.with_correct_addresses(&line) && site.random.one_in(3);
+            if let Some(correction) = quoted_commands(&output).find(|command| command.contains("members move")) {
+                if let Some(removal) =
+                    quoted_commands(&output).find(|command| command.contains("members remove") && gives_up)
+                {
+                    return Some(!site.run_advised_command(removal));
                 }
-                line = site.with_true_addresses(&line);
-                site.follow(correction);
+                line = site.with_correct_addresses(&line);
+                site.run_advised_command(correction);
             }
+
             let names_stopped_nodes =
                 |line: &&str| line.contains("these nodes first") || line.contains("no quorum afterwards");
-            output.lines().filter(names_stopped_nodes).for_each(|line| site.start_named(line));
+            for line in output.lines().filter(names_stopped_nodes) {
+                site.start_named_nodes(line);
+            }
             None
         });
-        self.read_members();
-        is_done
+
+        self.refresh_members();
+        has_succeeded
     }
 
-    /// Runs a printed command. Only its placeholders are replaced.
-    pub(super) fn follow(&mut self, command: &str) -> bool {
-        self.note(format!("# advice: {command}"));
-        let mut line = command.replace("ADDRESS-OF-A-MEMBER", &self.machines[&self.a_voter()].address);
+    /// Runs a membership change exactly as the advice printed it, apart from filling in its placeholders. Returns the
+    /// result of [`change_members`](Self::change_members).
+    pub(super) fn run_advised_command(&mut self, command: &str) -> bool {
+        self.add_to_journal(format!("# advice: {command}"));
+
+        let mut line = command.replace("ADDRESS-OF-A-MEMBER", &self.machines[&self.first_running_voter()].address);
         if line.contains("NEW") {
-            let new = self.new_machine();
-            line = line.replace("NEW=HOST:PORT", &self.peer(new)).replace("NEW", &self.peer(new));
+            let new_id = self.new_machine();
+            line = line.replace("NEW=HOST:PORT", &self.peer_entry(new_id)).replace("NEW", &self.peer_entry(new_id));
         }
-        let line = if line.contains("=HOST:PORT") { self.with_true_addresses(&line) } else { line };
-        self.change(&line)
+        let line = if line.contains("=HOST:PORT") { self.with_correct_addresses(&line) } else { line };
+
+        self.change_members(&line)
     }
 
-    /// Starts the new node whose command is in `output`.
-    pub(super) fn start_as_printed(&mut self, output: &str) {
+    /// If `output` contains the command for a new node that has no service file yet, saves the command and starts the
+    /// node.
+    pub(super) fn start_printed_node(&mut self, output: &str) {
         let Some(line) = output.lines().map(str::trim).find(|line| line.starts_with("paxos node")) else { return };
-        let id = option(line, "--id").unwrap().parse().unwrap();
-        if self.machines[&id].service.is_empty() {
-            self.machine(id).service = line.replace('\'', "");
+        let id = option_value(line, "--id").unwrap().parse().unwrap();
+        if self.machines[&id].service_command.is_empty() {
+            self.machine(id).service_command = line.replace('\'', "");
             self.start(id);
         }
     }
 
-    /// Starts the stopped members that `text` names.
-    pub(super) fn start_named(&mut self, text: &str) {
-        let words = text.split(|it: char| !it.is_alphanumeric());
-        let named: BTreeSet<u8> = words.filter_map(|word| word.strip_prefix('n')?.parse().ok()).collect();
-        (&(&named & &self.members()) - &self.running()).into_iter().for_each(|id| self.start(id));
+    /// Starts the stopped members that `text` mentions by name, such as `n2`.
+    pub(super) fn start_named_nodes(&mut self, text: &str) {
+        let words = text.split(|character: char| !character.is_alphanumeric());
+        let named_ids: BTreeSet<u8> = words.filter_map(|word| word.strip_prefix('n')?.parse().ok()).collect();
+        let named_members = &named_ids & &self.members();
+        for id in &named_members - &self.running() {
+            self.start(id);
+        }
     }
 
-    /// Reads the logs of all nodes, and does what they say.
-    pub(super) fn attend_to_nodes(&mut self) {
+    /// Reads each node's log and follows any advice in it.
+    pub(super) fn follow_node_advice(&mut self) {
         for id in self.running() {
             let Some(process) = &mut self.machine(id).process else { continue };
-            let (code, output) = (process.code(), process.output());
+            let code = process.exit_code();
+            let output = process.output();
+
             if let Some(code) = code {
                 self.machine(id).process = None;
-                let last = last_message(&output, |line| line.starts_with("error") || line.contains("has stopped"));
-                self.note_output(code, last.as_deref().unwrap_or(&output));
-                self.after_end(id, &last.unwrap_or_default());
+                let exit_message =
+                    last_message(&output, |line| line.starts_with("error") || line.contains("has stopped"));
+                self.add_output_to_journal(code, exit_message.as_deref().unwrap_or(&output));
+                self.handle_exit(id, &exit_message.unwrap_or_default());
             } else if output.contains("stop this node permanently") {
                 assert!(!self.members().contains(&id), "n{id} is a member");
                 self.kill(id);
-            } else if let Some(add) = commands(&output).find(|it| it.contains("members add") && !self.was_added(id)) {
-                self.follow(add);
-            } else if let Some(text) = output.lines().find(|line| line.contains("add a current member to --peers"))
-                && self.lacks_members(id)
+            } else if let Some(add_command) =
+                quoted_commands(&output).find(|command| command.contains("members add") && !self.was_ever_member(id))
             {
-                self.restart_as_advised(id, text);
+                self.run_advised_command(add_command);
+            } else if let Some(advice) = output.lines().find(|line| line.contains("add a current member to --peers"))
+                && self.lists_no_running_member(id)
+            {
+                self.restart_as_advised(id, advice);
             }
         }
     }
 
-    fn after_end(&mut self, id: u8, text: &str) {
-        if text.contains("was removed from the cluster") {
+    /// Reacts to a node that has exited with `message`.
+    fn handle_exit(&mut self, id: u8, message: &str) {
+        if message.contains("was removed from the cluster") {
             assert!(!self.members().contains(&id), "n{id} is a member");
-        } else if text.contains("cannot listen") && self.removed.contains(&id) {
-            self.start(id); // the new owner of its address was too slow to tell it
-        } else if let Some(command) = commands(text).find(|command| !command.ends_with("--help")) {
-            self.follow(command);
+        } else if message.contains("cannot listen") && self.removed.contains(&id) {
+            self.start(id); // the node that now has its address didn't tell it in time that it was removed
+        } else if let Some(command) = quoted_commands(message).find(|command| !command.ends_with("--help")) {
+            self.run_advised_command(command);
             assert!(!self.members().contains(&id), "n{id} is still a member");
         } else {
-            self.restart_as_advised(id, text);
+            self.restart_as_advised(id, message);
         }
     }
 
-    fn restart_as_advised(&mut self, id: u8, text: &str) {
-        self.note(format!("# advice: {text}"));
-        let (mut service, mut is_understood) = (self.machines[&id].service.clone(), false);
-        let mut says = |words: &str| text.contains(words).then(|| is_understood = true).is_some();
+    /// Changes a node's service file or data as `advice` says, and restarts the node. Panics if none of the advice is
+    /// recognised.
+    fn restart_as_advised(&mut self, id: u8, advice: &str) {
+        self.add_to_journal(format!("# advice: {advice}"));
+
+        let mut command = self.machines[&id].service_command.clone();
+        let mut is_understood = false;
+        let mut advises = |phrase: &str| {
+            let is_advised = advice.contains(phrase);
+            is_understood |= is_advised;
+            is_advised
+        };
+
         for flag in [" --join", " --new-cluster", " --expect-data"] {
-            if says(format!("without{flag}").as_str()) {
-                service = service.replace(flag, "");
+            if advises(format!("without{flag}").as_str()) {
+                command = command.replace(flag, "");
             }
         }
-        if says("start it with --join") && !service.contains("--join") {
-            service += " --join";
+        if advises("start it with --join") && !command.contains("--join") {
+            command += " --join";
         }
-        if says("move the whole directory") {
-            self.erase(id);
+        if advises("move the whole directory") {
+            self.erase_data(id);
         }
-        if says("add a current member to --peers")
-            && let Some(old) = option(&service, "--peers")
+
+        if advises("add a current member to --peers")
+            && let Some(old_peers) = option_value(&command, "--peers")
             && let Some(member) = (&self.voters & &self.running())
                 .into_iter()
-                .find(|it| self.machines[it].address != self.machines[&id].address)
+                .find(|voter| self.machines[voter].address != self.machines[&id].address)
         {
-            let is_other =
-                |it: &&str| !it.starts_with(&format!("{member}=")) && !it.ends_with(&self.machines[&member].address);
-            let others: Vec<_> = old.split(',').filter(is_other).collect();
-            service = service.replace(old, &format!("{},{}", others.join(","), self.peer(member)));
+            // Add the member, dropping any entry that has the same ID or the same address.
+            let is_unrelated = |entry: &&str| {
+                !entry.starts_with(&format!("{member}=")) && !entry.ends_with(&self.machines[&member].address)
+            };
+            let kept_peers: Vec<_> = old_peers.split(',').filter(is_unrelated).collect();
+            command = command.replace(old_peers, &format!("{},{}", kept_peers.join(","), self.peer_entry(member)));
         }
-        assert!(is_understood, "n{id} has ended without advice: {text}");
-        self.machine(id).service = service;
+
+        assert!(is_understood, "n{id} has ended without advice: {advice}");
+        self.machine(id).service_command = command;
         self.start(id);
     }
 
-    /// Whether the condition of the advice about --peers is true: it names no other running member.
-    fn lacks_members(&self, id: u8) -> bool {
-        let others = &(&self.members() & &self.running()) - &[id].into();
-        let peers = option(&self.machines[&id].service, "--peers");
-        !others.is_empty() && peers.is_some_and(|peers| !others.iter().any(|other| peers.contains(&self.peer(*other))))
+    /// Whether the advice to extend `--peers` applies to node `id`: other members are running, but its `--peers` lists
+    /// none of them.
+    fn lists_no_running_member(&self, id: u8) -> bool {
+        let other_members = &(&self.members() & &self.running()) - &[id].into();
+        let peers = option_value(&self.machines[&id].service_command, "--peers");
+        !other_members.is_empty()
+            && peers.is_some_and(|peers| !other_members.iter().any(|other| peers.contains(&self.peer_entry(*other))))
     }
 
-    fn was_added(&self, id: u8) -> bool {
+    fn was_ever_member(&self, id: u8) -> bool {
         self.members().contains(&id) || self.removed.contains(&id)
     }
 
-    fn a_voter(&self) -> u8 {
+    fn first_running_voter(&self) -> u8 {
         *(&self.voters & &self.running()).first().unwrap()
     }
 
-    /// Corrects each `ID=ADDRESS` in a command.
-    fn with_true_addresses(&self, line: &str) -> String {
-        let id = |word: &str| word.trim_matches('\'').split_once('=')?.0.parse().ok();
-        line.split(' ').map(|word| id(word).map_or(word.into(), |id| self.peer(id))).collect::<Vec<_>>().join(" ")
+    /// Replaces the address in each `ID=ADDRESS` argument with that machine's actual address.
+    fn with_correct_addresses(&self, line: &str) -> String {
+        let parse_entry_id = |word: &str| {
+            let (id, _) = word.trim_matches('\'').split_once('=')?;
+            id.parse().ok()
+        };
+        let correct = |word: &str| parse_entry_id(word).map_or(word.into(), |id| self.peer_entry(id));
+        line.split(' ').map(correct).collect::<Vec<_>>().join(" ")
     }
 }
 
-/// The commands that a text has in backquotes.
-pub(super) fn commands(text: &str) -> impl Iterator<Item = &str> {
+/// Returns the `paxos` commands that appear between backticks in `text`.
+pub(super) fn quoted_commands(text: &str) -> impl Iterator<Item = &str> {
     text.split('`').skip(1).step_by(2).filter(|quoted| quoted.starts_with("paxos "))
 }
 
-fn option<'a>(line: &'a str, name: &str) -> Option<&'a str> {
+/// Returns the value of the option `name` in a command line.
+fn option_value<'a>(line: &'a str, name: &str) -> Option<&'a str> {
     line.split(' ').skip_while(|word| *word != name).nth(1)
 }

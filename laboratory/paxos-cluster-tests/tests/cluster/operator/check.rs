@@ -1,134 +1,159 @@
-//! What must be true after each action.
+//! The checks that run after each of the operator's actions and at the end of a sequence.
 
 use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{advice::commands, site::Site};
+use super::{advice::quoted_commands, site::Site};
 use crate::support::run;
 
 impl Site {
-    /// The number of tolerated failures is never too high, also directly after an action. And it does not stay too low.
-    pub(super) fn check(&mut self) {
-        let first = self.until("a node leads", |site| {
-            site.attend_to_nodes();
-            site.report()
+    /// Checks the number of failures that `paxos members` claims to tolerate. The number must never be too high, even
+    /// right after an action, and it must not stay too low.
+    pub(super) fn check_fault_tolerance(&mut self) {
+        let first_report = self.wait_for("a node leads", |site| {
+            site.follow_node_advice();
+            site.members_report()
         });
-        self.survive(&first);
-        let later = self.settle();
-        if later["tolerates"] != first["tolerates"] {
-            self.survive(&later);
-            self.settle();
+        self.assert_tolerates_failures(&first_report);
+
+        let settled_report = self.wait_until_settled();
+        if settled_report["tolerates"] != first_report["tolerates"] {
+            self.assert_tolerates_failures(&settled_report);
+            self.wait_until_settled();
         }
     }
 
-    /// Follows the advice of the nodes until all running members work, and all other nodes have ended.
-    pub(super) fn settle(&mut self) -> Value {
-        self.until("all running nodes are members that work, and `members` counts them", |site| {
-            site.attend_to_nodes();
-            let report = site.report()?;
-            let works = |node: &&Value| node["can_vote"] == true || node["role"] == "learner" && node["behind"] == 0;
-            let working = report["nodes"].as_array()?.iter().filter(works).map(|node| id(&node["node"]));
-            let is_complete =
-                working.collect::<BTreeSet<_>>() == site.running() && ids(&report["voters"]) == site.voters;
-            (is_complete && report["tolerates"] == site.spare()).then_some(report)
+    /// Follows the nodes' advice until every running member is healthy and all other nodes have exited. Returns the
+    /// report of `paxos members` at that point.
+    pub(super) fn wait_until_settled(&mut self) -> Value {
+        self.wait_for("all running nodes are members that work, and `members` counts them", |site| {
+            site.follow_node_advice();
+            let report = site.members_report()?;
+
+            let is_healthy =
+                |node: &&Value| node["can_vote"] == true || node["role"] == "learner" && node["behind"] == 0;
+            let healthy_ids = report["nodes"].as_array()?.iter().filter(is_healthy).map(|node| parse_id(&node["node"]));
+            let is_settled =
+                healthy_ids.collect::<BTreeSet<_>>() == site.running() && parse_ids(&report["voters"]) == site.voters;
+            (is_settled && report["tolerates"] == site.spare_voters()).then_some(report)
         })
     }
 
-    /// Takes over the members after a change.
-    pub(super) fn read_members(&mut self) {
-        // The only earlier member may have left.
+    /// Updates `voters`, `learners` and `removed` from the cluster after a membership change.
+    pub(super) fn refresh_members(&mut self) {
+        // The only previous member may have left. Temporarily count all running nodes as members, so that the query
+        // goes to them too.
         self.learners = &self.learners | &self.running();
-        let report = self.until("a node leads", Self::report);
-        (self.voters, self.learners) = (ids(&report["voters"]), ids(&report["learners"]));
-        self.removed = ids(&report["may_stop"]);
+        let report = self.wait_for("a node leads", Self::members_report);
+
+        self.voters = parse_ids(&report["voters"]);
+        self.learners = parse_ids(&report["learners"]);
+        self.removed = parse_ids(&report["may_stop"]);
     }
 
-    /// The result of `paxos members`, if there is a leader.
-    pub(super) fn report(&mut self) -> Option<Value> {
-        let (code, stdout, stderr) = run(&mut self.command(&self.tool("members --json")));
+    /// Returns the JSON output of `paxos members`, or `None` if there is no leader.
+    pub(super) fn members_report(&mut self) -> Option<Value> {
+        let (code, stdout, stderr) = run(&mut self.command(&self.command_line("members --json")));
         let report: Value = serde_json::from_str(&stdout).unwrap_or_default();
+
         let fields =
             ["leader", "voters", "learners", "can_vote", "tolerates"].map(|name| format!("{name} {}", report[name]));
-        self.note(format!("# members: {} {}", fields.join(", ").replace('"', ""), stderr.trim()));
+        self.add_to_journal(format!("# members: {} {}", fields.join(", ").replace('"', ""), stderr.trim()));
         (code == 0).then_some(report)
     }
 
-    /// Kills as many voters as `report` says are tolerated, writes, and starts them again.
-    fn survive(&mut self, report: &Value) {
-        let (mut killed, mut leader) = (Vec::new(), Some(id(&report["leader"])).filter(|_| self.random.one_in(2)));
+    /// Kills as many voters as `report` claims to tolerate, checks that a write succeeds, and restarts them.
+    fn assert_tolerates_failures(&mut self, report: &Value) {
+        let mut killed_ids = Vec::new();
+        // Half of the time, the leader is the first victim.
+        let mut leader = Some(parse_id(&report["leader"])).filter(|_| self.random.one_in(2));
         for _ in 0..report["tolerates"].as_u64().unwrap() {
-            // The loss of a node that cannot vote would prove nothing.
-            let voters = &(&ids(&report["can_vote"]) & &self.voters) & &self.running();
-            let victim = leader.take().filter(|id| voters.contains(id)).or(self.random.pick(voters)).unwrap();
+            // Killing a node that can't vote would prove nothing.
+            let candidates = &(&parse_ids(&report["can_vote"]) & &self.voters) & &self.running();
+            let victim = leader.take().filter(|id| candidates.contains(id)).or(self.random.pick(candidates)).unwrap();
             self.kill(victim);
-            killed.push(victim);
+            killed_ids.push(victim);
         }
-        self.write();
-        killed.into_iter().for_each(|id| self.start(id));
+
+        self.write_and_verify();
+        for id in killed_ids {
+            self.start(id);
+        }
     }
 
-    /// Writes a new key, and checks that all earlier ones are there.
-    pub(super) fn write(&mut self) {
-        self.ask(&format!("kv put w{} kept", self.written));
-        self.written += 1;
-        let found = self.ask("kv range");
-        self.expect_all_writes(&found);
+    /// Writes a new key, and checks that all the keys written so far are present.
+    pub(super) fn write_and_verify(&mut self) {
+        self.run_until_success(&format!("kv put w{} kept", self.write_count));
+        self.write_count += 1;
+        let range_output = self.run_until_success("kv range");
+        self.assert_no_lost_writes(&range_output);
     }
 
-    /// Ends a sequence: all machines but one are lost, and the operator saves the store as `paxos members` says.
-    pub(super) fn rescue(&mut self) {
+    /// The last step of a sequence: all the machines but one are lost, and the operator recovers the store from the
+    /// survivor by following the advice of `paxos members`.
+    pub(super) fn recover_from_one_survivor(&mut self) {
         let survivor = self.random.pick(&self.voters & &self.running()).unwrap();
-        self.until("the survivor has all writes", |site| {
-            site.report()?["nodes"]
-                .as_array()?
-                .iter()
-                .find(|it| id(&it["node"]) == survivor && it["behind"] == 0)
-                .map(drop)
+        self.wait_for("the survivor has all writes", |site| {
+            let report = site.members_report()?;
+            let is_caught_up_survivor = |node: &Value| parse_id(&node["node"]) == survivor && node["behind"] == 0;
+            report["nodes"].as_array()?.iter().any(is_caught_up_survivor).then_some(())
         });
-        (&self.running() - &[survivor].into()).into_iter().for_each(|id| self.kill(id));
+
+        for id in &self.running() - &[survivor].into() {
+            self.kill(id);
+        }
         if self.random.one_in(2) {
             self.start(survivor);
         }
-        let file = self.until("`members` says how to save the store", |site| {
-            site.attend_to_nodes();
-            let output = site.run(&site.tool("members")).1;
-            let backup = commands(&output).find(|it| it.contains(&format!("--node {survivor}")))?;
-            let file = backup.split(' ').find(|word| word.ends_with(".backup")).unwrap();
-            (site.run(backup).0 == 0).then(|| file.to_owned())
+
+        let backup_file = self.wait_for("`members` says how to save the store", |site| {
+            site.follow_node_advice();
+            let (_, output) = site.run(&site.command_line("members"));
+            let backup_command =
+                quoted_commands(&output).find(|command| command.contains(&format!("--node {survivor}")))?;
+            let file = backup_command.split(' ').find(|word| word.ends_with(".backup")).unwrap();
+            let (code, _) = site.run(backup_command);
+            (code == 0).then(|| file.to_owned())
         });
-        assert_eq!(self.run(&format!("paxos restore {file} --data restored --nodes 1")).0, 0);
+
+        let (code, _) = self.run(&format!("paxos restore {backup_file} --data restored --nodes 1"));
+        assert_eq!(code, 0);
         let _node = self.spawn("paxos node --id 1 --config restored/cluster.toml");
-        let (_, found) = self.until("the new cluster answers", |site| {
+        let (_, range_output) = self.wait_for("the new cluster answers", |site| {
             Some(site.run("paxos kv range --cluster restored")).filter(|(code, _)| *code == 0)
         });
-        self.expect_all_writes(&found);
+        self.assert_no_lost_writes(&range_output);
     }
 
-    fn expect_all_writes(&self, found: &str) {
-        let found: BTreeSet<_> = found.lines().filter_map(|line| line.split_whitespace().next()).collect();
-        let lost: Vec<_> = (0..self.written).filter(|number| !found.contains(&*format!("w{number}"))).collect();
-        assert!(lost.is_empty(), "acknowledged writes are lost: {lost:?}");
+    /// Asserts that the output of `paxos kv range` includes every acknowledged write.
+    fn assert_no_lost_writes(&self, range_output: &str) {
+        let keys: BTreeSet<_> = range_output.lines().filter_map(|line| line.split_whitespace().next()).collect();
+        let lost_writes: Vec<_> =
+            (0..self.write_count).filter(|number| !keys.contains(&*format!("w{number}"))).collect();
+        assert!(lost_writes.is_empty(), "acknowledged writes are lost: {lost_writes:?}");
     }
 
-    /// Repeats a command until it succeeds, and starts no node meanwhile.
-    pub(super) fn ask(&mut self, words: &str) -> String {
-        let line = self.tool(words);
-        self.note(line.clone());
-        self.until(words, |site| {
+    /// Retries a client command until it succeeds, and returns its stdout. Doesn't start any nodes in the meantime.
+    pub(super) fn run_until_success(&mut self, arguments: &str) -> String {
+        let line = self.command_line(arguments);
+        self.add_to_journal(line.clone());
+
+        self.wait_for(arguments, |site| {
             let (code, stdout, stderr) = run(&mut site.command(&line));
             if code != 0 {
-                site.note_output(code, &stderr);
+                site.add_output_to_journal(code, &stderr);
             }
             (code == 0).then_some(stdout)
         })
     }
 }
 
-fn id(name: &Value) -> u8 {
+/// Parses a node name such as `"n3"`.
+fn parse_id(name: &Value) -> u8 {
     name.as_str().unwrap()[1..].parse().unwrap()
 }
 
-fn ids(names: &Value) -> BTreeSet<u8> {
-    names.as_array().unwrap().iter().map(id).collect()
+fn parse_ids(names: &Value) -> BTreeSet<u8> {
+    names.as_array().unwrap().iter().map(parse_id).collect()
 }

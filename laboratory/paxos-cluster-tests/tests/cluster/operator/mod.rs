@@ -1,17 +1,18 @@
-//! Random sequences of an operator's actions on real nodes, with slips.
+//! Randomised tests in which a simulated operator manages a cluster of real nodes, makes mistakes, and follows the
+//! advice that the nodes print.
 //!
-//! `site.rs` has the machines, `actions.rs` what the operator does, and `advice.rs` follows the texts that nodes and
-//! commands print. After each action, `check.rs` stops as many nodes as `paxos members` says are tolerated, and writes.
-//! `known.rs` has fixed sequences, and `race.rs` an order of events that is too rare for random runs.
+//! `site.rs` models the machines, `actions.rs` defines what the operator does, and `advice.rs` follows the advice
+//! printed by nodes and commands. After each action, `check.rs` kills as many nodes as `paxos members` claims to
+//! tolerate and checks that a write still succeeds. `fixed_sequences.rs` contains handwritten sequences, and `race.rs`
+//! tests a race that is too rare for random runs to find.
 //!
-//! `PAXOS_OPERATOR_SEEDS=7` or `=100..200` selects other seeds, and runs each of them to its end. A seed decides the
-//! options and the actions, but not the timing of the processes. With `--nocapture`, a seed that passes prints its
-//! commands too.
+//! Set `PAXOS_OPERATOR_SEEDS=7` or `=100..200` to run other seeds, without a time budget. A seed determines the options
+//! and the actions, but not the timing of the processes. With `--nocapture`, seeds that pass also print their commands.
 
 mod actions;
 mod advice;
 mod check;
-mod known;
+mod fixed_sequences;
 mod race;
 mod site;
 
@@ -33,28 +34,35 @@ fn generated_sequences_with_raft() {
     run_seeds(1);
 }
 
-/// Runs the even or the odd seeds.
+/// Runs the even seeds (Multi-Paxos) if `parity` is 0, or the odd seeds (Raft) if it is 1.
 fn run_seeds(parity: u64) {
-    let given = env::var(SEEDS).ok().map(|text| {
-        let number = |text: &str| text.parse::<u64>().expect("expected a seed such as 7, or a range such as 100..200");
-        text.split_once("..").map_or_else(|| number(&text)..number(&text) + 1, |(from, to)| number(from)..number(to))
+    let requested_seeds = env::var(SEEDS_VARIABLE).ok().map(|text| {
+        let parse_seed =
+            |text: &str| text.parse::<u64>().expect("expected a seed such as 7, or a range such as 100..200");
+        match text.split_once("..") {
+            Some((from, to)) => parse_seed(from)..parse_seed(to),
+            None => parse_seed(&text)..parse_seed(&text) + 1,
+        }
     });
-    let budget = if env::var_os("PAXOS_FULL").is_some() { BUDGET } else { BUDGET / 5 };
-    let end = given.is_none().then(|| Instant::now() + budget);
-    let seeds: Vec<u64> = given.unwrap_or(0..2).filter(|seed| seed % 2 == parity).collect();
+    let budget = if env::var_os("PAXOS_FULL").is_some() { TIME_BUDGET } else { TIME_BUDGET / 5 };
+    let deadline = requested_seeds.is_none().then(|| Instant::now() + budget);
+
+    let seeds: Vec<u64> = requested_seeds.unwrap_or(0..2).filter(|seed| seed % 2 == parity).collect();
     assert!(
         !seeds.is_empty(),
-        "{SEEDS} has no seed for this test: even seeds are for Multi-Paxos, and odd ones for Raft"
+        "{SEEDS_VARIABLE} has no seed for this test: even seeds are for Multi-Paxos, and odd ones for Raft"
     );
-    let failed = seeds.into_iter().filter(|seed| catch_unwind(|| run(*seed, end)).is_err());
-    let test = if parity == 0 { "generated_sequences_with_multi_paxos" } else { "generated_sequences_with_raft" };
-    let repeat = |seed| format!("\n  {SEEDS}={seed} cargo test --workspace --test cluster {test}");
-    let failed: String = failed.map(repeat).collect();
-    assert!(failed.is_empty(), "to repeat the seeds that have failed:{failed}");
+
+    let failed_seeds = seeds.into_iter().filter(|seed| catch_unwind(|| run_sequence(*seed, deadline)).is_err());
+    let test_name = if parity == 0 { "generated_sequences_with_multi_paxos" } else { "generated_sequences_with_raft" };
+    let rerun_command = |seed| format!("\n  {SEEDS_VARIABLE}={seed} cargo test --workspace --test cluster {test_name}");
+    let rerun_commands: String = failed_seeds.map(rerun_command).collect();
+    assert!(rerun_commands.is_empty(), "to repeat the seeds that have failed:{rerun_commands}");
 }
 
-fn run(seed: u64, end: Option<Instant>) {
-    let mut random = Random(seed);
+/// Runs the sequence of actions for one seed. The sequence is cut short once `deadline` has passed.
+fn run_sequence(seed: u64, deadline: Option<Instant>) {
+    let mut random = Random { state: seed };
     let setup = Setup {
         protocol: if seed.is_multiple_of(2) { "multi" } else { "raft" },
         founders: random.pick([1, 3, 3, 5]).unwrap(),
@@ -63,23 +71,31 @@ fn run(seed: u64, end: Option<Instant>) {
         key: random.one_in(2),
         file: random.one_in(3),
     };
-    let mut site = Site::found(seed, Setup { key: setup.key || setup.file, ..setup });
-    for _ in (0..ACTIONS).take_while(|done| *done < FEWEST_ACTIONS || end.is_none_or(|end| Instant::now() < end)) {
-        // If the timing changes how many numbers one action draws, the next action stays the same.
-        site.random = Random(random.number());
-        site.act();
-        site.check();
+    let mut site = Site::start_cluster(seed, Setup { key: setup.key || setup.file, ..setup });
+
+    for action_count in 0..MAX_ACTIONS {
+        if action_count >= MIN_ACTIONS && deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+            break;
+        }
+
+        // Give each action its own generator. Timing can change how many random numbers an action uses, and this must
+        // not affect the next action.
+        site.random = Random { state: random.next_u64() };
+        site.perform_random_action();
+        site.check_fault_tolerance();
     }
-    if 1 < site.voters.len() {
-        site.rescue();
+
+    if site.voters.len() > 1 {
+        site.recover_from_one_survivor();
     }
 }
 
-const SEEDS: &str = "PAXOS_OPERATOR_SEEDS";
-/// The length of a sequence.
-const ACTIONS: usize = 14;
-/// Even the slowest machine runs these actions.
-const FEWEST_ACTIONS: usize = 2;
-/// With `PAXOS_FULL`, no further action of the default seeds begins after this time. So a slow machine tests less, and
-/// does not fail.
-const BUDGET: Duration = Duration::from_secs(20);
+/// The environment variable that selects the seeds.
+const SEEDS_VARIABLE: &str = "PAXOS_OPERATOR_SEEDS";
+/// The number of actions in a complete sequence.
+const MAX_ACTIONS: usize = 14;
+/// The number of actions that always run, however slow the machine is.
+const MIN_ACTIONS: usize = 2;
+/// The default seeds start no more actions after this time, so that a slow machine tests less instead of failing.
+/// Without `PAXOS_FULL`, they only get a fifth of it.
+const TIME_BUDGET: Duration = Duration::from_secs(20);

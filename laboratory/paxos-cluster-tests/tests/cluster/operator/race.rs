@@ -1,5 +1,5 @@
-//! A node without data starts as a new one if `Client::members` says that it is a learner. So this answer must never be
-//! old.
+//! Tests that `Client::members` never returns an outdated membership. A node without data relies on this, because it
+//! starts as a new node if the response says that it is a learner.
 
 use std::{cell::Cell, fs, future::pending, time::Duration};
 
@@ -8,44 +8,57 @@ use paxos_testbed::Relay;
 use tokio::{runtime::Builder, select, time::sleep};
 
 use super::{
-    actions::Slip,
-    site::{NAME, Setup, Site},
+    actions::Mistake,
+    site::{CLUSTER_NAME, Setup, Site},
 };
-use crate::support::executed;
+use crate::support::run_with_retries;
 
-/// The client finds the leader with a read of the empty key. A relay restarts the leader while this answer is on its
-/// way.
+/// The client finds the leader by reading the empty key. A relay holds back the response to that read while the test
+/// restarts the leader, so that the client's next request reaches the restarted node.
 #[test]
-fn a_leader_that_restarts_between_two_requests_reports_no_older_members() {
-    let mut site = Site::found(0, Setup { protocol: "raft", founders: 1, ..Setup::default() });
-    let (id, leader) = (site.new_machine(), site.machines[&1].address.clone());
-    site.bring("add", id, Slip::Nothing);
-    assert_eq!(executed(site.command(&site.tool("kv put")).args(["", MARK])).0, 0);
-    let (runtime, has_restarted) = (Builder::new_current_thread().enable_all().build().unwrap(), Cell::new(false));
-    site.until("n1 answers the read", |site| {
-        site.ask("kv transfer 1");
-        let relay = Relay::to(leader.parse().unwrap());
-        relay.hold_answers_with(MARK);
-        let config = Config::new([(NodeId(1), relay.address())].into(), NAME.into());
+fn a_leader_that_restarts_between_two_requests_reports_the_current_members() {
+    let mut site = Site::start_cluster(0, Setup { protocol: "raft", founders: 1, ..Setup::default() });
+    let id = site.new_machine();
+    let leader_address = site.machines[&1].address.clone();
+    site.add_member("add", id, Mistake::Nothing);
+    let (code, ..) = run_with_retries(site.command(&site.command_line("kv put")).args(["", MARKER_VALUE]));
+    assert_eq!(code, 0);
+
+    let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+    let has_restarted = Cell::new(false);
+    site.wait_for("n1 answers the read", |site| {
+        site.run_until_success("kv transfer 1");
+        let relay = Relay::to(leader_address.parse().unwrap());
+        relay.hold_answers_with(MARKER_VALUE);
+        let config = Config::new([(NodeId(1), relay.address())].into(), CLUSTER_NAME.into());
         let client = Client::new(Config { deadline: Duration::from_secs(2), ..config });
+
         let restart = async {
             while !relay.has_held() {
-                sleep(Duration::from_millis(1)).await; // the deadline of the client ends this loop
+                sleep(Duration::from_millis(1)).await; // the client's deadline ends this loop
             }
-            [1, 2].into_iter().for_each(|id| site.kill(id));
-            let _ = fs::remove_file(site.path("n1/chosen")); // a crash can lose this hint
+
+            for id in [1, 2] {
+                site.kill(id);
+            }
+            let _ = fs::remove_file(site.path("n1/chosen")); // this file is only a hint, which a crash can lose
             site.start(1);
-            site.prints(1, "is ready at");
+            site.wait_for_log(1, "is ready at");
+
             has_restarted.set(true);
             relay.heal();
             pending().await
         };
-        let answer = runtime.block_on(async {
-            select! { answer = client.members() => answer, never = restart => never }
+
+        let response = runtime.block_on(async {
+            select! { response = client.members() => response, never = restart => never }
         });
-        answer.iter().for_each(|report| assert_eq!(report.configuration.members.voters().len(), 2, "{report:?}"));
+        if let Ok(report) = response {
+            assert_eq!(report.configuration.members.voters().len(), 2, "{report:?}");
+        }
         has_restarted.get().then_some(())
     });
 }
 
-const MARK: &str = "value-of-the-empty-key";
+/// The value stored under the empty key, by which the relay recognises the response to hold back.
+const MARKER_VALUE: &str = "value-of-the-empty-key";

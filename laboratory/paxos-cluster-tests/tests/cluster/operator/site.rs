@@ -1,4 +1,7 @@
-//! The machines of an operator, and a journal of all that was done with them.
+//! The [`Site`]: the machines that the simulated operator manages, and a journal of everything that was done to them.
+//!
+//! Each machine has a *service file*, which stands for something like a systemd unit. It holds the command that starts
+//! the machine's node, and only changes when the operator edits it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,90 +20,105 @@ use tempfile::TempDir;
 
 use crate::support::paxos;
 
-/// What is the same during a whole sequence.
+/// The options that stay the same throughout a sequence of actions.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Setup {
     pub(super) protocol: &'static str,
+    /// The number of nodes that the cluster starts with.
     pub(super) founders: u8,
+    /// Whether the nodes run with `--leases`.
     pub(super) leases: bool,
     /// Whether the logs are compacted from time to time.
     pub(super) snapshots: bool,
+    /// Whether nodes and commands use a cluster key (`--key`).
     pub(super) key: bool,
-    /// Whether nodes and commands use a `cluster.toml`, and not --peers and --to. This needs a key.
+    /// Whether nodes and commands use a `cluster.toml` instead of `--peers` and `--to`. This requires `key`.
     pub(super) file: bool,
 }
 
-/// A cluster. If the test fails, it prints its journal and the logs of its nodes.
+/// A cluster as its operator sees it. Prints its journal when it is dropped, and also its nodes' logs if the test has
+/// failed.
 pub(super) struct Site {
     pub(super) setup: Setup,
     pub(super) random: Random,
-    /// Also those of removed nodes.
+    /// All the machines by node ID, including those of removed nodes.
     pub(super) machines: BTreeMap<u8, Machine>,
     pub(super) voters: BTreeSet<u8>,
     pub(super) learners: BTreeSet<u8>,
     pub(super) removed: BTreeSet<u8>,
-    /// The number of acknowledged writes.
-    pub(super) written: usize,
-    /// Earlier contents of files with members, by their names.
-    pub(super) copies: BTreeMap<String, String>,
-    free: Vec<String>,
+    /// The number of acknowledged writes. Their keys are `w0`, `w1` and so on.
+    pub(super) write_count: usize,
+    /// Earlier contents of the files that list the members, by file name.
+    pub(super) old_files: BTreeMap<String, String>,
+    unused_addresses: Vec<String>,
+    /// The commands and events so far, each with the time at which it happened.
     journal: Vec<(Instant, String)>,
     directory: TempDir,
 }
 
+/// The machine that hosts one node.
 #[derive(Default)]
 pub(super) struct Machine {
     pub(super) address: String,
-    /// The command in its service file. It is empty until the operator has written one.
-    pub(super) service: String,
-    /// Its address and its command before it has moved.
-    pub(super) earlier: Option<(String, String)>,
+    /// The command in the machine's service file. It is empty until the operator has written one.
+    pub(super) service_command: String,
+    /// The machine's address and service command from before its node was last moved.
+    pub(super) before_move: Option<(String, String)>,
     pub(super) process: Option<Process>,
 }
 
 impl Site {
-    /// Starts a new cluster. --new-cluster stays in the service files.
-    pub(super) fn found(seed: u64, setup: Setup) -> Self {
-        let host = own_host();
-        let free = free_addresses(NodeSet::first(50)).unwrap().into_values();
+    /// Starts a new cluster and writes a first key. `--new-cluster` is left in the service files.
+    pub(super) fn start_cluster(seed: u64, setup: Setup) -> Self {
+        let host = site_ip_address();
+        let addresses = free_addresses(NodeSet::first(50)).unwrap().into_values();
         let mut site = Self {
             setup,
-            random: Random(seed),
+            random: Random { state: seed },
             machines: BTreeMap::new(),
             voters: BTreeSet::new(),
             learners: BTreeSet::new(),
             removed: BTreeSet::new(),
-            written: 0,
-            copies: BTreeMap::new(),
-            free: free.rev().map(|free| format!("{host}:{}", free.port())).collect(),
+            write_count: 0,
+            old_files: BTreeMap::new(),
+            unused_addresses: addresses.rev().map(|address| format!("{host}:{}", address.port())).collect(),
             journal: vec![(Instant::now(), format!("# seed {seed}: {setup:?}"))],
             directory: tempfile::tempdir().unwrap(),
         };
         site.voters = (0..setup.founders).map(|_| site.new_machine()).collect();
+
         fs::write(site.path("key"), "5e".repeat(32)).unwrap();
-        let peers: String = site.machines.iter().map(|(id, it)| format!("{id} = {:?}\n", it.address)).collect();
-        let file = format!("cluster = {NAME:?}\nprotocol = {:?}\nkey = \"key\"\n[peers]\n{peers}", setup.protocol);
-        fs::write(site.path("cluster.toml"), file).unwrap();
+        let peers: String =
+            site.machines.iter().map(|(id, machine)| format!("{id} = {:?}\n", machine.address)).collect();
+        let config =
+            format!("cluster = {CLUSTER_NAME:?}\nprotocol = {:?}\nkey = \"key\"\n[peers]\n{peers}", setup.protocol);
+        fs::write(site.path("cluster.toml"), config).unwrap();
+
         for id in site.voters.clone() {
-            let with_file = format!("paxos node --id {id} --config cluster.toml");
-            site.machine(id).service =
-                if setup.file { with_file } else { site.service_of_today(id) } + " --new-cluster";
+            let command = if setup.file {
+                format!("paxos node --id {id} --config cluster.toml")
+            } else {
+                site.current_node_command(id)
+            };
+            site.machine(id).service_command = command + " --new-cluster";
             site.start(id);
         }
-        site.settle();
-        site.write();
+
+        site.wait_until_settled();
+        site.write_and_verify();
         site
     }
 
-    /// A machine with an unused ID and address.
+    /// Adds a machine with an unused ID and address, and returns the ID.
     pub(super) fn new_machine(&mut self) -> u8 {
-        let (id, address) = (u8::try_from(self.machines.len() + 1).unwrap(), self.free_address());
+        let id = u8::try_from(self.machines.len() + 1).unwrap();
+        let address = self.take_unused_address();
         self.machines.insert(id, Machine { address, ..Machine::default() });
         id
     }
 
-    pub(super) fn free_address(&mut self) -> String {
-        self.free.pop().unwrap()
+    pub(super) fn take_unused_address(&mut self) -> String {
+        self.unused_addresses.pop().unwrap()
     }
 
     pub(super) fn machine(&mut self, id: u8) -> &mut Machine {
@@ -111,171 +129,198 @@ impl Site {
         &self.voters | &self.learners
     }
 
+    /// The IDs of the nodes that have been started and aren't known to have exited.
     pub(super) fn running(&self) -> BTreeSet<u8> {
-        self.machines.iter().filter(|(_, it)| it.process.is_some()).map(|(id, _)| *id).collect()
+        self.machines.iter().filter(|(_, machine)| machine.process.is_some()).map(|(id, _)| *id).collect()
     }
 
-    /// How many more voters run than a majority needs.
-    pub(super) fn spare(&self) -> usize {
+    /// The number of running voters beyond a majority, which is how many more may fail.
+    pub(super) fn spare_voters(&self) -> usize {
         (&self.voters & &self.running()).len().saturating_sub(self.voters.len() / 2 + 1)
     }
 
-    /// `ID=HOST:PORT`.
-    pub(super) fn peer(&self, id: u8) -> String {
+    /// Formats a node as `ID=HOST:PORT`.
+    pub(super) fn peer_entry(&self, id: u8) -> String {
         format!("{id}={}", self.machines[&id].address)
     }
 
-    /// The command of a node, with the current members in --peers.
-    pub(super) fn service_of_today(&self, id: u8) -> String {
-        let peers: Vec<_> = (&self.members() | &[id].into()).into_iter().map(|id| self.peer(id)).collect();
-        let (protocol, peers, key) = (self.setup.protocol, peers.join(","), self.key());
-        format!("paxos node --id {id} --data n{id} --cluster {NAME} --protocol {protocol}{key} --peers {peers}")
+    /// Returns a command that starts node `id` with the current members in `--peers`.
+    pub(super) fn current_node_command(&self, id: u8) -> String {
+        let peers: Vec<_> = (&self.members() | &[id].into()).into_iter().map(|id| self.peer_entry(id)).collect();
+        let protocol = self.setup.protocol;
+        let peers = peers.join(",");
+        let key = self.key_option();
+        format!("paxos node --id {id} --data n{id} --cluster {CLUSTER_NAME} --protocol {protocol}{key} --peers {peers}")
     }
 
-    /// The whole command for these `words`, such as `members remove 3`.
-    pub(super) fn tool(&self, words: &str) -> String {
+    /// Returns the full command line that runs `arguments`, such as `members remove 3`, against this cluster.
+    pub(super) fn command_line(&self, arguments: &str) -> String {
         if self.setup.file {
-            return format!("paxos {words} --cluster .");
+            return format!("paxos {arguments} --cluster .");
         }
-        let to: Vec<_> = self.members().iter().map(|id| self.machines[id].address.as_str()).collect();
-        format!("paxos {words} --to {} --name {NAME}{}", to.join(","), self.key())
+        let addresses: Vec<_> = self.members().iter().map(|id| self.machines[id].address.as_str()).collect();
+        format!("paxos {arguments} --to {} --name {CLUSTER_NAME}{}", addresses.join(","), self.key_option())
     }
 
-    const fn key(&self) -> &'static str {
+    const fn key_option(&self) -> &'static str {
         if self.setup.key { " --key key" } else { "" }
     }
 
-    /// Starts a node with its service file, and returns at once. If it runs, it is killed first.
+    /// Starts a node from its service file, without waiting for it to become ready. If the node is already running, it
+    /// is killed first.
     pub(super) fn start(&mut self, id: u8) {
         self.kill(id);
         let leases = if self.setup.leases { " --leases" } else { "" };
         let snapshots = if self.setup.snapshots { " --checkpoint-past 1" } else { "" };
-        self.machine(id).process = Some(self.spawn(&format!("{}{leases}{snapshots}", self.machines[&id].service)));
+        self.machine(id).process =
+            Some(self.spawn(&format!("{}{leases}{snapshots}", self.machines[&id].service_command)));
     }
 
     pub(super) fn kill(&mut self, id: u8) {
         if self.machine(id).process.take().is_some() {
-            self.note(format!("# kill -9 n{id}"));
+            self.add_to_journal(format!("# kill -9 n{id}"));
         }
     }
 
-    pub(super) fn erase(&mut self, id: u8) {
+    /// Kills a node and deletes its data directory.
+    pub(super) fn erase_data(&mut self, id: u8) {
         self.kill(id);
-        self.note(format!("rm -r n{id}"));
-        self.copies.remove(&format!("n{id}/members.toml"));
+        self.add_to_journal(format!("rm -r n{id}"));
+        self.old_files.remove(&format!("n{id}/members.toml"));
         fs::remove_dir_all(self.path(&format!("n{id}"))).unwrap();
     }
 
-    /// A command as a user types it. No word contains a space.
+    /// Builds a command from a line as a user would type it. The arguments must not contain spaces, even inside quotes.
     pub(super) fn command(&self, line: &str) -> Command {
         let mut command = paxos(&line.strip_prefix("paxos ").unwrap().replace('\'', ""));
+        // Depending on this variable, the program would print its advice as `cargo paxos` instead of `paxos`.
         command.current_dir(&self.directory).env_remove("CARGO_PKG_NAME");
         command
     }
 
+    /// Starts a command and adds it to the journal.
     pub(super) fn spawn(&mut self, line: &str) -> Process {
-        self.note(line.into());
-        let (file, output) = tempfile::NamedTempFile::new_in(&self.directory).unwrap().keep().unwrap();
-        Process { guard: Guard::spawn_into(&mut self.command(line), file), output }
+        self.add_to_journal(line.into());
+        let (file, output_path) = tempfile::NamedTempFile::new_in(&self.directory).unwrap().keep().unwrap();
+        Process { guard: Guard::spawn_into(&mut self.command(line), file), output_path }
     }
 
-    /// Runs a command to its end. Returns its exit code and all its output.
+    /// Runs a command to completion, and returns its exit code and its combined stdout and stderr.
     pub(super) fn run(&mut self, line: &str) -> (i32, String) {
         let mut process = self.spawn(line);
-        let code = self.until("the command ends", |_| process.code());
-        self.note_output(code, &process.output());
+        let code = self.wait_for("the command ends", |_| process.exit_code());
+        self.add_output_to_journal(code, &process.output());
         (code, process.output())
     }
 
-    /// Polls until there is a result.
-    pub(super) fn until<T>(&mut self, what: &str, mut result: impl FnMut(&mut Self) -> Option<T>) -> T {
-        poll(|| result(self).ok_or(what))
+    /// Polls until `attempt` returns a value. On a timeout, panics with `description`.
+    pub(super) fn wait_for<T>(&mut self, description: &str, mut attempt: impl FnMut(&mut Self) -> Option<T>) -> T {
+        poll(|| attempt(self).ok_or(description))
     }
 
     pub(super) fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join(name)
     }
 
-    /// Adds a line to the journal, unless it only repeats one of the last two.
-    pub(super) fn note(&mut self, line: String) {
-        if !self.journal.iter().rev().take(2).any(|(_, last)| *last == line) {
+    /// Adds a line to the journal, unless it repeats one of the last two lines.
+    pub(super) fn add_to_journal(&mut self, line: String) {
+        if !self.journal.iter().rev().take(2).any(|(_, recent_line)| *recent_line == line) {
             self.journal.push((Instant::now(), line));
         }
     }
 
-    pub(super) fn note_output(&mut self, code: i32, output: &str) {
-        self.note(format!("# exit code {code}{}", last_lines(output)));
+    pub(super) fn add_output_to_journal(&mut self, code: i32, output: &str) {
+        self.add_to_journal(format!("# exit code {code}{}", last_lines(output)));
     }
 }
 
 impl Drop for Site {
     #[expect(clippy::print_stderr, reason = "the test harness shows this with the failure")]
     fn drop(&mut self) {
-        let begin = self.journal[0].0;
-        let journal = self.journal.iter().map(|(at, line)| format!("{:5.1} s  {line}\n", (*at - begin).as_secs_f32()));
-        let log =
-            |(id, it): (_, &Machine)| Some(format!("log of n{id}:{}\n", last_lines(&it.process.as_ref()?.output())));
-        eprintln!(
-            "{}",
-            journal.chain(self.machines.iter().filter(|_| thread::panicking()).filter_map(log)).collect::<String>()
-        );
+        let (started_at, _) = self.journal[0];
+        let mut text: String = self
+            .journal
+            .iter()
+            .map(|(time, line)| format!("{:5.1} s  {line}\n", (*time - started_at).as_secs_f32()))
+            .collect();
+
+        if thread::panicking() {
+            for (id, machine) in &self.machines {
+                if let Some(process) = &machine.process {
+                    text += &format!("log of n{id}:{}\n", last_lines(&process.output()));
+                }
+            }
+        }
+
+        eprintln!("{}", text);
     }
 }
 
-/// A process whose stdout and stderr go to one file. It is killed when it is dropped.
+/// A child process whose stdout and stderr go to the same file. It is killed when it is dropped.
 pub(super) struct Process {
     guard: Guard,
-    output: PathBuf,
+    output_path: PathBuf,
 }
 
 impl Process {
-    /// Its complete lines so far.
+    /// Returns the complete lines that the process has printed so far.
     pub(super) fn output(&self) -> String {
-        let text = String::from_utf8_lossy(&fs::read(&self.output).unwrap()).into_owned();
+        let text = String::from_utf8_lossy(&fs::read(&self.output_path).unwrap()).into_owned();
         text[..text.rfind('\n').unwrap_or(0)].into()
     }
 
-    /// Its exit code, if it has ended. It is -1 after a signal.
-    pub(super) fn code(&mut self) -> Option<i32> {
+    /// Returns the exit code if the process has exited. The code is -1 if a signal killed it.
+    pub(super) fn exit_code(&mut self) -> Option<i32> {
         self.guard.status().map(|status| status.code().unwrap_or(-1))
     }
 
-    /// Sends a signal, such as `INT`.
+    /// Sends a signal, such as `INT`, unless the process has already exited.
     pub(super) fn signal(&mut self, signal: &str) {
-        if self.code().is_none() {
+        if self.exit_code().is_none() {
             self.guard.signal(signal);
         }
     }
 }
 
-/// `SplitMix64`, so that a seed keeps its meaning with other versions of libraries.
-pub(super) struct Random(pub(super) u64);
+/// A `SplitMix64` random number generator. It is implemented here so that upgrading a library can't change what a seed
+/// does.
+pub(super) struct Random {
+    pub(super) state: u64,
+}
 
 impl Random {
-    pub(super) const fn number(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    pub(super) const fn next_u64(&mut self) -> u64 {
+        self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.state ^ (self.state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         mixed ^ (mixed >> 31)
     }
 
+    /// Returns true with a probability of 1 in `count`.
     pub(super) const fn one_in(&mut self, count: u64) -> bool {
-        self.number().is_multiple_of(count)
+        self.next_u64().is_multiple_of(count)
     }
 
-    pub(super) fn pick<T>(&mut self, all: impl IntoIterator<Item = T>) -> Option<T> {
-        let mut all = Vec::from_iter(all);
-        let place = self.number().checked_rem(all.len() as u64)?;
-        Some(all.swap_remove(usize::try_from(place).unwrap()))
+    /// Picks one of `items` at random, or returns `None` if there are none.
+    pub(super) fn pick<T>(&mut self, items: impl IntoIterator<Item = T>) -> Option<T> {
+        let mut items = Vec::from_iter(items);
+        let index = self.next_u64().checked_rem(items.len() as u64)?;
+        Some(items.swap_remove(usize::try_from(index).unwrap()))
     }
 }
 
-/// On Linux, each site has a loopback address of its own, so that no other test takes the port of a stopped node.
-fn own_host() -> String {
-    static SITES: AtomicU8 = AtomicU8::new(0);
-    let ([low, high, ..], site) = (process::id().to_le_bytes(), SITES.fetch_add(1, Relaxed));
-    if cfg!(target_os = "linux") { format!("127.{}.{low}.{site}", high % 250 + 1) } else { "127.0.0.1".into() }
+/// Returns the IP address for a site's nodes. On Linux, each site gets its own loopback address, so that no other test
+/// can take the port of a stopped node.
+fn site_ip_address() -> String {
+    static SITE_COUNT: AtomicU8 = AtomicU8::new(0);
+    let [pid_low, pid_high, ..] = process::id().to_le_bytes();
+    let site_number = SITE_COUNT.fetch_add(1, Relaxed);
+    if cfg!(target_os = "linux") {
+        format!("127.{}.{pid_low}.{site_number}", pid_high % 250 + 1)
+    } else {
+        "127.0.0.1".into()
+    }
 }
 
-/// It is not the default, so a printed command works only if it has the name.
-pub(super) const NAME: &str = "site";
+/// The cluster's name. It differs from the default, so a printed command only works if it includes the name.
+pub(super) const CLUSTER_NAME: &str = "site";

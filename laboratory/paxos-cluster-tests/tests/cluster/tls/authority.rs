@@ -1,70 +1,80 @@
-//! Certificates for tests, made with `openssl`.
+//! Generates certificates for tests with `openssl`.
 
 use std::{fs, path::PathBuf, process::Command};
 
 use tempfile::TempDir;
 
-/// A directory with the authority `ca`, and the certificates `node` and `client`. Each has the files `NAME.pem` and
-/// `NAME.key`.
-pub(super) struct Authority(TempDir);
+/// A temporary directory of certificates. It starts with the certificate authority (CA) `ca` and the certificates
+/// `node` and `client`. Each one is stored as `NAME.pem` and `NAME.key`.
+pub(super) struct Authority {
+    directory: TempDir,
+}
 
-pub(super) const NODE: &str = "subjectAltName=IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth";
-pub(super) const CLIENT: &str = "extendedKeyUsage=clientAuth";
-pub(super) const NAMED: &str = "subjectAltName=DNS:localhost";
-pub(super) const CA: &str = "basicConstraints=critical,CA:TRUE";
-/// The years in which a certificate begins and ends.
-pub(super) const VALID: [u32; 2] = [2020, 2200];
+/// The X.509 extensions of a node at 127.0.0.1, which acts as both a server and a client.
+pub(super) const NODE_EXTENSIONS: &str = "subjectAltName=IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth";
+pub(super) const CLIENT_EXTENSIONS: &str = "extendedKeyUsage=clientAuth";
+/// The extensions of a certificate that is valid for the name `localhost`, but not for 127.0.0.1.
+pub(super) const LOCALHOST_EXTENSIONS: &str = "subjectAltName=DNS:localhost";
+pub(super) const CA_EXTENSIONS: &str = "basicConstraints=critical,CA:TRUE";
+/// A validity period that includes today. A period runs from 1 January of its first year to 1 January of its second.
+pub(super) const VALID_YEARS: [u32; 2] = [2020, 2200];
 
 impl Authority {
     pub(super) fn new() -> Self {
         Command::new("openssl").arg("version").output().expect("openssl is installed");
-        let authority = Self(tempfile::tempdir().unwrap());
+
+        let authority = Self { directory: tempfile::tempdir().unwrap() };
         authority.write("serial", "01\n");
-        for (name, extensions) in [("ca", CA), ("node", NODE), ("client", CLIENT)] {
-            authority.issue(name, "ca", extensions, VALID);
+        for (name, extensions) in [("ca", CA_EXTENSIONS), ("node", NODE_EXTENSIONS), ("client", CLIENT_EXTENSIONS)] {
+            authority.issue(name, "ca", extensions, VALID_YEARS);
         }
         authority
     }
 
-    /// Makes a certificate with a new key. It is self-signed if `name` is also the `signer`.
+    /// Generates a new key and a certificate for it. The certificate is self-signed if `signer` equals `name`.
     pub(super) fn issue(&self, name: &str, signer: &str, extensions: &str, years: [u32; 2]) {
         self.openssl(&format!("ecparam -name prime256v1 -genkey -out {name}.key"));
         self.sign(name, signer, extensions, years);
     }
 
+    /// Writes the certificate `NAME.pem` for the existing key `NAME.key`.
     pub(super) fn sign(&self, name: &str, signer: &str, extensions: &str, years: [u32; 2]) {
-        let [begin, end] = years.map(|year| format!("{year}0101000000Z"));
-        self.sign_between(name, signer, extensions, [&begin, &end]);
+        let [start, end] = years.map(|year| format!("{year}0101000000Z"));
+        self.sign_between(name, signer, extensions, [&start, &end]);
     }
 
-    pub(super) fn sign_between(&self, name: &str, signer: &str, extensions: &str, [begin, end]: [&str; 2]) {
+    /// Like [`sign`](Self::sign), but takes the validity period as two `YYYYMMDDhhmmssZ` timestamps.
+    pub(super) fn sign_between(&self, name: &str, signer: &str, extensions: &str, [start, end]: [&str; 2]) {
         self.write("index", "");
-        self.write("config", &format!("{CONFIG}{extensions}\n"));
+        self.write("config", &format!("{OPENSSL_CONFIG}{extensions}\n"));
+
         self.openssl(&format!("req -new -config config -key {name}.key -subj /CN={name} -out request"));
-        let by = if name == signer { "-selfsign".into() } else { format!("-cert {signer}.pem") };
+        let signer_option = if name == signer { "-selfsign".into() } else { format!("-cert {signer}.pem") };
         self.openssl(&format!(
-            "ca -batch -config config -in request {by} -keyfile {signer}.key -out {name}.pem \
-             -startdate {begin} -enddate {end}"
+            "ca -batch -config config -in request {signer_option} -keyfile {signer}.key -out {name}.pem \
+             -startdate {start} -enddate {end}"
         ));
     }
 
+    /// Runs `openssl` in this directory and asserts that it succeeds.
     pub(super) fn openssl(&self, arguments: &str) {
-        let output = Command::new("openssl").args(arguments.split(' ')).current_dir(&self.0).output().unwrap();
+        let output = Command::new("openssl").args(arguments.split(' ')).current_dir(&self.directory).output().unwrap();
         assert!(output.status.success(), "{arguments}: {}", String::from_utf8_lossy(&output.stderr));
     }
 
-    /// Lets a command run in this directory, with the certificate `name` unless it is empty, and with further options.
-    pub(super) fn using(&self, name: &str, options: &str) -> impl Fn(Command) -> Command {
-        let flags = format!("--cert-file {name}.pem --key-file {name}.key --trusted-ca-file ca.pem");
-        let options = format!("{options} {}", if name.is_empty() { "" } else { &flags });
+    /// Returns a function that makes a command run in this directory, with the additional `options` and the certificate
+    /// `name`. An empty `name` adds no TLS options.
+    pub(super) fn with_cert(&self, name: &str, options: &str) -> impl Fn(Command) -> Command {
+        let tls_options = format!("--cert-file {name}.pem --key-file {name}.key --trusted-ca-file ca.pem");
+        let options = format!("{options} {}", if name.is_empty() { "" } else { &tls_options });
         move |mut command| {
-            command.args(options.split_whitespace()).current_dir(&self.0);
+            command.args(options.split_whitespace()).current_dir(&self.directory);
             command
         }
     }
 
     pub(super) fn path(&self, file: &str) -> PathBuf {
-        self.0.path().join(file)
+        self.directory.path().join(file)
     }
 
     pub(super) fn read(&self, file: &str) -> String {
@@ -76,6 +86,7 @@ impl Authority {
     }
 }
 
-const CONFIG: &str = "[req]\ndistinguished_name=names\n[names]\ncommonName=supplied\n[ca]\ndefault_ca=own\n[own]\n\
-                      database=index\nserial=serial\nnew_certs_dir=.\ndefault_md=sha256\npolicy=names\n\
-                      x509_extensions=extensions\n[extensions]\n";
+/// A minimal configuration for `openssl req` and `openssl ca`. Each certificate's extensions are appended to it.
+const OPENSSL_CONFIG: &str = "[req]\ndistinguished_name=names\n[names]\ncommonName=supplied\n[ca]\ndefault_ca=own\n\
+                              [own]\ndatabase=index\nserial=serial\nnew_certs_dir=.\ndefault_md=sha256\npolicy=names\n\
+                              x509_extensions=extensions\n[extensions]\n";
