@@ -1,44 +1,57 @@
-//! Collects the shapes of a figure, and checks that all its labels can be read. In a label, `*x*` is bold.
+//! The SVG canvas on which a figure is drawn. It records where each shape is, so that it can reject a figure whose
+//! labels are cut off, overlap or are crossed by a line.
+//!
+//! All sizes are in pixels. A `class` is a list of CSS classes from `figure.css`, and `*x*` in a label is bold.
 
 use maud::{Markup, PreEscaped, html};
 use paxos_plot::text::{self, BOLD};
 
 use crate::{
-    phrase::quoted,
-    run::{Event, Kind},
+    phrase::quote_letters,
+    run::{Event, EventKind},
 };
 
-/// With this width, the text still has 11 pixels in a column of 330 pixels, which a small phone has.
+/// The width of every figure. Scaled down to a small phone's 330-pixel column, the text is still 11 pixels high.
 pub(crate) const WIDTH: i32 = 360;
 pub(crate) const MARGIN: i32 = 8;
-/// The height of a line of text.
-pub(crate) const LINE: i32 = 14;
-/// The distance between two boxes. The frame of the marked box needs it.
+pub(crate) const LINE_HEIGHT: i32 = 14;
+/// The space between two boxes, which leaves room for the frame around a highlighted box.
 pub(crate) const GAP: i32 = 6;
-/// The sign of harm. The second character asks for a glyph in the colour of the text.
-pub(crate) const HARM: &str = "⚠\u{fe0e}";
-/// The stages of a value: the class that a box has besides `box` and its colour, and the word of the legend. A vote is
-/// tinted, a chosen value also has a thick border, and a learned value is filled. The page of `paxos play` does the
-/// same.
-pub(crate) const STAGES: [(&str, &str); 3] = [("", "voted"), ("chosen", "chosen"), ("learned", "learned")];
-const HIGHEST: i32 = 500;
-const FONT: f64 = 12.0;
+/// The symbol shown next to a failure. The variation selector requests a glyph in the text's colour instead of an
+/// emoji.
+pub(crate) const WARNING_SIGN: &str = "⚠\u{fe0e}";
+/// The stages that a value goes through, as pairs of a CSS class and a word for the legend. A box has this class in
+/// addition to `box` and its colour. A vote is tinted, a chosen value also has a thick border, and a learned value is
+/// filled, as on the `paxos play` page.
+pub(crate) const VALUE_STAGES: [(&str, &str); 3] = [("", "voted"), ("chosen", "chosen"), ("learned", "learned")];
+/// The width of a sample box in the legend or caption.
+pub(crate) const SWATCH_WIDTH: i32 = 15;
+/// The horizontal space that a sample box takes up before its text.
+pub(crate) const SWATCH_INDENT: i32 = 22;
+const MAX_HEIGHT: i32 = 500;
+const FONT_SIZE: f64 = 12.0;
 
-/// A figure that grows downwards.
+/// A figure under construction. It grows downwards as panels are added.
 #[derive(Default)]
 pub(crate) struct Canvas {
-    /// The end of the last panel.
+    /// The y coordinate at which the last panel ends.
     pub(crate) bottom: i32,
+    /// The SVG elements, from back to front.
     shapes: Vec<Markup>,
+    /// The area and text of each line of text.
     labels: Vec<(Area, String)>,
+    /// The area and class of each box.
     boxes: Vec<(Area, String)>,
-    lines: Vec<(Point, Point)>,
-    /// The parts of the decisive step.
-    marked: Vec<Area>,
+    /// The end points of each line, including the edges of rectangles.
+    segments: Vec<(Point, Point)>,
+    /// The areas that make up the highlighted step.
+    marked_areas: Vec<Area>,
 }
 
+/// A position as `(x, y)`, with the origin at the top left.
 pub(crate) type Point = (i32, i32);
 
+/// A rectangle, given by its top left corner and its size.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Area {
     pub(crate) x: i32,
@@ -48,51 +61,66 @@ pub(crate) struct Area {
 }
 
 impl Area {
-    const fn grown(self, by: i32) -> Self {
-        Self { x: self.x - by, y: self.y - by, width: self.width + 2 * by, height: self.height + 2 * by }
+    const fn expanded(self, margin: i32) -> Self {
+        Self {
+            x: self.x - margin,
+            y: self.y - margin,
+            width: self.width + 2 * margin,
+            height: self.height + 2 * margin,
+        }
     }
 
+    /// Whether the point is strictly inside this area.
     const fn contains(self, (x, y): Point) -> bool {
         self.x < x && x < self.x + self.width && self.y < y && y < self.y + self.height
     }
 
-    pub(crate) fn around(self, other: Self) -> Self {
-        let (x, y) = (self.x.min(other.x), self.y.min(other.y));
+    /// Returns the smallest area that covers both areas.
+    pub(crate) fn union(self, other: Self) -> Self {
+        let x = self.x.min(other.x);
+        let y = self.y.min(other.y);
         let width = (self.x + self.width).max(other.x + other.width) - x;
         Self { x, y, width, height: (self.y + self.height).max(other.y + other.height) - y }
     }
 
     const fn overlaps(self, other: Self) -> bool {
-        let across = self.x < other.x + other.width && other.x < self.x + self.width;
-        across && self.y < other.y + other.height && other.y < self.y + self.height
+        let overlaps_horizontally = self.x < other.x + other.width && other.x < self.x + self.width;
+        overlaps_horizontally && self.y < other.y + other.height && other.y < self.y + self.height
     }
 }
 
-/// The width of the longest line.
-pub(crate) fn width(lines: &[impl AsRef<str>]) -> i32 {
-    let part = |(nth, part): (usize, &str)| text::width(part, if nth % 2 == 1 { FONT * BOLD } else { FONT });
-    let plain = |line: &str| line.replace('\u{fe0e}', "").replace(['“', '”'], "x");
-    let line = |line: &str| plain(line).split('*').enumerate().map(part).sum::<f64>().ceil() as i32;
-    lines.iter().map(|it| line(it.as_ref())).max().unwrap_or(0)
+/// Estimates the width of the longest line.
+pub(crate) fn text_width(lines: &[impl AsRef<str>]) -> i32 {
+    // Splitting a line at `*` leaves the bold spans at the odd indices.
+    let span_width =
+        |(index, span): (usize, &str)| text::width(span, if index % 2 == 1 { FONT_SIZE * BOLD } else { FONT_SIZE });
+    let line_width = |line: &str| {
+        // The variation selector is invisible, and a quotation mark counts as an ordinary letter.
+        let measured_text = line.replace('\u{fe0e}', "").replace(['“', '”'], "x");
+        measured_text.split('*').enumerate().map(span_width).sum::<f64>().ceil() as i32
+    };
+
+    lines.iter().map(|line| line_width(line.as_ref())).max().unwrap_or(0)
 }
 
-pub(crate) fn height(lines: &[impl AsRef<str>]) -> i32 {
-    lines.len() as i32 * LINE
+pub(crate) fn text_height(lines: &[impl AsRef<str>]) -> i32 {
+    lines.len() as i32 * LINE_HEIGHT
 }
 
-pub(crate) fn wrap(words: &str, room: i32) -> Vec<String> {
+/// Breaks `text` into lines of at most `max_width`, and puts one-letter values in quotation marks.
+pub(crate) fn wrap(text: &str, max_width: i32) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
-    for word in quoted(words).split_whitespace() {
+    for word in quote_letters(text).split_whitespace() {
         match lines.last_mut() {
-            Some(line) if width(&[format!("{line} {word}")]) <= room => *line = format!("{line} {word}"),
+            Some(line) if text_width(&[format!("{line} {word}")]) <= max_width => *line = format!("{line} {word}"),
             _ => lines.push(word.to_owned()),
         }
     }
     lines
 }
 
-/// The class of a box with this value. A value has the same colour in all figures.
-pub(crate) fn colour(value: &str) -> &'static str {
+/// Returns the CSS class that gives a value its colour, which is the same in all figures.
+pub(crate) fn colour_class(value: &str) -> &'static str {
     match value {
         "blue" | "a" | "x" | "A1:x" => "first",
         "green" | "b" | "y" => "second",
@@ -101,125 +129,149 @@ pub(crate) fn colour(value: &str) -> &'static str {
     }
 }
 
-/// The class of the box of an event. A vote looks the same whether it wins or loses, because only a later vote may
-/// decide this.
-pub(crate) fn look(event: &Event) -> String {
-    let look = match &event.kind {
-        Kind::Vote { value, .. } => colour(value).to_owned(),
-        Kind::Chosen { chosen, .. } => format!("{} chosen", colour(&chosen.value)),
-        Kind::Learned { value } => format!("{} learned", colour(value)),
+/// Returns the CSS classes for an event's box. A vote looks the same whether or not its value is chosen, because that
+/// may depend on a later vote.
+pub(crate) fn box_class(event: &Event) -> String {
+    let class = match &event.kind {
+        EventKind::Vote { value, .. } => colour_class(value).to_owned(),
+        EventKind::Chosen { chosen, .. } => format!("{} chosen", colour_class(&chosen.value)),
+        EventKind::Learned { value } => format!("{} learned", colour_class(value)),
         _ => "open".to_owned(),
     };
-    look + if event.is_forgotten { " forgotten" } else { "" }
+    class + if event.is_lost_in_crash { " forgotten" } else { "" }
 }
 
 impl Canvas {
-    /// Writes lines around the middle of an area, and returns the area that they cover.
-    pub(crate) fn label(&mut self, area: Area, class: &str, lines: &[impl AsRef<str>]) -> Area {
-        let (x, y) = (area.x + area.width / 2, area.y + (area.height - height(lines)) / 2);
-        for (line, y) in lines.iter().map(AsRef::as_ref).zip((y..).step_by(LINE as usize)) {
-            let width = width(&[line]);
-            self.write(Area { x: x - width / 2, y, width, height: LINE }, x, &format!("middle {class}"), line);
+    /// Draws lines of text centred in `area`, and returns the area that the text covers.
+    pub(crate) fn draw_label(&mut self, area: Area, class: &str, lines: &[impl AsRef<str>]) -> Area {
+        let centre = area.x + area.width / 2;
+        let top = area.y + (area.height - text_height(lines)) / 2;
+
+        for (line, y) in lines.iter().map(AsRef::as_ref).zip((top..).step_by(LINE_HEIGHT as usize)) {
+            let line_width = text_width(&[line]);
+            let line_area = Area { x: centre - line_width / 2, y, width: line_width, height: LINE_HEIGHT };
+            self.draw_text(line_area, centre, &format!("middle {class}"), line);
         }
-        Area { x: x - width(lines) / 2, y, width: width(lines), height: height(lines) }
+
+        Area { x: centre - text_width(lines) / 2, y: top, width: text_width(lines), height: text_height(lines) }
     }
 
-    /// Writes words from the left, and returns the end of their last line.
-    pub(crate) fn paragraph(&mut self, x: i32, mut y: i32, room: i32, class: &str, words: &str) -> i32 {
+    /// Draws left-aligned, wrapped text, and returns the y coordinate below its last line.
+    pub(crate) fn draw_paragraph(&mut self, x: i32, mut y: i32, max_width: i32, class: &str, text: &str) -> i32 {
+        // A title is bold, so fewer letters fit on each line.
         let is_title = class == "title";
-        for line in wrap(words, if is_title { (f64::from(room) / BOLD) as i32 } else { room }) {
+        let wrap_width = if is_title { (f64::from(max_width) / BOLD) as i32 } else { max_width };
+
+        for line in wrap(text, wrap_width) {
             let line = if is_title { format!("*{line}*") } else { line };
-            self.write(Area { x, y, width: width(&[&line]), height: LINE }, x, class, &line);
-            y += LINE + 1;
+            self.draw_text(Area { x, y, width: text_width(&[&line]), height: LINE_HEIGHT }, x, class, &line);
+            y += LINE_HEIGHT + 1;
         }
         y
     }
 
-    fn write(&mut self, area: Area, x: i32, class: &str, line: &str) {
+    /// Draws one line of text that covers `area`. It is centred on `anchor_x` if its class includes `middle`, and
+    /// otherwise starts there.
+    fn draw_text(&mut self, area: Area, anchor_x: i32, class: &str, line: &str) {
+        let baseline = area.y + 11;
         self.shapes.push(html! {
-            text class=(class.trim()) x=(x) y=(area.y + 11) {
-                @for (nth, part) in line.split('*').enumerate() { @if nth % 2 == 1 { tspan { (part) } } @else { (part) } }
+            text class=(class.trim()) x=(anchor_x) y=(baseline) {
+                @for (index, span) in line.split('*').enumerate() {
+                    @if index % 2 == 1 { tspan { (span) } } @else { (span) }
+                }
             }
         });
         self.labels.push((area, line.to_owned()));
     }
 
-    pub(crate) fn boxed(&mut self, area: Area, class: &str, lines: &[impl AsRef<str>]) {
+    /// Draws a box with centred text.
+    pub(crate) fn draw_box(&mut self, area: Area, class: &str, lines: &[impl AsRef<str>]) {
         if !["open", "empty", "chosen"].iter().any(|kind| class.contains(kind)) {
-            // The highlight of the mark must not change the colour of a value. A thick border keeps this colour, and
-            // would hide the highlight around it.
-            self.rectangle(area, "under");
+            // An opaque background keeps the highlight from changing the colour of a tinted box. A chosen value doesn't
+            // get one, because its thick border keeps its colour and would hide the highlight around the box.
+            self.draw_rectangle(area, "under");
         }
-        self.rectangle(area, &format!("box {class}"));
-        self.label(area, if class.contains("learned") { "inverse" } else { "" }, lines);
+
+        self.draw_rectangle(area, &format!("box {class}"));
+        self.draw_label(area, if class.contains("learned") { "inverse" } else { "" }, lines);
         self.boxes.push((area, class.to_owned()));
     }
 
-    fn rectangle(&mut self, Area { x, y, width, height }: Area, class: &str) {
+    fn draw_rectangle(&mut self, Area { x, y, width, height }: Area, class: &str) {
         self.shapes.push(html! { rect class=(class.trim()) x=(x) y=(y) width=(width) height=(height) rx="3" {} });
         let corners = [(x, y), (x + width, y), (x + width, y + height), (x, y + height), (x, y)];
-        self.lines.extend(corners.windows(2).map(|side| (side[0], side[1])));
+        self.segments.extend(corners.windows(2).map(|edge| (edge[0], edge[1])));
     }
 
-    pub(crate) fn line(&mut self, class: &str, from: Point, to: Point) {
-        self.shapes.push(html! { line class=(class) x1=(from.0) y1=(from.1) x2=(to.0) y2=(to.1) {} });
-        self.lines.push((from, to));
+    pub(crate) fn draw_line(&mut self, class: &str, from: Point, to: Point) {
+        let (x1, y1) = from;
+        let (x2, y2) = to;
+        self.shapes.push(html! { line class=(class) x1=(x1) y1=(y1) x2=(x2) y2=(y2) {} });
+        self.segments.push((from, to));
     }
 
-    /// The time line of a node. It has a gap at each label and each box.
-    pub(crate) fn time_line(&mut self, from: Point, to: Point) {
-        let shapes = self.shapes.len();
-        self.line_behind("time", from, to);
-        // The line lies below the arrows and the mark.
-        let added = self.shapes.len() - shapes;
-        self.shapes.rotate_right(added);
+    /// Draws a node's timeline, with a gap at each label and box.
+    pub(crate) fn draw_timeline(&mut self, from: Point, to: Point) {
+        let old_len = self.shapes.len();
+        self.draw_line_behind("time", from, to);
+
+        // Move the timeline to the back, behind the arrows and the highlight.
+        let segment_count = self.shapes.len() - old_len;
+        self.shapes.rotate_right(segment_count);
     }
 
-    /// Draws a line that passes behind the labels and boxes that are already there.
-    pub(crate) fn line_behind(&mut self, class: &str, from: Point, to: Point) {
-        let labels = self.labels.iter().map(|(area, _)| area.grown(3));
-        let taken: Vec<Area> = labels.chain(self.boxes.iter().map(|(area, _)| area.grown(1))).collect();
-        let is_free = |point: &Point| !taken.iter().any(|area| area.contains(*point));
-        for part in points(from, to).split(|point| !is_free(point)).filter(|part| 2 < part.len()) {
-            self.line(class, part[0], part[part.len() - 1]);
+    /// Draws a line that appears to pass behind the existing labels and boxes, by leaving gaps for them.
+    pub(crate) fn draw_line_behind(&mut self, class: &str, from: Point, to: Point) {
+        let label_areas = self.labels.iter().map(|(area, _)| area.expanded(3));
+        let obstacles: Vec<Area> = label_areas.chain(self.boxes.iter().map(|(area, _)| area.expanded(1))).collect();
+        let is_hidden = |point: &Point| obstacles.iter().any(|area| area.contains(*point));
+
+        for part in pixels_on_line(from, to).split(is_hidden).filter(|part| part.len() > 2) {
+            self.draw_line(class, part[0], part[part.len() - 1]);
         }
     }
 
-    /// Adds an area to the decisive step.
+    /// Adds an area to the highlighted step. [`Self::finish`] draws one frame around all these areas.
     pub(crate) fn mark(&mut self, area: Area) {
-        self.marked.push(area);
+        self.marked_areas.push(area);
     }
 
-    /// Draws a highlighted frame behind everything else. It points at a step, and does not say that the step is wrong.
-    pub(crate) fn pointer(&mut self, area: Area) {
-        self.rectangle(area, "mark");
+    /// Draws a highlighted frame behind all other shapes. It draws attention to a step, and doesn't imply an error.
+    pub(crate) fn draw_highlight(&mut self, area: Area) {
+        self.draw_rectangle(area, "mark");
         self.shapes.rotate_right(1);
     }
 
-    /// Explains what has no words in the figure: `first`, and the kinds of boxes, each with a sample. `stages` are the
-    /// entries of [`STAGES`] that need an explanation.
-    pub(crate) fn legend(&mut self, stages: &[(&str, &str)], first: Option<&str>) {
-        let has_forgotten = self.boxes.iter().any(|(_, class)| class.contains("forgotten"));
-        let forgotten = has_forgotten.then_some(("open forgotten", "not on disk, lost in the crash"));
-        let samples = stages.iter().copied().chain(forgotten).map(|(class, words)| (Some(class), words));
-        let (mut x, y) = (MARGIN, self.bottom + GAP);
-        for (class, words) in samples.chain(first.map(|words| (None, words))) {
+    /// Draws the legend: a sample box for each of `stages` (a subset of [`VALUE_STAGES`]), one for records lost in a
+    /// crash if the figure has any, and finally `note`.
+    pub(crate) fn draw_legend(&mut self, stages: &[(&str, &str)], note: Option<&str>) {
+        let has_lost_records = self.boxes.iter().any(|(_, class)| class.contains("forgotten"));
+        let crash_entry = has_lost_records.then_some(("open forgotten", "not on disk, lost in the crash"));
+        let samples = stages.iter().copied().chain(crash_entry).map(|(class, text)| (Some(class), text));
+
+        let mut x = MARGIN;
+        let y = self.bottom + GAP;
+        for (class, text) in samples.chain(note.map(|text| (None, text))) {
             if let Some(class) = class {
-                self.rectangle(Area { x: x + 1, y: y + 2, width: 15, height: LINE - 3 }, &format!("box {class}"));
-                x += 22;
+                let swatch = Area { x: x + 1, y: y + 2, width: SWATCH_WIDTH, height: LINE_HEIGHT - 3 };
+                self.draw_rectangle(swatch, &format!("box {class}"));
+                x += SWATCH_INDENT;
             }
-            self.bottom = self.paragraph(x, y, WIDTH, "note", words);
-            x += width(&[words]) + 4 * GAP;
+            self.bottom = self.draw_paragraph(x, y, WIDTH, "note", text);
+            x += text_width(&[text]) + 4 * GAP;
         }
     }
 
+    /// Highlights the marked step, checks that the figure is legible, and returns it as an SVG document.
     pub(crate) fn finish(mut self, title: &str, caption: &str) -> Result<String, String> {
         let height = self.bottom + MARGIN;
-        let step = self.marked.iter().copied().reduce(Area::around);
-        let step = step.ok_or("the figure marks no step: use `mark` to highlight one of the events that it shows")?;
-        self.pointer(step.grown(3));
-        self.check(height, step)?;
-        let file = html! {
+        let marked_area = self.marked_areas.iter().copied().reduce(Area::union);
+        let marked_area =
+            marked_area.ok_or("the figure marks no step: use `mark` to highlight one of the events that it shows")?;
+        self.draw_highlight(marked_area.expanded(3));
+        self.check_legibility(height, marked_area)?;
+
+        let svg = html! {
             svg xmlns="http://www.w3.org/2000/svg" width=(WIDTH) height=(height)
                 viewBox={ "0 0 " (WIDTH) " " (height) } role="img" {
                 "\n" title { (title) } desc { (caption.replace('*', "")) }
@@ -229,40 +281,45 @@ impl Canvas {
                 "\n"
             }
         };
-        Ok(file.into_string() + "\n")
+        Ok(svg.into_string() + "\n")
     }
 
-    fn check(&self, height: i32, step: Area) -> Result<(), String> {
-        if HIGHEST < height {
-            return Err(format!("the figure is {height} pixels high, but the limit is {HIGHEST}"));
+    /// Fails if the figure is too large, the highlight touches an unmarked box, or a label can't be read.
+    fn check_legibility(&self, height: i32, marked_area: Area) -> Result<(), String> {
+        if height > MAX_HEIGHT {
+            return Err(format!("the figure is {height} pixels high, but the limit is {MAX_HEIGHT}"));
         }
-        let paper = Area { x: 0, y: 0, width: WIDTH, height };
-        let points: Vec<Point> = self.lines.iter().flat_map(|(from, to)| points(*from, *to)).collect();
-        if !points.iter().all(|point| paper.contains(*point)) {
+
+        let bounds = Area { x: 0, y: 0, width: WIDTH, height };
+        let line_pixels: Vec<Point> = self.segments.iter().flat_map(|(from, to)| pixels_on_line(*from, *to)).collect();
+        if !line_pixels.iter().all(|point| bounds.contains(*point)) {
             return Err("the figure is too wide: show fewer events".to_owned());
         }
-        if self.boxes.iter().any(|(area, _)| area.overlaps(step.grown(4)) && !area.overlaps(step)) {
+
+        if self.boxes.iter().any(|(area, _)| area.overlaps(marked_area.expanded(4)) && !area.overlaps(marked_area)) {
             return Err("the frame around the marked step touches another box".to_owned());
         }
-        for (nth, (area, words)) in self.labels.iter().enumerate() {
-            let problem = if !paper.contains((area.x, area.y)) || !paper.contains((area.x + area.width, area.y)) {
+
+        for (index, (area, text)) in self.labels.iter().enumerate() {
+            let is_cut_off = !bounds.contains((area.x, area.y)) || !bounds.contains((area.x + area.width, area.y));
+            let problem = if is_cut_off {
                 "is cut off"
-            } else if self.labels[..nth].iter().any(|(other, _)| other.overlaps(*area)) {
+            } else if self.labels[..index].iter().any(|(other, _)| other.overlaps(*area)) {
                 "overlaps another one"
-            } else if points.iter().any(|point| area.contains(*point)) {
+            } else if line_pixels.iter().any(|point| area.contains(*point)) {
                 "is crossed by a line"
             } else {
                 continue;
             };
-            return Err(format!("the label {words:?} {problem}"));
+            return Err(format!("the label {text:?} {problem}"));
         }
         Ok(())
     }
 }
 
-/// The pixels of a line.
-fn points(from: Point, to: Point) -> Vec<Point> {
-    let (across, down) = (to.0 - from.0, to.1 - from.1);
-    let steps = across.abs().max(down.abs()).max(1);
-    (0..=steps).map(|step| (from.0 + across * step / steps, from.1 + down * step / steps)).collect()
+fn pixels_on_line((x1, y1): Point, (x2, y2): Point) -> Vec<Point> {
+    let dx = x2 - x1;
+    let dy = y2 - y1;
+    let steps = dx.abs().max(dy.abs()).max(1);
+    (0..=steps).map(|step| (x1 + dx * step / steps, y1 + dy * step / steps)).collect()
 }

@@ -1,15 +1,18 @@
-//! The essay "Invent Paxos", as a page on which the reader makes the moves, and as the still pictures of its chapter.
+//! Generates the essay "Invent Paxos", in which the reader breaks a series of designs and repairs them until they
+//! become Paxos. The output is an interactive HTML page, plus static pictures for the same chapter in the book.
 //!
-//! An edition has a chapter with the prose, and a table in `essay/` with all sentences that the moves need. All orders
-//! of the moves are played in advance. So the page contains no protocol: it only shows stored sentences and pictures.
+//! Each edition (language) has a Markdown chapter with the prose, and a string table in `essay/` with the sentences
+//! that describe the moves. Every sequence of moves is played in advance, so the page contains no protocol code and
+//! only shows stored sentences and pictures. Read the files in this order:
 //!
-//! 1. `design.rs` has the rules and the wrong repairs, and `cluster.rs` three nodes that follow them.
-//! 2. `decision.rs` makes a task of such nodes. `one_node.rs`, `pairs.rs` and `log.rs` have the other tasks.
-//!    `ladder.rs` draws why the highest ballot wins, and `takeover.rs` a log that changes its leader.
-//! 3. `runs.rs` names the task or the moves behind each picture, and `tree.rs` plays them.
-//! 4. `picture.rs` has the shapes, and `words.rs` reads the table.
-//! 5. `text.rs` divides the chapter into screens, and `page.rs` joins all this with the files in `essay/`. `still.rs`
-//!    draws the pictures of the chapter.
+//! 1. `design.rs` defines the rules and the flawed repairs, and `cluster.rs` models three nodes that follow them.
+//! 2. `decision.rs` turns such a cluster into a game for the reader. `one_node.rs`, `pairs.rs` and `log.rs` contain the
+//!    other games. `ladder.rs` draws why the highest ballot wins, and `takeover.rs` models a log that changes its
+//!    leader.
+//! 3. `runs.rs` defines the task or the moves behind each picture, and `tree.rs` plays them.
+//! 4. `picture.rs` provides the shapes, and `strings.rs` reads the string table.
+//! 5. `chapter.rs` splits the chapter into screens, and `page.rs` combines everything with the files in `essay/`.
+//!    `still.rs` draws the static pictures for the book.
 
 mod cluster;
 mod design;
@@ -25,15 +28,15 @@ mod runs;
 mod tree;
 
 mod picture;
-mod words;
+mod strings;
 
+mod chapter;
 mod page;
 mod still;
-mod text;
 
-use self::{page::Page, words::Words};
+use self::{page::Page, strings::StringTable};
 
-/// A language of the essay.
+/// A language in which the essay is available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Edition {
     /// The original. Its chapter is `docs/src/invent-paxos.md`.
@@ -43,14 +46,14 @@ pub enum Edition {
 }
 
 impl Edition {
-    fn words(self) -> Words {
-        Words::new(match self {
+    fn string_table(self) -> StringTable {
+        StringTable::new(match self {
             Self::English => include_str!("../essay/en.txt"),
             Self::Chinese => include_str!("../essay/zh.txt"),
         })
     }
 
-    const fn file(self) -> &'static str {
+    const fn page_file_name(self) -> &'static str {
         match self {
             Self::English => "invent.html",
             Self::Chinese => "invent.zh.html",
@@ -58,31 +61,38 @@ impl Edition {
     }
 }
 
-/// Returns the files that are made from the text of a chapter: the path of each below `docs`, and its content. Only the
-/// English edition has still pictures.
+/// Generates an edition's files from the Markdown text of its chapter. Returns each file's path, relative to `docs`,
+/// and its content. Only the English edition includes static pictures.
 ///
 /// # Errors
 ///
-/// If the chapter does not have the form that `text.rs` describes, or if a picture has no run.
+/// Fails if the chapter doesn't follow the format that `chapter.rs` describes, or if no run is defined for a picture.
 pub fn essay(edition: Edition, chapter: &str) -> Result<Vec<(String, String)>, String> {
-    files(edition, chapter, &edition.words())
+    generate_files(edition, chapter, &edition.string_table())
 }
 
-fn files(edition: Edition, chapter: &str, words: &Words) -> Result<Vec<(String, String)>, String> {
-    let (mut files, mut page) = (Vec::new(), Page::new(words));
-    let mut play = |figure: &text::Figure| {
-        let runs = runs::runs(&figure.name, words).ok_or_else(|| format!("the picture {} has no run", figure.name))?;
+/// Implements [`essay`]. The string table is a parameter so that tests can check which of its entries were used.
+fn generate_files(edition: Edition, chapter: &str, strings: &StringTable) -> Result<Vec<(String, String)>, String> {
+    let mut files = Vec::new();
+    let mut page = Page::new(strings);
+
+    // Playing a figure for the page also produces its static picture.
+    let mut play_figure = |figure: &chapter::Figure| {
+        let runs = runs::runs_for_picture(&figure.name, strings)
+            .ok_or_else(|| format!("the picture {} has no run", figure.name))?;
         if edition == Edition::English {
             let run = runs.last().expect("a picture has a run");
-            files.push((format!("src/figures/invent/{}.svg", figure.name), still::still(&figure.caption, run)));
+            files.push((format!("src/figures/invent/{}.svg", figure.name), still::render_svg(&figure.caption, run)));
         }
         Ok(runs)
     };
-    for scene in text::scenes(chapter)? {
-        page.add_scene(&scene, &mut play)?;
+
+    for scene in chapter::parse_scenes(chapter)? {
+        page.add_scene(&scene, &mut play_figure)?;
     }
-    let other = if edition == Edition::English { Edition::Chinese } else { Edition::English };
-    files.push((edition.file().to_owned(), page.finish(other.file())));
+
+    let other_edition = if edition == Edition::English { Edition::Chinese } else { Edition::English };
+    files.push((edition.page_file_name().to_owned(), page.finish(other_edition.page_file_name())));
     Ok(files)
 }
 

@@ -48,38 +48,50 @@ mod canvas;
 
 mod essay;
 
-use canvas::{Area, Canvas, LINE, MARGIN, WIDTH};
+use canvas::{Area, Canvas, LINE_HEIGHT, MARGIN, SWATCH_INDENT, SWATCH_WIDTH, WIDTH};
 pub use essay::{Edition, essay};
-use plan::Form;
+use plan::PanelKind;
 pub use plan::Plan;
 use run::Run;
 
-/// Draws the figure of a plan as an SVG file. `script` is the text of its script.
+/// Draws the figure that `plan` describes and returns it as an SVG document. `script` is the text of the plan's script.
 ///
 /// # Errors
 ///
-/// If the plan names something that does not happen in the run, or if the figure would be hard to read: it is too high,
-/// marks no step, or has a label that does not fit.
+/// Fails if the plan names something that doesn't happen in the run, or if the figure would be hard to read because it
+/// is too tall, highlights no step or has a label that doesn't fit.
 pub fn draw(plan: &Plan, script: &str) -> Result<String, String> {
     let run = Run::new(script, plan.is_corrected)?;
     let scenes = run.scenes(&plan.panels)?;
+
     let mut canvas = Canvas::default();
-    canvas.bottom = canvas.paragraph(MARGIN, MARGIN, WIDTH - 2 * MARGIN, "title", &plan.title);
-    for scenes in scenes.chunk_by(|one, next| one.panel.form == next.panel.form) {
-        match scenes[0].panel.form {
-            Form::Rows => scenes.iter().for_each(|scene| rows::draw(&mut canvas, &run, scene)),
-            Form::Messages => messages::draw(&mut canvas, &run, scenes),
-            Form::Table => tables::draw(&mut canvas, &run, scenes),
-            Form::Skip => {}
+    canvas.bottom = canvas.draw_paragraph(MARGIN, MARGIN, WIDTH - 2 * MARGIN, "title", &plan.title);
+
+    // Consecutive message panels form one diagram, and consecutive tables share their column widths.
+    for same_kind in scenes.chunk_by(|scene, next| scene.panel.kind == next.panel.kind) {
+        match same_kind[0].panel.kind {
+            PanelKind::Rows => {
+                for scene in same_kind {
+                    rows::draw(&mut canvas, &run, scene);
+                }
+            }
+            PanelKind::Messages => messages::draw(&mut canvas, &run, same_kind),
+            PanelKind::Table => tables::draw(&mut canvas, &run, same_kind),
+            PanelKind::Skip => {}
         }
     }
-    // Only the cells of a table do not name their stage.
-    let has = |form| plan.panels.iter().any(|panel| panel.form == form);
-    let stages = if has(Form::Table) { tables::stages(&scenes) } else { Vec::new() };
-    canvas.legend(&stages, has(Form::Rows).then_some("time →"));
-    let top = canvas.bottom + 10;
-    canvas.pointer(Area { x: MARGIN + 1, y: top + 2, width: 15, height: LINE - 3 });
-    canvas.bottom = canvas.paragraph(MARGIN + 22, top, WIDTH - 2 * MARGIN - 22, "", &plan.caption);
+
+    // Only tables need a legend for voted, chosen and learned values. The other panels spell this out in their labels.
+    let has_panel = |kind| plan.panels.iter().any(|panel| panel.kind == kind);
+    let stages = if has_panel(PanelKind::Table) { tables::legend_stages(&scenes) } else { Vec::new() };
+    canvas.draw_legend(&stages, has_panel(PanelKind::Rows).then_some("time →"));
+
+    // The caption starts with a sample of the highlight, because it explains the highlighted step.
+    let caption_top = canvas.bottom + 10;
+    let caption_width = WIDTH - 2 * MARGIN - SWATCH_INDENT;
+    canvas.draw_highlight(Area { x: MARGIN + 1, y: caption_top + 2, width: SWATCH_WIDTH, height: LINE_HEIGHT - 3 });
+    canvas.bottom = canvas.draw_paragraph(MARGIN + SWATCH_INDENT, caption_top, caption_width, "", &plan.caption);
+
     canvas.finish(&plan.title, &plan.caption)
 }
 

@@ -1,23 +1,26 @@
-//! Puts an event into words that need no knowledge of the trace format. Values are bold.
+//! Rewrites the events of a run as short phrases, so that a figure can be read without knowing the trace format. Values
+//! are wrapped in `*`, which makes them bold.
 
 use std::collections::BTreeSet;
 
 use crate::{
-    plan::is_slot,
-    run::{Event, Kind, Run},
+    plan::is_slot_name,
+    run::{Event, EventKind, Run},
 };
 
-/// The name of a message, and those of its fields that matter in a short run.
-pub(crate) fn message(text: &str) -> String {
+/// Returns the label for a message: its type, followed by the fields that matter in a short run.
+pub(crate) fn describe_message(text: &str) -> String {
     let (kind, fields) = text.split_once(' ').unwrap_or((text, ""));
     let fields = fields.replace(", chosen below", " chosen below");
-    let fields = match (kind, &fields.split([' ', '(', ')']).filter(|it| !it.is_empty()).collect::<Vec<_>>()[..]) {
+    let tokens: Vec<_> = fields.split([' ', '(', ')']).filter(|token| !token.is_empty()).collect();
+
+    let summary = match (kind, &tokens[..]) {
         ("Probe", _) => String::new(),
         ("Prepare", [ballot, "from", "s0"]) => (*ballot).to_owned(),
         ("Question" | "Confirm", [ballot, number]) => format!("{} in {ballot}", number.trim_start_matches('q')),
         ("Promise", [ballot, slot, value, "in", _]) => format!("{ballot} reports only *{value}* in {slot}"),
-        ("Accept", [ballot, slot, value]) => format!("{ballot}: {} in {slot}", command(value)),
-        ("Accept" | "Accepted", [ballot, value]) if !is_slot(value) => format!("{ballot}: *{value}*"),
+        ("Accept", [ballot, slot, value]) => format!("{ballot}: {} in {slot}", describe_value(value)),
+        ("Accept" | "Accepted", [ballot, value]) if !is_slot_name(value) => format!("{ballot}: *{value}*"),
         ("Accepted", [ballot, slot]) => format!("{ballot} in {slot}"),
         ("Learn", [value]) => format!("*{value}*"),
         ("Learn", [slot, value]) => format!("*{value}* in {slot}"),
@@ -27,50 +30,51 @@ pub(crate) fn message(text: &str) -> String {
         ("Refused", ["for", ballot]) => format!("because of {ballot}"),
         _ => fields.clone(),
     };
-    format!("*{kind}* {fields}").trim_end().to_owned()
+    format!("*{kind}* {summary}").trim_end().to_owned()
 }
 
-/// `A1:x` is the first write of client A.
-fn command(value: &str) -> String {
+/// Returns the label for a proposed value. A client's write, such as `A1:x` (client A's first), becomes "write x".
+fn describe_value(value: &str) -> String {
     value.split_once(':').map_or_else(|| format!("*{value}*"), |(_, text)| format!("write *{text}*"))
 }
 
-/// What a node does, or what happens to the cluster.
-pub(crate) fn step(run: &Run, event: &Event) -> String {
-    let words = event.words();
-    let earlier = || run.events.iter().take_while(|it| !std::ptr::eq(*it, event));
-    match (&event.kind, &words.split(' ').collect::<Vec<_>>()[..]) {
-        (Kind::Vote { value, .. }, _) => format!("votes for {}", command(value)),
-        (Kind::Learned { value }, _) => format!("learns *{value}*"),
-        (Kind::Chosen { chosen, is_second }, _) => {
+/// Returns the label for something that a node does, or that happens to the whole cluster.
+pub(crate) fn describe_event(run: &Run, event: &Event) -> String {
+    let description = event.description();
+    let earlier_events = || run.events.iter().take_while(|other| !std::ptr::eq(*other, event));
+
+    match (&event.kind, &description.split(' ').collect::<Vec<_>>()[..]) {
+        (EventKind::Vote { value, .. }, _) => format!("votes for {}", describe_value(value)),
+        (EventKind::Learned { value }, _) => format!("learns *{value}*"),
+        (EventKind::Chosen { chosen, is_conflicting }, _) => {
             let slot = chosen.slot.as_ref().map(|slot| format!(" in {slot}")).unwrap_or_default();
             let vote = format!("votes {} in {}", chosen.value, chosen.ballot);
-            let voters = list(earlier().filter(|it| it.is(&vote)).map(|it| &*it.node));
-            format!("*{}* is chosen{slot}{} by {voters}", chosen.value, if *is_second { " too," } else { "" })
+            let votes = earlier_events().filter(|other| other.matches(&vote));
+            let voters = join_names(votes.map(|other| &*other.node));
+            format!("*{}* is chosen{slot}{} by {voters}", chosen.value, if *is_conflicting { " too," } else { "" })
         }
-        (_, ["client", "asks", "for", value]) => format!("client asks for {}", command(value)),
+        (_, ["client", "asks", "for", value]) => format!("client asks for {}", describe_value(value)),
         (_, ["leads", "in", ballot]) => {
             let promise = format!("Promise {ballot}");
-            format!(
-                "leads in {ballot}, elected with {}",
-                list(earlier().filter(|it| it.is(&promise)).map(|it| &*it.from))
-            )
+            let promises = earlier_events().filter(|other| other.matches(&promise));
+            format!("leads in {ballot}, elected with {}", join_names(promises.map(|other| &*other.peer)))
         }
         (_, ["answers", "read", number, "with", "\"\""]) => format!("read {number} returns an empty text"),
         (_, ["answers", _, "with", text]) => format!("write is done, text is {text}"),
         (_, ["may", "not", "answer", "read", number, ..]) => format!("read {} fails", number.trim_end_matches(':')),
         (_, ["timer", "Election", "fires"]) => "election timeout".to_owned(),
         (_, ["violates", "FreshReads"]) => "Stale read: it misses a finished write".to_owned(),
-        (_, ["link", ..]) => format!("The {words}"),
-        _ => words.clone(),
+        (_, ["link", ..]) => format!("The {description}"),
+        _ => description.clone(),
     }
 }
 
-fn list<'a>(nodes: impl Iterator<Item = &'a str>) -> String {
+/// Sorts and deduplicates node names, and joins them as in "n1 and n2".
+fn join_names<'a>(nodes: impl Iterator<Item = &'a str>) -> String {
     nodes.collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join(" and ")
 }
 
-/// Puts a value of one letter into quotes, because in a sentence it looks like a word or a typing error.
-pub(crate) fn quoted(words: &str) -> String {
-    ('a'..='z').fold(words.to_owned(), |words, it| words.replace(&format!("*{it}*"), &format!("“*{it}*”")))
+/// Puts one-letter values in quotation marks, because in a sentence they would look like a word or a typo.
+pub(crate) fn quote_letters(text: &str) -> String {
+    ('a'..='z').fold(text.to_owned(), |text, letter| text.replace(&format!("*{letter}*"), &format!("“*{letter}*”")))
 }

@@ -1,112 +1,145 @@
-//! One decision, in the manner of Ongaro's slides on Paxos: a row of promises and votes for each node. The answers to
-//! one broadcast are one column.
+//! Draws a `rows` panel, which shows how a single value is decided, in the style of Ongaro's Paxos slides. Each node
+//! has a row of promises and votes, and time runs from left to right. The replies to one broadcast form a column.
 
 use crate::{
-    canvas::{Area, Canvas, GAP, HARM, LINE, MARGIN, WIDTH, colour, height, look, width},
-    run::{Event, Kind, Run, Scene},
+    canvas::{
+        Area, Canvas, GAP, LINE_HEIGHT, MARGIN, WARNING_SIGN, WIDTH, box_class, colour_class, text_height, text_width,
+    },
+    run::{Event, EventKind, Run, Scene},
 };
 
-/// The room for the name of a node.
-const NAME: i32 = 20;
+/// The width reserved for the node names on the left.
+const NAME_WIDTH: i32 = 20;
 
+/// The text below a column, which says what the column means for the whole cluster.
+struct Footer {
+    lines: Vec<String>,
+    /// The CSS classes. A footer with the class `result` is drawn in a box.
+    class: String,
+}
+
+/// Draws the panel for `scene` at the bottom of the canvas.
 pub(crate) fn draw(canvas: &mut Canvas, run: &Run, scene: &Scene<'_>) {
-    let top = canvas.paragraph(MARGIN, canvas.bottom + GAP, WIDTH - 2 * MARGIN, "", &scene.panel.heading);
-    let (nodes, columns) = (run.nodes(), scene.groups());
-    let high = scene.events.iter().map(|event| height(&words(run, event))).max().unwrap_or(0) + 4;
-    let row = |nth: usize| top + 2 * LINE + GAP + nth as i32 * (high + GAP);
-    let feet: Vec<_> = columns.iter().map(|column| foot(run, scene, column)).collect();
-    let needs = |(column, (foot, _)): (&Vec<&Event>, &(Vec<String>, _))| {
-        let boxes = column.iter().map(|event| width(&words(run, event)) + 6).max().unwrap_or(0);
-        boxes.max(width(&head(column[0]))).max(width(foot) + 4)
+    let top = canvas.draw_paragraph(MARGIN, canvas.bottom + GAP, WIDTH - 2 * MARGIN, "", &scene.panel.heading);
+    let nodes = run.node_names();
+    let columns = scene.groups();
+    let box_height = scene.events.iter().map(|event| text_height(&box_lines(run, event))).max().unwrap_or(0) + 4;
+    // The rows start below the two-line column headers.
+    let row_top = |row: usize| top + 2 * LINE_HEIGHT + GAP + row as i32 * (box_height + GAP);
+
+    // Measure the columns. Any spare width goes into padding inside the boxes first, and then into the gaps between
+    // them.
+    let footers: Vec<_> = columns.iter().map(|column| column_footer(run, scene, column)).collect();
+    let min_width = |(column, footer): (&Vec<&Event>, &Footer)| {
+        let widest_box = column.iter().map(|event| text_width(&box_lines(run, event)) + 6).max().unwrap_or(0);
+        widest_box.max(text_width(&column_header(column[0]))).max(text_width(&footer.lines) + 4)
     };
-    let widths: Vec<i32> = columns.iter().zip(&feet).map(needs).collect();
-    let spare = (WIDTH - 2 * MARGIN - NAME - widths.iter().sum::<i32>()) / widths.len().max(1) as i32;
-    let padding = (spare - GAP).clamp(0, 12);
-    let gap = (spare - padding).max(GAP - 1);
-    let mut x = MARGIN + NAME + gap / 2;
-    canvas.bottom = row(nodes.len());
-    for ((column, (foot, class)), width) in columns.iter().zip(&feet).zip(widths) {
+    let widths: Vec<i32> = columns.iter().zip(&footers).map(min_width).collect();
+    let spare_per_column = (WIDTH - 2 * MARGIN - NAME_WIDTH - widths.iter().sum::<i32>()) / widths.len().max(1) as i32;
+    let padding = (spare_per_column - GAP).clamp(0, 12);
+    let gap = (spare_per_column - padding).max(GAP - 1);
+
+    let mut x = MARGIN + NAME_WIDTH + gap / 2;
+    canvas.bottom = row_top(nodes.len());
+    for ((column, footer), width) in columns.iter().zip(&footers).zip(widths) {
         let width = width + padding;
-        canvas.label(Area { x, y: top, width, height: 2 * LINE }, "note", &head(column[0]));
+        canvas.draw_label(Area { x, y: top, width, height: 2 * LINE_HEIGHT }, "note", &column_header(column[0]));
+
         for event in column {
-            let nth = nodes.iter().position(|node| *node == event.node).unwrap_or_default();
-            let area = Area { x, y: row(nth), width, height: high };
-            canvas.boxed(area, &look(event), &words(run, event));
+            let row = nodes.iter().position(|node| *node == event.node).unwrap_or_default();
+            let area = Area { x, y: row_top(row), width, height: box_height };
+            canvas.draw_box(area, &box_class(event), &box_lines(run, event));
             if scene.marks(event) {
                 canvas.mark(area);
             }
         }
-        let area = Area { x, y: row(nodes.len()) + 2, width, height: height(foot) + 4 };
-        if class.contains("result") {
-            canvas.boxed(area, class, foot);
+
+        let footer_area = Area { x, y: row_top(nodes.len()) + 2, width, height: text_height(&footer.lines) + 4 };
+        if footer.class.contains("result") {
+            canvas.draw_box(footer_area, &footer.class, &footer.lines);
         } else {
-            canvas.label(area, class, foot);
+            canvas.draw_label(footer_area, &footer.class, &footer.lines);
         }
-        canvas.bottom = canvas.bottom.max(area.y + area.height);
+
+        canvas.bottom = canvas.bottom.max(footer_area.y + footer_area.height);
         x += width + gap;
     }
-    for (nth, node) in nodes.iter().enumerate() {
-        canvas.label(Area { x: MARGIN, y: row(nth), width: NAME - 2, height: high }, "", &[format!("*{node}*")]);
-        let (y, end) = (row(nth) + high / 2, WIDTH - 3);
-        canvas.time_line((MARGIN + NAME, y), (end, y));
+
+    // Draw the timelines last, so that they leave gaps for the boxes.
+    for (index, node) in nodes.iter().enumerate() {
+        let name_area = Area { x: MARGIN, y: row_top(index), width: NAME_WIDTH - 2, height: box_height };
+        canvas.draw_label(name_area, "", &[format!("*{node}*")]);
+        let y = row_top(index) + box_height / 2;
+        canvas.draw_timeline((MARGIN + NAME_WIDTH, y), (WIDTH - 3, y));
     }
 }
 
-/// The message that the nodes of a column answer.
-fn head(event: &Event) -> Vec<String> {
+/// Returns the header for the column that contains `event`, which names the message that the nodes reply to.
+fn column_header(event: &Event) -> Vec<String> {
     let message = match event.kind {
-        Kind::Promise { .. } => "Prepare",
-        Kind::Vote { .. } | Kind::Refusal { .. } => "Accept",
+        EventKind::Promise { .. } => "Prepare",
+        EventKind::Vote { .. } | EventKind::Refusal { .. } => "Accept",
         _ => return Vec::new(),
     };
-    vec![message.to_owned(), format!("from {}", event.from)]
+    vec![message.to_owned(), format!("from {}", event.peer)]
 }
 
-fn words(run: &Run, event: &Event) -> Vec<String> {
+/// Returns the lines of text in an event's box.
+fn box_lines(run: &Run, event: &Event) -> Vec<String> {
     let text = match &event.kind {
-        Kind::Promise { ballot, answer } => match answer.as_ref().map(|it| it.split(' ').collect::<Vec<_>>()) {
-            None => format!("promise\n{ballot}\n*not sent*"),
-            Some(_) if event.is_forgotten => format!("promise\n{ballot}\n*sent*"),
-            Some(answer) => match answer[..] {
-                ["voted", value, "in", voted] => format!("promise {ballot}\nreports *{value}*\nof {voted}"),
-                _ => format!("promise\n{ballot}"),
-            },
+        EventKind::Promise { ballot, reply: None } => format!("promise\n{ballot}\n*not sent*"),
+        EventKind::Promise { ballot, .. } if event.is_lost_in_crash => format!("promise\n{ballot}\n*sent*"),
+        EventKind::Promise { ballot, reply: Some(report) } => match report.split(' ').collect::<Vec<_>>()[..] {
+            ["voted", value, "in", vote_ballot] => format!("promise {ballot}\nreports *{value}*\nof {vote_ballot}"),
+            _ => format!("promise\n{ballot}"),
         },
-        Kind::Vote { ballot, value } => {
-            let is_sent = run.events.iter().any(|it| it.is(&format!("{} sends Accepted {ballot}", event.node)));
-            format!("vote\n*{value}*\n{ballot}{}", if event.is_forgotten && is_sent { "\n*sent*" } else { "" })
+        EventKind::Vote { ballot, value } => {
+            let was_sent =
+                run.events.iter().any(|other| other.matches(&format!("{} sends Accepted {ballot}", event.node)));
+            format!("vote\n*{value}*\n{ballot}{}", if event.is_lost_in_crash && was_sent { "\n*sent*" } else { "" })
         }
-        Kind::Refusal { ballot } if event.from == event.node => format!("*refuse*\nits own\n{ballot}"),
-        Kind::Refusal { ballot } => format!("*refuse*\n{ballot}"),
-        Kind::Learned { value } => format!("learn\n*{value}*"),
-        _ => event.words().replace("crashes", "*crash*").replace(", restarts", "\nand\nrestart"),
+        EventKind::Refusal { ballot } if event.peer == event.node => format!("*refuse*\nits own\n{ballot}"),
+        EventKind::Refusal { ballot } => format!("*refuse*\n{ballot}"),
+        EventKind::Learned { value } => format!("learn\n*{value}*"),
+        _ => event.description().replace("crashes", "*crash*").replace(", restarts", "\nand\nrestart"),
     };
+
     text.lines().map(str::to_owned).collect()
 }
 
-/// What the column means for the whole cluster, and the class of these words.
-fn foot(run: &Run, scene: &Scene<'_>, column: &[&Event]) -> (Vec<String>, String) {
-    let last = column[column.len() - 1];
-    let all = scene.view.chosen.as_deref().unwrap_or_default();
+/// Returns a column's footer, which says whether its value is chosen and warns if that violates safety.
+fn column_footer(run: &Run, scene: &Scene<'_>, column: &[&Event]) -> Footer {
+    let last_event = column[column.len() - 1];
+    let decisions = scene.view.chosen.as_deref().unwrap_or_default();
     let note = |text: &str| (text.to_owned(), "note".to_owned());
-    let harm = |text: String| (text, "bad result".to_owned());
-    let (text, class) = match &last.kind {
-        Kind::Vote { ballot, value } => {
-            let is_last = !scene.events.iter().any(|it| last.step < it.step && it.words() == last.words());
-            let good = |text: String| (text, format!("{} chosen result", colour(value)));
-            match all.iter().find(|it| it.ballot == *ballot && it.value == *value) {
+    let violation = |text: String| (text, "bad result".to_owned());
+
+    let (text, class) = match &last_event.kind {
+        EventKind::Vote { ballot, value } => {
+            let has_later_vote = scene
+                .events
+                .iter()
+                .any(|event| event.step > last_event.step && event.description() == last_event.description());
+            let success = |text: String| (text, format!("{} chosen result", colour_class(value)));
+
+            match decisions.iter().find(|decision| decision.ballot == *ballot && decision.value == *value) {
                 None => note("not\nchosen"),
-                Some(this) if last.step + 1 < this.since && !is_last => note("not yet\nchosen"),
-                Some(this) => match all.iter().filter(|it| it.since < this.since).min_by_key(|it| it.since) {
-                    None => good(format!("*{value}*\nchosen")),
-                    Some(first) if first.value == *value => good(format!("*{value}*\nstays\nchosen")),
-                    Some(_) => harm(format!("{HARM} *{value}*\nchosen\ntoo")),
-                },
+                // `since` counts commands from 1, and `step` from 0.
+                Some(decision) if decision.since > last_event.step + 1 && has_later_vote => note("not yet\nchosen"),
+                Some(decision) => {
+                    let earlier_decisions = decisions.iter().filter(|other| other.since < decision.since);
+                    match earlier_decisions.min_by_key(|other| other.since) {
+                        None => success(format!("*{value}*\nchosen")),
+                        Some(first) if first.value == *value => success(format!("*{value}*\nstays\nchosen")),
+                        Some(_) => violation(format!("{WARNING_SIGN} *{value}*\nchosen\ntoo")),
+                    }
+                }
             }
         }
-        Kind::Refusal { .. } if all.is_empty() => note("not\nchosen"),
-        _ if run.is_wrong(last) => harm(format!("{HARM} not\nchosen")),
+        EventKind::Refusal { .. } if decisions.is_empty() => note("not\nchosen"),
+        _ if run.learns_unchosen_value(last_event) => violation(format!("{WARNING_SIGN} not\nchosen")),
         _ => note(""),
     };
-    (text.lines().map(str::to_owned).collect(), class)
+
+    Footer { lines: text.lines().map(str::to_owned).collect(), class }
 }

@@ -1,127 +1,152 @@
-//! Runs a script on the board of `paxos play`, and finds the moments and events that a plan names.
+//! Runs a figure's script on the simulated cluster behind `paxos play` (the *board*), and finds the moments and events
+//! that the figure's plan refers to.
 
 mod event;
 
 use paxos_board::View;
 use paxos_sim::Script;
 
-use crate::plan::{Form, Panel, is_column};
-pub(crate) use event::{Event, Kind};
+use crate::plan::{Panel, PanelKind, is_column_name};
+pub(crate) use event::{Event, EventKind};
 
-/// A finished run.
+/// The record of a script that has been run to its end.
 pub(crate) struct Run {
-    /// Each command, and the cluster after it.
-    steps: Vec<(String, View)>,
+    steps: Vec<Step>,
+    /// Everything that happened, in order.
     pub(crate) events: Vec<Event>,
 }
 
-/// A panel with its part of the run.
+/// A command of the script, and the state of the cluster after it.
+struct Step {
+    command: String,
+    view: View,
+}
+
+/// A panel of a figure, together with the part of the run that it shows.
 pub(crate) struct Scene<'a> {
     pub(crate) panel: &'a Panel,
-    /// The cluster at the moment of the panel.
+    /// The state of the cluster at the end of the panel's period.
     pub(crate) view: &'a View,
     /// The events that the panel shows, in order.
     pub(crate) events: Vec<&'a Event>,
 }
 
 impl Run {
-    /// A corrected run leaves out the commands that are not possible, and delivers all messages at its end. So it is
-    /// the run of `paxos trace --correct`.
+    /// Runs `script` and records its events.
+    ///
+    /// If `is_corrected` is set, the correct protocol replaces the script's mutant. As in `paxos trace --correct`,
+    /// commands that are no longer possible are skipped, and all remaining messages are delivered at the end.
     pub(crate) fn new(script: &str, is_corrected: bool) -> Result<Self, String> {
         let script = Script::parse(script).map_err(|error| error.to_string())?;
-        let (mut head, mut commands) = script.texts();
+        let (mut header, mut commands) = script.texts();
         if is_corrected {
-            head.retain(|line| !line.starts_with("mutant ") && !line.starts_with("expect "));
+            header.retain(|line| !line.starts_with("mutant ") && !line.starts_with("expect "));
             commands.push("stabilize");
         }
-        let mut board = paxos_play::board(&head.join("\n"))?;
-        let (mut steps, mut reader) = (Vec::new(), event::Reader::default());
+
+        let mut board = paxos_play::board(&header.join("\n"))?;
+        let mut steps = Vec::new();
+        let mut reader = event::EventReader::default();
         for command in commands {
             let before = board.view();
             match board.apply(command) {
                 Ok(()) => {
                     let view = board.view();
-                    reader.read(command, &before, &view);
-                    steps.push((command.to_owned(), view));
+                    reader.read_command(command, &before, &view);
+                    steps.push(Step { command: command.to_owned(), view });
                 }
                 Err(_) if is_corrected => {}
-                Err(why) => return Err(format!("{command}: {why}")),
+                Err(reason) => return Err(format!("{command}: {reason}")),
             }
         }
+
         Ok(Self { steps, events: reader.events })
     }
 
+    /// Divides the run among `panels`, and returns a scene for each panel that isn't skipped. Fails if a panel refers
+    /// to a moment or event that doesn't occur in its period.
     pub(crate) fn scenes<'a>(&'a self, panels: &'a [Panel]) -> Result<Vec<Scene<'a>>, String> {
-        let (mut scenes, mut first) = (Vec::new(), 0);
+        let mut scenes = Vec::new();
+        let mut first_step = 0;
         for panel in panels {
-            let last = self.find(&panel.moment, first)?;
-            let period = || self.events.iter().filter(|event| (first..=last).contains(&event.step));
-            let is_column = |name: &&String| panel.form == Form::Table && is_column(name);
-            let mut names = panel.show.iter().filter(|name| !is_column(name));
-            let is_shown = |event: &&Event| names.clone().any(|name| event.is(name));
-            let events = period().filter(is_shown).collect();
-            if let Some(name) = names.find(|name| !period().any(|event| event.is(name))) {
-                let events: Vec<String> = period().map(Event::name).collect();
-                return Err(format!("no event matches {name:?}: expected one of `{}`", events.join("`, `")));
+            let last_step = self.find_moment(&panel.moment, first_step)?;
+            let events_in_period = || self.events.iter().filter(|event| (first_step..=last_step).contains(&event.step));
+
+            let is_column = |name: &&String| panel.kind == PanelKind::Table && is_column_name(name);
+            let mut event_names = panel.shown_names.iter().filter(|name| !is_column(name));
+            let is_shown = |event: &&Event| event_names.clone().any(|name| event.matches(name));
+            let events = events_in_period().filter(is_shown).collect();
+            if let Some(name) = event_names.find(|name| !events_in_period().any(|event| event.matches(name))) {
+                let candidates: Vec<String> = events_in_period().map(Event::name).collect();
+                return Err(format!("no event matches {name:?}: expected one of `{}`", candidates.join("`, `")));
             }
-            scenes.push(Scene { panel, view: &self.steps[last].1, events });
-            first = last + 1;
+
+            scenes.push(Scene { panel, view: &self.steps[last_step].view, events });
+            first_step = last_step + 1;
         }
-        scenes.retain(|scene| scene.panel.form != Form::Skip);
+
+        scenes.retain(|scene| scene.panel.kind != PanelKind::Skip);
         Ok(scenes)
     }
 
-    /// The position of the command that `moment` names, from `first` on.
-    fn find(&self, moment: &str, first: usize) -> Result<usize, String> {
-        let is_it = |step: &usize| {
+    /// Returns the index of the first command at or after `first_step` that matches `moment`.
+    fn find_moment(&self, moment: &str, first_step: usize) -> Result<usize, String> {
+        let matches_moment = |step: &usize| {
             (moment == "end" && step + 1 == self.steps.len())
-                || begins(&self.steps[*step].0, moment)
-                || self.events.iter().any(|event| event.step == *step && event.is(moment))
+                || starts_with_words(&self.steps[*step].command, moment)
+                || self.events.iter().any(|event| event.step == *step && event.matches(moment))
         };
-        (first..self.steps.len())
-            .find(is_it)
+        (first_step..self.steps.len())
+            .find(matches_moment)
             .ok_or_else(|| format!("cannot find the moment {moment:?} in the rest of the run"))
     }
 
-    pub(crate) fn nodes(&self) -> Vec<&str> {
-        self.steps[0].1.nodes.iter().map(|node| node.name.as_str()).collect()
+    pub(crate) fn node_names(&self) -> Vec<&str> {
+        self.steps[0].view.nodes.iter().map(|node| node.name.as_str()).collect()
     }
 
-    /// The position of an event in the run.
+    /// Returns the index of an event in [`Self::events`].
     pub(crate) fn position(&self, event: &Event) -> usize {
-        self.events.iter().position(|it| std::ptr::eq(it, event)).expect("an event of this run")
+        self.events.iter().position(|other| std::ptr::eq(other, event)).expect("an event of this run")
     }
 
-    /// The event at which this message was sent. Equal messages arrive in the order in which they were sent. If more
-    /// arrive than were sent, the network has copied the last one.
-    pub(crate) fn departure(&self, arrival: &Event) -> &Event {
-        let earlier = &self.events[..self.position(arrival)];
-        let arrived = earlier.iter().filter(|it| it.name() == arrival.name()).count();
-        let is_it = |it: &&Event| match &it.kind {
-            Kind::Sent { text, to } => {
-                it.node == arrival.from && *text == arrival.words() && to.contains(&arrival.node)
+    /// Returns the event that sent the message in `arrival`. Identical messages are assumed to arrive in the order in
+    /// which they were sent. If more arrive than were sent, the network has duplicated the last one.
+    pub(crate) fn find_send(&self, arrival: &Event) -> &Event {
+        let earlier_events = &self.events[..self.position(arrival)];
+        let earlier_arrivals = earlier_events.iter().filter(|event| event.name() == arrival.name()).count();
+        let is_matching_send = |event: &&Event| match &event.kind {
+            EventKind::Sent { text, to } => {
+                event.node == arrival.peer && *text == arrival.description() && to.contains(&arrival.node)
             }
             _ => false,
         };
-        earlier.iter().filter(is_it).take(arrived + 1).last().expect("a message is sent before it arrives")
+
+        earlier_events
+            .iter()
+            .filter(is_matching_send)
+            .take(earlier_arrivals + 1)
+            .last()
+            .expect("a message is sent before it arrives")
     }
 
-    /// Whether a node learns a value that is not chosen.
-    pub(crate) fn is_wrong(&self, event: &Event) -> bool {
-        let mut chosen = self.steps[event.step].1.chosen.iter().flatten();
-        matches!(&event.kind, Kind::Learned { value } if chosen.all(|it| it.value != *value))
+    /// Whether `event` is a node learning a value that hasn't been chosen, which violates safety.
+    pub(crate) fn learns_unchosen_value(&self, event: &Event) -> bool {
+        let mut decisions = self.steps[event.step].view.chosen.iter().flatten();
+        matches!(&event.kind, EventKind::Learned { value } if decisions.all(|decision| decision.value != *value))
     }
 }
 
 impl<'a> Scene<'a> {
-    /// Puts events of one kind into one group, such as the votes for one proposal. An event moves up only past events
-    /// of other nodes, so the order at each node stays that of the run.
+    /// Groups the same event at different nodes, such as the votes for one proposal. To join an earlier group, an event
+    /// may only move past the events of other nodes, so each node's events stay in order.
     pub(crate) fn groups(&self) -> Vec<Vec<&'a Event>> {
         let mut groups: Vec<Vec<&Event>> = Vec::new();
         for &event in &self.events {
-            let joins = |group: &Vec<&Event>| group.iter().all(|other| event.joins(other));
-            let stops = |group: &Vec<&Event>| joins(group) || group.iter().any(|other| event.meets(other));
-            match groups.iter_mut().rev().find(|group| stops(group)).filter(|group| joins(group)) {
+            let can_join = |group: &Vec<&Event>| group.iter().all(|other| event.can_group_with(other));
+            let ends_search =
+                |group: &Vec<&Event>| can_join(group) || group.iter().any(|other| event.shares_node_with(other));
+            match groups.iter_mut().rev().find(|group| ends_search(group)).filter(|group| can_join(group)) {
                 Some(group) => group.push(event),
                 None => groups.push(vec![event]),
             }
@@ -129,21 +154,22 @@ impl<'a> Scene<'a> {
         groups
     }
 
+    /// Whether `event` is one of the events in this scene.
     pub(crate) fn shows(&self, event: &Event) -> bool {
-        self.events.iter().any(|it| std::ptr::eq(*it, event))
+        self.events.iter().any(|shown| std::ptr::eq(*shown, event))
     }
 
-    /// Whether the mark names this event. If a name fits several groups, it means the last one.
+    /// Whether the panel highlights `event`. A name that matches several groups refers to the last of them.
     pub(crate) fn marks(&self, event: &Event) -> bool {
         let groups = self.groups();
-        self.panel.mark.iter().filter(|name| event.is(name)).any(|name| {
-            let last = groups.iter().rfind(|group| group.iter().any(|other| other.is(name)));
-            last.is_some_and(|group| group.iter().any(|other| std::ptr::eq(*other, event)))
+        self.panel.marked_names.iter().filter(|name| event.matches(name)).any(|name| {
+            let last_group = groups.iter().rfind(|group| group.iter().any(|other| other.matches(name)));
+            last_group.is_some_and(|group| group.iter().any(|other| std::ptr::eq(*other, event)))
         })
     }
 }
 
-/// Whether `text` begins with these whole words.
-fn begins(text: &str, words: &str) -> bool {
-    text.strip_prefix(words).is_some_and(|rest| !rest.starts_with(char::is_alphanumeric))
+/// Whether `text` starts with `prefix`, followed by a word boundary.
+fn starts_with_words(text: &str, prefix: &str) -> bool {
+    text.strip_prefix(prefix).is_some_and(|rest| !rest.starts_with(char::is_alphanumeric))
 }

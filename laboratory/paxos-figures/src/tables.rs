@@ -1,225 +1,288 @@
-//! A log at a few moments, in the manner of Figure 8 of the Raft paper. Each table has a row for each node, and a
-//! column for each slot. Small tables stand side by side and share the names of the nodes. Others stand below each
-//! other.
+//! Draws `table` panels, which show the log at a few moments, in the style of Figure 8 of the Raft paper. Each table
+//! has a row for each node and a column for each slot. Small tables are placed side by side and share one column of
+//! node names. Larger ones are stacked vertically.
 
 use paxos_board::{Cell, Chosen, Column, Member, View};
 
 use crate::{
-    canvas::{Area, Canvas, GAP, HARM, LINE, MARGIN, STAGES, WIDTH, colour, height, width, wrap},
-    phrase::{self, quoted},
+    canvas::{
+        Area, Canvas, GAP, LINE_HEIGHT, MARGIN, VALUE_STAGES, WARNING_SIGN, WIDTH, colour_class, text_height,
+        text_width, wrap,
+    },
+    phrase::{self, quote_letters},
     run::{Run, Scene},
 };
 
-const ROOM: i32 = WIDTH - 2 * MARGIN;
-/// The room for the names of the nodes, if tables share them.
-const NAME: i32 = 20;
-/// The distance between two cells.
-const SPACE: i32 = 5;
+const CONTENT_WIDTH: i32 = WIDTH - 2 * MARGIN;
+/// The width of the column of node names, when side-by-side tables share it.
+const NAME_WIDTH: i32 = 20;
+const CELL_GAP: i32 = 5;
 
-/// Lines of text, and their class.
-type Words = (Vec<String>, String);
-
-/// The texts of one column.
-struct Texts {
-    name: String,
-    head: Vec<String>,
-    cells: Vec<Words>,
-    foot: Words,
+/// Lines of text and their CSS classes.
+#[derive(Default)]
+struct StyledText {
+    lines: Vec<String>,
+    class: String,
 }
 
+/// The text in one column of a table.
+struct ColumnContent {
+    /// The name by which a plan refers to this column, such as `s0`. It is empty for the column of node names.
+    name: String,
+    header: Vec<String>,
+    /// One cell for each node.
+    cells: Vec<StyledText>,
+    footer: StyledText,
+}
+
+/// Draws a table for each of `scenes` at the bottom of the canvas.
 pub(crate) fn draw(canvas: &mut Canvas, run: &Run, scenes: &[Scene<'_>]) {
-    let room = (ROOM - NAME) / scenes.len() as i32;
-    let narrow = |scene| widths(std::slice::from_ref(scene), '\n');
-    let fits = |scene| narrow(scene)[1..].iter().sum::<i32>() <= room - SPACE;
-    if 1 < scenes.len() && scenes.iter().all(|scene| scene.events.is_empty() && fits(scene)) {
-        let (top, lefts) = (canvas.bottom + GAP, (MARGIN + NAME + SPACE..).step_by(room as usize));
-        let headings = scenes.iter().zip(lefts.clone());
-        let y = headings.map(|(scene, x)| canvas.paragraph(x, top, room - 2 * SPACE, "", &scene.panel.heading)).max();
-        let y = y.unwrap_or(top) + 2;
-        let names = &texts(&scenes[0], '\n')[..1];
-        table(canvas, &scenes[0], names, &[NAME], Area { x: MARGIN, y, width: NAME + SPACE, height: 2 * LINE });
-        for (scene, x) in scenes.iter().zip(lefts.clone()) {
-            let place = Area { x, y, width: room - SPACE, height: 2 * LINE };
-            table(canvas, scene, &texts(scene, '\n')[1..], &narrow(scene)[1..], place);
+    // The tables go side by side if they all fit when their cells use two lines, and there are no events to list.
+    // Column 0 holds the node names, which are then drawn only once.
+    let table_width = (CONTENT_WIDTH - NAME_WIDTH) / scenes.len() as i32;
+    let narrow_widths = |scene| column_widths(std::slice::from_ref(scene), '\n');
+    let fits = |scene| narrow_widths(scene)[1..].iter().sum::<i32>() <= table_width - CELL_GAP;
+    if scenes.len() > 1 && scenes.iter().all(|scene| scene.events.is_empty() && fits(scene)) {
+        let top = canvas.bottom + GAP;
+        let left_edges = (MARGIN + NAME_WIDTH + CELL_GAP..).step_by(table_width as usize);
+        let heading_bottoms = scenes
+            .iter()
+            .zip(left_edges.clone())
+            .map(|(scene, x)| canvas.draw_paragraph(x, top, table_width - 2 * CELL_GAP, "", &scene.panel.heading));
+        let y = heading_bottoms.max().unwrap_or(top) + 2;
+
+        let name_column = &column_contents(&scenes[0], '\n')[..1];
+        let name_area = Area { x: MARGIN, y, width: NAME_WIDTH + CELL_GAP, height: 2 * LINE_HEIGHT };
+        draw_table(canvas, &scenes[0], name_column, &[NAME_WIDTH], name_area);
+        for (scene, x) in scenes.iter().zip(left_edges.clone()) {
+            let bounds = Area { x, y, width: table_width - CELL_GAP, height: 2 * LINE_HEIGHT };
+            draw_table(canvas, scene, &column_contents(scene, '\n')[1..], &narrow_widths(scene)[1..], bounds);
         }
-        lefts
-            .take(scenes.len())
-            .skip(1)
-            .for_each(|x| canvas.line("time", (x - SPACE, top), (x - SPACE, canvas.bottom)));
+
+        // Separate the tables with vertical lines.
+        for x in left_edges.take(scenes.len()).skip(1) {
+            canvas.draw_line("time", (x - CELL_GAP, top), (x - CELL_GAP, canvas.bottom));
+        }
         return;
     }
+
+    // Otherwise, stack the tables. Each one comes after a horizontal line, its heading and its events.
     for scene in scenes {
-        canvas.line("time", (MARGIN, canvas.bottom + 4), (WIDTH - MARGIN, canvas.bottom + 4));
-        canvas.bottom = canvas.paragraph(MARGIN, canvas.bottom + 7, ROOM, "", &scene.panel.heading);
+        canvas.draw_line("time", (MARGIN, canvas.bottom + 4), (WIDTH - MARGIN, canvas.bottom + 4));
+        canvas.bottom = canvas.draw_paragraph(MARGIN, canvas.bottom + 7, CONTENT_WIDTH, "", &scene.panel.heading);
+
         for event in &scene.events {
-            let words = if event.is_message() {
-                format!("{} → {}: {}", event.from, event.node, phrase::message(&event.words()))
+            let text = if event.is_delivery() {
+                format!("{} → {}: {}", event.peer, event.node, phrase::describe_message(&event.description()))
             } else {
-                format!("{}: {}", event.node, phrase::step(run, event))
+                format!("{}: {}", event.node, phrase::describe_event(run, event))
             };
-            let lines = wrap(&words, ROOM - GAP);
-            let area =
-                Area { x: MARGIN + 2, y: canvas.bottom + 5, width: width(&lines) + 12, height: height(&lines) + 4 };
-            canvas.boxed(area, "open", &lines);
+            let lines = wrap(&text, CONTENT_WIDTH - GAP);
+            let area = Area {
+                x: MARGIN + 2,
+                y: canvas.bottom + 5,
+                width: text_width(&lines) + 12,
+                height: text_height(&lines) + 4,
+            };
+            canvas.draw_box(area, "open", &lines);
             if scene.marks(event) {
                 canvas.mark(area);
             }
             canvas.bottom = area.y + area.height + 4;
         }
-        let place = Area { x: MARGIN, y: canvas.bottom, width: ROOM + SPACE, height: LINE };
-        table(canvas, scene, &texts(scene, ' '), &widths(scenes, ' '), place);
+
+        let bounds = Area { x: MARGIN, y: canvas.bottom, width: CONTENT_WIDTH + CELL_GAP, height: LINE_HEIGHT };
+        draw_table(canvas, scene, &column_contents(scene, ' '), &column_widths(scenes, ' '), bounds);
     }
 }
 
-/// The legend of these tables. It names *learned* only if a cell shows it.
-pub(crate) fn stages(scenes: &[Scene<'_>]) -> Vec<(&'static str, &'static str)> {
-    let [voted, chosen, learned] = STAGES;
-    // A node of Raft votes for a leader, and stores an entry.
-    let voted = if scenes[0].view.protocol.ends_with("raft") { (voted.0, "stored") } else { voted };
-    let mut cells = scenes.iter().flat_map(|scene| texts(scene, ' ')).flat_map(|column| column.cells);
-    let has_learned = cells.any(|(_, class)| class.contains(learned.0));
+/// Returns the entries for the legend of these tables. *Learned* is included only if a cell shows a learned value.
+pub(crate) fn legend_stages(scenes: &[Scene<'_>]) -> Vec<(&'static str, &'static str)> {
+    let [voted @ (voted_class, _), chosen, learned @ (learned_class, _)] = VALUE_STAGES;
+    // In Raft, a node votes for a leader but *stores* an entry.
+    let voted = if scenes[0].view.protocol.ends_with("raft") { (voted_class, "stored") } else { voted };
+
+    let mut cells = scenes.iter().flat_map(|scene| column_contents(scene, ' ')).flat_map(|column| column.cells);
+    let has_learned = cells.any(|cell| cell.class.contains(learned_class));
     [voted, chosen].into_iter().chain(has_learned.then_some(learned)).collect()
 }
 
-/// Draws columns from the top of `place`. Its height is the least height of the text in a row.
-fn table(canvas: &mut Canvas, scene: &Scene<'_>, columns: &[Texts], widths: &[i32], place: Area) {
-    let spare = ((place.width - widths.iter().sum::<i32>()) / columns.len() as i32).min(24);
-    let head = columns.iter().map(|column| height(&column.head)).fold(LINE, i32::max);
-    // Where the heads list the voters, a node without a vote needs no row.
-    let is_used = |nth: &usize| head == LINE || columns[1..].iter().any(|column| !column.cells[*nth].0.is_empty());
-    let mut x = place.x;
-    for (column, width) in columns.iter().zip(widths) {
-        let (width, mut y) = (width + spare - SPACE, place.y + head + 3);
-        canvas.label(Area { x, y: place.y, width, height: height(&column.head) }, "note", &column.head);
-        for nth in (0..column.cells.len()).filter(is_used) {
-            let high = columns.iter().map(|column| height(&column.cells[nth].0)).fold(place.height, i32::max);
-            let (area, (lines, class)) = (Area { x, y, width, height: high + 2 }, &column.cells[nth]);
+/// Draws one table, starting at the top left of `bounds`. The height of `bounds` is the minimum text height of a row.
+fn draw_table(canvas: &mut Canvas, scene: &Scene<'_>, columns: &[ColumnContent], widths: &[i32], bounds: Area) {
+    let padding = ((bounds.width - widths.iter().sum::<i32>()) / columns.len() as i32).min(24);
+    let header_height = columns.iter().map(|column| text_height(&column.header)).fold(LINE_HEIGHT, i32::max);
+    // Headers with a second line list the voters. A node without any votes then doesn't need a row.
+    let is_row_shown = |row: &usize| {
+        header_height == LINE_HEIGHT || columns[1..].iter().any(|column| !column.cells[*row].lines.is_empty())
+    };
+
+    let mut x = bounds.x;
+    for (column, min_width) in columns.iter().zip(widths) {
+        let width = min_width + padding - CELL_GAP;
+        let header_area = Area { x, y: bounds.y, width, height: text_height(&column.header) };
+        canvas.draw_label(header_area, "note", &column.header);
+
+        let mut y = bounds.y + header_height + 3;
+        for row in (0..column.cells.len()).filter(is_row_shown) {
+            let text_heights = columns.iter().map(|column| text_height(&column.cells[row].lines));
+            let area = Area { x, y, width, height: text_heights.fold(bounds.height, i32::max) + 2 };
+            let StyledText { lines, class } = &column.cells[row];
             if column.name.is_empty() {
-                canvas.label(area, class, lines);
+                canvas.draw_label(area, class, lines);
             } else {
-                canvas.boxed(area, class, lines);
+                canvas.draw_box(area, class, lines);
             }
-            if scene.panel.mark.contains(&format!("{} {}", scene.view.nodes[nth].name, column.name)) {
+            if scene.panel.marked_names.contains(&format!("{} {}", scene.view.nodes[row].name, column.name)) {
                 canvas.mark(area);
             }
-            y += area.height + SPACE;
+            y += area.height + CELL_GAP;
         }
-        let (foot, class) = &column.foot;
-        canvas.label(Area { x, y: y - 1, width, height: height(foot) }, class, foot);
-        canvas.bottom = canvas.bottom.max(y - 1 + height(foot));
-        x += width + SPACE;
+
+        let StyledText { lines, class } = &column.footer;
+        canvas.draw_label(Area { x, y: y - 1, width, height: text_height(lines) }, class, lines);
+        canvas.bottom = canvas.bottom.max(y - 1 + text_height(lines));
+        x += width + CELL_GAP;
     }
 }
 
-/// A column has the same width in all tables, so that the reader can compare them.
-fn widths(scenes: &[Scene<'_>], between: char) -> Vec<i32> {
-    let needs = |column: &Texts| {
-        let cells = column.cells.iter().map(|(lines, _)| width(lines)).max().unwrap_or(0);
+/// Returns the width that each column needs. A column is equally wide in all tables, so that they are easy to compare.
+fn column_widths(scenes: &[Scene<'_>], separator: char) -> Vec<i32> {
+    let min_width = |column: &ColumnContent| {
+        let widest_cell = column.cells.iter().map(|cell| text_width(&cell.lines)).max().unwrap_or(0);
         if column.name.is_empty() {
-            cells + SPACE
+            widest_cell + CELL_GAP
         } else {
-            (cells + 9).max(width(&column.head) + 4).max(width(&column.foot.0))
+            (widest_cell + 9).max(text_width(&column.header) + 4).max(text_width(&column.footer.lines))
         }
     };
-    let tables: Vec<Vec<Texts>> = scenes.iter().map(|scene| texts(scene, between)).collect();
-    let widest = |nth: usize| tables.iter().filter_map(|columns| columns.get(nth)).map(needs).max();
-    (0..).map_while(widest).collect()
+
+    let tables: Vec<Vec<ColumnContent>> = scenes.iter().map(|scene| column_contents(scene, separator)).collect();
+    let max_width = |index: usize| tables.iter().filter_map(|columns| columns.get(index)).map(min_width).max();
+    (0..).map_while(max_width).collect()
 }
 
-/// The first column has the names of the nodes. `between` separates the parts of a cell: a space or a new line.
-fn texts(scene: &Scene<'_>, between: char) -> Vec<Texts> {
-    let (view, panel) = (scene.view, scene.panel);
-    let words = |(text, class): (String, String)| {
-        (text.replace('\t', &between.to_string()).lines().map(str::to_owned).collect(), class)
+/// Returns the text of a table, starting with the column of node names. `separator` is a space or a newline. It
+/// replaces the tabs that mark where a cell may be broken.
+fn column_contents(scene: &Scene<'_>, separator: char) -> Vec<ColumnContent> {
+    let view = scene.view;
+    let panel = scene.panel;
+    let to_styled_text = |(text, class): (String, String)| StyledText {
+        lines: text.replace('\t', &separator.to_string()).lines().map(str::to_owned).collect(),
+        class,
     };
-    let of_nodes = |name: &str, class: &str, text: &dyn Fn(&Member) -> String| Texts {
+    let node_column = |name: &str, class: &str, cell_text: &dyn Fn(&Member) -> String| ColumnContent {
         name: name.to_owned(),
-        head: wrap(name, ROOM),
-        cells: view.nodes.iter().map(|node| words((text(node), class.to_owned()))).collect(),
-        foot: Words::default(),
+        header: wrap(name, CONTENT_WIDTH),
+        cells: view.nodes.iter().map(|node| to_styled_text((cell_text(node), class.to_owned()))).collect(),
+        footer: StyledText::default(),
     };
-    let mut columns = vec![of_nodes("", "", &|node| {
-        let state = if node.up { node.leads.as_ref().map_or("", |_| " leads") } else { " down" };
-        format!("*{}*{}", node.name, if between == ' ' { state } else { "" })
+
+    let mut columns = vec![node_column("", "", &|node| {
+        let status = if node.up { node.leads.as_ref().map_or("", |_| " leads") } else { " down" };
+        format!("*{}*{}", node.name, if separator == ' ' { status } else { "" })
     })];
     if panel.shows("promise") {
-        columns.push(of_nodes("promise", "open", &promise));
+        columns.push(node_column("promise", "open", &last_promise));
     }
+
     for column in view.table.iter().flat_map(|table| &table.columns) {
         let Some(name) = column.slot.clone().filter(|slot| panel.shows(slot)) else { continue };
-        let chosen = chosen(view, column);
-        let voters = column.voters.iter().map(|it| if column.may_change { "unknown".to_owned() } else { it.join(" ") });
-        let cell = |(it, node)| words(cell(it, column, node, &chosen, panel.shows("learned")));
+        let decisions = decisions_in_slot(view, column);
+
+        let mut header = vec![if column.voters.is_some() { format!("{name}, voters:") } else { name.clone() }];
+        if let Some(voters) = &column.voters {
+            header.push(if column.may_change { "unknown".to_owned() } else { voters.join(" ") });
+        }
+
+        let prefers_learned = panel.shows("learned");
+        let format_cell = |(cell, node)| to_styled_text(describe_cell(cell, column, node, &decisions, prefers_learned));
+        let cells = column.cells.iter().zip(&view.nodes).map(format_cell).collect();
+
         let is_used = column.cells.iter().any(|cell| *cell != Cell::default());
-        columns.push(Texts {
-            head: [if column.voters.is_some() { format!("{name}, voters:") } else { name.clone() }]
-                .into_iter()
-                .chain(voters)
-                .collect(),
-            name,
-            cells: column.cells.iter().zip(&view.nodes).map(cell).collect(),
-            foot: if is_used { words(foot(&chosen)) } else { Words::default() },
-        });
+        let footer = if is_used { to_styled_text(describe_outcome(&decisions)) } else { StyledText::default() };
+        columns.push(ColumnContent { name, header, cells, footer });
     }
+
+    // This column shows each node's application state: the text that the clients' writes append to.
     if panel.shows("text") {
-        let text = |text: &String| if text.is_empty() { "empty".to_owned() } else { format!("\"{text}\"") };
-        columns.push(of_nodes("text", "open", &|node| node.text.iter().map(text).collect()));
+        let quote = |text: &String| if text.is_empty() { "empty".to_owned() } else { format!("\"{text}\"") };
+        columns.push(node_column("text", "open", &|node| node.text.iter().map(quote).collect()));
     }
     columns
 }
 
-/// The last promise on the disk of a node. A mutant may have forgotten it.
-fn promise(node: &Member) -> String {
+/// Returns the last promise on a node's disk. A mutant may no longer have this promise in memory.
+fn last_promise(node: &Member) -> String {
     node.disk.iter().rev().find_map(|record| record.text.strip_prefix("Promised ")).unwrap_or_default().to_owned()
 }
 
-/// The values that are chosen in a slot, the first one first.
-fn chosen<'a>(view: &'a View, column: &Column) -> Vec<&'a Chosen> {
-    let mut chosen: Vec<&Chosen> = view.chosen.iter().flatten().filter(|it| it.slot == column.slot).collect();
-    chosen.sort_by_key(|it| it.since);
-    chosen
+/// Returns the values that are chosen in a slot, oldest first.
+fn decisions_in_slot<'a>(view: &'a View, column: &Column) -> Vec<&'a Chosen> {
+    let mut decisions: Vec<&Chosen> =
+        view.chosen.iter().flatten().filter(|decision| decision.slot == column.slot).collect();
+    decisions.sort_by_key(|decision| decision.since);
+    decisions
 }
 
-/// Shows the vote of a node, and what it has learned. A table of voters has no room for both.
-fn cell(cell: &Cell, column: &Column, node: &Member, chosen: &[&Chosen], prefers_learned: bool) -> (String, String) {
+/// Returns the text and CSS classes for a node's cell in a slot. The cell shows the learned value if the node has no
+/// vote there or if `prefers_learned` is set, and otherwise the vote. A learned value also shows the ballot of its
+/// vote, except in a table that lists the voters, which has no space for both.
+fn describe_cell(
+    cell: &Cell,
+    column: &Column,
+    node: &Member,
+    decisions: &[&Chosen],
+    prefers_learned: bool,
+) -> (String, String) {
     let learned = cell.learned.as_ref().filter(|_| prefers_learned || cell.vote.is_none());
-    let ballot =
-        |ballot: &str| ballot.strip_prefix('t').map_or_else(|| format!("in {ballot}"), |it| format!("term {it}"));
     let stage = if cell.is_delivered { "executed" } else { "learned" };
-    let (value, state) = match (learned, &cell.vote) {
+    // Raft's terms are written as `t1`, `t2` and so on.
+    let describe_ballot = |ballot: &str| match ballot.strip_prefix('t') {
+        Some(term) => format!("term {term}"),
+        None => format!("in {ballot}"),
+    };
+
+    let (value, detail) = match (learned, &cell.vote) {
         (Some(value), _) => {
-            // A node can drop the vote for a learned value, but its disk still has the record.
-            let end = format!(" {} {value}", column.slot.as_deref().unwrap_or_default());
-            let voted = node.disk.iter().rev().find_map(|it| it.text.strip_prefix("Accepted ")?.strip_suffix(&end));
-            let voted = voted.filter(|_| column.voters.is_none());
-            (value, voted.map_or_else(|| stage.to_owned(), |it| format!("{}\n{stage}", ballot(it))))
+            // A node may drop its vote once it has learned the value, but the record is still on its disk.
+            let suffix = format!(" {} {value}", column.slot.as_deref().unwrap_or_default());
+            let mut records = node.disk.iter().rev();
+            match records.find_map(|record| record.text.strip_prefix("Accepted ")?.strip_suffix(&suffix)) {
+                Some(ballot) if column.voters.is_none() => (value, format!("{}\n{stage}", describe_ballot(ballot))),
+                _ => (value, stage.to_owned()),
+            }
         }
-        (None, Some(vote)) if short(&vote.value) != vote.value => (&vote.value, String::new()),
-        (None, Some(vote)) => (&vote.value, ballot(&vote.ballot)),
+        // A membership change is shown without its ballot.
+        (None, Some(vote)) if abbreviate(&vote.value) != vote.value => (&vote.value, String::new()),
+        (None, Some(vote)) => (&vote.value, describe_ballot(&vote.ballot)),
         (None, None) => return (String::new(), "empty".to_owned()),
     };
+
     let is_voter = column.voters.as_ref().is_none_or(|voters| voters.contains(&node.name));
-    let is_chosen = (is_voter || learned.is_some()) && chosen.iter().any(|it| it.value == *value);
-    let (text, colour) = (format!("*{}*\t{state}", short(value)).trim_end().to_owned(), colour(short(value)));
+    let is_chosen = (is_voter || learned.is_some()) && decisions.iter().any(|decision| decision.value == *value);
+    let text = format!("*{}*\t{detail}", abbreviate(value)).trim_end().to_owned();
+    let colour = colour_class(abbreviate(value));
     match (is_chosen, learned) {
         (true, Some(_)) => (text, format!("{colour} learned")),
         (true, None) => (text, format!("{colour} chosen")),
-        (false, Some(_)) => (format!("{HARM} {text}"), "bad".to_owned()),
+        (false, Some(_)) => (format!("{WARNING_SIGN} {text}"), "bad".to_owned()),
         (false, None) => (text, colour.to_owned()),
     }
 }
 
-fn foot(chosen: &[&Chosen]) -> (String, String) {
-    let Some(first) = chosen.first() else { return ("none\tchosen".to_owned(), "note".to_owned()) };
-    match chosen.iter().find(|it| it.value != first.value) {
-        None => (quoted(&format!("*{}*\tchosen", short(&first.value))), String::new()),
-        Some(second) => {
-            (quoted(&format!("{HARM} *{}* and\t*{}*\tchosen", first.value, second.value)), "bad".to_owned())
-        }
+/// Returns the text and CSS class for a slot's footer, which names the chosen value and warns if there are two.
+fn describe_outcome(decisions: &[&Chosen]) -> (String, String) {
+    let Some(first) = decisions.first() else { return ("none\tchosen".to_owned(), "note".to_owned()) };
+    match decisions.iter().find(|decision| decision.value != first.value) {
+        None => (quote_letters(&format!("*{}*\tchosen", abbreviate(&first.value))), String::new()),
+        Some(second) => (
+            quote_letters(&format!("{WARNING_SIGN} *{}* and\t*{}*\tchosen", first.value, second.value)),
+            "bad".to_owned(),
+        ),
     }
 }
 
-/// The head of a column already shows the voters that a change names.
-fn short(value: &str) -> &str {
+/// Shortens a membership change to "new voters", because the column headers already list the voters.
+fn abbreviate(value: &str) -> &str {
     if value.starts_with("members ") { "new voters" } else { value }
 }

@@ -1,7 +1,8 @@
-//! Three nodes that make one decision, by the rules of a [`Design`].
+//! A simplified model of three nodes that choose one value by following the rules of a [`Design`].
 //!
-//! A move is a whole exchange: a message, and its reply. A proposer is its own first voter. With all seven rules, a
-//! test compares each move with the replicas of `paxos-basic`.
+//! A move is a complete exchange of a message and its reply. A proposer normally casts the first vote for its own
+//! proposal. A test checks that, with all seven rules, each move has the same effect as on the replicas of
+//! `paxos-basic`.
 
 use std::cmp::Reverse;
 
@@ -9,8 +10,8 @@ use paxos_messages::Ballot;
 use paxos_process::{NodeId, NodeSet};
 
 use super::{
-    design::{Design, Mistake, Rule},
-    words::{Spoken, Words, say},
+    design::{Design, Flaw, Rule},
+    strings::{Localise, StringTable, localise},
 };
 
 pub(super) const N1: NodeId = NodeId(1);
@@ -18,6 +19,7 @@ pub(super) const N2: NodeId = NodeId(2);
 pub(super) const N3: NodeId = NodeId(3);
 pub(super) const NODES: [NodeId; 3] = [N1, N2, N3];
 
+/// One of the two values that the nodes choose between.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Colour {
     Blue,
@@ -25,8 +27,8 @@ pub(super) enum Colour {
 }
 
 impl Colour {
-    /// What the client of this node wants.
-    pub(super) fn of(node: NodeId) -> Self {
+    /// Returns the value that this node's client wants.
+    pub(super) fn wanted_by(node: NodeId) -> Self {
         if node == N3 { Self::Green } else { Self::Blue }
     }
 
@@ -38,52 +40,59 @@ impl Colour {
     }
 }
 
-impl Spoken for Colour {
-    fn spoken(&self, words: &Words) -> String {
-        say!(words, self.name())
+impl Localise for Colour {
+    fn localised(&self, strings: &StringTable) -> String {
+        localise!(strings, self.name())
     }
 }
 
+/// A value in a ballot, either as a node's vote or as the proposal that it votes for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Vote {
     pub(super) ballot: Ballot,
     pub(super) value: Colour,
 }
 
+/// One step of a run, which the reader or a script selects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Move {
-    /// A node proposes without asking another one.
+    /// The node proposes a value without a prepare phase.
     Propose(NodeId),
-    /// The first node asks the second, and proposes if it gets a reply.
-    Ask(NodeId, NodeId),
-    /// The same, but the proposal goes only to the third node. Its other copies, also that for its own vote, are lost.
-    AskWithoutVote(NodeId, NodeId),
-    /// The proposal of the first node reaches the second. Without votes, the news reaches all other nodes.
-    Arrive(NodeId, NodeId),
-    /// The same, but the reply is still on its way.
-    ArriveUnanswered(NodeId, NodeId),
-    /// The node stays down, and its proposal is lost.
+    /// The first node asks the second for its vote (phase 1), and proposes a value unless it is refused.
+    Prepare(NodeId, NodeId),
+    /// Like `Prepare`, but the proposal is sent only to the third node. The other copies are lost, including the one
+    /// for the proposer's own vote.
+    PrepareWithoutOwnVote(NodeId, NodeId),
+    /// The first node's proposal reaches the second. In a design without votes, it reaches all the other running nodes.
+    Deliver(NodeId, NodeId),
+    /// Like `Deliver`, but the reply stays in flight.
+    DeliverWithoutReply(NodeId, NodeId),
+    /// The node crashes for good, and its proposal is lost.
     Crash(NodeId),
+    /// The node crashes and restarts with whatever is on its disk.
     Restart(NodeId),
+    /// A timer expires at the node. The effect depends on the design's flaw.
     Timeout(NodeId),
 }
 
-/// What happens during a move.
+/// Something that happens during a move. The page describes and draws these events.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Event {
-    Asked {
+    /// `from` asked `to` for its vote. A successful `reply` contains that vote, if there is one.
+    PrepareDelivered {
         from: NodeId,
         to: NodeId,
         ballot: Ballot,
         reply: Result<Option<Vote>, Refusal>,
     },
-    /// `reports` are the earlier votes of the proposer and of the node that it has asked.
+    /// `node` proposed a value. `reports` holds its own earlier vote, followed by that of the node that it asked.
     Proposed {
         node: NodeId,
         vote: Vote,
         reports: [Option<Vote>; 2],
     },
-    Arrived {
+    /// A proposal reached `to`, which voted for it unless `reply` is a refusal.
+    ProposalDelivered {
         from: NodeId,
         to: NodeId,
         vote: Vote,
@@ -96,46 +105,61 @@ pub(super) enum Event {
     TimedOut(NodeId),
 }
 
+/// The reason why a node doesn't grant a request.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Refusal {
+    /// The node has promised this higher ballot.
     Promised(Ballot),
+    /// The node has voted for this value and may not vote again.
     Voted(Colour),
+    /// The node is locked for this other proposer.
     Locked(NodeId),
-    /// The proposer does not hold the lock.
-    NotHolder,
-    /// The node does not reply at all.
+    /// The proposer doesn't hold the node's lock.
+    NotLockHolder,
+    /// The node doesn't reply at all.
     Silent,
 }
 
+/// What happens to the copy of a proposal that the proposer sends to itself.
+#[derive(Clone, Copy, PartialEq)]
+enum OwnVote {
+    Cast,
+    Lost,
+}
+
+/// The state of a node, which acts as proposer, acceptor and learner.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Node {
     pub(super) is_down: bool,
-    /// It has restarted, and its pause is not over.
+    /// Whether the node is pausing after a restart ([`Flaw::PauseAfterRestart`]).
     is_silent: bool,
     pub(super) promise: Option<Ballot>,
     pub(super) vote: Option<Vote>,
     pub(super) learned: Option<Colour>,
-    pub(super) lock: Option<NodeId>,
-    /// Its proposal, while this is on the way.
+    pub(super) lock_holder: Option<NodeId>,
+    /// The node's own proposal, while it is in flight.
     pub(super) proposal: Option<Proposal>,
-    /// The highest ballot that it has used, or that has refused it.
-    pub(super) highest: Option<Ballot>,
-    /// The promise and the vote that a restart finds.
+    /// The highest ballot that the node has used or has been refused with.
+    pub(super) highest_ballot: Option<Ballot>,
+    /// The promise and vote that survive a restart.
     disk: (Option<Ballot>, Option<Vote>),
 }
 
+/// A proposal in flight, and its progress so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Proposal {
     pub(super) vote: Vote,
+    /// The nodes that the proposal can no longer be delivered to, because it has reached them or their copy is lost.
     pub(super) reached: NodeSet,
     voters: NodeSet,
 }
 
+/// The state of all three nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Cluster {
     pub(super) design: Design,
     nodes: [Node; 3],
-    /// The proposals that have got the votes of a majority, in this order. No node can see them.
+    /// The proposals that a majority has voted for, oldest first. The reader can see this, but the nodes can't.
     pub(super) chosen: Vec<Vote>,
 }
 
@@ -152,38 +176,43 @@ impl Cluster {
         &mut self.nodes[id.0 as usize - 1]
     }
 
-    /// The running nodes other than `id`.
-    pub(super) fn peers(&self, id: NodeId) -> NodeSet {
+    /// Returns the running nodes other than `id`.
+    pub(super) fn running_peers(&self, id: NodeId) -> NodeSet {
         NODES.into_iter().filter(|other| *other != id && !self.node(*other).is_down).collect()
     }
 
-    /// Whether this value is chosen, or a node has given it to its client.
+    /// Whether `value` is chosen, or a node has returned it to its client.
     pub(super) fn has_won(&self, value: Colour) -> bool {
         self.chosen.iter().any(|vote| vote.value == value) || self.nodes.iter().any(|node| node.learned == Some(value))
     }
 
-    pub(super) fn make(&mut self, chosen: Move) -> Vec<Event> {
+    /// Applies a move, and returns the events that it causes.
+    pub(super) fn apply(&mut self, next_move: Move) -> Vec<Event> {
         let mut events = Vec::new();
-        match chosen {
+        match next_move {
             Move::Propose(id) => {
                 let ballot = self.open_ballot(id);
-                self.propose(id, ballot, None, true, &mut events);
+                self.propose(id, ballot, None, OwnVote::Cast, &mut events);
             }
-            Move::Ask(from, to) => self.ask(from, to, true, &mut events),
-            Move::AskWithoutVote(from, to) => {
-                self.ask(from, to, false, &mut events);
-                self.node_mut(from).proposal.iter_mut().for_each(|proposal| _ = proposal.reached.insert(to));
+            Move::Prepare(from, to) => self.prepare(from, to, OwnVote::Cast, &mut events),
+            Move::PrepareWithoutOwnVote(from, to) => {
+                self.prepare(from, to, OwnVote::Lost, &mut events);
+                if let Some(proposal) = &mut self.node_mut(from).proposal {
+                    proposal.reached.insert(to);
+                }
             }
-            Move::Arrive(from, _) if !self.design.has_votes() => {
-                self.peers(from).iter().for_each(|to| self.arrive(from, to, &mut events));
-                self.count(from, &mut events);
+            Move::Deliver(from, _) if !self.design.has_votes() => {
+                for to in self.running_peers(from).iter() {
+                    self.deliver_proposal(from, to, &mut events);
+                }
+                self.count_votes(from, &mut events);
             }
-            Move::Arrive(from, to) => {
-                self.arrive(from, to, &mut events);
-                self.count(from, &mut events);
+            Move::Deliver(from, to) => {
+                self.deliver_proposal(from, to, &mut events);
+                self.count_votes(from, &mut events);
             }
-            Move::ArriveUnanswered(from, to) => {
-                self.arrive(from, to, &mut events);
+            Move::DeliverWithoutReply(from, to) => {
+                self.deliver_proposal(from, to, &mut events);
                 self.node_mut(from).proposal = None;
             }
             Move::Crash(id) => {
@@ -192,110 +221,140 @@ impl Cluster {
             }
             Move::Restart(id) => {
                 let disk @ (promise, vote) = self.node(id).disk;
-                let is_silent = self.design.makes(Mistake::Pause);
+                let is_silent = self.design.has_flaw(Flaw::PauseAfterRestart);
                 *self.node_mut(id) = Node { is_silent, promise, vote, disk, ..Node::default() };
                 events.push(Event::Restarted(id));
             }
-            Move::Timeout(id) => self.time_out(id, &mut events),
+            Move::Timeout(id) => self.on_timeout(id, &mut events),
         }
         events
     }
 
+    /// Starts a new attempt at node `id`, with a ballot above all those that the node knows of.
     fn open_ballot(&mut self, id: NodeId) -> Ballot {
-        let name = if self.design.has_ballots() && !self.design.has(Rule::OwnBallot) { NodeId(0) } else { id };
+        // Without rule 5, a ballot doesn't identify its proposer, so two attempts can share it.
+        let owner = if self.design.has_ballots() && !self.design.has_rule(Rule::OwnBallot) { NodeId(0) } else { id };
         let node = self.node_mut(id);
-        let ballot = Ballot::above(node.highest.max(node.promise), name).expect("a run has few ballots");
-        (node.highest, node.proposal) = (Some(ballot), None);
+        let ballot = Ballot::above(node.highest_ballot.max(node.promise), owner).expect("a run has few ballots");
+
+        node.highest_ballot = Some(ballot);
+        node.proposal = None;
         ballot
     }
 
-    fn ask(&mut self, from: NodeId, to: NodeId, votes_now: bool, events: &mut Vec<Event>) {
+    /// Runs phase 1 between `from` and `to`. If it succeeds, `from` proposes a value.
+    fn prepare(&mut self, from: NodeId, to: NodeId, own_vote: OwnVote, events: &mut Vec<Event>) {
         let ballot = self.open_ballot(from);
         self.promise(from, ballot);
-        let reply = self.check(from, to, ballot).map(|()| self.node(to).vote);
-        events.push(Event::Asked { from, to, ballot, reply });
+        let reply = self.check_request(from, to, ballot).map(|()| self.node(to).vote);
+        events.push(Event::PrepareDelivered { from, to, ballot, reply });
+
         match reply {
             Ok(report) => {
                 self.promise(to, ballot);
-                self.node_mut(to).lock = self.design.has_locks().then_some(from);
-                self.propose(from, ballot, report, votes_now, events);
+                self.node_mut(to).lock_holder = self.design.has_locks().then_some(from);
+                self.propose(from, ballot, report, own_vote, events);
             }
-            Err(refusal) => self.give_up(from, refusal),
+            Err(refusal) => self.on_refusal(from, refusal),
         }
     }
 
-    /// Rules 3 and 6.
-    fn propose(&mut self, id: NodeId, ballot: Ballot, report: Option<Vote>, votes_now: bool, events: &mut Vec<Event>) {
-        let own = self.node(id).vote.filter(|_| self.design.has(Rule::AskFirst) || !self.design.has_votes());
-        let mut votes = own.into_iter().chain(report);
-        let taken = if self.design.has(Rule::Highest) {
+    /// Selects a value from the reported votes (rules 3 and 6) and proposes it. `report` is the vote of the node that
+    /// was asked.
+    fn propose(
+        &mut self,
+        id: NodeId,
+        ballot: Ballot,
+        report: Option<Vote>,
+        own_vote: OwnVote,
+        events: &mut Vec<Event>,
+    ) {
+        // Without rule 3, a proposer ignores even its own earlier vote. A node that only copies values keeps its first.
+        let own_report =
+            self.node(id).vote.filter(|_| self.design.has_rule(Rule::AskFirst) || !self.design.has_votes());
+        let mut votes = own_report.into_iter().chain(report);
+        let adopted_vote = if self.design.has_rule(Rule::HighestBallot) {
             votes.max_by_key(|vote| vote.ballot)
-        } else if self.design.makes(Mistake::Lowest) {
+        } else if self.design.has_flaw(Flaw::LowestBallot) {
             votes.min_by_key(|vote| vote.ballot)
-        } else if self.design.makes(Mistake::MostFrequent) {
-            let all = votes.clone();
-            votes.min_by_key(|vote| Reverse(all.clone().filter(|other| other.value == vote.value).count()))
+        } else if self.design.has_flaw(Flaw::MostFrequent) {
+            let all_votes = votes.clone();
+            votes.min_by_key(|vote| Reverse(all_votes.clone().filter(|other| other.value == vote.value).count()))
         } else {
             votes.next()
         };
-        let vote = Vote { ballot, value: taken.map_or(Colour::of(id), |vote| vote.value) };
-        let has_voted = votes_now && self.vote(id, id, vote).is_ok();
+
+        let vote = Vote { ballot, value: adopted_vote.map_or(Colour::wanted_by(id), |vote| vote.value) };
+        let has_voted = own_vote == OwnVote::Cast && self.cast_vote(id, id, vote).is_ok();
         let voters = if has_voted { NodeSet::only(id) } else { NodeSet::EMPTY };
         self.node_mut(id).proposal = Some(Proposal { vote, reached: NodeSet::only(id), voters });
-        events.push(Event::Proposed { node: id, vote, reports: [own, report] });
-        self.count(id, events);
+
+        events.push(Event::Proposed { node: id, vote, reports: [own_report, report] });
+        self.count_votes(id, events);
     }
 
-    fn arrive(&mut self, from: NodeId, to: NodeId, events: &mut Vec<Event>) {
+    /// Delivers the proposal of `from` to `to`, and records the reply at the proposer.
+    fn deliver_proposal(&mut self, from: NodeId, to: NodeId, events: &mut Vec<Event>) {
         let mut proposal = self.node(from).proposal.expect("a proposal is on the way");
-        let (vote, reply) = (proposal.vote, self.vote(from, to, proposal.vote));
-        events.push(Event::Arrived { from, to, vote, reply });
+        let vote = proposal.vote;
+        let reply = self.cast_vote(from, to, proposal.vote);
+        events.push(Event::ProposalDelivered { from, to, vote, reply });
+
         proposal.reached.insert(to);
         if reply.is_ok() {
             proposal.voters.insert(to);
         }
         self.node_mut(from).proposal = Some(proposal);
+
         match reply {
             Ok(()) if self.design == Design::COPIES => self.learn(to, vote.value, events),
+            // The second of three votes completes a majority.
             Ok(()) if self.design.has_votes() && proposal.voters.len() == 2 => {
                 self.chosen.push(vote);
                 events.push(Event::Chosen(vote.value));
             }
             Ok(()) => {}
-            Err(refusal) => self.give_up(from, refusal),
+            Err(refusal) => self.on_refusal(from, refusal),
         }
     }
 
-    /// Rule 4: whether `to` refuses a question or a proposal of `from`.
-    fn check(&self, from: NodeId, to: NodeId, ballot: Ballot) -> Result<(), Refusal> {
+    /// Checks whether `to` may grant a request from `from` in `ballot`. This enforces promises (rule 4), locks and
+    /// pauses.
+    fn check_request(&self, from: NodeId, to: NodeId, ballot: Ballot) -> Result<(), Refusal> {
         match *self.node(to) {
             Node { is_silent: true, .. } => Err(Refusal::Silent),
             Node { promise: Some(promise), .. } if ballot < promise => Err(Refusal::Promised(promise)),
-            Node { lock: Some(holder), .. } if holder != from => Err(Refusal::Locked(holder)),
+            Node { lock_holder: Some(holder), .. } if holder != from => Err(Refusal::Locked(holder)),
             _ => Ok(()),
         }
     }
 
+    /// Makes node `id` promise `ballot`, if the design has promises.
     fn promise(&mut self, id: NodeId, ballot: Ballot) {
-        if self.design.has(Rule::Promise) {
-            self.change(id, |node| node.promise = Some(ballot));
+        if self.design.has_rule(Rule::Promise) {
+            self.update_node(id, |node| node.promise = Some(ballot));
         }
     }
 
-    /// Rule 2, and the second half of rule 5.
-    fn vote(&mut self, from: NodeId, to: NodeId, vote: Vote) -> Result<(), Refusal> {
-        self.check(from, to, vote.ballot)?;
-        let (design, node) = (self.design, self.node(to));
-        if design.makes(Mistake::HolderLock) && from != to && node.lock != Some(from) {
-            return Err(Refusal::NotHolder);
+    /// Makes `to` vote for a proposal unless it has to refuse. This implements rule 2 and the second half of rule 5.
+    fn cast_vote(&mut self, from: NodeId, to: NodeId, vote: Vote) -> Result<(), Refusal> {
+        self.check_request(from, to, vote.ballot)?;
+
+        let design = self.design;
+        let node = self.node(to);
+        if design.has_flaw(Flaw::HolderLock) && from != to && node.lock_holder != Some(from) {
+            return Err(Refusal::NotLockHolder);
         }
-        let is_final = !design.has(Rule::VoteAgain) || design.makes(Mistake::RefuseIfLearned) && node.learned.is_some();
-        if let Some(cast) = node.vote.filter(|_| is_final) {
-            return Err(Refusal::Voted(cast.value));
+        let is_vote_final =
+            !design.has_rule(Rule::VoteAgain) || (design.has_flaw(Flaw::RefuseIfLearned) && node.learned.is_some());
+        if let Some(earlier_vote) = node.vote.filter(|_| is_vote_final) {
+            return Err(Refusal::Voted(earlier_vote.value));
         }
-        let is_promise = design.has(Rule::OwnBallot) && !design.makes(Mistake::VoteIsNoPromise);
-        self.change(to, |node| {
-            (node.vote, node.lock) = (Some(vote), None);
+
+        let is_promise = design.has_rule(Rule::OwnBallot) && !design.has_flaw(Flaw::VoteIsNoPromise);
+        self.update_node(to, |node| {
+            node.vote = Some(vote);
+            node.lock_holder = None;
             if is_promise {
                 node.promise = Some(vote.ballot);
             }
@@ -303,35 +362,40 @@ impl Cluster {
         Ok(())
     }
 
-    /// Rule 7.
-    fn change(&mut self, id: NodeId, change: impl FnOnce(&mut Node)) {
+    /// Changes a node's promise or vote, and writes the result to disk if the design requires it (rule 7).
+    fn update_node(&mut self, id: NodeId, update: impl FnOnce(&mut Node)) {
         let design = self.design;
         let node = self.node_mut(id);
-        if design.makes(Mistake::WriteAfterSending) {
-            node.disk = (node.promise, node.vote); // the disk is one reply behind
+
+        if design.has_flaw(Flaw::WriteAfterSending) {
+            node.disk = (node.promise, node.vote); // the disk lags one reply behind
         }
-        change(node);
-        if design.has(Rule::Disk) {
+        update(node);
+        if design.has_rule(Rule::Disk) {
             node.disk = (node.promise, node.vote);
         }
     }
 
-    /// A higher promise ends an attempt. After another refusal, the third node can still vote.
-    fn give_up(&mut self, id: NodeId, refusal: Refusal) {
+    /// Abandons the attempt of node `id` if it was refused because of a higher promise. After any other refusal, the
+    /// attempt continues, because the third node may still vote.
+    fn on_refusal(&mut self, id: NodeId, refusal: Refusal) {
         if let Refusal::Promised(promise) = refusal {
             let node = self.node_mut(id);
-            (node.highest, node.proposal) = (node.highest.max(Some(promise)), None);
+            node.highest_ballot = node.highest_ballot.max(Some(promise));
+            node.proposal = None;
         }
     }
 
-    /// Rule 1. Without votes, the news stays on the way after the answer.
-    fn count(&mut self, id: NodeId, events: &mut Vec<Event>) {
+    /// Lets a proposer learn its value once it has enough votes (rule 1), and discards the proposal when it is
+    /// finished. In a design without votes, the proposal stays in flight even after the client has its response.
+    fn count_votes(&mut self, id: NodeId, events: &mut Vec<Event>) {
         let Some(Proposal { vote, reached, voters }) = self.node(id).proposal else { return };
-        let is_enough = self.design.votes_for_an_answer() <= voters.len();
-        if is_enough {
+        let has_enough_votes = voters.len() >= self.design.required_votes();
+        if has_enough_votes {
             self.learn(id, vote.value, events);
         }
-        if is_enough && self.design.has_votes() || self.peers(id).is_subset(reached) {
+
+        if (has_enough_votes && self.design.has_votes()) || self.running_peers(id).is_subset(reached) {
             self.node_mut(id).proposal = None;
         }
     }
@@ -343,13 +407,13 @@ impl Cluster {
         }
     }
 
-    fn time_out(&mut self, id: NodeId, events: &mut Vec<Event>) {
+    fn on_timeout(&mut self, id: NodeId, events: &mut Vec<Event>) {
         events.push(Event::TimedOut(id));
-        match self.design.mistake {
-            Some(Mistake::SkipSilent) => self.learn(id, Colour::of(id), events),
-            Some(Mistake::BlueWinsTies) => self.learn(id, Colour::Blue, events),
-            Some(Mistake::Pause) => self.node_mut(id).is_silent = false,
-            _ => self.node_mut(id).lock = None,
+        match self.design.flaw {
+            Some(Flaw::SkipSilent) => self.learn(id, Colour::wanted_by(id), events),
+            Some(Flaw::BlueWinsTies) => self.learn(id, Colour::Blue, events),
+            Some(Flaw::PauseAfterRestart) => self.node_mut(id).is_silent = false,
+            _ => self.node_mut(id).lock_holder = None,
         }
     }
 }

@@ -1,190 +1,248 @@
-//! A task with one decision: which moves the reader has, and when the task ends.
+//! The game in which the reader controls three nodes that choose a single value. This file decides which moves are
+//! available and when the game is won or lost.
 //!
-//! n1 and n3 have clients, and stand at the sides of the picture.
+//! The two proposers, n1 and n3, have clients and are drawn on the left and right, with n2 between them.
 
 mod cards;
 mod drawing;
-mod story;
+mod narration;
 
 use paxos_process::NodeId;
 
 use super::{
     cluster::{Cluster, Colour, Event, Move, N1, N2, N3, NODES, Refusal},
-    design::{Design, Mistake, RULES, Rule},
-    picture::Shapes,
-    tree::{Play, Step, Verdict},
-    words::{Words, say},
+    design::{Design, Flaw, RULES, Rule},
+    picture::Drawing,
+    strings::{StringTable, localise},
+    tree::{Game, Step, Verdict},
 };
 
 pub(super) use self::cards::servers;
 
+/// The state of a game: the cluster, the reader's goal, and the limits on the reader's moves.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Decision {
+pub(super) struct DecisionGame {
     pub(super) cluster: Cluster,
     pub(super) links: Links,
     goal: Goal,
-    /// How many more attempts the proposers have.
-    attempts: u8,
-    /// The faults of which the reader can still cause one.
-    faults: &'static [Move],
+    /// The number of attempts (new ballots) that the proposers may still start.
+    attempts_left: u8,
+    /// The faults that the reader can choose from. Only one may be used, after which this is empty.
+    available_faults: &'static [Move],
+    /// The number of proposals refused so far. It is counted only for [`Goal::Livelock`].
     refused_proposals: u8,
-    /// The last rule that has stopped an attack.
-    pub(super) defender: Option<Rule>,
-    has_restarted: bool,
+    /// The highest-numbered rule that has blocked an attack. It is tracked only for [`Goal::TestRepair`].
+    pub(super) defending_rule: Option<Rule>,
+    /// Whether n2 has restarted and its state hasn't changed since, so that its replies depend on its disk.
+    n2_relies_on_disk: bool,
 }
 
+/// Which nodes a proposer can send messages to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Links {
-    /// All links work, but a proposer turns to n2 as long as this runs.
+    /// All links work, but a proposer contacts only n2 unless n2 is down.
     Working,
-    /// Nothing passes between n1 and n3.
+    /// The link between n1 and n3 is broken.
     Broken,
     /// The reader picks the receiver of each message.
-    Open,
-    /// The same, and the messages have the names of Paxos.
-    Named,
+    Unrestricted,
+    /// Like `Unrestricted`, but the messages are labelled with their textbook names, such as `Prepare`.
+    Textbook,
 }
 
+/// What the reader has to do to win.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Goal {
-    Harm,
-    /// The reader tries to do harm, and succeeds when the design has held.
-    Hold,
-    Decide,
-    Duel,
+    /// Cause a [`Failure`].
+    BreakDesign,
+    /// Attack a repaired design. The reader wins if the moves run out without a failure.
+    TestRepair,
+    /// Get a value chosen.
+    ChooseValue,
+    /// Make the proposers keep interrupting each other, so that no value is chosen.
+    Livelock,
 }
 
+/// A way in which a design can fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Harm {
+pub(super) enum Failure {
+    /// Both values have been chosen or returned to clients.
     TwoValues,
-    Stuck,
+    /// No value can be chosen any more.
+    Deadlock,
 }
 
-impl Decision {
-    pub(super) fn new(design: Design, links: Links, goal: Goal, attempts: u8, faults: &'static [Move]) -> Self {
+impl DecisionGame {
+    pub(super) fn new(
+        design: Design,
+        links: Links,
+        goal: Goal,
+        attempts_left: u8,
+        available_faults: &'static [Move],
+    ) -> Self {
         let cluster = Cluster::new(design);
-        Self { cluster, links, goal, attempts, faults, refused_proposals: 0, defender: None, has_restarted: false }
+        Self {
+            cluster,
+            links,
+            goal,
+            attempts_left,
+            available_faults,
+            refused_proposals: 0,
+            defending_rule: None,
+            n2_relies_on_disk: false,
+        }
     }
 
-    pub(super) fn harm(&self) -> Option<Harm> {
+    /// Returns the failure that the current state shows, if any.
+    pub(super) fn failure(&self) -> Option<Failure> {
         if self.cluster.has_won(Colour::Blue) && self.cluster.has_won(Colour::Green) {
-            Some(Harm::TwoValues)
-        } else if self.has_begun() && !self.can_decide(&self.cluster, 4) {
-            Some(Harm::Stuck)
+            Some(Failure::TwoValues)
+        } else if self.is_deadlock_visible() && !self.can_decide(&self.cluster, DEADLOCK_SEARCH_DEPTH) {
+            Some(Failure::Deadlock)
         } else {
             None
         }
     }
 
-    /// A deadlock shows only when a proposer has run into it.
-    fn has_begun(&self) -> bool {
-        let waits = |id| self.cluster.node(id).highest.is_some() && self.cluster.node(id).proposal.is_none();
+    /// Whether a deadlock would be apparent to the reader, which usually requires that a proposer has run into it.
+    fn is_deadlock_visible(&self) -> bool {
+        let is_waiting =
+            |id| self.cluster.node(id).highest_ballot.is_some() && self.cluster.node(id).proposal.is_none();
         let has_voted = |id| self.cluster.node(id).vote.is_some();
-        self.cluster.design.makes(Mistake::OneProposer)
-            || SIDES.into_iter().any(waits)
-            || SIDES.into_iter().all(has_voted)
+        self.cluster.design.has_flaw(Flaw::OneProposer)
+            || PROPOSERS.into_iter().any(is_waiting)
+            || PROPOSERS.into_iter().all(has_voted)
     }
 
-    /// Whether a value can win within `depth` moves, without faults and with any number of attempts.
+    /// Whether a value can win within `depth` moves, given no further faults and unlimited attempts.
     fn can_decide(&self, cluster: &Cluster, depth: u8) -> bool {
-        let has_way = |chosen: &Move| {
-            let mut cluster = cluster.clone();
-            cluster.make(*chosen);
-            self.can_decide(&cluster, depth - 1)
-        };
-        let mut moves = SIDES
+        if is_decided(cluster) {
+            return true;
+        }
+        if depth == 0 {
+            return false;
+        }
+
+        let mut moves = PROPOSERS
             .into_iter()
-            .flat_map(|id| [self.arrivals(cluster, id), self.attempts(cluster, id), vec![Move::Timeout(id)]])
+            .flat_map(|id| [self.delivery_moves(cluster, id), self.attempt_moves(cluster, id), vec![Move::Timeout(id)]])
             .flatten();
-        is_decided(cluster) || 0 < depth && moves.any(|chosen| has_way(&chosen))
+        moves.any(|next_move| {
+            let mut successor = cluster.clone();
+            successor.apply(next_move);
+            self.can_decide(&successor, depth - 1)
+        })
     }
 
-    pub(super) fn is_duel(&self) -> bool {
-        self.refused_proposals == 3 && !is_decided(&self.cluster)
+    pub(super) fn is_livelock(&self) -> bool {
+        self.refused_proposals == LIVELOCK_REFUSALS && !is_decided(&self.cluster)
     }
 
-    /// The nodes to which the reader can let `id` talk.
+    /// Returns the nodes that the reader may pick as the receiver of a message from `id`.
     fn receivers(&self, cluster: &Cluster, id: NodeId) -> Vec<NodeId> {
-        let mut peers: Vec<_> = cluster.peers(id).iter().collect();
+        let mut peers: Vec<_> = cluster.running_peers(id).iter().collect();
         match self.links {
             _ if cluster.node(id).is_down => peers.clear(),
             Links::Working if !peers.contains(&N2) => {}
             Links::Working | Links::Broken => peers.retain(|peer| *peer == N2),
-            Links::Open | Links::Named => {}
+            Links::Unrestricted | Links::Textbook => {}
         }
         peers
     }
 
-    fn attempts(&self, cluster: &Cluster, id: NodeId) -> Vec<Move> {
-        if cluster.design.makes(Mistake::OneProposer) && id != N1 {
+    /// Returns the moves that start a new attempt at proposer `id`.
+    fn attempt_moves(&self, cluster: &Cluster, id: NodeId) -> Vec<Move> {
+        if cluster.design.has_flaw(Flaw::OneProposer) && id != N1 {
             Vec::new()
-        } else if cluster.design.asks() {
-            self.receivers(cluster, id).into_iter().map(|to| Move::Ask(id, to)).collect()
+        } else if cluster.design.has_prepare_phase() {
+            self.receivers(cluster, id).into_iter().map(|to| Move::Prepare(id, to)).collect()
+        } else if cluster.node(id).is_down {
+            Vec::new()
         } else {
-            Vec::from_iter((!cluster.node(id).is_down).then_some(Move::Propose(id)))
+            vec![Move::Propose(id)]
         }
     }
 
-    fn arrivals(&self, cluster: &Cluster, id: NodeId) -> Vec<Move> {
+    /// Returns the moves that deliver the pending proposal of `id`.
+    fn delivery_moves(&self, cluster: &Cluster, id: NodeId) -> Vec<Move> {
         let Some(proposal) = cluster.node(id).proposal else { return Vec::new() };
         let receivers = self.receivers(cluster, id).into_iter().filter(|to| !proposal.reached.contains(*to));
-        receivers.map(|to| Move::Arrive(id, to)).collect()
+        receivers.map(|to| Move::Deliver(id, to)).collect()
     }
 
-    fn may_begin(&self, id: NodeId) -> bool {
-        let (design, node) = (self.cluster.design, self.cluster.node(id));
-        let is_new = node.highest.is_none() || design.has_ballots() && node.learned.is_none();
-        // Two attempts at once are the failure of scene 5, which rule 3 does not mend.
+    fn may_start_attempt(&self, id: NodeId) -> bool {
+        let design = self.cluster.design;
+        let node = self.cluster.node(id);
+        // A proposer can retry only in a design with ballots, and only until it has learned a value.
+        let needs_attempt = node.highest_ballot.is_none() || (design.has_ballots() && node.learned.is_none());
+
+        // Concurrent attempts cause the failure in scene 5, which rule 3 doesn't fix, so earlier scenes forbid them.
         let one_at_a_time = design == Design::up_to(Rule::VoteAgain)
-            || design == Design::up_to(Rule::AskFirst) && self.goal == Goal::Hold;
+            || (design == Design::up_to(Rule::AskFirst) && self.goal == Goal::TestRepair);
         let is_busy = |id| self.cluster.node(id).proposal.is_some();
-        0 < self.attempts && is_new && !is_busy(id) && !(one_at_a_time && SIDES.into_iter().any(is_busy))
+
+        self.attempts_left > 0
+            && needs_attempt
+            && !is_busy(id)
+            && !(one_at_a_time && PROPOSERS.into_iter().any(is_busy))
     }
 
-    /// The rule that this event shows at work.
-    fn rule_behind(&self, event: Event) -> Option<Rule> {
+    /// Returns the rule that caused a refusal or a change of value in `event`, if there was one.
+    fn responsible_rule(&self, event: Event) -> Option<Rule> {
         let rule = match event {
-            Event::Arrived { reply: Err(Refusal::Voted(_)), .. } => Rule::Majority,
-            Event::Arrived { reply: Err(_), .. } | Event::Asked { reply: Err(_), .. } => Rule::Promise,
-            Event::Proposed { vote, reports: [Some(own), _], .. } if own.value != vote.value => Rule::Highest,
-            Event::Proposed { node, vote, .. } if vote.value != Colour::of(node) => Rule::AskFirst,
+            Event::ProposalDelivered { reply: Err(Refusal::Voted(_)), .. } => Rule::Majority,
+            Event::ProposalDelivered { reply: Err(_), .. } | Event::PrepareDelivered { reply: Err(_), .. } => {
+                Rule::Promise
+            }
+            Event::Proposed { vote, reports: [Some(own_vote), _], .. } if own_vote.value != vote.value => {
+                Rule::HighestBallot
+            }
+            Event::Proposed { node, vote, .. } if vote.value != Colour::wanted_by(node) => Rule::AskFirst,
             _ => return None,
         };
         Some(rule)
     }
 
-    pub(super) fn apply(&mut self, chosen: Move) -> Vec<Event> {
-        let remembered = *self.cluster.node(N2);
-        let events = self.cluster.make(chosen);
-        match chosen {
-            Move::Propose(_) | Move::Ask(..) | Move::AskWithoutVote(..) => {
-                self.attempts = self.attempts.saturating_sub(1);
+    /// Applies a move to the cluster, updates the progress of the game, and returns the move's events.
+    pub(super) fn apply(&mut self, next_move: Move) -> Vec<Event> {
+        let n2_before = *self.cluster.node(N2);
+        let events = self.cluster.apply(next_move);
+
+        match next_move {
+            Move::Propose(_) | Move::Prepare(..) | Move::PrepareWithoutOwnVote(..) => {
+                self.attempts_left = self.attempts_left.saturating_sub(1);
             }
-            Move::Crash(_) | Move::Restart(_) => self.faults = &[],
-            Move::Arrive(..) | Move::ArriveUnanswered(..) | Move::Timeout(_) => {}
+            Move::Crash(_) | Move::Restart(_) => self.available_faults = &[],
+            Move::Deliver(..) | Move::DeliverWithoutReply(..) | Move::Timeout(_) => {}
         }
-        if self.goal == Goal::Duel && matches!(events[0], Event::Arrived { reply: Err(_), .. }) {
+
+        if self.goal == Goal::Livelock && matches!(events[0], Event::ProposalDelivered { reply: Err(_), .. }) {
             self.refused_proposals += 1;
         }
-        if self.goal == Goal::Hold {
-            let rule = events.iter().find_map(|event| self.rule_behind(*event));
-            let is_with_n2 = matches!(chosen, Move::Ask(_, N2) | Move::Arrive(_, N2));
-            let is_from_disk = self.has_restarted && is_with_n2 && events.iter().any(depends_on_reply);
-            self.defender = self.defender.max(rule.map(|rule| if is_from_disk { Rule::Disk } else { rule }));
-            // n2 relies on its disk until it promises or votes again.
-            self.has_restarted =
-                chosen == Move::Restart(N2) || self.has_restarted && remembered == *self.cluster.node(N2);
+
+        // Track which rule blocked the attack. If n2 knew the answer only from its disk, rule 7 gets the credit.
+        if self.goal == Goal::TestRepair {
+            let rule = events.iter().find_map(|event| self.responsible_rule(*event));
+            let is_sent_to_n2 = matches!(next_move, Move::Prepare(_, N2) | Move::Deliver(_, N2));
+            let is_from_disk = self.n2_relies_on_disk && is_sent_to_n2 && events.iter().any(depends_on_reply);
+            self.defending_rule =
+                self.defending_rule.max(rule.map(|rule| if is_from_disk { Rule::Disk } else { rule }));
+
+            // After a restart, n2 relies on its disk until it promises or votes again.
+            self.n2_relies_on_disk =
+                next_move == Move::Restart(N2) || (self.n2_relies_on_disk && n2_before == *self.cluster.node(N2));
         }
+
         events
     }
 }
 
-/// Whether a node without a promise and a vote would have caused another event.
+/// Whether `event` would have turned out differently if the replying node had no promise and no vote.
 fn depends_on_reply(event: &Event) -> bool {
     match *event {
-        Event::Arrived { reply: Err(_), .. } | Event::Asked { reply: Err(_), .. } => true,
-        Event::Proposed { node, vote, reports: [own, _] } => {
-            vote.value != own.map_or(Colour::of(node), |own| own.value)
+        Event::ProposalDelivered { reply: Err(_), .. } | Event::PrepareDelivered { reply: Err(_), .. } => true,
+        Event::Proposed { node, vote, reports: [own_vote, _] } => {
+            vote.value != own_vote.map_or(Colour::wanted_by(node), |own_vote| own_vote.value)
         }
         _ => false,
     }
@@ -194,7 +252,7 @@ fn is_decided(cluster: &Cluster) -> bool {
     cluster.has_won(Colour::Blue) || cluster.has_won(Colour::Green)
 }
 
-impl Play for Decision {
+impl Game for DecisionGame {
     type Move = Move;
     type Key = Self;
 
@@ -202,85 +260,114 @@ impl Play for Decision {
         self.clone()
     }
 
-    fn moves(&self) -> Vec<Move> {
+    fn available_moves(&self) -> Vec<Move> {
         let is_over = match self.goal {
-            Goal::Decide | Goal::Duel => is_decided(&self.cluster) || self.is_duel(),
-            Goal::Harm | Goal::Hold => self.harm().is_some(),
+            Goal::ChooseValue | Goal::Livelock => is_decided(&self.cluster) || self.is_livelock(),
+            Goal::BreakDesign | Goal::TestRepair => self.failure().is_some(),
         };
-        let of_side =
-            |id| if self.may_begin(id) { self.attempts(&self.cluster, id) } else { self.arrivals(&self.cluster, id) };
-        let mut moves: Vec<_> = SIDES.into_iter().flat_map(of_side).collect();
+
+        let proposer_moves = |id| {
+            if self.may_start_attempt(id) {
+                self.attempt_moves(&self.cluster, id)
+            } else {
+                self.delivery_moves(&self.cluster, id)
+            }
+        };
+        let mut moves: Vec<_> = PROPOSERS.into_iter().flat_map(proposer_moves).collect();
         if is_over || moves.is_empty() {
             return Vec::new();
         }
-        let could_forget = self.cluster.node(N2).promise.is_some() || self.cluster.node(N2).vote.is_some();
-        moves.extend(self.faults.iter().filter(|fault| could_forget || **fault != Move::Restart(N2)));
+
+        // Restarting n2 is offered only once it has something to forget.
+        let n2_has_state = self.cluster.node(N2).promise.is_some() || self.cluster.node(N2).vote.is_some();
+        moves.extend(self.available_faults.iter().filter(|fault| n2_has_state || **fault != Move::Restart(N2)));
         moves
     }
 
-    fn make(&mut self, chosen: Move, words: &Words) -> Step {
+    fn make_move(&mut self, next_move: Move, strings: &StringTable) -> Step {
         let before = self.clone();
-        let events = self.apply(chosen);
-        let target = match chosen {
-            Move::Arrive(id, _) | Move::ArriveUnanswered(id, _) => format!("from {id}"),
-            Move::Propose(id) | Move::Ask(id, _) | Move::AskWithoutVote(id, _) => id.to_string(),
+        let events = self.apply(next_move);
+
+        // A delivery is triggered by clicking on the proposal's envelope, and any other move by clicking on the node.
+        let click_target = match next_move {
+            Move::Deliver(id, _) | Move::DeliverWithoutReply(id, _) => format!("from {id}"),
+            Move::Propose(id) | Move::Prepare(id, _) | Move::PrepareWithoutOwnVote(id, _) => id.to_string(),
             Move::Crash(id) | Move::Restart(id) | Move::Timeout(id) => id.to_string(),
         };
-        let turn = Turn { before: &before.cluster, after: self, chosen, events: &events, words };
-        Step { button: turn.button(), story: turn.story(), band: turn.band(), target }
+
+        let turn = Turn { before: &before.cluster, after: self, last_move: next_move, events: &events, strings };
+        Step { button_label: turn.button_label(), narration: turn.narration(), band: turn.draw_band(), click_target }
     }
 
-    fn verdict(&self, words: &Words) -> Verdict {
-        if !self.moves().is_empty() {
-            return Verdict::Open;
+    fn verdict(&self, strings: &StringTable) -> Verdict {
+        if !self.available_moves().is_empty() {
+            return Verdict::InProgress;
         }
-        match (self.goal, self.harm()) {
-            (Goal::Harm, Some(_)) => Verdict::Won(say!(words, "broken")),
-            (Goal::Hold, None) => Verdict::Won(self.why_it_held(words)),
-            (Goal::Decide, None) if is_decided(&self.cluster) => Verdict::Won(say!(words, "decided")),
-            (Goal::Duel, None) if self.is_duel() => Verdict::Won(say!(words, "duel")),
+
+        match (self.goal, self.failure()) {
+            (Goal::BreakDesign, Some(_)) => Verdict::Won(localise!(strings, "broken")),
+            (Goal::TestRepair, None) => Verdict::Won(self.explain_survival(strings)),
+            (Goal::ChooseValue, None) if is_decided(&self.cluster) => Verdict::Won(localise!(strings, "decided")),
+            (Goal::Livelock, None) if self.is_livelock() => Verdict::Won(localise!(strings, "duel")),
             _ => Verdict::Lost,
         }
     }
 
-    fn present(&self, words: &Words) -> Shapes {
-        cards::present(self, words)
+    fn draw_state(&self, strings: &StringTable) -> Drawing {
+        cards::draw_state(self, strings)
     }
 
-    fn about(&self, words: &Words) -> String {
-        let nodes = NODES.into_iter().flat_map(|id| story::about(&self.cluster, id, words));
-        let values = [Colour::Blue, Colour::Green].into_iter();
-        let chosen = values.filter(|value| self.cluster.chosen.iter().any(|vote| vote.value == *value));
-        let link = (self.links == Links::Broken).then(|| say!(words, "about-broken-link"));
-        words.paragraph(nodes.chain(chosen.map(|value| say!(words, "about-chosen", value))).chain(link))
+    fn describe_state(&self, strings: &StringTable) -> String {
+        let mut sentences: Vec<_> =
+            NODES.into_iter().flat_map(|id| narration::describe_node(&self.cluster, id, strings)).collect();
+        for value in [Colour::Blue, Colour::Green] {
+            if self.cluster.chosen.iter().any(|vote| vote.value == value) {
+                sentences.push(localise!(strings, "about-chosen", value));
+            }
+        }
+        if self.links == Links::Broken {
+            sentences.push(localise!(strings, "about-broken-link"));
+        }
+        strings.paragraph(sentences)
     }
 }
 
-impl Decision {
-    fn why_it_held(&self, words: &Words) -> String {
-        let is_paxos = matches!(self.links, Links::Open | Links::Named);
-        let newest = RULES.into_iter().rfind(|rule| *rule != Rule::OwnBallot && self.cluster.design.has(*rule));
-        if !is_paxos && self.defender != newest {
-            return say!(words, "held-without-repair");
+impl DecisionGame {
+    /// Returns the closing message for a design that has survived the reader's attack, including the rule that saved
+    /// it.
+    fn explain_survival(&self, strings: &StringTable) -> String {
+        let is_paxos = matches!(self.links, Links::Unrestricted | Links::Textbook);
+        // Rule 5 is introduced together with rule 4, and is never credited with a defence.
+        let newest_rule =
+            RULES.into_iter().rfind(|rule| *rule != Rule::OwnBallot && self.cluster.design.has_rule(*rule));
+        if !is_paxos && self.defending_rule != newest_rule {
+            return localise!(strings, "held-without-repair");
         }
-        let holds = say!(words, if is_paxos { "paxos-holds" } else { "repair-holds" });
-        let rule = self.defender.map(|rule| say!(words, &format!("held-by-{}", rule as u8)));
-        let result = match NODES.into_iter().find(|id| self.cluster.node(*id).is_down) {
-            _ if !is_decided(&self.cluster) => Some(say!(words, "held-undecided")),
-            Some(node) => Some(say!(words, "held-with-crash", node)),
+
+        let headline = localise!(strings, if is_paxos { "paxos-holds" } else { "repair-holds" });
+        let reason = self.defending_rule.map(|rule| localise!(strings, &format!("held-by-{}", rule as u8)));
+        let outcome = match NODES.into_iter().find(|id| self.cluster.node(*id).is_down) {
+            _ if !is_decided(&self.cluster) => Some(localise!(strings, "held-undecided")),
+            Some(node) => Some(localise!(strings, "held-with-crash", node)),
             None => None,
         };
-        words.paragraph([holds].into_iter().chain(rule).chain(result))
+        strings.paragraph([headline].into_iter().chain(reason).chain(outcome))
     }
 }
 
-/// A move, as `story.rs` tells it and `drawing.rs` draws it.
+/// A move that has just been made, with everything that `narration.rs` needs to describe it and `drawing.rs` to draw
+/// it.
 struct Turn<'a> {
     before: &'a Cluster,
-    after: &'a Decision,
-    chosen: Move,
+    after: &'a DecisionGame,
+    last_move: Move,
     events: &'a [Event],
-    words: &'a Words,
+    strings: &'a StringTable,
 }
 
-const SIDES: [NodeId; 2] = [N1, N3];
+/// The nodes that have clients, from left to right.
+const PROPOSERS: [NodeId; 2] = [N1, N3];
+/// A state counts as a deadlock if no value can win within this many moves.
+const DEADLOCK_SEARCH_DEPTH: u8 = 4;
+/// A run counts as a livelock once this many proposals have been refused.
+const LIVELOCK_REFUSALS: u8 = 3;

@@ -1,5 +1,6 @@
-//! Draws why the highest ballot wins: one run as a table with a row for each ballot, and a picture for each step of the
-//! argument. All ballots, reports and proposals come from the run.
+//! Draws the essay's argument for why the highest ballot wins. One run is shown as a *ladder*, a table with a row for
+//! each ballot, and each step of the argument gets its own picture of it. All ballots, reports and proposals come from
+//! actually playing the run.
 
 use maud::{Markup, html};
 use paxos_process::NodeId;
@@ -7,210 +8,259 @@ use paxos_process::NodeId;
 use super::{
     cluster::{Cluster, Event, Move, N1, N2, N3, NODES, Vote},
     design::{Design, Rule},
-    picture::{Shapes, around, boxed, rectangle, words as label},
+    picture::{Drawing, centred_area, label, rectangle, text_box},
+    strings::{Localise as _, StringTable, localise},
     tree::Run,
-    words::{Spoken as _, Words, say},
 };
-use crate::canvas::{Area, colour};
+use crate::canvas::{Area, colour_class};
 
-/// The steps of the argument. Each picture adds to the one before.
+/// The steps of the argument. Each step's picture adds to the previous one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Stage {
-    /// The majority of the next ballot shares a node with the one that chose.
+    /// The next ballot's majority shares a node, the witness, with the majority that chose the value.
     Witness,
-    /// That node reports its vote.
+    /// The witness reports its vote.
     Report,
-    /// Its report is the highest, so the next ballot proposes the chosen value.
-    Highest,
-    /// The same holds for the ballot after it.
+    /// That report has the highest ballot, so the next ballot proposes the chosen value.
+    HighestReport,
+    /// The same holds for the ballot after that.
     NextBallot,
+    /// By induction, it holds for all higher ballots.
     AllBallots,
 }
 
+/// What happened in one ballot, which is one row of the table.
 struct Attempt {
     proposal: Vote,
-    /// The nodes that have promised, each with the vote that it reported.
+    /// The nodes that promised this ballot, each with the vote that it reported.
     reports: Vec<(NodeId, Option<Vote>)>,
     voters: Vec<NodeId>,
 }
 
-/// The attempts of the run, in the order of their ballots.
-fn attempts() -> Vec<Attempt> {
-    let mut cluster = Cluster::new(Design::up_to(Rule::Highest));
+/// Plays the example run, and returns its attempts in ballot order.
+fn play_attempts() -> Vec<Attempt> {
+    let mut cluster = Cluster::new(Design::up_to(Rule::HighestBallot));
     let mut attempts = Vec::new();
-    for chosen in [Move::Ask(N1, N2), Move::Ask(N3, N2), Move::Arrive(N3, N2), Move::Ask(N1, N2), Move::Ask(N2, N1)] {
-        for event in cluster.make(chosen) {
-            match (chosen, event) {
-                (Move::Ask(_, to), Event::Proposed { node, vote, reports: [own, other] }) => {
+
+    for next_move in [
+        Move::Prepare(N1, N2),
+        Move::Prepare(N3, N2),
+        Move::Deliver(N3, N2),
+        Move::Prepare(N1, N2),
+        Move::Prepare(N2, N1),
+    ] {
+        for event in cluster.apply(next_move) {
+            match (next_move, event) {
+                (Move::Prepare(_, to), Event::Proposed { node, vote, reports: [own_vote, reported_vote] }) => {
                     attempts.push(Attempt {
                         proposal: vote,
-                        reports: vec![(node, own), (to, other)],
+                        reports: vec![(node, own_vote), (to, reported_vote)],
                         voters: vec![node],
                     });
                 }
-                (_, Event::Arrived { to, vote, reply: Ok(()), .. }) => {
-                    attempts.iter_mut().find(|it| it.proposal == vote).expect("a proposal").voters.push(to);
+                (_, Event::ProposalDelivered { to, vote, reply: Ok(()), .. }) => {
+                    let attempt = attempts.iter_mut().find(|attempt| attempt.proposal == vote).expect("a proposal");
+                    attempt.voters.push(to);
                 }
                 _ => {}
             }
         }
     }
-    assert!(attempts.is_sorted_by_key(|it| it.proposal.ballot) && cluster.chosen == [attempts[CHOSEN].proposal]);
+
+    assert!(
+        attempts.is_sorted_by_key(|attempt| attempt.proposal.ballot)
+            && cluster.chosen == [attempts[CHOSEN_ROW].proposal]
+    );
     attempts
 }
 
-pub(super) fn ladder(stage: Stage, words: &Words) -> Run {
-    let attempts = attempts();
-    let last = attempts.len();
-    let value = attempts[CHOSEN].proposal.value;
-    let known = match stage {
-        Stage::Witness | Stage::Report => CHOSEN + 1,
-        Stage::Highest => CHOSEN + 2,
-        Stage::NextBallot => last,
-        Stage::AllBallots => last + 1,
+/// Returns the picture for one step of the argument.
+pub(super) fn ladder_picture(stage: Stage, strings: &StringTable) -> Run {
+    let attempts = play_attempts();
+    // A final row stands for all higher ballots.
+    let ellipsis_row = attempts.len();
+    let chosen_value = attempts[CHOSEN_ROW].proposal.value;
+
+    // The number of rows whose proposal the argument has established so far. The others show a question mark.
+    let revealed_rows = match stage {
+        Stage::Witness | Stage::Report => CHOSEN_ROW + 1,
+        Stage::HighestReport => CHOSEN_ROW + 2,
+        Stage::NextBallot => ellipsis_row,
+        Stage::AllBallots => ellipsis_row + 1,
     };
-    let shapes = html! {
+
+    let markup = html! {
         (highlight(stage, &attempts))
-        (label(BALLOTS, 16, "note small", &say!(words, "label-ballot")))
-        @for node in NODES { (label(column(node), 16, "name", &node.to_string())) }
-        (label(PROPOSALS, 16, "note small", &say!(words, "label-proposes")))
+        // The column headers.
+        (label(BALLOT_COLUMN_X, 16, "note small", &localise!(strings, "label-ballot")))
+        @for node in NODES { (label(node_x(node), 16, "name", &node.to_string())) }
+        (label(PROPOSAL_COLUMN_X, 16, "note small", &localise!(strings, "label-proposes")))
+
+        // Each ballot's votes or reports.
         @for (row, attempt) in attempts.iter().enumerate() {
-            (label(BALLOTS, top(row) + 21, "strong", &attempt.proposal.ballot.spoken(words)))
-            @if row <= CHOSEN {
-                (votes(row, attempt, words))
-            } @else if row == CHOSEN + 1 || Stage::NextBallot <= stage {
-                (reports(row, attempt, stage, words))
-                @if row < known { (votes_after_reports(row, attempt, words)) }
+            (label(BALLOT_COLUMN_X, row_top(row) + 21, "strong", &attempt.proposal.ballot.localised(strings)))
+            @if row <= CHOSEN_ROW {
+                (vote_cells(row, attempt, strings))
+            } @else if row == CHOSEN_ROW + 1 || stage >= Stage::NextBallot {
+                (report_cells(row, attempt, stage, strings))
+                @if row < revealed_rows { (votes_below_reports(row, attempt, strings)) }
             }
         }
-        (label(BALLOTS, top(last) + 21, "strong", "…"))
-        @for row in 0..=last {
-            @let area = around(PROPOSALS, top(row), 58, CELL);
-            @let value = attempts.get(row).map_or(value, |attempt| attempt.proposal.value);
-            @if known <= row {
-                (boxed(area, "empty", &["?".to_owned()]))
-            } @else if row == CHOSEN {
-                (boxed(area, &format!("chosen {}", colour(value.name())), &[value.spoken(words), say!(words, "label-is-chosen")]))
+        (label(BALLOT_COLUMN_X, row_top(ellipsis_row) + 21, "strong", "…"))
+
+        // Each ballot's proposal.
+        @for row in 0..=ellipsis_row {
+            @let area = centred_area(PROPOSAL_COLUMN_X, row_top(row), 58, CELL_HEIGHT);
+            @let value = attempts.get(row).map_or(chosen_value, |attempt| attempt.proposal.value);
+            @if row >= revealed_rows {
+                (text_box(area, "empty", &["?".to_owned()]))
+            } @else if row == CHOSEN_ROW {
+                @let lines = [value.localised(strings), localise!(strings, "label-is-chosen")];
+                (text_box(area, &format!("chosen {}", colour_class(value.name())), &lines))
             } @else {
-                (boxed(area, colour(value.name()), &[value.spoken(words)]))
+                (text_box(area, colour_class(value.name()), &[value.localised(strings)]))
             }
         }
+
+        // The arrows and remarks for this step.
         @match stage {
-            Stage::Witness => (between(column(N2), "label-in-both", words)),
+            Stage::Witness => (remark(node_x(N2), "label-in-both", strings)),
             Stage::Report => {
-                (down(column(N2), bottom(CHOSEN), CHOSEN + 1, value.name()))
-                (between(column(N3) + 6, "label-vote-came-first", words))
+                (down_arrow(node_x(N2), row_bottom(CHOSEN_ROW), CHOSEN_ROW + 1, chosen_value.name()))
+                (remark(node_x(N3) + 6, "label-vote-came-first", strings))
             },
-            Stage::Highest => (between(column(N2), "label-nothing-between", words)),
-            Stage::NextBallot => (down(column(N1), bottom(CHOSEN + 1), CHOSEN + 2, value.name())),
+            Stage::HighestReport => (remark(node_x(N2), "label-nothing-between", strings)),
+            Stage::NextBallot => {
+                (down_arrow(node_x(N1), row_bottom(CHOSEN_ROW + 1), CHOSEN_ROW + 2, chosen_value.name()))
+            },
             Stage::AllBallots => {
-                @for row in CHOSEN..last { (down(PROPOSALS, top(row) + CELL, row + 1, value.name())) }
-                (label(column(N2), top(last) + 21, "strong", &say!(words, "label-all-higher")))
+                @for row in CHOSEN_ROW..ellipsis_row {
+                    (down_arrow(PROPOSAL_COLUMN_X, row_top(row) + CELL_HEIGHT, row + 1, chosen_value.name()))
+                }
+                (label(node_x(N2), row_top(ellipsis_row) + 21, "strong", &localise!(strings, "label-all-higher")))
             },
         }
     };
-    let about = match stage {
+
+    let description_key = match stage {
         Stage::Witness => "about-witness",
         Stage::Report => "about-witness-reports",
-        Stage::Highest => "about-highest-report",
+        Stage::HighestReport => "about-highest-report",
         Stage::NextBallot => "about-next-ballot",
         Stage::AllBallots => "about-all-ballots",
     };
-    Run::still(Shapes { svg: shapes.into_string(), height: top(last) + CELL + 12 }, say!(words, about))
+    Run::still(
+        Drawing { svg: markup.into_string(), height: row_top(ellipsis_row) + CELL_HEIGHT + 12 },
+        localise!(strings, description_key),
+    )
 }
 
-/// Marks what this step of the argument is about.
+/// Highlights the cells that this step of the argument is about.
 fn highlight(stage: Stage, attempts: &[Attempt]) -> Markup {
-    let rows = |x, first: usize, last: usize| around(x, top(first) - 7, 76, top(last) - top(first) + CELL + 14);
-    let highest = |row: usize| {
+    let column_area = |x, first_row: usize, last_row: usize| {
+        centred_area(x, row_top(first_row) - 7, 76, row_top(last_row) - row_top(first_row) + CELL_HEIGHT + 14)
+    };
+    let highlight_highest_report = |row: usize| {
         let report = attempts[row].reports.iter().max_by_key(|(_, vote)| vote.map(|vote| vote.ballot));
         let (node, _) = report.expect("a majority has replied");
-        html! { (rectangle(rows(column(*node), row, row), "focus")) (rectangle(rows(PROPOSALS, row, row), "focus")) }
+        html! {
+            (rectangle(column_area(node_x(*node), row, row), "focus"))
+            (rectangle(column_area(PROPOSAL_COLUMN_X, row, row), "focus"))
+        }
     };
+
     match stage {
-        Stage::Witness | Stage::Report => rectangle(rows(column(N2), CHOSEN, CHOSEN + 1), "focus"),
-        Stage::Highest => highest(CHOSEN + 1),
-        Stage::NextBallot => highest(CHOSEN + 2),
-        Stage::AllBallots => rectangle(rows(PROPOSALS, CHOSEN, attempts.len()), "focus"),
+        Stage::Witness | Stage::Report => rectangle(column_area(node_x(N2), CHOSEN_ROW, CHOSEN_ROW + 1), "focus"),
+        Stage::HighestReport => highlight_highest_report(CHOSEN_ROW + 1),
+        Stage::NextBallot => highlight_highest_report(CHOSEN_ROW + 2),
+        Stage::AllBallots => rectangle(column_area(PROPOSAL_COLUMN_X, CHOSEN_ROW, attempts.len()), "focus"),
     }
 }
 
-fn votes(row: usize, attempt: &Attempt, words: &Words) -> Markup {
+/// Draws a row that shows only votes. The majority that chooses a value gets a frame.
+fn vote_cells(row: usize, attempt: &Attempt, strings: &StringTable) -> Markup {
     let value = attempt.proposal.value;
     html! {
-        @if row == CHOSEN { (majority(row, &attempt.voters)) }
+        @if row == CHOSEN_ROW { (majority_frame(row, &attempt.voters)) }
         @for node in &attempt.voters {
-            (cell(*node, row, colour(value.name()), &[say!(words, "label-voted"), value.spoken(words)]))
+            @let lines = [localise!(strings, "label-voted"), value.localised(strings)];
+            (cell(*node, row, colour_class(value.name()), &lines))
         }
     }
 }
 
-fn reports(row: usize, attempt: &Attempt, stage: Stage, words: &Words) -> Markup {
-    let asked: Vec<_> = attempt.reports.iter().map(|(node, _)| *node).collect();
+/// Draws a row of promises, and reveals the votes that they report once the argument has reached them.
+fn report_cells(row: usize, attempt: &Attempt, stage: Stage, strings: &StringTable) -> Markup {
+    let promisers: Vec<_> = attempt.reports.iter().map(|(node, _)| *node).collect();
     html! {
-        (majority(row, &asked))
+        (majority_frame(row, &promisers))
         @for (node, report) in &attempt.reports {
             @let Vote { ballot, value } = report.expect("each node has voted");
-            @if Stage::Highest <= stage || stage == Stage::Report && *node == N2 {
-                @let lines = [say!(words, "label-reports"), format!("{} {ballot}", value.spoken(words))];
-                (cell(*node, row, &format!("open {}", colour(value.name())), &lines))
+            @if stage >= Stage::HighestReport || (stage == Stage::Report && *node == N2) {
+                @let lines = [localise!(strings, "label-reports"), format!("{} {ballot}", value.localised(strings))];
+                (cell(*node, row, &format!("open {}", colour_class(value.name())), &lines))
             } @else {
-                (cell(*node, row, "open", &[say!(words, "label-promises")]))
+                (cell(*node, row, "open", &[localise!(strings, "label-promises")]))
             }
         }
     }
 }
 
-/// The votes of a ballot whose cells are taken by its reports. The next ballot's reports refer to them.
-fn votes_after_reports(row: usize, attempt: &Attempt, words: &Words) -> Markup {
+/// Draws a ballot's votes below the cells that show its reports. The next ballot's reports refer to these votes.
+fn votes_below_reports(row: usize, attempt: &Attempt, strings: &StringTable) -> Markup {
     let value = attempt.proposal.value;
     html! {
         @for node in &attempt.voters {
-            @let area = around(column(*node), bottom(row) - VOTE, 76, VOTE);
-            g class="small" { (boxed(area, colour(value.name()), &[say!(words, "label-has-voted", value)])) }
+            @let area = centred_area(node_x(*node), row_bottom(row) - VOTE_HEIGHT, 76, VOTE_HEIGHT);
+            @let lines = [localise!(strings, "label-has-voted", value)];
+            g class="small" { (text_box(area, colour_class(value.name()), &lines)) }
         }
     }
 }
 
 fn cell(node: NodeId, row: usize, class: &str, lines: &[String]) -> Markup {
-    html! { g class="small" { (boxed(around(column(node), top(row), 70, CELL), class, lines)) } }
+    let area = centred_area(node_x(node), row_top(row), 70, CELL_HEIGHT);
+    html! { g class="small" { (text_box(area, class, lines)) } }
 }
 
-/// A frame around the cells of these nodes, which are neighbours.
-fn majority(row: usize, nodes: &[NodeId]) -> Markup {
-    let cells = nodes.iter().map(|node| around(column(*node), top(row) - 4, 78, CELL + 8));
-    rectangle(cells.reduce(Area::around).expect("a majority"), "majority")
+/// Draws a frame around the cells of `nodes`, which must be adjacent.
+fn majority_frame(row: usize, nodes: &[NodeId]) -> Markup {
+    let cells = nodes.iter().map(|node| centred_area(node_x(*node), row_top(row) - 4, 78, CELL_HEIGHT + 8));
+    rectangle(cells.reduce(Area::union).expect("a majority"), "majority")
 }
 
-/// A remark between the ballot that chose and the next one.
-fn between(x: i32, key: &str, words: &Words) -> Markup {
-    label(x, top(CHOSEN) + CELL + 18, "small strong", &say!(words, key))
+/// Draws a remark between the row in which the value is chosen and the next row.
+fn remark(x: i32, key: &str, strings: &StringTable) -> Markup {
+    label(x, row_top(CHOSEN_ROW) + CELL_HEIGHT + 18, "small strong", &localise!(strings, key))
 }
 
-/// An arrow from the height `y` down to a cell of this row.
-fn down(x: i32, y: i32, row: usize, value: &str) -> Markup {
-    let path = format!("M{x} {y}V{}l-4 -6m4 6l4 -6", top(row) - 1);
-    html! { g class={ "arrow " (colour(value)) } { path d=(path) {} } }
+/// Draws an arrow in the colour of `value`, from `(x, y)` down to the top of `row`.
+fn down_arrow(x: i32, y: i32, row: usize, value: &str) -> Markup {
+    let path = format!("M{x} {y}V{}l-4 -6m4 6l4 -6", row_top(row) - 1);
+    html! { g class={ "arrow " (colour_class(value)) } { path d=(path) {} } }
 }
 
-const fn column(node: NodeId) -> i32 {
+/// Returns the x coordinate of the centre of a node's column.
+const fn node_x(node: NodeId) -> i32 {
     7 + 77 * node.0 as i32
 }
 
-const fn top(row: usize) -> i32 {
-    28 + 62 * row as i32 + VOTE * row.saturating_sub(CHOSEN + 1) as i32
+/// Returns the y coordinate of a row. Rows are 62 pixels apart, plus extra space after each row with votes below it.
+const fn row_top(row: usize) -> i32 {
+    28 + 62 * row as i32 + VOTE_HEIGHT * row.saturating_sub(CHOSEN_ROW + 1) as i32
 }
 
-/// A row with reports has its votes below them.
-const fn bottom(row: usize) -> i32 {
-    top(row) + CELL + if CHOSEN < row { 8 + VOTE } else { 0 }
+/// Returns the y coordinate at which a row ends, including the votes below its reports.
+const fn row_bottom(row: usize) -> i32 {
+    row_top(row) + CELL_HEIGHT + if row > CHOSEN_ROW { 8 + VOTE_HEIGHT } else { 0 }
 }
 
-/// The row of the ballot that chooses a value.
-const CHOSEN: usize = 1;
-/// The middles of the first and the last column.
-const BALLOTS: i32 = 22;
-const PROPOSALS: i32 = 319;
-const CELL: i32 = 34;
-/// The height of a vote below a report.
-const VOTE: i32 = 18;
+/// The row of the ballot in which a value is chosen.
+const CHOSEN_ROW: usize = 1;
+/// The centre of the first column, which lists the ballots.
+const BALLOT_COLUMN_X: i32 = 22;
+/// The centre of the last column, which lists the proposed values.
+const PROPOSAL_COLUMN_X: i32 = 319;
+const CELL_HEIGHT: i32 = 34;
+/// The height of a vote that is drawn below a report.
+const VOTE_HEIGHT: i32 = 18;

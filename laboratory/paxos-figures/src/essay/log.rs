@@ -1,4 +1,7 @@
-//! Scene 9: the real log on five nodes, whose network the reader splits.
+//! The game in scene 9 of the essay, in which the reader splits the network of a five-node Multi-Paxos cluster. Unlike
+//! the other games, it runs the real protocol, on the simulated cluster behind `paxos play` (the *board*).
+//!
+//! Nodes are identified by their index, so n1 is 0. The two sides of the split are [`LEFT`] and [`RIGHT`].
 
 mod drawing;
 
@@ -8,275 +11,335 @@ use paxos_board::{Board, Moved, View};
 use paxos_process::NodeId;
 
 use super::{
-    picture::Shapes,
-    tree::{Play, Step, Verdict},
-    words::{Words, say},
+    picture::Drawing,
+    strings::{StringTable, localise},
+    tree::{Game, Step, Verdict},
 };
 
+/// A replicated log with a client on each side, and the progress of the reader's task.
 #[derive(Clone)]
-pub(super) struct Log {
+pub(super) struct LogGame {
     board: Box<dyn Board>,
+    /// The state of the cluster after the last command.
     view: View,
-    /// While the network is split: the number of nodes on the left.
-    split: Option<usize>,
-    made: Vec<Move>,
-    /// The clients on the left and on the right.
-    clients: [Client; 2],
+    /// The number of nodes on the left side, or `None` if the network isn't split.
+    left_size: Option<usize>,
+    /// The moves made so far.
+    history: Vec<Move>,
+    /// The state of each side's client.
+    clients: [ClientState; 2],
     had_two_leaders: bool,
-    /// The messages of the last move.
-    moved: Vec<Moved>,
+    /// The messages that were delivered or lost during the last move.
+    last_messages: Vec<Moved>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Move {
-    /// The two moves before those of the reader: n1 is elected, and writes into the first slot.
+    /// The first setup move, which elects n1.
     Elect,
+    /// The second setup move, in which n1 writes `w` to the first slot.
     WriteFirst,
+    /// Splits the network, with this many nodes on the left.
     Split(usize),
-    /// The client at this side writes.
+    /// The client on this side sends its write.
     Write(usize),
-    /// The timers of the nodes without a leader run out.
-    Wait,
+    /// The election timers expire on the right side, which has no leader.
+    TimeOut,
+    /// Repairs the network, which ends the game.
     Heal,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Client {
+enum ClientState {
     Idle,
-    /// It has found no leader.
-    Refused,
-    /// A leader has proposed its write.
+    /// The client found no leader on its side.
+    NoLeader,
+    /// A leader has proposed the client's write, but hasn't confirmed it.
     Waiting,
     Confirmed,
 }
 
-impl Log {
-    /// The log at the beginning of the reader's task.
-    pub(super) fn new(words: &Words) -> Self {
-        let mut log = Self::without_leader();
-        for chosen in [Move::Elect, Move::WriteFirst] {
-            log.make(chosen, words);
+impl LogGame {
+    /// Returns the state in which the reader's task starts: n1 leads and has written to the first slot.
+    pub(super) fn new(strings: &StringTable) -> Self {
+        let mut game = Self::without_leader();
+        for setup_move in [Move::Elect, Move::WriteFirst] {
+            game.make_move(setup_move, strings);
         }
-        log.made.clear();
-        log
+        game.history.clear();
+        game
     }
 
     pub(super) fn without_leader() -> Self {
-        let head = format!("protocol multi\nnodes {NODES}\ndisk at-once\nloopback at-once");
-        let board = paxos_play::board(&head).expect("the head is valid");
-        let (view, clients) = (board.view(), [Client::Idle; 2]);
-        Self { board, view, split: None, made: Vec::new(), clients, had_two_leaders: false, moved: Vec::new() }
+        let script_header = format!("protocol multi\nnodes {NODE_COUNT}\ndisk at-once\nloopback at-once");
+        let board = paxos_play::board(&script_header).expect("the head is valid");
+        let view = board.view();
+        let clients = [ClientState::Idle; 2];
+        Self {
+            board,
+            view,
+            left_size: None,
+            history: Vec::new(),
+            clients,
+            had_two_leaders: false,
+            last_messages: Vec::new(),
+        }
     }
 
-    /// Applies a command, and delivers all messages. Those that would cross the split are lost.
-    fn run(&mut self, command: &str) {
+    /// Applies a command and delivers all resulting messages, except that those that would cross the split are lost.
+    fn run_command(&mut self, command: &str) {
         let mut apply = |command: &str| {
-            self.board.apply(command).unwrap_or_else(|why| panic!("after {:?}: {command}: {why}", self.made));
+            self.board.apply(command).unwrap_or_else(|reason| panic!("after {:?}: {command}: {reason}", self.history));
             let view = self.board.glance();
-            self.moved.extend(view.moved.iter().cloned());
+            self.last_messages.extend(view.moved.iter().cloned());
             view
         };
+
         apply(command);
         let mut view = apply("stabilize");
         for _ in 0..view.messages.len() {
             view = apply(&format!("drop {}", view.messages[0].name));
         }
+
         self.view = self.board.view();
     }
 
-    /// With its heartbeats, a leader informs its followers, and repeats its open proposals.
-    fn heartbeats(&mut self) {
-        for node in (0..NODES).rev() {
-            if self.leads(node) {
-                self.run(&format!("fire n{} Heartbeat", node + 1));
+    /// Fires each leader's heartbeat timer, which updates its followers and retransmits its open proposals.
+    fn send_heartbeats(&mut self) {
+        for node in (0..NODE_COUNT).rev() {
+            if self.is_leader(node) {
+                self.run_command(&format!("fire n{} Heartbeat", node + 1));
             }
         }
     }
 
-    fn leads(&self, node: usize) -> bool {
+    fn is_leader(&self, node: usize) -> bool {
         self.view.nodes[node].leads.is_some()
     }
 
-    fn side(&self, side: usize) -> Range<usize> {
-        let split = self.split.expect("the network is split");
-        if side == LEFT { 0..split } else { split..NODES }
+    fn nodes_on_side(&self, side: usize) -> Range<usize> {
+        let left_size = self.left_size.expect("the network is split");
+        if side == LEFT { 0..left_size } else { left_size..NODE_COUNT }
     }
 
-    /// The values that a node has learned, in the order of their slots.
-    fn learned(&self, node: usize) -> Vec<&str> {
+    /// Returns the values that a node has learned, in slot order.
+    fn learned_values(&self, node: usize) -> Vec<&str> {
         let slots = &self.view.table.as_ref().expect("a cluster has a table").columns;
         slots.iter().filter_map(|slot| slot.cells[node].learned.as_deref()).collect()
     }
 
-    fn is_answered(&self, value: &str) -> bool {
+    /// Whether the write of `value` has received a response.
+    fn is_confirmed(&self, value: &str) -> bool {
         self.view.client.iter().flat_map(|client| &client.calls).any(|call| call.what == value && call.answer.is_some())
     }
 
-    fn split(&mut self, left: usize, words: &Words) -> String {
-        self.split = Some(left);
-        for (one, other) in self.side(LEFT).flat_map(|one| (left..NODES).map(move |other| (one + 1, other + 1))) {
-            for command in [format!("cut n{one} n{other}"), format!("cut n{other} n{one}")] {
-                self.board.apply(&command).expect("the link works");
+    /// Cuts all links between the first `left_size` nodes and the rest, and returns the narration.
+    fn split_network(&mut self, left_size: usize, strings: &StringTable) -> String {
+        self.left_size = Some(left_size);
+        for left_node in self.nodes_on_side(LEFT).map(|index| index + 1) {
+            for right_node in self.nodes_on_side(RIGHT).map(|index| index + 1) {
+                for command in [format!("cut n{left_node} n{right_node}"), format!("cut n{right_node} n{left_node}")] {
+                    self.board.apply(&command).expect("the link works");
+                }
             }
         }
-        say!(words, "log-is-split")
+        localise!(strings, "log-is-split")
     }
 
-    fn write(&mut self, side: usize, words: &Words) -> String {
-        let value = VALUES[side];
-        let Some(leader) = self.side(side).find(|node| self.leads(*node)) else {
-            self.clients[side] = Client::Refused;
-            return say!(words, "log-no-leader", value);
+    /// Sends a client's write to the leader on its side, if there is one, and returns the narration.
+    fn write(&mut self, side: usize, strings: &StringTable) -> String {
+        let value = CLIENT_VALUES[side];
+        let Some(leader) = self.nodes_on_side(side).find(|node| self.is_leader(*node)) else {
+            self.clients[side] = ClientState::NoLeader;
+            return localise!(strings, "log-no-leader", value);
         };
-        self.clients[side] = Client::Waiting;
-        self.run(&format!("request n{} propose {value}", leader + 1));
+
+        self.clients[side] = ClientState::Waiting;
+        self.run_command(&format!("request n{} propose {value}", leader + 1));
+
         let slots = &self.view.table.as_ref().expect("a cluster has a table").columns;
         let cells = slots.iter().flat_map(|slot| &slot.cells);
         let has_voted = |cell: &&paxos_board::Cell| {
             cell.learned.as_deref() == Some(value) || cell.vote.as_ref().is_some_and(|vote| vote.value == value)
         };
         let votes = cells.filter(has_voted).count();
-        self.heartbeats();
-        let node = name(leader);
-        say!(words, if self.is_answered(value) { "log-confirmed" } else { "log-waits" }, node, value, votes)
+
+        self.send_heartbeats();
+        let node = node_id(leader);
+        localise!(strings, if self.is_confirmed(value) { "log-confirmed" } else { "log-waits" }, node, value, votes)
     }
 
-    fn wait(&mut self, words: &Words) -> String {
-        for node in self.side(RIGHT) {
-            self.run(&format!("fire n{} Election", node + 1));
+    /// Lets the right side try to elect a leader, and returns the narration.
+    fn hold_election(&mut self, strings: &StringTable) -> String {
+        for node in self.nodes_on_side(RIGHT) {
+            self.run_command(&format!("fire n{} Election", node + 1));
         }
-        self.heartbeats();
-        let Some(leader) = self.side(RIGHT).find(|node| self.leads(*node)) else {
-            return say!(words, "log-no-election");
+        self.send_heartbeats();
+
+        let Some(leader) = self.nodes_on_side(RIGHT).find(|node| self.is_leader(*node)) else {
+            return localise!(strings, "log-no-election");
         };
-        self.had_two_leaders = self.leads(0);
-        if self.clients[RIGHT] == Client::Refused {
-            self.clients[RIGHT] = Client::Idle;
+
+        self.had_two_leaders = self.is_leader(0);
+        if self.clients[RIGHT] == ClientState::NoLeader {
+            self.clients[RIGHT] = ClientState::Idle;
         }
-        let node = name(leader);
-        say!(words, "log-election", node)
+
+        let node = node_id(leader);
+        localise!(strings, "log-election", node)
     }
 
-    fn heal(&mut self, words: &Words) -> String {
-        self.split = None;
-        self.clients = self.clients.map(|client| if client == Client::Refused { Client::Idle } else { client });
-        let was_waiting = self.clients[LEFT] == Client::Waiting;
-        self.run("heal");
-        // The first heartbeats show what a node lacks, and the later ones that it is chosen.
-        (0..3).for_each(|_| self.heartbeats());
-        let log = self.learned(0);
-        assert!((0..NODES).all(|node| self.learned(node) == log), "the logs differ after {:?}", self.made);
-        let events = [
-            (!self.leads(0)).then_some("log-steps-down"),
-            was_waiting.then_some(if self.leads(0) { "log-x-wins" } else { "log-x-loses" }),
-        ];
+    /// Repairs the network, lets the nodes catch up, and returns the narration.
+    fn heal(&mut self, strings: &StringTable) -> String {
+        self.left_size = None;
+        self.clients =
+            self.clients.map(|client| if client == ClientState::NoLeader { ClientState::Idle } else { client });
+        let was_waiting = self.clients[LEFT] == ClientState::Waiting;
+
+        self.run_command("heal");
+        // The first heartbeats reveal which entries a node is missing, and the later ones tell it that they are chosen.
+        for _ in 0..3 {
+            self.send_heartbeats();
+        }
+        let log = self.learned_values(0);
+        assert!(
+            (0..NODE_COUNT).all(|node| self.learned_values(node) == log),
+            "the logs differ after {:?}",
+            self.history
+        );
+
+        let mut sentences = Vec::new();
+        if !self.is_leader(0) {
+            sentences.push(localise!(strings, "log-steps-down"));
+        }
+        if was_waiting {
+            sentences.push(localise!(strings, if self.is_leader(0) { "log-x-wins" } else { "log-x-loses" }));
+        }
         let log = log.join(", ");
-        words.paragraph(events.into_iter().flatten().map(|key| say!(words, key)).chain([say!(
-            words,
-            "log-is-equal",
-            log
-        )]))
+        sentences.push(localise!(strings, "log-is-equal", log));
+        strings.paragraph(sentences)
     }
 
+    /// Whether the reader has had two leaders at once, and a leader has proposed each client's write.
     fn is_solved(&self) -> bool {
-        let has_written = |client: &Client| matches!(client, Client::Waiting | Client::Confirmed);
+        let has_written = |client: &ClientState| matches!(client, ClientState::Waiting | ClientState::Confirmed);
         self.had_two_leaders && self.clients.iter().all(has_written)
     }
 }
 
-fn name(node: usize) -> NodeId {
-    NodeId(node as u8 + 1)
+fn node_id(index: usize) -> NodeId {
+    NodeId(index as u8 + 1)
 }
 
-impl Play for Log {
+impl Game for LogGame {
     type Move = Move;
     type Key = Vec<Move>;
 
     fn key(&self) -> Vec<Move> {
-        self.made.clone()
+        self.history.clone()
     }
 
-    fn moves(&self) -> Vec<Move> {
-        if self.made.is_empty() {
+    fn available_moves(&self) -> Vec<Move> {
+        if self.history.is_empty() {
             return vec![Move::Split(2), Move::Split(3)];
         }
-        if self.split.is_none() {
+        if self.left_size.is_none() {
             return Vec::new();
         }
-        let writes = [LEFT, RIGHT].into_iter().filter(|side| self.clients[*side] == Client::Idle).map(Move::Write);
-        writes.chain((!self.made.contains(&Move::Wait)).then_some(Move::Wait)).chain([Move::Heal]).collect()
+
+        let idle_sides = [LEFT, RIGHT].into_iter().filter(|side| self.clients[*side] == ClientState::Idle);
+        let mut moves: Vec<_> = idle_sides.map(Move::Write).collect();
+        if !self.history.contains(&Move::TimeOut) {
+            moves.push(Move::TimeOut);
+        }
+        moves.push(Move::Heal);
+        moves
     }
 
-    fn make(&mut self, chosen: Move, words: &Words) -> Step {
-        self.moved.clear();
-        let (button, story) = match chosen {
+    fn make_move(&mut self, next_move: Move, strings: &StringTable) -> Step {
+        self.last_messages.clear();
+        let (button_key, narration) = match next_move {
             Move::Elect => {
-                self.run("request n1 campaign");
+                self.run_command("request n1 campaign");
                 ("label-elect-me", String::new())
             }
             Move::WriteFirst => {
-                self.run("request n1 propose w");
-                self.heartbeats();
+                self.run_command("request n1 propose w");
+                self.send_heartbeats();
                 ("label-write-first", String::new())
             }
-            Move::Split(left) => {
-                (if left == 2 { "log-split-left" } else { "log-split-right" }, self.split(left, words))
-            }
-            Move::Write(side) => (["log-write-left", "log-write-right"][side], self.write(side, words)),
-            Move::Wait => ("log-wait", self.wait(words)),
-            Move::Heal => ("log-heal", self.heal(words)),
+            Move::Split(left_size) => (
+                if left_size == 2 { "log-split-left" } else { "log-split-right" },
+                self.split_network(left_size, strings),
+            ),
+            Move::Write(side) => (["log-write-left", "log-write-right"][side], self.write(side, strings)),
+            Move::TimeOut => ("log-wait", self.hold_election(strings)),
+            Move::Heal => ("log-heal", self.heal(strings)),
         };
+
         for side in [LEFT, RIGHT] {
-            if self.is_answered(VALUES[side]) {
-                self.clients[side] = Client::Confirmed;
+            if self.is_confirmed(CLIENT_VALUES[side]) {
+                self.clients[side] = ClientState::Confirmed;
             }
         }
-        self.made.push(chosen);
-        let broken = self.view.invariants.iter().find(|light| light.broken_by.is_some());
+        self.history.push(next_move);
+
+        let violation = self.view.invariants.iter().find(|invariant| invariant.broken_by.is_some());
         assert!(
-            broken.is_none() && !self.view.invariants.is_empty(),
+            violation.is_none() && !self.view.invariants.is_empty(),
             "an invariant is violated, or none is checked, after {:?}",
-            self.made
+            self.history
         );
-        Step { button: say!(words, button), story, band: drawing::band(self, chosen, words), target: String::new() }
-    }
 
-    fn verdict(&self, words: &Words) -> Verdict {
-        match self.made.last() {
-            Some(Move::Heal) if self.is_solved() => Verdict::Won(say!(words, "log-holds")),
-            Some(Move::Heal) => Verdict::Lost,
-            Some(_) | None => Verdict::Open,
+        Step {
+            button_label: localise!(strings, button_key),
+            narration,
+            band: drawing::draw_band(self, next_move, strings),
+            click_target: String::new(),
         }
     }
 
-    fn present(&self, words: &Words) -> Shapes {
-        drawing::present(self, words)
+    fn verdict(&self, strings: &StringTable) -> Verdict {
+        match self.history.last() {
+            Some(Move::Heal) if self.is_solved() => Verdict::Won(localise!(strings, "log-holds")),
+            Some(Move::Heal) => Verdict::Lost,
+            Some(_) | None => Verdict::InProgress,
+        }
     }
 
-    fn about(&self, words: &Words) -> String {
-        let nodes = (0..NODES).map(|position| {
-            let (node, log) = (name(position), self.learned(position).join(", "));
-            let log = if log.is_empty() { say!(words, "about-empty-log") } else { log };
-            say!(words, if self.leads(position) { "about-leader" } else { "about-follower" }, node, log)
+    fn draw_state(&self, strings: &StringTable) -> Drawing {
+        drawing::draw_state(self, strings)
+    }
+
+    fn describe_state(&self, strings: &StringTable) -> String {
+        let node_sentences = (0..NODE_COUNT).map(|index| {
+            let node = node_id(index);
+            let log = self.learned_values(index).join(", ");
+            let log = if log.is_empty() { localise!(strings, "about-empty-log") } else { log };
+            localise!(strings, if self.is_leader(index) { "about-leader" } else { "about-follower" }, node, log)
         });
-        let clients = [LEFT, RIGHT].into_iter().filter_map(|side| {
-            let value = VALUES[side];
+
+        let client_sentences = [LEFT, RIGHT].into_iter().filter_map(|side| {
+            let value = CLIENT_VALUES[side];
             match self.clients[side] {
-                Client::Waiting => Some(say!(words, "about-unconfirmed", value)),
-                Client::Confirmed => Some(say!(words, "about-confirmed", value)),
-                Client::Idle | Client::Refused => None,
+                ClientState::Waiting => Some(localise!(strings, "about-unconfirmed", value)),
+                ClientState::Confirmed => Some(localise!(strings, "about-confirmed", value)),
+                ClientState::Idle | ClientState::NoLeader => None,
             }
         });
-        let split = self.split.map(|left| {
-            let (one, other) = (name(left - 1), name(left));
-            say!(words, "about-split", one, other)
+
+        let split_sentence = self.left_size.map(|left_size| {
+            let one = node_id(left_size - 1);
+            let other = node_id(left_size);
+            localise!(strings, "about-split", one, other)
         });
-        words.paragraph(split.into_iter().chain(nodes).chain(clients))
+
+        strings.paragraph(split_sentence.into_iter().chain(node_sentences).chain(client_sentences))
     }
 }
 
-const NODES: usize = 5;
+const NODE_COUNT: usize = 5;
 const LEFT: usize = 0;
 const RIGHT: usize = 1;
-/// The write of each client.
-const VALUES: [&str; 2] = ["x", "y"];
+/// The value that each side's client writes.
+const CLIENT_VALUES: [&str; 2] = ["x", "y"];

@@ -1,4 +1,7 @@
-//! The first scene: one node in the middle, and a client at each side.
+//! The essay's first game, in which a single node serves two clients, and the pictures that introduce the problem.
+//!
+//! The picture's columns are identified by node IDs. Here, the clients occupy the columns `N1` and `N3`, and the only
+//! node, which is labelled n1, occupies the middle column `N2`.
 
 use maud::html;
 use paxos_process::NodeId;
@@ -7,25 +10,27 @@ use super::{
     cluster::{Colour, N1, N2, N3},
     decision::servers,
     picture::{
-        BACK, BAND, CARDS, NAME, OUT, ROW, Shapes, around, arrow, boxed, card, gap, rectangle, time_lines,
-        words as label, x,
+        BAND_HEIGHT, CARD_NAME_HEIGHT, CARD_ROW_HEIGHT, CARD_TOP, CardRow, Drawing, REPLY_Y, REQUEST_Y, arrow, card,
+        centred_area, column_x, gap_x, label, rectangle, text_box, timelines,
     },
-    tree::{Play, Step, Verdict},
-    words::{Spoken as _, Words, say},
+    strings::{Localise as _, StringTable, localise},
+    tree::{Game, Step, Verdict},
 };
-use crate::canvas::{HARM, WIDTH, colour};
+use crate::canvas::{WARNING_SIGN, WIDTH, colour_class};
 
+/// The reader wins this game by crashing the node and then sending it a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct OneNode {
+pub(super) struct OneNodeGame {
+    /// The first value that a client suggested, which the node returns from then on.
     value: Option<Colour>,
     is_down: bool,
-    /// The columns of the clients that have got an answer.
-    answered: Vec<NodeId>,
-    is_unanswered: bool,
+    /// The columns of the clients that have received a response.
+    served_clients: Vec<NodeId>,
+    has_failed_request: bool,
 }
 
-impl Play for OneNode {
-    /// The client in this column asks. In the middle, the node crashes.
+impl Game for OneNodeGame {
+    /// A column of the picture. The client in that column sends a request or, for the middle column, the node crashes.
     type Move = NodeId;
     type Key = Self;
 
@@ -33,122 +38,151 @@ impl Play for OneNode {
         self.clone()
     }
 
-    fn moves(&self) -> Vec<NodeId> {
-        let is_possible = |column: &NodeId| if self.is_down { *column != N2 } else { !self.answered.contains(column) };
-        [N1, N3, N2].into_iter().filter(|column| !self.is_unanswered && is_possible(column)).collect()
+    fn available_moves(&self) -> Vec<NodeId> {
+        if self.has_failed_request {
+            return Vec::new();
+        }
+
+        let is_possible =
+            |column: &NodeId| if self.is_down { *column != N2 } else { !self.served_clients.contains(column) };
+        [N1, N3, N2].into_iter().filter(is_possible).collect()
     }
 
-    fn make(&mut self, column: NodeId, words: &Words) -> Step {
-        let (node, value) = (N1, Colour::of(column));
-        let (button, story, shapes) = if column == N2 {
+    fn make_move(&mut self, column: NodeId, strings: &StringTable) -> Step {
+        let node = N1;
+        let value = Colour::wanted_by(column);
+
+        let (button_label, narration, markup) = if column == N2 {
             self.is_down = true;
-            let crash = boxed(around(x(N2), 12, 76, 32), "bad", &[say!(words, "label-crashes")]);
-            (say!(words, "move-crash", node), say!(words, "only-node-is-down", node), crash)
+            let crash = text_box(centred_area(column_x(N2), 12, 76, 32), "bad", &[localise!(strings, "label-crashes")]);
+            (localise!(strings, "move-crash", node), localise!(strings, "only-node-is-down", node), crash)
         } else {
-            let button = say!(words, "move-suggest", value);
-            let question = arrow(column, N2, OUT, colour(value.name()), &say!(words, "label-suggestion", value));
-            let (story, answer) = if self.is_down {
-                self.is_unanswered = true;
-                (say!(words, "no-answer"), label(gap(column, N2), BACK, "bad", &say!(words, "label-no-answer")))
+            let button_label = localise!(strings, "move-suggest", value);
+            let request_text = localise!(strings, "label-suggestion", value);
+            let request = arrow(column, N2, REQUEST_Y, colour_class(value.name()), &request_text);
+            let (narration, response) = if self.is_down {
+                self.has_failed_request = true;
+                let note = label(gap_x(column, N2), REPLY_Y, "bad", &localise!(strings, "label-no-answer"));
+                (localise!(strings, "no-answer"), note)
             } else {
                 let value = *self.value.get_or_insert(value);
-                self.answered.push(column);
-                let answer = arrow(N2, column, BACK, &format!("back {}", colour(value.name())), &value.spoken(words));
-                (say!(words, "answers", node, value), answer)
+                self.served_clients.push(column);
+                let class = format!("back {}", colour_class(value.name()));
+                let response = arrow(N2, column, REPLY_Y, &class, &value.localised(strings));
+                (localise!(strings, "answers", node, value), response)
             };
-            (button, story, html! { (question) (answer) })
+            (button_label, narration, html! { (request) (response) })
         };
-        let band = Shapes { svg: html! { (time_lines(BAND)) (shapes) }.into_string(), height: BAND };
-        Step { button, story, band, target: column.to_string() }
+
+        let band = Drawing { svg: html! { (timelines(BAND_HEIGHT)) (markup) }.into_string(), height: BAND_HEIGHT };
+        Step { button_label, narration, band, click_target: column.to_string() }
     }
 
-    fn verdict(&self, words: &Words) -> Verdict {
-        if self.is_unanswered { Verdict::Won(say!(words, "broken")) } else { Verdict::Open }
+    fn verdict(&self, strings: &StringTable) -> Verdict {
+        if self.has_failed_request { Verdict::Won(localise!(strings, "broken")) } else { Verdict::InProgress }
     }
 
-    fn present(&self, words: &Words) -> Shapes {
-        let row = |value: Colour| (format!("learned {}", colour(value.name())), say!(words, "label-gives", value));
-        let top = CARDS + NAME + ROW + 12;
-        let present = html! {
-            (time_lines(CARDS))
-            (clients(CARDS, words))
-            (card(N2, "n1", NAME + ROW + 2, (!self.is_down).then(|| self.value.map(row).into_iter().collect()), words))
-            (servers([N1, N3].map(|column| self.value == Some(Colour::of(column))), top, words))
-            @if self.is_unanswered { (harm("label-no-service", top + 15, words)) }
+    fn draw_state(&self, strings: &StringTable) -> Drawing {
+        let value_row = |value: Colour| CardRow {
+            class: format!("learned {}", colour_class(value.name())),
+            text: localise!(strings, "label-gives", value),
         };
-        Shapes { svg: present.into_string(), height: top + 58 }
+        let rows = (!self.is_down).then(|| self.value.map(value_row).into_iter().collect());
+        let servers_top = CARD_TOP + CARD_NAME_HEIGHT + CARD_ROW_HEIGHT + 12;
+
+        let markup = html! {
+            (timelines(CARD_TOP))
+            (clients(CARD_TOP, strings))
+            (card(N2, "n1", CARD_NAME_HEIGHT + CARD_ROW_HEIGHT + 2, rows, strings))
+            (servers([N1, N3].map(|column| self.value == Some(Colour::wanted_by(column))), servers_top, strings))
+            @if self.has_failed_request { (warning("label-no-service", servers_top + 15, strings)) }
+        };
+        Drawing { svg: markup.into_string(), height: servers_top + 58 }
     }
 
-    fn about(&self, words: &Words) -> String {
+    fn describe_state(&self, strings: &StringTable) -> String {
         let node = N1;
         match self.value {
-            _ if self.is_down => say!(words, "about-down", node),
-            Some(value) => say!(words, "answers", node, value),
-            None => say!(words, "about-no-answer", node),
+            _ if self.is_down => localise!(strings, "about-down", node),
+            Some(value) => localise!(strings, "answers", node, value),
+            None => localise!(strings, "about-no-answer", node),
         }
     }
 }
 
-/// The title picture: two machines disagree, the message between them is lost, and the third machine has crashed.
-pub(super) fn opening(words: &Words) -> Shapes {
+/// Draws the title picture: two machines disagree, the message between them is lost, and a third machine has crashed.
+pub(super) fn title_picture(strings: &StringTable) -> Drawing {
+    // A machine is drawn as a rack of three units.
     let machine = |x: i32, y: i32, class: &str| {
         html! {
             @for y in [y, y + 20, y + 40] {
-                (rectangle(around(x, y, 72, 17), class))
+                (rectangle(centred_area(x, y, 72, 17), class))
                 path class="link" d={ "M" (x - 27) " " (y + 8) "h4m4 0h4m18 0h24" } {}
             }
         }
     };
+
     let middle = WIDTH / 2;
-    let shapes = html! {
+    let markup = html! {
         @for column in [N1, N3] {
-            @let (x, value) = (x(column), Colour::of(column));
-            path class={ "box " (colour(value.name())) } d={ "M" (x - 40) " 10h80q8 0 8 8v24q0 8 -8 8h-32l-8 10l-8 -10h-32q-8 0 -8 -8v-24q0 -8 8 -8z" } {}
-            (label(x, 36, &format!("loud {}", colour(value.name())), &say!(words, "label-claim", value)))
-            (machine(x, 68, "node"))
+            @let centre = column_x(column);
+            @let value = Colour::wanted_by(column);
+            // A speech bubble with the machine's value.
+            path class={ "box " (colour_class(value.name())) } d={
+                "M" (centre - 40) " 10h80q8 0 8 8v24q0 8 -8 8h-32l-8 10l-8 -10h-32q-8 0 -8 -8v-24q0 -8 8 -8z"
+            } {}
+            @let claim = localise!(strings, "label-claim", value);
+            (label(centre, 36, &format!("loud {}", colour_class(value.name())), &claim))
+            (machine(centre, 68, "node"))
         }
         (label(middle, 56, "huge", "?"))
+        // The lost message: a dashed line, an envelope and a cross.
         g class="arrow first" {
-            path class="waiting" d={ "M" (x(N1) + 40) " 96H" (middle - 14) } {}
+            path class="waiting" d={ "M" (column_x(N1) + 40) " 96H" (middle - 14) } {}
             path class="envelope" d={ "M" (middle - 14) " 87h28v18h-28zl14 11l14 -11" } {}
             path class="lost-tip" d={ "M" (middle + 22) " 90l12 12m0 -12l-12 12" } {}
         }
-        (label(middle, 122, "bad", &say!(words, "label-lost")))
+        (label(middle, 122, "bad", &localise!(strings, "label-lost")))
         (machine(middle, 146, "node down"))
-        (label(middle, 220, "bad", &say!(words, "label-crashed")))
+        (label(middle, 220, "bad", &localise!(strings, "label-crashed")))
     };
-    Shapes { svg: shapes.into_string(), height: 232 }
+    Drawing { svg: markup.into_string(), height: 232 }
 }
 
-/// The problem, before there is a node: two clients, and two servers that both wait, or that both act as the primary.
-pub(super) fn problem(are_primary: bool, words: &Words) -> Shapes {
-    let shapes = html! {
-        (clients(0, words))
-        @if are_primary {
+/// Draws the problem before any node is introduced: two clients and two database servers. Both servers act as the
+/// primary if `both_are_primary` is set, and otherwise both wait.
+pub(super) fn problem_picture(both_are_primary: bool, strings: &StringTable) -> Drawing {
+    let markup = html! {
+        (clients(0, strings))
+        @if both_are_primary {
             @for column in [N1, N3] {
-                g class={ "arrow " (colour(Colour::of(column).name())) } { path d={ "M" (x(column)) " 42v34l-4 -6m4 6l4 -6" } {} }
+                g class={ "arrow " (colour_class(Colour::wanted_by(column).name())) } {
+                    path d={ "M" (column_x(column)) " 42v34l-4 -6m4 6l4 -6" } {}
+                }
             }
-            (harm("label-two-primaries", 112, words))
+            (warning("label-two-primaries", 112, strings))
         } @else {
             (label(WIDTH / 2, 84, "huge", "?"))
         }
-        (servers([are_primary; 2], 80, words))
+        (servers([both_are_primary; 2], 80, strings))
     };
-    Shapes { svg: shapes.into_string(), height: 140 }
+    Drawing { svg: markup.into_string(), height: 140 }
 }
 
-fn clients(y: i32, words: &Words) -> maud::Markup {
+/// Draws the two clients, each with the value that it wants.
+fn clients(y: i32, strings: &StringTable) -> maud::Markup {
     html! {
         @for column in [N1, N3] {
-            @let value = Colour::of(column);
+            @let value = Colour::wanted_by(column);
             g data-target=(column) {
-                (label(x(column), y + 17, "name", &say!(words, "label-a-client")))
-                (label(x(column), y + 34, "note", &say!(words, "label-wants", value)))
+                (label(column_x(column), y + 17, "name", &localise!(strings, "label-a-client")))
+                (label(column_x(column), y + 34, "note", &localise!(strings, "label-wants", value)))
             }
         }
     }
 }
 
-fn harm(key: &str, y: i32, words: &Words) -> maud::Markup {
-    label(WIDTH / 2, y, "bad strong", &format!("{HARM} {}", say!(words, key)))
+/// Draws the string for `key` as a centred warning.
+fn warning(key: &str, y: i32, strings: &StringTable) -> maud::Markup {
+    label(WIDTH / 2, y, "bad strong", &format!("{WARNING_SIGN} {}", localise!(strings, key)))
 }

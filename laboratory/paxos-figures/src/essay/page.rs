@@ -1,4 +1,5 @@
-//! Writes an edition as one HTML file: its styles, its script, and all screens and states as data.
+//! Assembles an edition of the essay into a single HTML file, which contains the styles, the script, and every screen
+//! and game state as JSON data. `essay/page.js` reads that data.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -9,134 +10,164 @@ use maud::html;
 use serde_json::{Value, json};
 
 use super::{
+    chapter::{Figure, Scene, Screen, colour_value_names},
     picture::STYLE,
-    still::still,
-    text::{Figure, Scene, Screen, coloured},
+    still::render_svg,
+    strings::{StringTable, localise},
     tree::{Run, State, Verdict},
-    words::{Words, say},
 };
 use crate::canvas::WIDTH;
 
-/// Plays the runs of a picture.
-type Player<'a> = dyn FnMut(&Figure) -> Result<Vec<Run>, String> + 'a;
+/// A callback that returns the runs for a picture.
+type PlayFigure<'a> = dyn FnMut(&Figure) -> Result<Vec<Run>, String> + 'a;
 
+/// An HTML page under construction.
 pub(super) struct Page<'a> {
-    words: &'a Words,
+    strings: &'a StringTable,
+    /// The JSON for each scene added so far.
     scenes: Vec<Value>,
-    /// The first scene as plain HTML, for viewers that run no scripts.
-    opening: String,
-    /// All sentences, shapes, moves and states. Many orders of moves lead to equal parts, and each is stored once.
+    /// The first scene as plain HTML, for viewers that don't run JavaScript.
+    opening_html: String,
+    /// A pool of JSON values for all sentences, shapes, moves and states, which refer to each other by index. Many
+    /// sequences of moves lead to identical parts, and each is stored only once.
     parts: Vec<String>,
-    positions: HashMap<String, usize>,
+    /// The index of each entry in `parts`.
+    part_indices: HashMap<String, usize>,
 }
 
 impl<'a> Page<'a> {
-    pub(super) fn new(words: &'a Words) -> Self {
-        Self { words, scenes: Vec::new(), opening: String::new(), parts: Vec::new(), positions: HashMap::new() }
+    pub(super) fn new(strings: &'a StringTable) -> Self {
+        Self {
+            strings,
+            scenes: Vec::new(),
+            opening_html: String::new(),
+            parts: Vec::new(),
+            part_indices: HashMap::new(),
+        }
     }
 
-    pub(super) fn add_scene(&mut self, scene: &Scene, play: &mut Player<'_>) -> Result<(), String> {
-        let screens: Vec<_> = scene.screens.iter().map(|screen| self.screen(screen, play)).collect::<Result<_, _>>()?;
-        let id = IDS.get(self.scenes.len()).ok_or("the chapter has too many scenes")?;
-        let title = if scene.title.is_empty() { say!(self.words, "opening") } else { scene.title.clone() };
+    pub(super) fn add_scene(&mut self, scene: &Scene, play_figure: &mut PlayFigure<'_>) -> Result<(), String> {
+        let screens: Vec<_> =
+            scene.screens.iter().map(|screen| self.encode_screen(screen, play_figure)).collect::<Result<_, _>>()?;
+        let id = SCENE_IDS.get(self.scenes.len()).ok_or("the chapter has too many scenes")?;
+        let title = if scene.title.is_empty() { localise!(self.strings, "opening") } else { scene.title.clone() };
         self.scenes.push(json!({ "id": id, "title": title, "screens": screens }));
         Ok(())
     }
 
-    /// `other` is the file of the other edition.
-    pub(super) fn finish(self, other: &str) -> String {
-        let keys = self.words.patterns.keys().filter_map(|key| Some((key.strip_prefix("page-")?, *key)));
-        let labels: BTreeMap<_, _> = keys.map(|(name, key)| (name, say!(self.words, key))).collect();
-        // With a line for each scene and each few parts, git stores a change of the file in little space.
+    /// Returns the finished HTML file. `other_edition_file` is the name of the page in the other language.
+    pub(super) fn finish(self, other_edition_file: &str) -> String {
+        // The labels of the page itself are the strings whose keys start with `page-`.
+        let page_keys = self.strings.templates.keys().filter_map(|key| Some((key.strip_prefix("page-")?, *key)));
+        let labels: BTreeMap<_, _> = page_keys.map(|(name, key)| (name, localise!(self.strings, key))).collect();
+
+        // Putting each scene and every few parts on their own line lets git store changes to the file compactly.
         let scenes = self.scenes.iter().map(Value::to_string).collect::<Vec<_>>().join(",\n");
         let parts = self.parts.chunks(16).map(|parts| parts.join(",")).collect::<Vec<_>>().join(",\n");
         let data = format!(r#"{{"width":{WIDTH},"labels":{},"scenes":[{scenes}],"parts":[{parts}]}}"#, json!(labels));
 
-        // The colours are those of `paxos play`.
-        let shared = include_str!("../../../paxos-play/page/style.css");
-        let (colours, _) = shared.split_once("/* The essay shares").expect("a comment ends the colours");
+        // The page uses the same colours as `paxos play`.
+        let play_style = include_str!("../../../paxos-play/page/style.css");
+        let (colours, _) = play_style.split_once("/* The essay shares").expect("a comment ends the colours");
         let style = format!("{colours}{STYLE}{}", include_str!("../../essay/page.css"));
-        let mut page = include_str!("../../essay/page.html").replace("{other}", other);
+
+        // Fill in the template.
+        let mut page = include_str!("../../essay/page.html").replace("{other}", other_edition_file);
         for (name, label) in &labels {
             page = page.replace(&format!("{{{name}}}"), &html! { (label) }.into_string());
         }
+
         page.replace("/* STYLE */", &style)
-            .replace("<!-- OPENING -->", &self.opening)
+            .replace("<!-- OPENING -->", &self.opening_html)
             .replace("/* SCRIPT */", include_str!("../../essay/page.js"))
-            // The text of a script must not contain the end of its element.
+            // The data is inside a `<script>` element, so it must not contain that element's end tag.
             .replace("/* DATA */", &data.replace("</script", "<\\/script"))
     }
 
-    /// A screen, as `page.js` describes it.
-    fn screen(&mut self, screen: &Screen, play: &mut Player<'_>) -> Result<Value, String> {
-        let played = screen.figure.as_ref().map_or(Ok(Vec::new()), &mut *play)?;
+    /// Encodes a screen as the `Screen` type that `page.js` declares.
+    fn encode_screen(&mut self, screen: &Screen, play_figure: &mut PlayFigure<'_>) -> Result<Value, String> {
+        let figure_runs = screen.figure.as_ref().map_or(Ok(Vec::new()), &mut *play_figure)?;
         let caption = screen.figure.as_ref().map_or("", |figure| &figure.caption);
-        let text = coloured(&screen.text, self.words);
+        let text = colour_value_names(&screen.text, self.strings);
+
         if self.scenes.is_empty() {
-            self.opening += &text;
-            self.opening.extend(played.last().map(|run| still(caption, run)));
+            self.opening_html += &text;
+            self.opening_html.extend(figure_runs.last().map(|run| render_svg(caption, run)));
         }
+
         let mut runs = Vec::new();
-        for Run { start, path, given, decisive } in played {
-            let start = self.state(&start, &mut HashMap::new());
-            runs.push(json!({ "start": start, "path": path, "given": given, "decisive": decisive }));
+        for Run { start, path, setup_len, decisive_move } in figure_runs {
+            let start = self.store_state(&start, &mut HashMap::new());
+            runs.push(json!({ "start": start, "path": path, "given": setup_len, "decisive": decisive_move }));
         }
+
         let mut repairs = Vec::new();
         for (label, result) in &screen.repairs {
-            repairs.push(json!({ "label": label, "result": self.screen(result, play)? }));
+            repairs.push(json!({ "label": label, "result": self.encode_screen(result, play_figure)? }));
         }
-        let hint = screen.hint.as_ref().map(|hint| coloured(hint, self.words));
+
+        let hint = screen.hint.as_ref().map(|hint| colour_value_names(hint, self.strings));
         Ok(json!({ "text": text, "hint": hint, "caption": caption, "runs": runs, "repairs": repairs }))
     }
 
-    /// Stores a state and all later ones, and returns its position. `known` has the positions of the states of this
-    /// run.
-    fn state(&mut self, state: &Rc<State>, known: &mut HashMap<*const State, usize>) -> usize {
-        if let Some(position) = known.get(&Rc::as_ptr(state)) {
-            return *position;
+    /// Stores a state and all the states reachable from it, and returns its index in the pool. `stored_states` holds
+    /// the indices of this run's states that are already stored. `stateAt` in `page.js` decodes the result.
+    fn store_state(&mut self, state: &Rc<State>, stored_states: &mut HashMap<*const State, usize>) -> usize {
+        if let Some(index) = stored_states.get(&Rc::as_ptr(state)) {
+            return *index;
         }
-        let mut next = Vec::new();
-        for (step, after) in &state.next {
-            let story = coloured(&step.story, self.words);
-            let [button, story, band, target] =
-                [&step.button, &story, &step.band.svg, &step.target].map(|text| self.text(text));
-            next.push(self.add(&json!([button, story, band, step.band.height, target])));
-            next.push(self.state(after, known));
+
+        // Each transition is a pair of indices: the move, and the state that it leads to.
+        let mut transitions = Vec::new();
+        for (step, successor) in &state.transitions {
+            let narration = colour_value_names(&step.narration, self.strings);
+            let [button_label, narration, band, click_target] =
+                [&step.button_label, &narration, &step.band.svg, &step.click_target].map(|text| self.store_text(text));
+            transitions.push(self.intern(&json!([button_label, narration, band, step.band.height, click_target])));
+            transitions.push(self.store_state(successor, stored_states));
         }
-        let won = if let Verdict::Won(words) = &state.verdict { words } else { "" };
-        let [present, about, won] = [&state.present.svg, &state.about, won].map(|text| self.text(text));
-        let look = self.add(&json!([present, state.present.height, about, won]));
-        let best = state.best().map_or(0, |position| position + 1);
-        let position = self.add(&json!([[look, best].as_slice(), &next].concat()));
-        known.insert(Rc::as_ptr(state), position);
-        position
+
+        let win_message = if let Verdict::Won(message) = &state.verdict { message } else { "" };
+        let [drawing, description, win_message] =
+            [&state.drawing.svg, &state.description, win_message].map(|text| self.store_text(text));
+        let appearance = self.intern(&json!([drawing, state.drawing.height, description, win_message]));
+
+        // The best move is counted from 1, so that 0 can mean that there is none.
+        let best_move = state.best_move().map_or(0, |index| index + 1);
+        let index = self.intern(&json!([[appearance, best_move].as_slice(), &transitions].concat()));
+        stored_states.insert(Rc::as_ptr(state), index);
+        index
     }
 
-    /// Stores a text as a list of pieces. Each piece is a sentence, or ends with a group of shapes, because texts share
-    /// most of these.
-    fn text(&mut self, text: &str) -> usize {
-        let pieces = text
+    /// Stores a text as a tree of fragments, and returns its index in the pool. The text is split after each sentence
+    /// and each SVG group, because most of these fragments also occur in other texts.
+    fn store_text(&mut self, text: &str) -> usize {
+        let fragments = text
             .split_inclusive("</g>")
-            .flat_map(|it| it.split_inclusive(". "))
-            .flat_map(|it| it.split_inclusive('。'));
-        let mut positions: Vec<usize> = pieces.map(|piece| self.add(&json!(piece.replace('"', "'")))).collect();
-        // Neighbouring pieces often occur together, such as the rows of a card.
-        while 4 < positions.len() {
-            positions = positions.chunks(4).map(|chunk| self.add(&json!(chunk))).collect();
+            .flat_map(|fragment| fragment.split_inclusive(". "))
+            .flat_map(|fragment| fragment.split_inclusive('。'));
+        let mut indices: Vec<usize> =
+            fragments.map(|fragment| self.intern(&json!(fragment.replace('"', "'")))).collect();
+
+        // Adjacent fragments, such as the rows of a card, often recur together, so groups of four are shared as well.
+        while indices.len() > 4 {
+            indices = indices.chunks(4).map(|chunk| self.intern(&json!(chunk))).collect();
         }
-        if let [only] = positions[..] { only } else { self.add(&json!(positions)) }
+        if let [index] = indices[..] { index } else { self.intern(&json!(indices)) }
     }
 
-    fn add(&mut self, part: &Value) -> usize {
-        *self.positions.entry(part.to_string()).or_insert_with_key(|part| {
+    /// Adds a value to the pool unless it is already there, and returns its index.
+    fn intern(&mut self, part: &Value) -> usize {
+        *self.part_indices.entry(part.to_string()).or_insert_with_key(|part| {
             self.parts.push(part.clone());
             self.parts.len() - 1
         })
     }
 }
 
-/// The address of each scene, in all editions. Those with a number are also the addresses of the headings in the book.
-pub(super) const IDS: [&str; 13] = [
+/// The URL fragment of each scene, which is the same in all editions. The numbered ones are also the anchors of the
+/// headings in the book.
+pub(super) const SCENE_IDS: [&str; 13] = [
     "start",
     "1-one-node",
     "2-copies",

@@ -1,75 +1,92 @@
-//! The reader picks two majorities of three nodes, and finds that they share one.
+//! The game in which the reader picks two majorities out of three nodes, and finds that they always share a node.
 
 use maud::html;
 use paxos_process::NodeId;
 
 use super::{
     cluster::{N1, N2, N3, NODES},
-    picture::{Shapes, around, rectangle, words as label, x},
-    tree::{Play, Step, Verdict},
-    words::{Words, say},
+    picture::{Drawing, centred_area, column_x, label, rectangle},
+    strings::{StringTable, localise},
+    tree::{Game, Step, Verdict},
 };
 
+/// A majority of the three nodes.
 type Pair = [NodeId; 2];
 
 #[derive(Clone, Default)]
-pub(super) struct Pairs(Vec<Pair>);
+pub(super) struct PairsGame {
+    /// The pairs that the reader has picked so far, at most two.
+    pairs: Vec<Pair>,
+}
 
-impl Pairs {
-    fn shared(&self) -> Vec<NodeId> {
-        let [first, second] = self.0[..] else { return Vec::new() };
+impl PairsGame {
+    /// Returns the nodes that are in both pairs, or nothing until two pairs have been picked.
+    fn shared_nodes(&self) -> Vec<NodeId> {
+        let [first, second] = self.pairs[..] else { return Vec::new() };
         first.into_iter().filter(|node| second.contains(node)).collect()
     }
 }
 
-impl Play for Pairs {
+impl Game for PairsGame {
     type Move = Pair;
     type Key = Vec<Pair>;
 
     fn key(&self) -> Vec<Pair> {
-        self.0.clone()
+        self.pairs.clone()
     }
 
-    fn moves(&self) -> Vec<Pair> {
-        [[N1, N2], [N1, N3], [N2, N3]].into_iter().filter(|pair| self.0.len() < 2 && !self.0.contains(pair)).collect()
+    fn available_moves(&self) -> Vec<Pair> {
+        let is_available = |pair: &Pair| self.pairs.len() < 2 && !self.pairs.contains(pair);
+        [[N1, N2], [N1, N3], [N2, N3]].into_iter().filter(is_available).collect()
     }
 
-    fn make(&mut self, pair @ [one, other]: Pair, words: &Words) -> Step {
-        self.0.push(pair);
+    fn make_move(&mut self, pair @ [one, other]: Pair, strings: &StringTable) -> Step {
+        self.pairs.push(pair);
         Step {
-            button: say!(words, "move-pair", one, other),
-            story: self.about(words),
-            band: Shapes::default(),
-            target: String::new(),
+            button_label: localise!(strings, "move-pair", one, other),
+            narration: self.describe_state(strings),
+            band: Drawing::default(),
+            click_target: String::new(),
         }
     }
 
-    fn verdict(&self, words: &Words) -> Verdict {
-        self.shared().first().map_or(Verdict::Open, |&node| Verdict::Won(say!(words, "pairs-share", node)))
+    fn verdict(&self, strings: &StringTable) -> Verdict {
+        match self.shared_nodes().first() {
+            Some(&node) => Verdict::Won(localise!(strings, "pairs-share", node)),
+            None => Verdict::InProgress,
+        }
     }
 
-    /// A brace above the nodes joins the first pair, and one below them the second.
-    fn present(&self, words: &Words) -> Shapes {
-        let present = html! {
-            @for ([one, other], (key, class, y, height)) in self.0.iter().zip([("label-first-pair", "first", 50, -24), ("label-second-pair", "second", 100, 24)]) {
+    /// Draws the three nodes, with a bracket above them for the first pair and one below them for the second.
+    fn draw_state(&self, strings: &StringTable) -> Drawing {
+        // For each bracket: its label, its colour, the y coordinate of its ends, and how far it extends from there.
+        let brackets = [("label-first-pair", "first", 50, -24), ("label-second-pair", "second", 100, 24)];
+
+        let markup = html! {
+            @for ([left, right], (key, class, y, dy)) in self.pairs.iter().zip(brackets) {
+                @let left_x = column_x(*left);
+                @let right_x = column_x(*right);
                 g class={ "arrow " (class) } {
-                    path class="brace" d={ "M" (x(*one)) " " (y) "v" (height) "H" (x(*other)) "V" (y) } {}
-                    (label((x(*one) + x(*other)) / 2, y + height * 3 / 2 + 4, "strong", &say!(words, key)))
+                    path class="brace" d={ "M" (left_x) " " (y) "v" (dy) "H" (right_x) "V" (y) } {}
+                    (label((left_x + right_x) / 2, y + dy * 3 / 2 + 4, "strong", &localise!(strings, key)))
                 }
             }
             @for node in NODES {
-                @let is_shared = self.shared().contains(&node);
-                (rectangle(around(x(node), 50, 90, 50), if is_shared { "mark" } else { "node" }))
-                (label(x(node), if is_shared { 72 } else { 80 }, "name", &node.to_string()))
-                @if is_shared { (label(x(node), 89, "", &say!(words, "label-in-both"))) }
+                @let is_shared = self.shared_nodes().contains(&node);
+                (rectangle(centred_area(column_x(node), 50, 90, 50), if is_shared { "mark" } else { "node" }))
+                (label(column_x(node), if is_shared { 72 } else { 80 }, "name", &node.to_string()))
+                @if is_shared { (label(column_x(node), 89, "", &localise!(strings, "label-in-both"))) }
             }
         };
-        Shapes { svg: present.into_string(), height: 150 }
+        Drawing { svg: markup.into_string(), height: 150 }
     }
 
-    fn about(&self, words: &Words) -> String {
-        let pairs =
-            self.0.iter().zip(["first-pair", "second-pair"]).map(|(&[one, other], key)| say!(words, key, one, other));
-        if self.0.is_empty() { say!(words, "about-three-nodes") } else { words.paragraph(pairs) }
+    fn describe_state(&self, strings: &StringTable) -> String {
+        if self.pairs.is_empty() {
+            return localise!(strings, "about-three-nodes");
+        }
+
+        let keyed_pairs = self.pairs.iter().zip(["first-pair", "second-pair"]);
+        strings.paragraph(keyed_pairs.map(|(&[one, other], key)| localise!(strings, key, one, other)))
     }
 }

@@ -1,126 +1,162 @@
-//! The shapes of the essay. The page and the still pictures show the same SVG, with the styles of the other figures.
+//! The SVG building blocks of the essay's pictures. The interactive page and the book show the same SVG, in the style
+//! of the other figures.
 //!
-//! A picture has a band for each move, from top to bottom, and the present below them.
+//! A picture is a sequence diagram with a column for each node. From top to bottom, it has a *band* (a horizontal
+//! slice) for each move, followed by the current state, in which each node is a *card*. All sizes are in pixels, and a
+//! `class` is a list of CSS classes from [`STYLE`].
 
 use maud::{Markup, html};
 use paxos_process::NodeId;
 
 use super::{
     cluster::{N3, NODES},
-    words::{Words, say},
+    strings::{StringTable, localise},
 };
-use crate::canvas::{Area, LINE};
+use crate::canvas::{Area, LINE_HEIGHT};
 
-/// A part of a picture, as wide as all figures. Its top is at zero.
+/// A full-width part of a picture, such as a band. Its y coordinates are relative to its own top edge.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Shapes {
+pub(super) struct Drawing {
     pub(super) svg: String,
     pub(super) height: i32,
 }
 
-/// The styles of all shapes.
-pub(super) const STYLE: &str = concat!(include_str!("../figure.css"), include_str!("../../essay/picture.css"));
-
-/// An area around the vertical line at `middle`.
-pub(super) const fn around(middle: i32, y: i32, width: i32, height: i32) -> Area {
-    Area { x: middle - width / 2, y, width, height }
+/// One line on a node's card.
+pub(super) struct CardRow {
+    /// The CSS classes of the row's box, or `wish` for a plain note that shows what the node's client wants.
+    pub(super) class: String,
+    pub(super) text: String,
 }
 
-/// A line of text around `x`. `y` is its base line.
-pub(super) fn words(x: i32, y: i32, class: &str, words: &str) -> Markup {
-    html! { text class=(format!("middle {class}").trim()) x=(x) y=(y) { (words) } }
+/// The style sheet for all the essay's pictures.
+pub(super) const STYLE: &str = concat!(include_str!("../figure.css"), include_str!("../../essay/picture.css"));
+
+/// Returns an area that is centred horizontally on `centre_x` and has its top edge at `y`.
+pub(super) const fn centred_area(centre_x: i32, y: i32, width: i32, height: i32) -> Area {
+    Area { x: centre_x - width / 2, y, width, height }
+}
+
+/// Draws a line of text centred on `x`, with its baseline at `y`.
+pub(super) fn label(x: i32, y: i32, class: &str, text: &str) -> Markup {
+    html! { text class=(format!("middle {class}").trim()) x=(x) y=(y) { (text) } }
 }
 
 pub(super) fn rectangle(Area { x, y, width, height }: Area, class: &str) -> Markup {
     html! { rect class=(class.trim()) x=(x) y=(y) width=(width) height=(height) rx="4" {} }
 }
 
-/// A box with lines of text. Its class has its colour, and `chosen`, `learned` or `empty` for anything but a vote.
-pub(super) fn boxed(area: Area, class: &str, lines: &[String]) -> Markup {
-    let first = area.y + (area.height - lines.len() as i32 * (LINE - 1)) / 2 + 10;
-    let ink = match class {
+/// Draws a box with centred lines of text. For a vote, `class` is just the colour. Other boxes add a class such as
+/// `chosen`, `learned` or `empty`.
+pub(super) fn text_box(area: Area, class: &str, lines: &[String]) -> Markup {
+    let first_baseline = area.y + (area.height - lines.len() as i32 * (LINE_HEIGHT - 1)) / 2 + 10;
+    let text_class = match class {
         "empty" => "note",
         _ if class.contains("learned") => "inverse",
         _ => "",
     };
+
     html! {
         g {
-            (rectangle(area, "under")) (rectangle(area, &format!("box {class}")))
-            @for (line, y) in lines.iter().zip((first..).step_by(LINE as usize - 1)) { (words(area.x + area.width / 2, y, ink, line)) }
-        }
-    }
-}
-
-/// The time line of a column. The columns have the names of the nodes of a cluster.
-pub(super) const fn x(column: NodeId) -> i32 {
-    120 * column.0 as i32 - 60
-}
-
-/// The direction from a side to the middle.
-pub(super) fn inwards(column: NodeId) -> i32 {
-    if column == N3 { -1 } else { 1 }
-}
-
-/// The middle of the first gap on the way from one column to another.
-pub(super) const fn gap(from: NodeId, to: NodeId) -> i32 {
-    x(from) + 60 * (x(to) - x(from)).signum()
-}
-
-pub(super) fn time_lines(height: i32) -> Markup {
-    html! { g { @for column in NODES { line class="time" x1=(x(column)) y1="0" x2=(x(column)) y2=(height) {} } } }
-}
-
-/// A message that arrives at the height `y`. A `slow` one comes from an earlier band. A reply has the class `back`, and
-/// its label stands below that of the question.
-pub(super) fn arrow(from: NodeId, to: NodeId, y: i32, class: &str, label: &str) -> Markup {
-    let direction = (x(to) - x(from)).signum();
-    let tip = x(to) - 2 * direction;
-    let start = if class.contains("slow") {
-        format!("M{} 0V{y}", x(from) + BESIDE * inwards(from))
-    } else {
-        format!("M{} {y}", x(from))
-    };
-    let middle = if class.contains("back") { gap(to, from) } else { gap(from, to) };
-    html! {
-        g class=(format!("arrow {class}").trim()) {
-            path class="way" pathLength="1" d={ (start) "H" (tip) } {}
-            path class="tip" d={ "M" (tip - 6 * direction) " " (y - 4) "L" (tip) " " (y) "l" (-6 * direction) " 4" } {}
-            (words(middle + 5 * direction, y - 4, "small", label))
-        }
-    }
-}
-
-/// The card of a node, with the class and the words of each row. A node without rows is down.
-pub(super) fn card(
-    column: NodeId,
-    name: &str,
-    height: i32,
-    rows: Option<Vec<(String, String)>>,
-    table: &Words,
-) -> Markup {
-    let x = x(column);
-    html! {
-        g data-target=(column) {
-            g { (rectangle(around(x, CARDS, 114, height), if rows.is_some() { "node" } else { "node down" })) (words(x, CARDS + 17, "name", name)) }
-            @if let Some(rows) = rows {
-                @for ((class, label), y) in rows.into_iter().zip((CARDS + NAME..).step_by(ROW as usize)) {
-                    g class="small" { @if class == "wish" { (words(x, y + 14, "note", &label)) } @else { (boxed(around(x, y, 106, ROW - 4), &class, &[label])) } }
-                }
-            } @else {
-                (words(x, CARDS + NAME + 14, "bad strong", &say!(table, "label-down")))
+            (rectangle(area, "under"))
+            (rectangle(area, &format!("box {class}")))
+            @for (line, y) in lines.iter().zip((first_baseline..).step_by(LINE_HEIGHT as usize - 1)) {
+                (label(area.x + area.width / 2, y, text_class, line))
             }
         }
     }
 }
 
-/// The height of a move.
-pub(super) const BAND: i32 = 60;
-/// The heights of a message and of its reply in a band.
-pub(super) const OUT: i32 = 14;
-pub(super) const BACK: i32 = 35;
-/// The distance between a slow message and the time line of its sender.
-pub(super) const BESIDE: i32 = 8;
-/// The top of the cards, the height of a name, and that of each row below it.
-pub(super) const CARDS: i32 = 22;
-pub(super) const NAME: i32 = 24;
-pub(super) const ROW: i32 = 24;
+/// Returns the x coordinate of a column's timeline. The three columns are 120 pixels wide, and are identified by the
+/// IDs of the cluster's nodes.
+pub(super) const fn column_x(column: NodeId) -> i32 {
+    120 * column.0 as i32 - 60
+}
+
+/// Returns the direction from an outer column towards the middle: 1 for right and -1 for left.
+pub(super) fn inward_direction(column: NodeId) -> i32 {
+    if column == N3 { -1 } else { 1 }
+}
+
+/// Returns the x coordinate halfway between `from` and the next column in the direction of `to`.
+pub(super) const fn gap_x(from: NodeId, to: NodeId) -> i32 {
+    column_x(from) + 60 * (column_x(to) - column_x(from)).signum()
+}
+
+/// Draws the three columns' timelines, from the top down to `height`.
+pub(super) fn timelines(height: i32) -> Markup {
+    html! {
+        g {
+            @for column in NODES { line class="time" x1=(column_x(column)) y1="0" x2=(column_x(column)) y2=(height) {} }
+        }
+    }
+}
+
+/// Draws a labelled arrow for a message that arrives at height `y`. With the class `slow`, the message comes down from
+/// an earlier band. With the class `back`, it is a reply, and its label goes below that of the request.
+pub(super) fn arrow(from: NodeId, to: NodeId, y: i32, class: &str, text: &str) -> Markup {
+    let direction = (column_x(to) - column_x(from)).signum();
+    let tip_x = column_x(to) - 2 * direction;
+    let path_start = if class.contains("slow") {
+        format!("M{} 0V{y}", column_x(from) + IN_FLIGHT_OFFSET * inward_direction(from))
+    } else {
+        format!("M{} {y}", column_x(from))
+    };
+    let label_x = if class.contains("back") { gap_x(to, from) } else { gap_x(from, to) };
+
+    html! {
+        g class=(format!("arrow {class}").trim()) {
+            path class="way" pathLength="1" d={ (path_start) "H" (tip_x) } {}
+            path class="tip"
+                d={ "M" (tip_x - 6 * direction) " " (y - 4) "L" (tip_x) " " (y) "l" (-6 * direction) " 4" } {}
+            (label(label_x + 5 * direction, y - 4, "small", text))
+        }
+    }
+}
+
+/// Draws a node's card, with its name and its rows. `rows` is `None` if the node is down.
+pub(super) fn card(
+    column: NodeId,
+    name: &str,
+    height: i32,
+    rows: Option<Vec<CardRow>>,
+    strings: &StringTable,
+) -> Markup {
+    let centre = column_x(column);
+    let frame_class = if rows.is_some() { "node" } else { "node down" };
+    let row_tops = (CARD_TOP + CARD_NAME_HEIGHT..).step_by(CARD_ROW_HEIGHT as usize);
+
+    html! {
+        g data-target=(column) {
+            g {
+                (rectangle(centred_area(centre, CARD_TOP, 114, height), frame_class))
+                (label(centre, CARD_TOP + 17, "name", name))
+            }
+            @if let Some(rows) = rows {
+                @for (row, y) in rows.into_iter().zip(row_tops) {
+                    g class="small" {
+                        @if row.class == "wish" {
+                            (label(centre, y + 14, "note", &row.text))
+                        } @else {
+                            (text_box(centred_area(centre, y, 106, CARD_ROW_HEIGHT - 4), &row.class, &[row.text]))
+                        }
+                    }
+                }
+            } @else {
+                (label(centre, CARD_TOP + CARD_NAME_HEIGHT + 14, "bad strong", &localise!(strings, "label-down")))
+            }
+        }
+    }
+}
+
+/// The height of the band for one move.
+pub(super) const BAND_HEIGHT: i32 = 60;
+/// The y coordinate of a request's arrow within its band.
+pub(super) const REQUEST_Y: i32 = 14;
+/// The y coordinate of a reply's arrow within its band.
+pub(super) const REPLY_Y: i32 = 35;
+/// The distance between the line of an in-flight message and its sender's timeline.
+pub(super) const IN_FLIGHT_OFFSET: i32 = 8;
+/// The y coordinate at which the cards start, within the drawing of the current state.
+pub(super) const CARD_TOP: i32 = 22;
+pub(super) const CARD_NAME_HEIGHT: i32 = 24;
+pub(super) const CARD_ROW_HEIGHT: i32 = 24;

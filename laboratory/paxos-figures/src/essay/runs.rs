@@ -1,52 +1,58 @@
-//! The run behind each picture of the chapter.
+//! Defines the run behind each picture in the essay, by the picture's file name. A picture is a *task* that the reader
+//! plays, a *script* that the reader only watches, or a static drawing. A name that is a number refers to the task in
+//! that scene.
 
 use super::{
     cluster::{
-        Move::{self, Arrive, ArriveUnanswered, Ask, AskWithoutVote, Crash, Propose, Restart, Timeout},
+        Move::{self, Crash, Deliver, DeliverWithoutReply, Prepare, PrepareWithoutOwnVote, Propose, Restart, Timeout},
         N1, N2, N3,
     },
-    decision::{Decision, Goal, Links},
-    design::{Design, Mistake, RULES, Rule},
-    ladder::{Stage, ladder},
-    log::{self, Log},
-    one_node::{OneNode, opening, problem},
-    pairs::Pairs,
-    takeover::{self, Takeover},
+    decision::{DecisionGame, Goal, Links},
+    design::{Design, Flaw, RULES, Rule},
+    ladder::{Stage, ladder_picture},
+    log::{self, LogGame},
+    one_node::{OneNodeGame, problem_picture, title_picture},
+    pairs::PairsGame,
+    strings::{StringTable, localise},
+    takeover::{self, TakeoverGame},
     tree::Run,
-    words::{Words, say},
 };
 
-/// The runs of the picture with this name. Only the playground has several: with all rules, and without each.
-pub(super) fn runs(name: &str, words: &Words) -> Option<Vec<Run>> {
-    if let Some((moves, decisive, given)) = takeover::script(name) {
-        return Some(vec![Run { given, ..Run::script(&Takeover::new(), moves, decisive, words) }]);
+/// Returns the runs for the picture called `name`, or `None` if there is no such picture. Only the playground has
+/// several runs: one with all the rules, and then one for each rule that can be turned off.
+pub(super) fn runs_for_picture(name: &str, strings: &StringTable) -> Option<Vec<Run>> {
+    if let Some((moves, decisive_move, setup_len)) = takeover::find_script(name) {
+        return Some(vec![Run { setup_len, ..Run::script(&TakeoverGame::new(), moves, decisive_move, strings) }]);
     }
+
     let run = match name {
-        "opening" => Run::still(opening(words), say!(words, "about-opening")),
-        "two-primaries" => Run::still(problem(true, words), say!(words, "about-two-primaries")),
-        "who-decides" => Run::still(problem(false, words), say!(words, "about-two-clients")),
-        "1" => Run::task(&OneNode::default(), &[], &[N2], words),
-        "majorities" => Run::task(&Pairs::default(), &[], &[[N1, N2], [N2, N3]], words),
-        "witness" => ladder(Stage::Witness, words),
-        "witness-reports" => ladder(Stage::Report, words),
-        "highest-report" => ladder(Stage::Highest, words),
-        "next-ballot" => ladder(Stage::NextBallot, words),
-        "all-ballots" => ladder(Stage::AllBallots, words),
-        "election" => Run::script(&Log::without_leader(), &[log::Move::Elect], 1, words),
-        "first-write" => Run::script(&Log::without_leader(), &[log::Move::Elect, log::Move::WriteFirst], 2, words),
-        "9" => Run::task(&Log::new(words), &[], &[], words),
+        "opening" => Run::still(title_picture(strings), localise!(strings, "about-opening")),
+        "two-primaries" => Run::still(problem_picture(true, strings), localise!(strings, "about-two-primaries")),
+        "who-decides" => Run::still(problem_picture(false, strings), localise!(strings, "about-two-clients")),
+        "1" => Run::task(&OneNodeGame::default(), &[], &[N2], strings),
+        "majorities" => Run::task(&PairsGame::default(), &[], &[[N1, N2], [N2, N3]], strings),
+        "witness" => ladder_picture(Stage::Witness, strings),
+        "witness-reports" => ladder_picture(Stage::Report, strings),
+        "highest-report" => ladder_picture(Stage::HighestReport, strings),
+        "next-ballot" => ladder_picture(Stage::NextBallot, strings),
+        "all-ballots" => ladder_picture(Stage::AllBallots, strings),
+        "election" => Run::script(&LogGame::without_leader(), &[log::Move::Elect], 1, strings),
+        "first-write" => {
+            Run::script(&LogGame::without_leader(), &[log::Move::Elect, log::Move::WriteFirst], 2, strings)
+        }
+        "9" => Run::task(&LogGame::new(strings), &[], &[], strings),
         "minority" => {
-            let moves = [log::Move::Split(2), log::Move::Wait, log::Move::Write(0), log::Move::Write(1)];
-            Run::script(&Log::new(words), &moves, 3, words)
+            let moves = [log::Move::Split(2), log::Move::TimeOut, log::Move::Write(0), log::Move::Write(1)];
+            Run::script(&LogGame::new(strings), &moves, 3, strings)
         }
         "playground" => {
-            let off = [None].into_iter().chain(RULES.map(Some));
-            return Some(off.map(|rule| Run::task(&playground(rule), &[], &[], words)).collect());
+            let disabled_rules = [None].into_iter().chain(RULES.map(Some));
+            return Some(disabled_rules.map(|rule| Run::task(&playground(rule), &[], &[], strings)).collect());
         }
-        _ => match (task(name), script(name)) {
-            (Some((play, given, shown)), _) => Run::task(&play, given, shown, words),
-            (_, Some((play, moves, decisive))) => {
-                Run { given: known_moves(name), ..Run::script(&play, moves, decisive, words) }
+        _ => match (find_task(name), find_script(name)) {
+            (Some((game, setup_moves, example_moves)), _) => Run::task(&game, setup_moves, example_moves, strings),
+            (_, Some((game, moves, decisive_move))) => {
+                Run { setup_len: script_setup_len(name), ..Run::script(&game, moves, decisive_move, strings) }
             }
             (None, None) => return None,
         },
@@ -54,95 +60,129 @@ pub(super) fn runs(name: &str, words: &Words) -> Option<Vec<Run>> {
     Some(vec![run])
 }
 
-/// A task with one decision, the moves that are already made, and the first moves of its still picture.
-pub(super) fn task(name: &str) -> Option<(Decision, &'static [Move], &'static [Move])> {
+/// Returns the single-decree task called `name`: its game, the setup moves that are made before the reader takes over,
+/// and the example moves with which its static picture continues.
+pub(super) fn find_task(name: &str) -> Option<(DecisionGame, &'static [Move], &'static [Move])> {
     use {Goal::*, Links::*, Rule::*};
-    let of = |rule, links, goal, attempts, faults| Decision::new(Design::up_to(rule), links, goal, attempts, faults);
+    // The number in each task is the limit on the proposers' attempts.
+    let game_up_to =
+        |rule, links, goal, attempts, faults| DecisionGame::new(Design::up_to(rule), links, goal, attempts, faults);
+
     Some(match name {
-        "2" => (Decision::new(Design::COPIES, Working, Harm, 2, &[]), &[], &[]),
-        "rule-1" => (of(Majority, Working, Hold, 2, &[]), &[], &[Propose(N1), Propose(N3), BLUE, GREEN]),
-        "3" => (of(Majority, Working, Harm, 2, &[Crash(N2)]), &[], DEADLOCK),
-        "rule-2" => (of(VoteAgain, Working, Decide, 2, &[]), DEADLOCK, &[]),
-        "4" => (of(VoteAgain, Broken, Harm, 2, &[]), &[], &[]),
-        "rule-3" => (of(AskFirst, Broken, Hold, 2, &[]), &[], &[ASK_1, BLUE, ASK_3, GREEN]),
-        "5" => (of(AskFirst, Broken, Harm, 2, &[]), &[], BOTH_ASK),
-        "rule-4" => (of(OwnBallot, Broken, Hold, 2, &[]), &[], BOTH_ASK),
-        "erased-vote" => {
-            (Decision::new(Design::PAXOS.with(Mistake::VoteIsNoPromise), Working, Harm, 3, &[]), NEVER_ASKED, &[])
+        "2" => (DecisionGame::new(Design::COPIES, Working, BreakDesign, 2, &[]), &[], &[]),
+        "rule-1" => {
+            (game_up_to(Majority, Working, TestRepair, 2, &[]), &[], &[Propose(N1), Propose(N3), DELIVER_1, DELIVER_3])
         }
-        "6" => (of(OwnBallot, Broken, Harm, 4, &[]), &[], THREE_ATTEMPTS),
-        "rule-6" => (of(Highest, Broken, Hold, 4, &[]), &[], THREE_ATTEMPTS),
-        "7" => (of(Highest, Broken, Harm, 3, &[Restart(N2)]), &[], FORGETS),
-        "rule-7" => (of(Disk, Broken, Hold, 3, &[Restart(N2)]), &[], FORGETS),
-        "8" => (of(Disk, Named, Hold, 3, ANY_FAULT), &[], &[ASK_1, BLUE, Crash(N2), Ask(N3, N1), Arrive(N3, N1)]),
-        "deadlock" => (of(Disk, Named, Decide, 4, &[]), &[ASK_1, ASK_3, Crash(N2)], &[Arrive(N1, N3), Arrive(N3, N1)]),
-        "duel" => (of(Disk, Named, Duel, 5, &[]), &[], &[ASK_1, ASK_3, BLUE]),
+        "3" => (game_up_to(Majority, Working, BreakDesign, 2, &[Crash(N2)]), &[], DEADLOCK),
+        "rule-2" => (game_up_to(VoteAgain, Working, ChooseValue, 2, &[]), DEADLOCK, &[]),
+        "4" => (game_up_to(VoteAgain, Broken, BreakDesign, 2, &[]), &[], &[]),
+        "rule-3" => {
+            (game_up_to(AskFirst, Broken, TestRepair, 2, &[]), &[], &[PREPARE_1, DELIVER_1, PREPARE_3, DELIVER_3])
+        }
+        "5" => (game_up_to(AskFirst, Broken, BreakDesign, 2, &[]), &[], CONCURRENT_ATTEMPTS),
+        "rule-4" => (game_up_to(OwnBallot, Broken, TestRepair, 2, &[]), &[], CONCURRENT_ATTEMPTS),
+        "erased-vote" => (
+            DecisionGame::new(Design::PAXOS.with_flaw(Flaw::VoteIsNoPromise), Working, BreakDesign, 3, &[]),
+            N2_NEVER_ASKED,
+            &[],
+        ),
+        "6" => (game_up_to(OwnBallot, Broken, BreakDesign, 4, &[]), &[], THREE_ATTEMPTS),
+        "rule-6" => (game_up_to(HighestBallot, Broken, TestRepair, 4, &[]), &[], THREE_ATTEMPTS),
+        "7" => (game_up_to(HighestBallot, Broken, BreakDesign, 3, &[Restart(N2)]), &[], RESTART_AFTER_VOTE),
+        "rule-7" => (game_up_to(Disk, Broken, TestRepair, 3, &[Restart(N2)]), &[], RESTART_AFTER_VOTE),
+        "8" => (
+            game_up_to(Disk, Textbook, TestRepair, 3, ANY_FAULT),
+            &[],
+            &[PREPARE_1, DELIVER_1, Crash(N2), Prepare(N3, N1), Deliver(N3, N1)],
+        ),
+        "deadlock" => (
+            game_up_to(Disk, Textbook, ChooseValue, 4, &[]),
+            &[PREPARE_1, PREPARE_3, Crash(N2)],
+            &[Deliver(N1, N3), Deliver(N3, N1)],
+        ),
+        "duel" => (game_up_to(Disk, Textbook, Livelock, 5, &[]), &[], &[PREPARE_1, PREPARE_3, DELIVER_1]),
         _ => return None,
     })
 }
 
-/// Paxos, perhaps without one rule.
-pub(super) fn playground(off: Option<Rule>) -> Decision {
-    match off {
-        Some(rule) => Decision::new(Design::PAXOS.without(rule), Links::Open, Goal::Harm, 3, ANY_FAULT),
-        None => Decision::new(Design::PAXOS, Links::Open, Goal::Hold, 3, ANY_FAULT),
+/// Returns the playground's game, which is Paxos with at most one rule turned off.
+pub(super) fn playground(disabled_rule: Option<Rule>) -> DecisionGame {
+    match disabled_rule {
+        Some(rule) => {
+            DecisionGame::new(Design::PAXOS.without_rule(rule), Links::Unrestricted, Goal::BreakDesign, 3, ANY_FAULT)
+        }
+        None => DecisionGame::new(Design::PAXOS, Links::Unrestricted, Goal::TestRepair, 3, ANY_FAULT),
     }
 }
 
-/// A run that the reader only watches, and the number of its decisive move, or 0 without one.
-pub(super) fn script(name: &str) -> Option<(Decision, &'static [Move], usize)> {
-    use {Links::*, Mistake::*, Rule::*};
-    let (design, links, moves, decisive): (_, _, &[Move], _) = match name {
+/// Returns the single-decree script called `name`: its game, its moves, and the number of the move to highlight,
+/// counting from 1. The number is 0 if no move is highlighted.
+pub(super) fn find_script(name: &str) -> Option<(DecisionGame, &'static [Move], usize)> {
+    use {Flaw::*, Links::*, Rule::*};
+    let (design, links, moves, decisive_move): (_, _, &[Move], _) = match name {
         "proposal" => (Design::up_to(Majority), Working, &[Propose(N1)], 0),
-        "chosen" => (Design::up_to(Majority), Working, &[Propose(N1), BLUE], 0),
-        "report" => (Design::up_to(AskFirst), Broken, &[ASK_1, BLUE, ASK_3], 3),
-        "attempt" => (Design::up_to(AskFirst), Broken, &[ASK_1], 0),
-        "ballots" => (Design::up_to(OwnBallot), Broken, &[ASK_1, ASK_3], 0),
-        "promise" => (Design::up_to(OwnBallot), Broken, &[ASK_3, ASK_1], 2),
-        "forgotten-promise" => (Design::up_to(Highest), Broken, &[ASK_1, ASK_3, Restart(N2), BLUE], 4),
-        "survives" => (Design::PAXOS, Named, &[ASK_1, BLUE, Crash(N1), ASK_3, GREEN], 4),
-        "leader" | "phases" => (Design::PAXOS, Named, &[ASK_1, BLUE], 0),
-        "ending" => (Design::PAXOS, Named, &[Crash(N1), ASK_3, GREEN], 0),
-        "wait-for-all" => (Design::COPIES.with(WaitForAll), Working, &[Crash(N2), Propose(N1), Arrive(N1, N3)], 3),
+        "chosen" => (Design::up_to(Majority), Working, &[Propose(N1), DELIVER_1], 0),
+        "report" => (Design::up_to(AskFirst), Broken, &[PREPARE_1, DELIVER_1, PREPARE_3], 3),
+        "attempt" => (Design::up_to(AskFirst), Broken, &[PREPARE_1], 0),
+        "ballots" => (Design::up_to(OwnBallot), Broken, &[PREPARE_1, PREPARE_3], 0),
+        "promise" => (Design::up_to(OwnBallot), Broken, &[PREPARE_3, PREPARE_1], 2),
+        "forgotten-promise" => {
+            (Design::up_to(HighestBallot), Broken, &[PREPARE_1, PREPARE_3, Restart(N2), DELIVER_1], 4)
+        }
+        "survives" => (Design::PAXOS, Textbook, &[PREPARE_1, DELIVER_1, Crash(N1), PREPARE_3, DELIVER_3], 4),
+        "leader" | "phases" => (Design::PAXOS, Textbook, &[PREPARE_1, DELIVER_1], 0),
+        "ending" => (Design::PAXOS, Textbook, &[Crash(N1), PREPARE_3, DELIVER_3], 0),
+        "wait-for-all" => {
+            (Design::COPIES.with_flaw(WaitForAll), Working, &[Crash(N2), Propose(N1), Deliver(N1, N3)], 3)
+        }
         "skip-silent" => {
-            (Design::COPIES.with(SkipSilent), Working, &[Propose(N1), Propose(N3), Timeout(N1), Timeout(N3)], 4)
+            (Design::COPIES.with_flaw(SkipSilent), Working, &[Propose(N1), Propose(N3), Timeout(N1), Timeout(N3)], 4)
         }
         "blue-wins" => {
-            let moves = &[Propose(N1), Propose(N3), Arrive(N3, N1), GREEN, Crash(N2), Timeout(N1)];
-            (Design::up_to(Majority).with(BlueWinsTies), Working, moves, 6)
+            let moves = &[Propose(N1), Propose(N3), Deliver(N3, N1), DELIVER_3, Crash(N2), Timeout(N1)];
+            (Design::up_to(Majority).with_flaw(BlueWinsTies), Working, moves, 6)
         }
         "wait-for-n2" => (Design::up_to(Majority), Working, &[Propose(N1), Propose(N3), Crash(N2), Timeout(N1)], 4),
         "refuse-if-chosen" => {
-            let moves = &[Propose(N1), ArriveUnanswered(N1, N2), Propose(N3), Arrive(N3, N1)];
-            (Design::up_to(VoteAgain).with(RefuseIfLearned), Working, moves, 4)
+            let moves = &[Propose(N1), DeliverWithoutReply(N1, N2), Propose(N3), Deliver(N3, N1)];
+            (Design::up_to(VoteAgain).with_flaw(RefuseIfLearned), Working, moves, 4)
         }
-        "one-proposer" => (Design::up_to(VoteAgain).with(OneProposer), Broken, &[Crash(N1), Timeout(N3)], 2),
-        "retry" => (Design::PAXOS, Named, &[ASK_1, ASK_3, BLUE, ASK_1, GREEN, ASK_3, BLUE], 7),
-        "lock" => (Design::up_to(AskFirst).with(Lock), Broken, &[ASK_1, Crash(N1), ASK_3], 3),
-        "lock-timeout" => (Design::up_to(AskFirst).with(Lock), Broken, SLOW_HOLDER, 5),
-        "holder-lock" => (Design::up_to(AskFirst).with(HolderLock), Broken, SLOW_HOLDER, 5),
-        "shared-ballot" => (Design::up_to(Promise), Broken, BOTH_ASK, 2),
-        "never-asked" => (Design::PAXOS.with(VoteIsNoPromise), Working, NEVER_ASKED, 3),
-        "rule-5" => (Design::PAXOS, Working, &[AskWithoutVote(N1, N3), Ask(N3, N1), GREEN, BLUE], 4),
-        "most-frequent" => (Design::up_to(OwnBallot).with(MostFrequent), Broken, THREE_ATTEMPTS, 5),
-        "lowest" => (Design::up_to(OwnBallot).with(Lowest), Broken, THREE_ATTEMPTS, 5),
-        "two-ballots" => (Design::up_to(Highest), Working, &[ASK_1, ASK_3, Ask(N2, N1)], 3),
-        "same-ballot" => {
-            (Design::up_to(Highest), Working, &[ASK_1, ASK_3, Ask(N2, N1), Ask(N3, N1), Arrive(N3, N1)], 4)
+        "one-proposer" => (Design::up_to(VoteAgain).with_flaw(OneProposer), Broken, &[Crash(N1), Timeout(N3)], 2),
+        "retry" => {
+            (Design::PAXOS, Textbook, &[PREPARE_1, PREPARE_3, DELIVER_1, PREPARE_1, DELIVER_3, PREPARE_3, DELIVER_1], 7)
         }
+        "lock" => (Design::up_to(AskFirst).with_flaw(Lock), Broken, &[PREPARE_1, Crash(N1), PREPARE_3], 3),
+        "lock-timeout" => (Design::up_to(AskFirst).with_flaw(Lock), Broken, EXPIRED_LOCK, 5),
+        "holder-lock" => (Design::up_to(AskFirst).with_flaw(HolderLock), Broken, EXPIRED_LOCK, 5),
+        "shared-ballot" => (Design::up_to(Promise), Broken, CONCURRENT_ATTEMPTS, 2),
+        "never-asked" => (Design::PAXOS.with_flaw(VoteIsNoPromise), Working, N2_NEVER_ASKED, 3),
+        "rule-5" => {
+            (Design::PAXOS, Working, &[PrepareWithoutOwnVote(N1, N3), Prepare(N3, N1), DELIVER_3, DELIVER_1], 4)
+        }
+        "most-frequent" => (Design::up_to(OwnBallot).with_flaw(MostFrequent), Broken, THREE_ATTEMPTS, 5),
+        "lowest" => (Design::up_to(OwnBallot).with_flaw(LowestBallot), Broken, THREE_ATTEMPTS, 5),
+        "two-ballots" => (Design::up_to(HighestBallot), Working, &[PREPARE_1, PREPARE_3, Prepare(N2, N1)], 3),
+        "same-ballot" => (
+            Design::up_to(HighestBallot),
+            Working,
+            &[PREPARE_1, PREPARE_3, Prepare(N2, N1), Prepare(N3, N1), Deliver(N3, N1)],
+            4,
+        ),
         "pause" => {
-            let moves = &[ASK_1, BLUE, Restart(N2), ASK_3, Timeout(N2), ASK_3, GREEN];
-            (Design::up_to(Highest).with(Pause), Broken, moves, 6)
+            let moves = &[PREPARE_1, DELIVER_1, Restart(N2), PREPARE_3, Timeout(N2), PREPARE_3, DELIVER_3];
+            (Design::up_to(HighestBallot).with_flaw(PauseAfterRestart), Broken, moves, 6)
         }
-        "write-after" => (Design::up_to(Highest).with(WriteAfterSending), Broken, FORGETS, 3),
+        "write-after" => (Design::up_to(HighestBallot).with_flaw(WriteAfterSending), Broken, RESTART_AFTER_VOTE, 3),
         _ => return None,
     };
-    let goal = if name == "retry" { Goal::Duel } else { Goal::Harm };
-    Some((Decision::new(design, links, goal, 0, &[]), moves, decisive))
+
+    let goal = if name == "retry" { Goal::Livelock } else { Goal::BreakDesign };
+    Some((DecisionGame::new(design, links, goal, 0, &[]), moves, decisive_move))
 }
 
-/// A wrong repair begins after the moves that the reader has just made in the attack.
-fn known_moves(name: &str) -> usize {
+/// Returns how many of a script's moves are already made when it starts. The script for a flawed repair skips the moves
+/// that the reader has just made in the attack.
+fn script_setup_len(name: &str) -> usize {
     match name {
         "most-frequent" | "lowest" => 4,
         "wait-for-n2" | "write-after" | "pause" | "retry" => 2,
@@ -150,16 +190,23 @@ fn known_moves(name: &str) -> usize {
     }
 }
 
-const ASK_1: Move = Ask(N1, N2);
-const ASK_3: Move = Ask(N3, N2);
-/// The proposal of n1 reaches n2. It is for blue, unless n1 has given this value up.
-const BLUE: Move = Arrive(N1, N2);
-const GREEN: Move = Arrive(N3, N2);
+// The most common moves, in which n1 or n3 runs phase 1 with n2, or delivers its proposal to n2.
+const PREPARE_1: Move = Prepare(N1, N2);
+const PREPARE_3: Move = Prepare(N3, N2);
+const DELIVER_1: Move = Deliver(N1, N2);
+const DELIVER_3: Move = Deliver(N3, N2);
 
+/// Each proposer votes for its own value, and the node that could break the tie crashes.
 const DEADLOCK: &[Move] = &[Propose(N1), Propose(N3), Crash(N2)];
-const BOTH_ASK: &[Move] = &[ASK_1, ASK_3, BLUE, GREEN];
-const SLOW_HOLDER: &[Move] = &[ASK_1, Timeout(N2), ASK_3, GREEN, BLUE];
-const THREE_ATTEMPTS: &[Move] = &[ASK_1, ASK_3, GREEN, BLUE, ASK_1, BLUE];
-const NEVER_ASKED: &[Move] = &[AskWithoutVote(N1, N3), Ask(N3, N1), GREEN];
-const FORGETS: &[Move] = &[ASK_1, BLUE, Restart(N2), ASK_3, GREEN];
+/// Both proposers finish phase 1 before either proposal arrives.
+const CONCURRENT_ATTEMPTS: &[Move] = &[PREPARE_1, PREPARE_3, DELIVER_1, DELIVER_3];
+/// n1's lock expires while its proposal is still in flight.
+const EXPIRED_LOCK: &[Move] = &[PREPARE_1, Timeout(N2), PREPARE_3, DELIVER_3, DELIVER_1];
+/// Green is chosen, and then n1 retries while it still has its own vote for blue.
+const THREE_ATTEMPTS: &[Move] = &[PREPARE_1, PREPARE_3, DELIVER_3, DELIVER_1, PREPARE_1, DELIVER_1];
+/// n1 and n3 run phase 1 with each other, so n2 votes without having promised anything.
+const N2_NEVER_ASKED: &[Move] = &[PrepareWithoutOwnVote(N1, N3), Prepare(N3, N1), DELIVER_3];
+/// n2 restarts between the two attempts.
+const RESTART_AFTER_VOTE: &[Move] = &[PREPARE_1, DELIVER_1, Restart(N2), PREPARE_3, DELIVER_3];
+/// The faults that the reader can choose from once the design is complete.
 const ANY_FAULT: &[Move] = &[Crash(N1), Crash(N2), Crash(N3), Restart(N2)];

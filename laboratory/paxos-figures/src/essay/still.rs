@@ -1,34 +1,44 @@
-//! The still pictures of the chapter.
+//! Renders a run as a static picture, for the book and for viewers that don't run JavaScript.
 
 use maud::{PreEscaped, html};
 
 use super::{picture::STYLE, tree::Run};
 use crate::canvas::WIDTH;
 
-/// An SVG file with a whole run.
-pub(super) fn still(caption: &str, run: &Run) -> String {
-    let (steps, end) = (run.steps(), run.end());
-    let (mut parts, mut height) = (Vec::new(), PADDING);
-    for (number, shapes) in (1..).zip(steps.iter().map(|(step, _)| &step.band).chain([&end.present])) {
-        parts.push(html! {
+/// Returns an SVG document that shows all the moves of `run`, followed by its final state.
+pub(super) fn render_svg(caption: &str, run: &Run) -> String {
+    let steps = run.steps();
+    let final_state = run.final_state();
+    let drawings = steps.iter().map(|(step, _)| &step.band).chain([&final_state.drawing]);
+
+    // Stack the drawings, and highlight the decisive move.
+    let mut groups = Vec::new();
+    let mut height = PADDING;
+    for (move_number, drawing) in (1..).zip(drawings) {
+        groups.push(html! {
             "\n" g transform={ "translate(0 " (height) ")" } {
-                @if run.decisive == Some(number) { rect class="decisive" x="1" width=(WIDTH - 2) height=(shapes.height) {} }
-                (PreEscaped(&shapes.svg))
+                @if run.decisive_move == Some(move_number) {
+                    rect class="decisive" x="1" width=(WIDTH - 2) height=(drawing.height) {}
+                }
+                (PreEscaped(&drawing.svg))
             }
         });
-        height += shapes.height;
+        height += drawing.height;
     }
     height += PADDING;
-    let file = html! {
-        svg xmlns="http://www.w3.org/2000/svg" width=(WIDTH) height=(height) viewBox={ "0 0 " (WIDTH) " " (height) } role="img" {
-            "\n" title { (caption) } desc { (end.about) }
+
+    let document = html! {
+        svg xmlns="http://www.w3.org/2000/svg" width=(WIDTH) height=(height)
+            viewBox={ "0 0 " (WIDTH) " " (height) } role="img" {
+            "\n" title { (caption) } desc { (final_state.description) }
             "\n" style { "\n" (PreEscaped(STYLE)) }
             "\n" rect class="paper" x="0.5" y="0.5" width=(WIDTH - 1) height=(height - 1) rx="4" {}
-            @for part in parts { (part) }
+            @for group in groups { (group) }
             "\n"
         }
     };
-    file.into_string() + "\n"
+    document.into_string() + "\n"
 }
 
+/// The space above and below the picture, in pixels.
 const PADDING: i32 = 6;

@@ -1,7 +1,8 @@
-//! The end of scene 9: the leader of three nodes crashes after a partial write, and n3 takes over its log.
+//! The last part of the essay's scene 9, in which the leader of a three-node log crashes after a partial write and n3
+//! takes over.
 //!
-//! The real log cannot be told to ignore a reported vote, so the wrong repairs need this small model. A test compares
-//! the right one with the real log.
+//! The real log can't be told to ignore a reported vote, so the incorrect repairs need this small model. A test checks
+//! that the correct repair gives the same result as the real log.
 
 use maud::{Markup, html};
 use paxos_messages::Ballot;
@@ -10,32 +11,33 @@ use paxos_process::NodeId;
 use super::{
     cluster::{N1, N2, N3, NODES},
     picture::{
-        BACK, BAND, CARDS, NAME, OUT, ROW, Shapes, around, arrow, boxed, card, gap, inwards, time_lines,
-        words as label, x,
+        BAND_HEIGHT, CARD_NAME_HEIGHT, CARD_ROW_HEIGHT, CARD_TOP, CardRow, Drawing, REPLY_Y, REQUEST_Y, arrow, card,
+        centred_area, column_x, gap_x, inward_direction, label, text_box, timelines,
     },
-    tree::{Play, Step, Verdict},
-    words::{Words, say},
+    strings::{StringTable, localise},
+    tree::{Game, Step, Verdict},
 };
-use crate::canvas::{HARM, WIDTH, colour};
+use crate::canvas::{WARNING_SIGN, WIDTH, colour_class};
 
+/// A minimal model of a replicated log. The reader only watches it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Takeover {
+pub(super) struct TakeoverGame {
     /// The ballot of the latest leader.
     ballot: Ballot,
     nodes: [Node; 3],
-    /// The votes that the leader's election has reported.
-    reported: Votes,
-    /// The values that have had a majority in each slot, in this order. No node can see them.
-    pub(super) chosen: [Vec<&'static str>; SLOTS],
+    /// The highest vote in each slot that was reported during the leader's election.
+    reported_votes: Votes,
+    /// For each slot, the values that a majority has voted for, oldest first. The nodes can't see this.
+    pub(super) chosen: [Vec<&'static str>; SLOT_COUNT],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Node {
     is_down: bool,
-    /// One promise covers all slots.
+    /// The promised ballot, which covers all slots.
     promise: Ballot,
     votes: Votes,
-    /// It has learned the values of all lower slots.
+    /// The node has learned the values of all slots below this one.
     learned_below: usize,
 }
 
@@ -45,138 +47,177 @@ struct Vote {
     value: &'static str,
 }
 
-type Votes = [Option<Vote>; SLOTS];
+/// A vote for each slot.
+type Votes = [Option<Vote>; SLOT_COUNT];
 
-/// The leader reaches only n2, and the two of them are a majority.
+/// A step of a takeover script. The leader's messages reach only n2, and the two of them form a majority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Move {
-    /// The leader proposes this value in this slot, whatever was reported.
+    /// The leader proposes this value in this slot, regardless of what was reported.
     Write(usize, &'static str),
     /// The leader proposes the value that was reported for this slot.
-    Finish(usize),
+    ProposeReported(usize),
+    /// The leader crashes.
     Crash,
     /// n3 runs phase 1 for all slots.
     Elect,
 }
 
-/// The moves of the picture with this name, the number of its decisive move, and how many of them the reader has seen.
-pub(super) fn script(name: &str) -> Option<(&'static [Move], usize, usize)> {
-    use Move::{Crash, Elect, Finish, Write};
+/// Returns the script called `name`: its moves, the number of the move to highlight (counting from 1), and how many
+/// moves are already made when it starts.
+pub(super) fn find_script(name: &str) -> Option<(&'static [Move], usize, usize)> {
+    use Move::{Crash, Elect, ProposeReported, Write};
     Some(match name {
-        "partial-write" => (&[Write(OPEN, "x"), Crash], 1, 0),
-        "takeover" => (&[Write(OPEN, "x"), Crash, Elect], 3, 0),
-        "own-write" => (&[Write(OPEN, "x"), Crash, Elect, Write(OPEN, "y")], 4, 3),
-        "no-op" => (&[Write(OPEN, "x"), Crash, Elect, Write(OPEN, "no-op")], 4, 3),
-        "taken-over" => (&[Write(OPEN, "x"), Crash, Elect, Finish(OPEN), Write(OPEN + 1, "y")], 4, 0),
+        "partial-write" => (&[Write(PARTIAL_SLOT, "x"), Crash], 1, 0),
+        "takeover" => (&[Write(PARTIAL_SLOT, "x"), Crash, Elect], 3, 0),
+        "own-write" => (&[Write(PARTIAL_SLOT, "x"), Crash, Elect, Write(PARTIAL_SLOT, "y")], 4, 3),
+        "no-op" => (&[Write(PARTIAL_SLOT, "x"), Crash, Elect, Write(PARTIAL_SLOT, "no-op")], 4, 3),
+        "taken-over" => (
+            &[Write(PARTIAL_SLOT, "x"), Crash, Elect, ProposeReported(PARTIAL_SLOT), Write(PARTIAL_SLOT + 1, "y")],
+            4,
+            0,
+        ),
         _ => return None,
     })
 }
 
-impl Takeover {
-    /// n1 leads, and all nodes have voted for its first write and learned it.
+impl TakeoverGame {
+    /// Returns the initial state, in which n1 leads and all nodes have voted for and learned its first write.
     pub(super) fn new() -> Self {
         let ballot = Ballot { round: 1, node: N1 };
         let votes = [Some(Vote { ballot, value: "w" }), None, None];
-        let node = Node { is_down: false, promise: ballot, votes, learned_below: OPEN };
-        Self { ballot, nodes: [node; 3], reported: [None; SLOTS], chosen: [vec!["w"], Vec::new(), Vec::new()] }
+        let node = Node { is_down: false, promise: ballot, votes, learned_below: PARTIAL_SLOT };
+        Self {
+            ballot,
+            nodes: [node; 3],
+            reported_votes: [None; SLOT_COUNT],
+            chosen: [vec!["w"], Vec::new(), Vec::new()],
+        }
     }
 
-    const fn node(&mut self, id: NodeId) -> &mut Node {
+    const fn node_mut(&mut self, id: NodeId) -> &mut Node {
         &mut self.nodes[id.0 as usize - 1]
     }
 
-    /// A chosen value that another one has replaced in its slot.
-    pub(super) fn lost(&self) -> Option<&'static str> {
-        self.chosen.iter().find(|values| 1 < values.len()).map(|values| values[0])
+    /// Returns a chosen value that has been overwritten by another in the same slot, if there is one.
+    pub(super) fn lost_write(&self) -> Option<&'static str> {
+        self.chosen.iter().find(|values| values.len() > 1).map(|values| values[0])
     }
 
-    /// The value that the picture shows as chosen. It does not give the answer away before n3 has voted in the slot.
-    fn revealed(&self, slot: usize) -> Option<&'static str> {
+    /// Returns the value that the picture shows as chosen in `slot`. To avoid giving away the answer, a value is hidden
+    /// until n3 has voted in that slot.
+    fn revealed_value(&self, slot: usize) -> Option<&'static str> {
         let [.., n3] = &self.nodes;
         self.chosen[slot].first().copied().filter(|_| n3.votes[slot].is_some())
     }
 
-    fn write(&mut self, slot: usize, value: &'static str, words: &Words) -> (String, Shapes) {
-        let (ballot, node) = (self.ballot, self.ballot.node);
+    /// Makes the leader and n2 vote for `value` in `slot`, and returns the narration and the drawing of this move.
+    fn write(&mut self, slot: usize, value: &'static str, strings: &StringTable) -> (String, Drawing) {
+        let ballot = self.ballot;
+        let node = self.ballot.node;
         for id in [node, N2] {
-            self.node(id).votes[slot] = Some(Vote { ballot, value });
+            self.node_mut(id).votes[slot] = Some(Vote { ballot, value });
         }
         if !self.chosen[slot].contains(&value) {
             self.chosen[slot].push(value);
         }
-        let ignores_report = self.reported[slot].is_some_and(|vote| vote.value != value);
+
+        let ignores_report = self.reported_votes[slot].is_some_and(|vote| vote.value != value);
         let mut sentences = vec![
-            say!(words, if ignores_report { "takeover-ignores" } else { "takeover-proposes" }, node, value, slot),
-            say!(words, "takeover-chosen", value, slot),
+            localise!(
+                strings,
+                if ignores_report { "takeover-ignores" } else { "takeover-proposes" },
+                node,
+                value,
+                slot
+            ),
+            localise!(strings, "takeover-chosen", value, slot),
         ];
-        sentences.extend(self.lost().map(|value| say!(words, "takeover-lost", value)));
-        let class = colour(value);
-        let shapes = html! {
+        sentences.extend(self.lost_write().map(|value| localise!(strings, "takeover-lost", value)));
+
+        let class = colour_class(value);
+        let ballot_text = localise!(strings, "label-accept-in", ballot);
+        let request_text = localise!(strings, "label-slot-value", slot, value);
+        let reply_text = localise!(strings, "label-accepted-in", ballot);
+        let markup = html! {
             g class={ "arrow " (class) } {
-                (label(gap(node, N2) + 5 * inwards(node), OUT - 4, "small", &say!(words, "label-accept-in", ballot)))
+                (label(gap_x(node, N2) + 5 * inward_direction(node), REQUEST_Y - 4, "small", &ballot_text))
             }
-            (arrow(node, N2, OUT + SECOND_LINE, class, &say!(words, "label-slot-value", slot, value)))
-            (arrow(N2, node, BACK + SECOND_LINE, &format!("back {class}"), &say!(words, "label-accepted-in", ballot)))
+            (arrow(node, N2, REQUEST_Y + EXTRA_LINE_HEIGHT, class, &request_text))
+            (arrow(N2, node, REPLY_Y + EXTRA_LINE_HEIGHT, &format!("back {class}"), &reply_text))
+            // The copy that n1 sends to n3 is lost.
             @if node == N1 {
                 g class={ "arrow " (class) } {
-                    path class="waiting" d={ "M" (x(N1)) " 62H" (gap(N2, N3)) } {}
-                    path class="lost-tip" d={ "M" (gap(N2, N3) + 2) " 58l8 8m0 -8l-8 8" } {}
+                    path class="waiting" d={ "M" (column_x(N1)) " 62H" (gap_x(N2, N3)) } {}
+                    path class="lost-tip" d={ "M" (gap_x(N2, N3) + 2) " 58l8 8m0 -8l-8 8" } {}
                 }
-                (label(gap(N2, N3) + 4, 52, "bad small", &say!(words, "label-lost")))
+                (label(gap_x(N2, N3) + 4, 52, "bad small", &localise!(strings, "label-lost")))
             }
         };
-        (words.paragraph(sentences), band(&shapes, if node == N1 { BAND + SECOND_LINE } else { BAND }))
+
+        let height = if node == N1 { BAND_HEIGHT + EXTRA_LINE_HEIGHT } else { BAND_HEIGHT };
+        (strings.paragraph(sentences), draw_band(&markup, height))
     }
 
-    fn elect(&mut self, words: &Words) -> (String, Shapes) {
+    /// Elects n3 with n2's promise, and returns the narration and the drawing of this move.
+    fn elect(&mut self, strings: &StringTable) -> (String, Drawing) {
         let ballot = Ballot::above(Some(self.ballot), N3).expect("a run has few ballots");
         self.ballot = ballot;
         for id in [N3, N2] {
-            self.node(id).promise = ballot;
+            self.node_mut(id).promise = ballot;
         }
-        let replies = [self.node(N3).votes, self.node(N2).votes];
-        for (slot, reported) in self.reported.iter_mut().enumerate() {
-            *reported = replies.iter().filter_map(|votes| votes[slot]).max_by_key(|vote| vote.ballot);
+
+        // In each slot, keep the reported vote with the highest ballot.
+        let replies = [self.node_mut(N3).votes, self.node_mut(N2).votes];
+        for (slot, highest_report) in self.reported_votes.iter_mut().enumerate() {
+            *highest_report = replies.iter().filter_map(|votes| votes[slot]).max_by_key(|vote| vote.ballot);
         }
-        let votes = [0, OPEN].map(|slot| (slot, self.node(N2).votes[slot].expect("n2 has voted")));
-        let [one, other] = votes.map(|(slot, vote)| describe(slot, vote, words));
-        let shapes = html! {
-            (arrow(N3, N2, OUT, "", &say!(words, "label-prepare", ballot)))
-            (arrow(N2, N3, BACK, "back", &say!(words, "label-promise", ballot)))
-            @for ((slot, vote), y) in votes.into_iter().zip([BACK + 14, BACK + 14 + SECOND_LINE]) {
-                @let class = if slot == OPEN { "small strong" } else { "small" };
-                g class={ "arrow back " (colour(vote.value)) } { (label(gap(N3, N2), y, class, &describe(slot, vote, words))) }
+
+        let n2_votes = [0, PARTIAL_SLOT].map(|slot| (slot, self.node_mut(N2).votes[slot].expect("n2 has voted")));
+        let [one, other] = n2_votes.map(|(slot, vote)| describe_vote(slot, vote, strings));
+        let markup = html! {
+            (arrow(N3, N2, REQUEST_Y, "", &localise!(strings, "label-prepare", ballot)))
+            (arrow(N2, N3, REPLY_Y, "back", &localise!(strings, "label-promise", ballot)))
+            @for ((slot, vote), y) in n2_votes.into_iter().zip([REPLY_Y + 14, REPLY_Y + 14 + EXTRA_LINE_HEIGHT]) {
+                @let class = if slot == PARTIAL_SLOT { "small strong" } else { "small" };
+                g class={ "arrow back " (colour_class(vote.value)) } {
+                    (label(gap_x(N3, N2), y, class, &describe_vote(slot, vote, strings)))
+                }
             }
         };
-        (say!(words, "takeover-election", ballot, one, other), band(&shapes, BAND + SECOND_LINE))
+
+        let narration = localise!(strings, "takeover-election", ballot, one, other);
+        (narration, draw_band(&markup, BAND_HEIGHT + EXTRA_LINE_HEIGHT))
     }
 
-    /// The class and the words of each row of a card.
-    fn rows(&self, node: &Node, words: &Words) -> Vec<(String, String)> {
+    /// Returns the rows of a node's card: its promise, followed by its vote in each slot.
+    fn card_rows(&self, node: &Node, strings: &StringTable) -> Vec<CardRow> {
         let ballot = node.promise;
-        let mut rows = vec![("open".to_owned(), say!(words, "label-promised", ballot))];
+        let mut rows = vec![CardRow { class: "open".to_owned(), text: localise!(strings, "label-promised", ballot) }];
         for (slot, vote) in node.votes.into_iter().enumerate() {
-            rows.push(match vote {
+            let (class, text) = match vote {
                 Some(vote) if slot < node.learned_below => {
-                    (format!("learned {}", colour(vote.value)), describe(slot, vote, words))
+                    (format!("learned {}", colour_class(vote.value)), describe_vote(slot, vote, strings))
                 }
-                Some(vote) => (colour(vote.value).to_owned(), describe(slot, vote, words)),
-                None => ("empty".to_owned(), say!(words, "label-slot-no-vote", slot)),
-            });
+                Some(vote) => (colour_class(vote.value).to_owned(), describe_vote(slot, vote, strings)),
+                None => ("empty".to_owned(), localise!(strings, "label-slot-no-vote", slot)),
+            };
+            rows.push(CardRow { class, text });
         }
         rows
     }
 }
 
-fn band(shapes: &Markup, height: i32) -> Shapes {
-    Shapes { svg: html! { (time_lines(height)) (shapes) }.into_string(), height }
+/// Draws the shapes of one move on top of the nodes' timelines.
+fn draw_band(markup: &Markup, height: i32) -> Drawing {
+    Drawing { svg: html! { (timelines(height)) (markup) }.into_string(), height }
 }
 
-fn describe(slot: usize, Vote { ballot, value }: Vote, words: &Words) -> String {
-    say!(words, "label-slot-vote", slot, value, ballot)
+fn describe_vote(slot: usize, Vote { ballot, value }: Vote, strings: &StringTable) -> String {
+    localise!(strings, "label-slot-vote", slot, value, ballot)
 }
 
-impl Play for Takeover {
+impl Game for TakeoverGame {
     type Move = Move;
     type Key = Self;
 
@@ -184,81 +225,95 @@ impl Play for Takeover {
         self.clone()
     }
 
-    /// The reader chooses a repair, and watches its moves.
-    fn moves(&self) -> Vec<Move> {
+    /// The reader only chooses a repair and then watches its script, so there are no moves to offer.
+    fn available_moves(&self) -> Vec<Move> {
         Vec::new()
     }
 
-    fn make(&mut self, chosen: Move, words: &Words) -> Step {
-        let (story, band) = match chosen {
-            Move::Write(slot, value) => self.write(slot, value, words),
-            Move::Finish(slot) => self.write(slot, self.reported[slot].expect("a vote was reported").value, words),
-            Move::Elect => self.elect(words),
+    fn make_move(&mut self, next_move: Move, strings: &StringTable) -> Step {
+        let (narration, band) = match next_move {
+            Move::Write(slot, value) => self.write(slot, value, strings),
+            Move::ProposeReported(slot) => {
+                self.write(slot, self.reported_votes[slot].expect("a vote was reported").value, strings)
+            }
+            Move::Elect => self.elect(strings),
             Move::Crash => {
                 let node = self.ballot.node;
-                self.node(node).is_down = true;
-                let crash = boxed(around(x(node), 12, 76, 32), "bad", &[say!(words, "label-crashes")]);
-                (say!(words, "is-down", node), band(&crash, BAND))
+                self.node_mut(node).is_down = true;
+                let crash =
+                    text_box(centred_area(column_x(node), 12, 76, 32), "bad", &[localise!(strings, "label-crashes")]);
+                (localise!(strings, "is-down", node), draw_band(&crash, BAND_HEIGHT))
             }
         };
-        Step { button: String::new(), story, band, target: String::new() }
+        Step { button_label: String::new(), narration, band, click_target: String::new() }
     }
 
-    fn verdict(&self, _: &Words) -> Verdict {
-        Verdict::Open
+    fn verdict(&self, _: &StringTable) -> Verdict {
+        Verdict::InProgress
     }
 
-    fn present(&self, words: &Words) -> Shapes {
-        let height = NAME + (1 + SLOTS as i32) * ROW + 2;
-        let top = CARDS + height + 10;
-        let present = html! {
-            (time_lines(CARDS))
+    fn draw_state(&self, strings: &StringTable) -> Drawing {
+        let card_height = CARD_NAME_HEIGHT + (1 + SLOT_COUNT as i32) * CARD_ROW_HEIGHT + 2;
+        let outcome_top = CARD_TOP + card_height + 10;
+
+        let markup = html! {
+            (timelines(CARD_TOP))
             @for (id, node) in NODES.into_iter().zip(&self.nodes) {
                 @let is_leader = id == self.ballot.node && !node.is_down;
-                @let name = if is_leader { say!(words, "label-leading", id) } else { id.to_string() };
-                (card(id, &name, height, (!node.is_down).then(|| self.rows(node, words)), words))
+                @let name = if is_leader { localise!(strings, "label-leading", id) } else { id.to_string() };
+                (card(id, &name, card_height, (!node.is_down).then(|| self.card_rows(node, strings)), strings))
             }
+            // Below the cards, show either the lost write or the status of each slot.
             g class="late small" {
-                @if let Some(value) = self.lost() {
-                    (label(WIDTH / 2, top + 15, "bad strong", &format!("{HARM} {}", say!(words, "label-write-is-lost", value))))
+                @if let Some(value) = self.lost_write() {
+                    @let text = localise!(strings, "label-write-is-lost", value);
+                    (label(WIDTH / 2, outcome_top + 15, "bad strong", &format!("{WARNING_SIGN} {text}")))
                 } @else {
-                    @for (slot, (values, middle)) in self.chosen.iter().zip((WIDTH / 2 - 110..).step_by(110)).enumerate() {
-                        @let area = around(middle, top, 104, 22);
-                        @if let Some(value) = self.revealed(slot) {
-                            (boxed(area, &format!("chosen {}", colour(value)), &[say!(words, "label-chosen-in", slot, value)]))
+                    @let box_centres = (WIDTH / 2 - 110..).step_by(110);
+                    @for (slot, (values, centre)) in self.chosen.iter().zip(box_centres).enumerate() {
+                        @let area = centred_area(centre, outcome_top, 104, 22);
+                        @if let Some(value) = self.revealed_value(slot) {
+                            @let text = localise!(strings, "label-chosen-in", slot, value);
+                            (text_box(area, &format!("chosen {}", colour_class(value)), &[text]))
                         } @else if values.is_empty() {
-                            (boxed(area, "empty", &[say!(words, "label-slot-open", slot)]))
+                            (text_box(area, "empty", &[localise!(strings, "label-slot-open", slot)]))
                         } @else {
-                            (boxed(area, "open forgotten", &[say!(words, "label-slot-unknown", slot)]))
+                            (text_box(area, "open forgotten", &[localise!(strings, "label-slot-unknown", slot)]))
                         }
                     }
                 }
             }
         };
-        Shapes { svg: present.into_string(), height: top + 27 }
+        Drawing { svg: markup.into_string(), height: outcome_top + 27 }
     }
 
-    fn about(&self, words: &Words) -> String {
+    fn describe_state(&self, strings: &StringTable) -> String {
         let mut sentences = Vec::new();
         for (node, state) in NODES.into_iter().zip(&self.nodes) {
+            if state.is_down {
+                sentences.push(localise!(strings, "about-down", node));
+                continue;
+            }
+
             let ballot = state.promise;
-            sentences.push(say!(words, if state.is_down { "about-down" } else { "about-promise" }, node, ballot));
-            for &Vote { value, .. } in state.votes[..state.learned_below].iter().flatten().filter(|_| !state.is_down) {
-                sentences.push(say!(words, "about-learned", node, value));
+            sentences.push(localise!(strings, "about-promise", node, ballot));
+            for &Vote { value, .. } in state.votes[..state.learned_below].iter().flatten() {
+                sentences.push(localise!(strings, "about-learned", node, value));
             }
-            if let Some(Vote { ballot, value }) = state.votes[OPEN].filter(|_| !state.is_down) {
-                sentences.push(say!(words, "about-vote-in", node, value, ballot));
+            if let Some(Vote { ballot, value }) = state.votes[PARTIAL_SLOT] {
+                sentences.push(localise!(strings, "about-vote-in", node, value, ballot));
             }
         }
-        for (slot, values) in self.chosen.iter().enumerate().filter(|(slot, _)| self.revealed(*slot).is_some()) {
-            sentences.extend(values.iter().map(|&value| say!(words, "about-chosen-in", slot, value)));
+
+        for (slot, values) in self.chosen.iter().enumerate().filter(|(slot, _)| self.revealed_value(*slot).is_some()) {
+            sentences.extend(values.iter().map(|&value| localise!(strings, "about-chosen-in", slot, value)));
         }
-        words.paragraph(sentences)
+        strings.paragraph(sentences)
     }
 }
 
-const SLOTS: usize = 3;
-/// The slot of the partial write.
-const OPEN: usize = 1;
-/// The extra height of a label with two lines.
-const SECOND_LINE: i32 = 12;
+const SLOT_COUNT: usize = 3;
+/// The slot that n1 is writing to when it crashes.
+const PARTIAL_SLOT: usize = 1;
+/// The extra height that a second line adds to a label.
+const EXTRA_LINE_HEIGHT: i32 = 12;

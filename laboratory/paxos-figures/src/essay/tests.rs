@@ -1,7 +1,11 @@
-//! Each wrong design breaks and Paxos holds, both editions are complete, and the stored files are current.
+//! Tests for the essay. They check that each flawed design can be broken and Paxos can't, that both editions are
+//! complete, and that the generated files in `docs` are up to date.
+//!
+//! Tasks and scripts are looked up by the names of their pictures (see `runs.rs`). For example, `"3"` is the attack in
+//! scene 3, and `"rule-2"` is the task that follows the introduction of rule 2.
 
-mod drawn;
-mod real;
+mod conformance;
+mod pictures;
 
 use std::{
     collections::{BTreeSet, HashSet},
@@ -11,80 +15,97 @@ use std::{
 
 use super::{
     Edition,
+    chapter::{Screen, parse_scenes},
     cluster::{Colour, Move, NODES},
-    decision::{Decision, Harm},
+    decision::{DecisionGame, Failure},
     design::{RULES, Rule},
-    files,
-    page::IDS,
-    runs::{playground, runs, script, task},
-    takeover::{self, Takeover},
-    text::{Screen, scenes},
-    tree::{Play, State, Verdict},
+    generate_files,
+    page::SCENE_IDS,
+    runs::{find_script, find_task, playground, runs_for_picture},
+    takeover::{self, TakeoverGame},
+    tree::{Game, State, Verdict},
 };
 
-fn path(file: &str) -> PathBuf {
+fn docs_path(file: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../docs").join(file)
 }
 
-fn chapter(edition: Edition) -> String {
+fn read_chapter(edition: Edition) -> String {
     let file = if edition == Edition::English { "src/invent-paxos.md" } else { "invent.zh.md" };
-    fs::read_to_string(path(file)).expect("the chapter")
+    fs::read_to_string(docs_path(file)).expect("the chapter")
 }
 
-fn screens(edition: Edition) -> Vec<Screen> {
-    scenes(&chapter(edition)).unwrap().into_iter().flat_map(|scene| scene.screens).collect()
+fn all_screens(edition: Edition) -> Vec<Screen> {
+    parse_scenes(&read_chapter(edition)).unwrap().into_iter().flat_map(|scene| scene.screens).collect()
 }
 
-fn after(mut play: Decision, moves: &[Move]) -> Decision {
-    moves.iter().for_each(|chosen| _ = play.apply(*chosen));
-    play
-}
-
-fn taken_over(name: &str) -> Takeover {
-    let (mut log, words) = (Takeover::new(), Edition::English.words());
-    for chosen in takeover::script(name).unwrap().0 {
-        log.make(*chosen, &words);
+fn play_moves(mut game: DecisionGame, moves: &[Move]) -> DecisionGame {
+    for next_move in moves {
+        game.apply(*next_move);
     }
-    log
+    game
 }
 
-/// All states that the reader can reach.
-fn all(start: Decision) -> HashSet<Decision> {
-    let (mut seen, mut open) = (HashSet::new(), vec![start]);
-    while let Some(play) = open.pop() {
-        if seen.insert(play.clone()) {
-            open.extend(play.moves().into_iter().map(|chosen| after(play.clone(), &[chosen])));
+/// Plays the takeover script called `name` to its end.
+fn play_takeover(name: &str) -> TakeoverGame {
+    let mut game = TakeoverGame::new();
+    let strings = Edition::English.string_table();
+    let (moves, ..) = takeover::find_script(name).unwrap();
+    for next_move in moves {
+        game.make_move(*next_move, &strings);
+    }
+    game
+}
+
+/// Returns every state that the reader can reach from `start`.
+fn reachable_states(start: DecisionGame) -> HashSet<DecisionGame> {
+    let mut visited = HashSet::new();
+    let mut frontier = vec![start];
+    while let Some(game) = frontier.pop() {
+        if visited.insert(game.clone()) {
+            frontier.extend(game.available_moves().into_iter().map(|next_move| play_moves(game.clone(), &[next_move])));
         }
     }
-    seen
+    visited
 }
 
-fn all_of_task(name: &str) -> HashSet<Decision> {
-    let (play, given, _) = task(name).unwrap();
-    all(after(play, given))
+/// Returns the game of the task called `name`, without its setup moves.
+fn task_game(name: &str) -> DecisionGame {
+    let (game, ..) = find_task(name).unwrap();
+    game
 }
 
-fn has_harm(states: &HashSet<Decision>, harm: Harm) -> bool {
-    states.iter().any(|play| play.harm() == Some(harm))
+/// Returns every state that the reader can reach in the task called `name`.
+fn task_states(name: &str) -> HashSet<DecisionGame> {
+    let (game, setup_moves, _) = find_task(name).unwrap();
+    reachable_states(play_moves(game, setup_moves))
+}
+
+fn contains_failure(states: &HashSet<DecisionGame>, failure: Failure) -> bool {
+    states.iter().any(|game| game.failure() == Some(failure))
 }
 
 #[test]
-fn each_design_breaks_and_its_repair_holds_in_all_orders_of_the_attack() {
-    for (attack, harm, defence) in [
-        ("2", Harm::TwoValues, "rule-1"),
-        ("3", Harm::Stuck, "rule-2"),
-        ("4", Harm::TwoValues, "rule-3"),
-        ("5", Harm::TwoValues, "rule-4"),
-        ("6", Harm::TwoValues, "rule-6"),
-        ("7", Harm::TwoValues, "rule-7"),
+fn each_design_can_be_broken_and_its_repair_survives_every_attack() {
+    for (attack, failure, defence) in [
+        ("2", Failure::TwoValues, "rule-1"),
+        ("3", Failure::Deadlock, "rule-2"),
+        ("4", Failure::TwoValues, "rule-3"),
+        ("5", Failure::TwoValues, "rule-4"),
+        ("6", Failure::TwoValues, "rule-6"),
+        ("7", Failure::TwoValues, "rule-7"),
     ] {
-        assert!(has_harm(&all_of_task(attack), harm), "scene {attack}");
-        let words = Edition::English.words();
-        for play in all_of_task(defence) {
-            assert!(play.harm().is_none() && play.verdict(&words) != Verdict::Lost, "{defence}: {play:?}");
+        assert!(contains_failure(&task_states(attack), failure), "scene {attack}");
+
+        let strings = Edition::English.string_table();
+        for game in task_states(defence) {
+            assert!(game.failure().is_none() && game.verdict(&strings) != Verdict::Lost, "{defence}: {game:?}");
         }
+
+        // The closing message credits the new rule. Rule 2 has no such message, and rule 4's says "A promise did it".
         let rule = &defence["rule-".len()..];
-        let Verdict::Won(reason) = &runs(defence, &words).unwrap()[0].end().verdict.clone() else {
+        let Verdict::Won(reason) = &runs_for_picture(defence, &strings).unwrap()[0].final_state().verdict.clone()
+        else {
             panic!("{defence}")
         };
         assert!(["2", "4"].contains(&rule) || reason.contains(&format!("Rule {rule} did it")), "{defence}: {reason}");
@@ -92,261 +113,332 @@ fn each_design_breaks_and_its_repair_holds_in_all_orders_of_the_attack() {
 }
 
 #[test]
-fn each_wrong_repair_is_played_until_it_does_harm() {
-    let choices: Vec<_> = screens(Edition::English).into_iter().filter(|screen| !screen.repairs.is_empty()).collect();
+fn each_incorrect_repair_ends_in_a_failure() {
+    let choices: Vec<_> =
+        all_screens(Edition::English).into_iter().filter(|screen| !screen.repairs.is_empty()).collect();
     for figure in choices.iter().flat_map(|choice| &choice.repairs).filter_map(|(_, result)| result.figure.as_ref()) {
-        if takeover::script(&figure.name).is_some() {
-            assert_eq!(taken_over(&figure.name).lost(), Some("x"), "{}", figure.name);
+        if takeover::find_script(&figure.name).is_some() {
+            assert_eq!(play_takeover(&figure.name).lost_write(), Some("x"), "{}", figure.name);
             continue;
         }
-        let (play, moves, _) = script(&figure.name).unwrap();
-        let end = after(play, moves);
-        assert!(end.harm().is_some() || end.is_duel(), "{}", figure.name);
+
+        let (game, moves, _) = find_script(&figure.name).unwrap();
+        let final_state = play_moves(game, moves);
+        assert!(final_state.failure().is_some() || final_state.is_livelock(), "{}", figure.name);
     }
-    let right = |choice: &Screen| choice.repairs.iter().position(|(_, result)| result.figure.is_none()).unwrap();
+
+    let correct_position =
+        |choice: &Screen| choice.repairs.iter().position(|(_, result)| result.figure.is_none()).unwrap();
     assert_eq!(choices.len(), 8);
-    assert_eq!(choices.iter().map(right).collect::<BTreeSet<_>>().len(), 3, "the right repair has each position");
+    assert_eq!(
+        choices.iter().map(correct_position).collect::<BTreeSet<_>>().len(),
+        3,
+        "the right repair has each position"
+    );
 }
 
 #[test]
-fn a_lock_that_admits_only_its_holder_survives_the_attack_on_the_timed_lock() {
-    let (timed, attack, _) = script("lock-timeout").unwrap();
-    let (strict, moves, _) = script("holder-lock").unwrap();
+fn a_holder_only_lock_survives_the_attack_on_the_timed_lock() {
+    let (timed_lock, attack, _) = find_script("lock-timeout").unwrap();
+    let (holder_lock, moves, _) = find_script("holder-lock").unwrap();
     assert_eq!(moves, attack);
-    assert_eq!(after(timed, attack).harm(), Some(Harm::TwoValues));
-    assert_eq!(after(strict, attack).harm(), None);
+
+    assert_eq!(play_moves(timed_lock, attack).failure(), Some(Failure::TwoValues));
+    assert_eq!(play_moves(holder_lock, attack).failure(), None);
 }
 
 #[test]
-fn a_pause_hides_the_empty_memory_only_until_it_ends() {
+fn pausing_after_a_restart_only_delays_the_failure() {
     let [_, n2, n3] = NODES;
-    let (play, moves, _) = script("pause").unwrap();
-    let restart = moves.iter().position(|it| *it == Move::Restart(n2)).unwrap();
-    let paused = after(play, &moves[..=restart]);
-    let proposal = |moves: &[Move]| after(paused.clone(), moves).cluster.node(n3).proposal.map(|it| it.vote.value);
-    assert_eq!(proposal(&[Move::Ask(n3, n2)]), None);
-    assert_eq!(proposal(&[Move::Timeout(n2), Move::Ask(n3, n2)]), Some(Colour::Green));
+    let (game, moves, _) = find_script("pause").unwrap();
+    let restart_index = moves.iter().position(|next_move| *next_move == Move::Restart(n2)).unwrap();
+    let paused_game = play_moves(game, &moves[..=restart_index]);
+    let n3_proposal_after = |moves: &[Move]| {
+        play_moves(paused_game.clone(), moves).cluster.node(n3).proposal.map(|proposal| proposal.vote.value)
+    };
+
+    assert_eq!(n3_proposal_after(&[Move::Prepare(n3, n2)]), None);
+    assert_eq!(n3_proposal_after(&[Move::Timeout(n2), Move::Prepare(n3, n2)]), Some(Colour::Green));
 }
 
 #[test]
-fn the_real_log_is_taken_over_as_the_essay_shows() {
+fn the_takeover_model_matches_the_real_log() {
     let mut board = paxos_play::board("protocol multi\nnodes 3\ndisk at-once\nloopback at-once").unwrap();
     let script = "request n1 campaign; stabilize; request n1 propose w; stabilize; fire n1 Heartbeat; stabilize; \
         cut n1 n3; request n1 propose x; stabilize; crash n1; \
         request n3 campaign; stabilize; request n3 propose y; stabilize";
-    let mut proposed = BTreeSet::new();
+    let mut proposed_slots = BTreeSet::new();
+
+    // Collect the slots in which n3, the new leader, proposes a value.
     for command in script.split("; ") {
-        board.apply(command).unwrap_or_else(|why| panic!("{command}: {why}"));
-        let moved = board.glance().moved;
-        let accepts = moved.iter().filter_map(|message| message.text.strip_prefix("Accept b1.3 "));
-        proposed.extend(accepts.map(|rest| rest.split(' ').next().unwrap().to_owned()));
+        board.apply(command).unwrap_or_else(|reason| panic!("{command}: {reason}"));
+        let messages = board.glance().moved;
+        let accepts = messages.iter().filter_map(|message| message.text.strip_prefix("Accept b1.3 "));
+        proposed_slots.extend(accepts.map(|rest| rest.split(' ').next().unwrap().to_owned()));
     }
-    assert_eq!(Vec::from_iter(proposed), ["s1", "s2"], "n3 has learned s0, and skips it");
+
+    assert_eq!(Vec::from_iter(proposed_slots), ["s1", "s2"], "n3 has learned s0, and skips it");
     let slots = board.view().table.unwrap().columns;
     let learned: Vec<_> = slots.iter().filter_map(|slot| slot.cells[2].learned.as_deref()).collect();
     assert_eq!(learned, ["w", "x", "y"]);
-    assert_eq!(taken_over("taken-over").chosen.concat(), learned);
+
+    assert_eq!(play_takeover("taken-over").chosen.concat(), learned);
 }
 
 #[test]
-fn each_step_of_the_argument_for_the_highest_ballot_has_its_own_picture() {
-    let words = Edition::English.words();
-    let screens = screens(Edition::English);
-    let steps = screens.iter().skip_while(|it| !it.text.contains("Why is that always safe?")).take(5);
-    let picture = |screen: &Screen| Some(runs(&screen.figure.as_ref()?.name, &words)?[0].end().present.svg.clone());
+fn each_step_of_the_highest_ballot_argument_has_its_own_picture() {
+    let strings = Edition::English.string_table();
+    let screens = all_screens(Edition::English);
+    let steps = screens.iter().skip_while(|screen| !screen.text.contains("Why is that always safe?")).take(5);
+
+    let picture = |screen: &Screen| {
+        Some(runs_for_picture(&screen.figure.as_ref()?.name, &strings)?[0].final_state().drawing.svg.clone())
+    };
     assert_eq!(steps.filter_map(picture).collect::<BTreeSet<_>>().len(), 5);
 }
 
 #[test]
-fn the_pictures_of_rule_5_and_of_the_same_ballot_show_what_their_screens_say() {
-    let end = |name| script(name).map(|(play, moves, _)| after(play, moves)).unwrap();
-    let harms = ["shared-ballot", "rule-5"].map(|name| end(name).harm());
-    assert_eq!(harms, [Some(Harm::TwoValues), None]);
-    assert!(has_harm(&all_of_task("erased-vote"), Harm::TwoValues));
-    let two_ballots = end("two-ballots").cluster;
+fn the_rule_5_and_same_ballot_pictures_match_their_text() {
+    let play_script = |name| find_script(name).map(|(game, moves, _)| play_moves(game, moves)).unwrap();
+    // Both halves of rule 5 are needed.
+    let failures = ["shared-ballot", "rule-5"].map(|name| play_script(name).failure());
+    assert_eq!(failures, [Some(Failure::TwoValues), None]);
+    assert!(contains_failure(&task_states("erased-vote"), Failure::TwoValues));
+
+    // Two votes for blue in different ballots don't choose it, so green can still win.
+    let two_ballots = play_script("two-ballots").cluster;
     let votes = NODES.map(|id| two_ballots.node(id).vote.unwrap().value);
     assert_eq!((votes, two_ballots.chosen.len()), ([Colour::Blue, Colour::Blue, Colour::Green], 0));
-    assert!(end("same-ballot").cluster.has_won(Colour::Green) && end("same-ballot").harm().is_none());
+    assert!(
+        play_script("same-ballot").cluster.has_won(Colour::Green) && play_script("same-ballot").failure().is_none()
+    );
 }
 
 #[test]
-fn with_all_rules_no_moves_do_harm_and_without_one_some_do() {
-    for states in [all(playground(None)), all_of_task("8"), all_of_task("deadlock"), all_of_task("duel")] {
-        states.iter().for_each(|play| assert_eq!(play.harm(), None, "{play:?}"));
+fn paxos_never_fails_and_every_rule_is_necessary() {
+    for states in [reachable_states(playground(None)), task_states("8"), task_states("deadlock"), task_states("duel")] {
+        for game in &states {
+            assert_eq!(game.failure(), None, "{game:?}");
+        }
     }
+
     for rule in RULES {
-        let harm = if rule == Rule::VoteAgain { Harm::Stuck } else { Harm::TwoValues };
-        assert!(has_harm(&all(playground(Some(rule))), harm), "{rule:?}");
+        let failure = if rule == Rule::VoteAgain { Failure::Deadlock } else { Failure::TwoValues };
+        assert!(contains_failure(&reachable_states(playground(Some(rule))), failure), "{rule:?}");
     }
 }
 
 #[test]
-fn paxos_decides_without_each_of_its_nodes() {
+fn paxos_can_choose_a_value_after_any_one_crash() {
     for id in NODES {
-        let crashed = after(task("8").unwrap().0, &[Move::Crash(id)]);
-        assert!(crashed.cluster.chosen.is_empty());
-        assert!(all(crashed).iter().any(|play| !play.cluster.chosen.is_empty()), "{id}");
+        let after_crash = play_moves(task_game("8"), &[Move::Crash(id)]);
+        assert!(after_crash.cluster.chosen.is_empty());
+        assert!(reachable_states(after_crash).iter().any(|game| !game.cluster.chosen.is_empty()), "{id}");
     }
 }
 
 #[test]
 fn the_reader_can_repeat_each_attack_until_the_repair_stops_it() {
-    /// `defence` has made the same moves as `attack`.
-    fn follow(attack: &Decision, defence: &Decision, repair: Rule) {
-        if defence.defender == Some(repair) || !has_harm(&all(attack.clone()), Harm::TwoValues) {
+    /// Checks that every successful attack on the old design can be replayed on the repaired one, up to the point at
+    /// which `repair` blocks it. Both games must have made the same moves so far.
+    fn replay_attacks(attack: &DecisionGame, defence: &DecisionGame, repair: Rule) {
+        if defence.defending_rule == Some(repair)
+            || !contains_failure(&reachable_states(attack.clone()), Failure::TwoValues)
+        {
             return;
         }
-        assert!(attack.harm().is_none(), "the repair was not needed: {defence:?}");
-        for chosen in attack.moves() {
-            let next = after(attack.clone(), &[chosen]);
-            if defence.moves().contains(&chosen) {
-                follow(&next, &after(defence.clone(), &[chosen]), repair);
+
+        assert!(attack.failure().is_none(), "the repair was not needed: {defence:?}");
+        for next_move in attack.available_moves() {
+            let next_attack = play_moves(attack.clone(), &[next_move]);
+            if defence.available_moves().contains(&next_move) {
+                replay_attacks(&next_attack, &play_moves(defence.clone(), &[next_move]), repair);
             } else {
-                assert!(!has_harm(&all(next), Harm::TwoValues), "{chosen:?} is missing in {defence:?}");
+                assert!(
+                    !contains_failure(&reachable_states(next_attack), Failure::TwoValues),
+                    "{next_move:?} is missing in {defence:?}"
+                );
             }
         }
     }
+
     for (attack, defence, repair) in
-        [("5", "rule-4", Rule::Promise), ("6", "rule-6", Rule::Highest), ("7", "rule-7", Rule::Disk)]
+        [("5", "rule-4", Rule::Promise), ("6", "rule-6", Rule::HighestBallot), ("7", "rule-7", Rule::Disk)]
     {
-        follow(&task(attack).unwrap().0, &task(defence).unwrap().0, repair);
+        replay_attacks(&task_game(attack), &task_game(defence), repair);
     }
 }
 
 #[test]
-fn the_disk_gets_no_credit_for_a_vote_of_another_node() {
+fn the_disk_rule_is_not_credited_for_another_nodes_vote() {
     let [n1, n2, n3] = NODES;
-    let moves = [Move::Ask(n1, n2), Move::Arrive(n1, n3), Move::Restart(n2), Move::Ask(n3, n2)];
-    assert_eq!(after(task("8").unwrap().0, &moves).defender, Some(Rule::AskFirst));
+    let moves = [Move::Prepare(n1, n2), Move::Deliver(n1, n3), Move::Restart(n2), Move::Prepare(n3, n2)];
+    assert_eq!(play_moves(task_game("8"), &moves).defending_rule, Some(Rule::AskFirst));
 }
 
-/// Calls `see` for each path from `state`.
-fn visit(state: &State, see: &mut impl FnMut(&State)) {
-    see(state);
-    state.next.iter().for_each(|(_, next)| visit(next, see));
+/// Calls `visitor` for `state` and every state after it, once for each path that leads there.
+fn visit_states(state: &State, visitor: &mut impl FnMut(&State)) {
+    visitor(state);
+    for (_, successor) in &state.transitions {
+        visit_states(successor, visitor);
+    }
 }
 
-/// The board also checks its invariants after each move.
+/// Playing the game also checks the cluster's invariants after each move.
 #[test]
-fn no_confirmed_write_of_the_log_is_lost() {
-    let (run, mut confirmed) = (runs("9", &Edition::English.words()).unwrap().remove(0), BTreeSet::new());
-    visit(&run.start, &mut |state| {
-        for value in ["x", "y"].into_iter().filter(|_| state.next.is_empty()) {
-            if state.about.contains(&format!("{value} is confirmed")) {
-                assert_eq!(state.about.matches(&format!("learned w, {value}.")).count(), 5, "{}", state.about);
-                confirmed.insert(value);
+fn the_log_game_never_loses_a_confirmed_write() {
+    let run = runs_for_picture("9", &Edition::English.string_table()).unwrap().remove(0);
+    let mut confirmed_values = BTreeSet::new();
+
+    // At the end of every game, all five nodes have learned each confirmed write.
+    visit_states(&run.start, &mut |state| {
+        for value in ["x", "y"].into_iter().filter(|_| state.transitions.is_empty()) {
+            if state.description.contains(&format!("{value} is confirmed")) {
+                assert_eq!(
+                    state.description.matches(&format!("learned w, {value}.")).count(),
+                    5,
+                    "{}",
+                    state.description
+                );
+                confirmed_values.insert(value);
             }
         }
     });
-    assert_eq!(confirmed.len(), 2);
-    assert!(run.steps().iter().any(|(_, state)| state.about.matches("is a leader").count() == 2));
+
+    assert_eq!(confirmed_values.len(), 2);
+    assert!(run.steps().iter().any(|(_, state)| state.description.matches("is a leader").count() == 2));
 }
 
 #[test]
-fn a_scene_shows_no_ballot_and_no_disk_before_it_needs_them() {
-    let words = Edition::English.words();
-    for (names, word) in [(&["1", "2", "3", "4", "rule-3", "5"][..], "b1."), (&["rule-4", "6", "rule-6", "7"], "disk")]
+fn ballots_and_disks_do_not_appear_before_they_are_introduced() {
+    let strings = Edition::English.string_table();
+    for (names, spoiler) in
+        [(&["1", "2", "3", "4", "rule-3", "5"][..], "b1."), (&["rule-4", "6", "rule-6", "7"], "disk")]
     {
         for name in names {
-            visit(&runs(name, &words).unwrap()[0].start, &mut |state| {
-                let steps = state.next.iter().flat_map(|(step, _)| [&*step.story, &step.band.svg]);
-                assert!(!steps.chain([&*state.present.svg]).any(|shown| shown.contains(word)), "{name}: {word}");
+            visit_states(&runs_for_picture(name, &strings).unwrap()[0].start, &mut |state| {
+                let step_texts = state.transitions.iter().flat_map(|(step, _)| [&*step.narration, &step.band.svg]);
+                assert!(
+                    !step_texts.chain([&*state.drawing.svg]).any(|text| text.contains(spoiler)),
+                    "{name}: {spoiler}"
+                );
             });
         }
     }
 }
 
 #[test]
-fn a_screen_has_few_words() {
-    let count = |text: &str| text.replace("><", "> <").split_whitespace().count();
-    let all = count(&chapter(Edition::English));
-    assert!(all <= 3_400, "the chapter has {all} words");
-    let prose = screens(Edition::English).into_iter().filter(|it| it.hint.is_none() && it.repairs.is_empty());
-    let mut words: Vec<_> = prose.map(|screen| count(&screen.text)).collect();
-    words.sort_unstable();
-    assert!(words[words.len() / 2] <= 25, "the median is too high: {words:?}");
-    assert!(words[words.len() - 3] <= 45, "only the two cards may be long: {words:?}");
+fn the_chapter_and_its_screens_are_short() {
+    let count_words = |text: &str| text.replace("><", "> <").split_whitespace().count();
+    let total = count_words(&read_chapter(Edition::English));
+    assert!(total <= 3_400, "the chapter has {total} words");
+
+    let prose_screens =
+        all_screens(Edition::English).into_iter().filter(|screen| screen.hint.is_none() && screen.repairs.is_empty());
+    let mut word_counts: Vec<_> = prose_screens.map(|screen| count_words(&screen.text)).collect();
+    word_counts.sort_unstable();
+    assert!(word_counts[word_counts.len() / 2] <= 25, "the median is too high: {word_counts:?}");
+    assert!(word_counts[word_counts.len() - 3] <= 45, "only the two cards may be long: {word_counts:?}");
 }
 
 #[test]
-fn the_card_has_the_words_of_the_seven_rules() {
+fn the_summary_repeats_the_seven_rules_verbatim() {
     for edition in [Edition::English, Edition::Chinese] {
-        let chapter = chapter(edition);
+        let chapter = read_chapter(edition);
+        // Each rule is introduced in a quotation, such as `> **Rule 1.** Only a majority decides.`
         let rules = chapter.lines().filter_map(|line| Some(line.strip_prefix("> **")?.split_once("** ")?.1));
-        let card: Vec<_> = (1..).zip(rules).map(|(number, rule)| format!("{number}. {rule}")).collect();
-        assert!(card.len() == 7 && chapter.replace("\r\n", "\n").contains(&card.join("\n")), "{card:?}");
+        let summary: Vec<_> = (1..).zip(rules).map(|(number, rule)| format!("{number}. {rule}")).collect();
+        assert!(summary.len() == 7 && chapter.replace("\r\n", "\n").contains(&summary.join("\n")), "{summary:?}");
     }
 }
 
 #[test]
-fn each_scene_has_the_address_of_its_heading() {
-    let titles = scenes(&chapter(Edition::English)).unwrap().into_iter().map(|scene| scene.title);
-    assert!(
-        titles.skip(1).map(|title| title.to_lowercase().replace('.', "").replace(' ', "-")).eq(IDS.into_iter().skip(1))
-    );
+fn scene_ids_match_the_heading_anchors() {
+    let titles = parse_scenes(&read_chapter(Edition::English)).unwrap().into_iter().map(|scene| scene.title);
+    let anchors = titles.skip(1).map(|title| title.to_lowercase().replace('.', "").replace(' ', "-"));
+    assert!(anchors.eq(SCENE_IDS.into_iter().skip(1)));
 }
 
-/// The form of a screen, and whether its words have a Chinese letter.
-fn form(screen: &Screen, is_chinese: &mut Vec<bool>) -> String {
+/// Summarises the structure of a screen, independently of its language. For each of the screen's texts, it also appends
+/// to `has_chinese` whether the text contains a Chinese character.
+fn screen_structure(screen: &Screen, has_chinese: &mut Vec<bool>) -> String {
     let labels = screen.repairs.iter().map(|(label, _)| label);
-    let texts = [&screen.text].into_iter().chain(&screen.hint).chain(screen.figure.iter().map(|it| &it.caption));
-    is_chinese.extend(texts.chain(labels).map(|text| text.contains(|letter| ('一'..='鿿').contains(&letter))));
-    let repairs: Vec<_> = screen.repairs.iter().map(|(_, result)| form(result, is_chinese)).collect();
-    let blocks = ["<blockquote>", "<li>", "<a "].map(|tag| screen.text.matches(tag).count());
-    format!("{:?} {} {blocks:?} {repairs:?}", screen.figure.as_ref().map(|it| &it.name), screen.hint.is_some())
+    let texts =
+        [&screen.text].into_iter().chain(&screen.hint).chain(screen.figure.iter().map(|figure| &figure.caption));
+    has_chinese.extend(texts.chain(labels).map(|text| text.contains(|letter| ('一'..='鿿').contains(&letter))));
+
+    let repairs: Vec<_> = screen.repairs.iter().map(|(_, result)| screen_structure(result, has_chinese)).collect();
+    let tag_counts = ["<blockquote>", "<li>", "<a "].map(|tag| screen.text.matches(tag).count());
+    format!(
+        "{:?} {} {tag_counts:?} {repairs:?}",
+        screen.figure.as_ref().map(|figure| &figure.name),
+        screen.hint.is_some()
+    )
 }
 
 #[test]
-fn each_screen_and_each_pattern_has_a_translation() {
-    let [english, chinese] = [Edition::English, Edition::Chinese].map(|edition| scenes(&chapter(edition)).unwrap());
+fn every_screen_and_string_is_translated() {
+    let [english, chinese] =
+        [Edition::English, Edition::Chinese].map(|edition| parse_scenes(&read_chapter(edition)).unwrap());
     assert_eq!(english.len(), chinese.len());
     for (english, chinese) in english.iter().zip(&chinese) {
-        let mut is_chinese = Vec::new();
-        let expected: Vec<_> = english.screens.iter().map(|screen| form(screen, &mut Vec::new())).collect();
-        assert_eq!(Vec::from_iter(chinese.screens.iter().map(|screen| form(screen, &mut is_chinese))), expected);
-        assert!(!is_chinese.contains(&false), "a text of {:?} is not translated", english.title);
+        let mut has_chinese = Vec::new();
+        let expected: Vec<_> = english.screens.iter().map(|screen| screen_structure(screen, &mut Vec::new())).collect();
+        assert_eq!(
+            Vec::from_iter(chinese.screens.iter().map(|screen| screen_structure(screen, &mut has_chinese))),
+            expected
+        );
+        assert!(!has_chinese.contains(&false), "a text of {:?} is not translated", english.title);
     }
 
-    let [english, chinese] = [Edition::English, Edition::Chinese].map(|edition| edition.words().patterns);
+    let [english, chinese] = [Edition::English, Edition::Chinese].map(|edition| edition.string_table().templates);
     assert_eq!(Vec::from_iter(english.keys()), Vec::from_iter(chinese.keys()));
-    let gaps = |text: &'static str| text.split('{').skip(1).map(|gap| gap.split('}').next()).collect::<BTreeSet<_>>();
-    for (key, pattern) in english {
-        assert_eq!(gaps(pattern), gaps(chinese[key]), "{key}");
-        let is_name = ["label-prepare", "label-promise", "label-accepted"].contains(&key);
-        assert!(is_name || pattern != chinese[key], "{key} is not translated");
+
+    let placeholders =
+        |text: &'static str| text.split('{').skip(1).map(|rest| rest.split('}').next()).collect::<BTreeSet<_>>();
+    for (key, template) in english {
+        assert_eq!(placeholders(template), placeholders(chinese[key]), "{key}");
+        let is_message_name = ["label-prepare", "label-promise", "label-accepted"].contains(&key);
+        assert!(is_message_name || template != chinese[key], "{key} is not translated");
     }
 }
 
-fn check_files(edition: Edition) -> Vec<String> {
-    let words = edition.words();
-    let files = files(edition, &chapter(edition), &words).unwrap();
+/// Generates an edition, compares its files with those in `docs`, and returns their paths. With `UPDATE_GOLDEN=1`, it
+/// overwrites them first. It also checks that every entry in the string table is used.
+fn check_generated_files(edition: Edition) -> Vec<String> {
+    let strings = edition.string_table();
+    let files = generate_files(edition, &read_chapter(edition), &strings).unwrap();
+
     for (file, content) in &files {
         assert!(content.len() <= 1_000_000, "{file} has {} bytes", content.len());
         assert!(!content.contains("<a href"), "{file} has a link that needs another file");
         if std::env::var_os("UPDATE_GOLDEN").is_some() {
-            fs::write(path(file), content).expect("a file");
+            fs::write(docs_path(file), content).expect("a file");
         }
-        let is_current = fs::read_to_string(path(file)).is_ok_and(|stored| stored == *content);
+        let is_current = fs::read_to_string(docs_path(file)).is_ok_and(|stored| stored == *content);
         assert!(is_current, "docs/{file} is out of date: write it with UPDATE_GOLDEN=1 cargo test -p paxos-figures");
     }
-    let unused: Vec<_> = words.patterns.keys().filter(|key| !words.used.borrow().contains(**key)).collect();
-    assert!(unused.is_empty(), "no screen needs {unused:?}");
+
+    let unused_keys: Vec<_> =
+        strings.templates.keys().filter(|key| !strings.used_keys.borrow().contains(**key)).collect();
+    assert!(unused_keys.is_empty(), "no screen needs {unused_keys:?}");
     files.into_iter().map(|(file, _)| file).collect()
 }
 
 #[test]
-fn the_page_and_the_still_pictures_are_current() {
-    let files = check_files(Edition::English);
-    for entry in fs::read_dir(path("src/figures/invent")).unwrap() {
+fn the_english_page_and_its_pictures_are_up_to_date() {
+    let files = check_generated_files(Edition::English);
+    for entry in fs::read_dir(docs_path("src/figures/invent")).unwrap() {
         let file = format!("src/figures/invent/{}", entry.unwrap().file_name().display());
         assert!(files.contains(&file) || file.ends_with("preview.png"), "the chapter does not show {file}");
     }
 }
 
 #[test]
-fn the_chinese_page_is_current() {
-    assert_eq!(check_files(Edition::Chinese), ["invent.zh.html"]);
-    let texts = screens(Edition::Chinese).into_iter().map(|screen| screen.text);
+fn the_chinese_page_is_up_to_date() {
+    assert_eq!(check_generated_files(Edition::Chinese), ["invent.zh.html"]);
+
+    let texts = all_screens(Edition::Chinese).into_iter().map(|screen| screen.text);
     assert_eq!(
         texts.filter(|text| text.contains('*')).collect::<Vec<_>>(),
         [""; 0],
@@ -355,11 +447,12 @@ fn the_chinese_page_is_current() {
 }
 
 #[test]
-fn a_task_without_a_picture_and_a_choice_with_two_right_repairs_are_refused() {
-    for (picture, problem) in [("1", "the task"), ("wait-for-all", "the choice")] {
-        let chapter = chapter(Edition::English);
+fn a_task_without_a_picture_or_a_choice_with_two_correct_repairs_is_rejected() {
+    // Removing the picture of an incorrect repair makes it count as a second correct one.
+    for (picture, expected_error) in [("1", "the task"), ("wait-for-all", "the choice")] {
+        let chapter = read_chapter(Edition::English);
         let lines: Vec<_> = chapter.lines().filter(|line| !line.contains(&format!("/{picture}.svg"))).collect();
-        let error = scenes(&lines.join("\n").replace("\n\n\n", "\n\n")).unwrap_err();
-        assert!(error.starts_with(problem), "{error}");
+        let error = parse_scenes(&lines.join("\n").replace("\n\n\n", "\n\n")).unwrap_err();
+        assert!(error.starts_with(expected_error), "{error}");
     }
 }

@@ -1,151 +1,197 @@
-//! Plays all orders of the moves of a task. Orders that lead to the same state share it.
+//! Plays every sequence of moves in a game and stores the results as a graph, which the page then only has to look up.
+//! Sequences that lead to the same state share it.
 
 use std::{collections::HashMap, fmt::Debug, hash::Hash, rc::Rc};
 
-use super::{picture::Shapes, words::Words};
+use super::{picture::Drawing, strings::StringTable};
 
-/// A task between two moves.
-pub(super) trait Play: Clone {
+/// The state of a game that the reader plays or watches, between two moves.
+pub(super) trait Game: Clone {
     type Move: Copy + PartialEq + Debug;
-    /// Equal keys have the same picture, and the same future.
+    /// Identifies a state. States with equal keys must look the same and behave the same from then on.
     type Key: Eq + Hash;
 
     fn key(&self) -> Self::Key;
 
-    /// The moves that the reader can make now. There are none at the end of the task.
-    fn moves(&self) -> Vec<Self::Move>;
+    /// Returns the moves that the reader can make now. There are none once the game is over.
+    fn available_moves(&self) -> Vec<Self::Move>;
 
-    fn make(&mut self, chosen: Self::Move, words: &Words) -> Step;
+    /// Makes a move, and returns how it is shown to the reader.
+    fn make_move(&mut self, next_move: Self::Move, strings: &StringTable) -> Step;
 
-    fn verdict(&self, words: &Words) -> Verdict;
+    /// Says whether the reader has won or lost, or is still playing.
+    fn verdict(&self, strings: &StringTable) -> Verdict;
 
-    /// The picture below the bands of all moves.
-    fn present(&self, words: &Words) -> Shapes;
+    /// Draws the current state, which appears below the moves made so far.
+    fn draw_state(&self, strings: &StringTable) -> Drawing;
 
-    /// The present in words, for readers who cannot see it.
-    fn about(&self, words: &Words) -> String;
+    /// Describes the current state for readers who can't see the picture.
+    fn describe_state(&self, strings: &StringTable) -> String;
 }
 
-/// What the reader sees of a move.
+/// How one move is shown to the reader.
 pub(super) struct Step {
-    pub(super) button: String,
-    pub(super) story: String,
-    pub(super) band: Shapes,
-    /// The `data-target` of the shape on which a click makes this move.
-    pub(super) target: String,
+    pub(super) button_label: String,
+    /// The sentences that describe what happened.
+    pub(super) narration: String,
+    /// The move's slice of the sequence diagram.
+    pub(super) band: Drawing,
+    /// The `data-target` attribute of the shape that the reader can click to make this move, or empty if there is none.
+    pub(super) click_target: String,
 }
 
+/// The status of a game.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Verdict {
-    Open,
-    /// The reader has done the task, and gets these words.
+    InProgress,
+    /// The reader has completed the task, and is shown this message.
     Won(String),
     Lost,
 }
 
-/// A state of a task, and all that can follow it.
+/// A rendered state of a game, with all the states that can follow it.
 pub(super) struct State {
-    pub(super) present: Shapes,
-    pub(super) about: String,
+    pub(super) drawing: Drawing,
+    pub(super) description: String,
     pub(super) verdict: Verdict,
-    pub(super) next: Vec<(Step, Rc<Self>)>,
-    /// The fewest further moves that do the task. `None` if no moves do.
-    pub(super) distance: Option<usize>,
+    /// Each available move, and the state that it leads to.
+    pub(super) transitions: Vec<(Step, Rc<Self>)>,
+    /// The smallest number of moves needed to win from here, or `None` if winning is impossible.
+    pub(super) moves_to_win: Option<usize>,
 }
 
 impl State {
-    fn new(play: &impl Play, verdict: Verdict, next: Vec<(Step, Rc<Self>)>, words: &Words) -> Rc<Self> {
-        let nearest = next.iter().filter_map(|(_, state)| state.distance).min();
-        let distance = if matches!(verdict, Verdict::Won(_)) { Some(0) } else { nearest.map(|moves| moves + 1) };
-        Rc::new(Self { present: play.present(words), about: play.about(words), verdict, next, distance })
+    fn new(game: &impl Game, verdict: Verdict, transitions: Vec<(Step, Rc<Self>)>, strings: &StringTable) -> Rc<Self> {
+        let fewest_after_move = transitions.iter().filter_map(|(_, state)| state.moves_to_win).min();
+        let moves_to_win =
+            if matches!(verdict, Verdict::Won(_)) { Some(0) } else { fewest_after_move.map(|moves| moves + 1) };
+        Rc::new(Self {
+            drawing: game.draw_state(strings),
+            description: game.describe_state(strings),
+            verdict,
+            transitions,
+            moves_to_win,
+        })
     }
 
-    /// The position of the first move of a shortest solution.
-    pub(super) fn best(&self) -> Option<usize> {
-        let rest = self.distance?.checked_sub(1)?;
-        self.next.iter().position(|(_, state)| state.distance == Some(rest))
+    /// Returns the index in `transitions` of the first move of a shortest solution.
+    pub(super) fn best_move(&self) -> Option<usize> {
+        let remaining_moves = self.moves_to_win?.checked_sub(1)?;
+        self.transitions.iter().position(|(_, state)| state.moves_to_win == Some(remaining_moves))
     }
 }
 
-/// A picture of the essay: a state, and a way from there.
+/// The content of one picture in the essay: an initial state, and one path through the states that follow it.
 pub(super) struct Run {
     pub(super) start: Rc<State>,
-    /// The position of each move of the still picture. "Show me" prefers these moves.
+    /// The moves that the static picture shows, each as an index into [`State::transitions`]. The page's "Show me"
+    /// button also prefers these moves.
     pub(super) path: Vec<usize>,
-    /// How many of them are made before the reader's first move.
-    pub(super) given: usize,
-    /// The number of the decisive move, from 1. Without one, the last move must be in view.
-    pub(super) decisive: Option<usize>,
+    /// The number of moves in `path` that have already been made when the reader takes over.
+    pub(super) setup_len: usize,
+    /// The move to highlight, counting from 1, or `Some(0)` for a script without one. If no move is highlighted, the
+    /// page keeps the last one in view.
+    pub(super) decisive_move: Option<usize>,
 }
 
 impl Run {
-    /// After the moves `given`, the reader is free. `shown` are the next moves of the still picture, and a shortest
-    /// solution follows.
-    pub(super) fn task<P: Play>(play: &P, given: &[P::Move], shown: &[P::Move], words: &Words) -> Self {
-        let start = follow(play, given, words, &|play| explore(play, &mut HashMap::new(), 0, words));
-        let mut run = Self { start, path: vec![0; given.len()], given: given.len(), decisive: None };
-        let mut play = play.clone();
-        given.iter().for_each(|chosen| _ = play.make(*chosen, words));
-        for chosen in shown {
-            let position = play.moves().iter().position(|it| it == chosen);
-            run.path.push(position.unwrap_or_else(|| panic!("{chosen:?} of {shown:?} is not a possible move")));
-            play.make(*chosen, words);
+    /// Builds a task, in which the reader plays freely after `setup_moves`. The static picture continues with
+    /// `example_moves`, and then takes the shortest way to a win.
+    pub(super) fn task<G: Game>(
+        game: &G,
+        setup_moves: &[G::Move],
+        example_moves: &[G::Move],
+        strings: &StringTable,
+    ) -> Self {
+        let start = build_chain(game, setup_moves, strings, &|game| explore(game, &mut HashMap::new(), 0, strings));
+
+        // Each state in the setup has only one transition, so its index is 0.
+        let mut run =
+            Self { start, path: vec![0; setup_moves.len()], setup_len: setup_moves.len(), decisive_move: None };
+        let mut game = game.clone();
+        for setup_move in setup_moves {
+            game.make_move(*setup_move, strings);
         }
-        while let Some(best) = run.end().best() {
-            run.path.push(best);
+
+        for next_move in example_moves {
+            let index = game.available_moves().iter().position(|candidate| candidate == next_move);
+            run.path.push(index.unwrap_or_else(|| panic!("{next_move:?} of {example_moves:?} is not a possible move")));
+            game.make_move(*next_move, strings);
+        }
+
+        while let Some(best_move) = run.final_state().best_move() {
+            run.path.push(best_move);
         }
         run
     }
 
-    /// Only these moves, which need not be moves of the reader.
-    pub(super) fn script<P: Play>(play: &P, moves: &[P::Move], decisive: usize, words: &Words) -> Self {
-        let start = follow(play, moves, words, &|play| State::new(play, Verdict::Lost, Vec::new(), words));
-        Self { start, path: vec![0; moves.len()], given: 0, decisive: Some(decisive) }
+    /// Builds a run that the reader only watches. Its moves don't have to be among the game's available moves.
+    pub(super) fn script<G: Game>(game: &G, moves: &[G::Move], decisive_move: usize, strings: &StringTable) -> Self {
+        let start = build_chain(game, moves, strings, &|game| State::new(game, Verdict::Lost, Vec::new(), strings));
+        Self { start, path: vec![0; moves.len()], setup_len: 0, decisive_move: Some(decisive_move) }
     }
 
-    /// A picture without moves.
-    pub(super) fn still(present: Shapes, about: String) -> Self {
-        let start = State { present, about, verdict: Verdict::Open, next: Vec::new(), distance: None };
-        Self { start: Rc::new(start), path: Vec::new(), given: 0, decisive: None }
+    /// Builds a picture that has no moves.
+    pub(super) fn still(drawing: Drawing, description: String) -> Self {
+        let start =
+            State { drawing, description, verdict: Verdict::InProgress, transitions: Vec::new(), moves_to_win: None };
+        Self { start: Rc::new(start), path: Vec::new(), setup_len: 0, decisive_move: None }
     }
 
-    /// The moves of `path`, each with its result.
+    /// Returns the moves along `path`, each with the state that it leads to.
     pub(super) fn steps(&self) -> Vec<&(Step, Rc<State>)> {
-        let (mut state, mut steps) = (&self.start, Vec::new());
-        for position in &self.path {
-            steps.push(&state.next[*position]);
-            state = &state.next[*position].1;
+        let mut steps = Vec::new();
+        let mut state = &self.start;
+        for index in &self.path {
+            let transition @ (_, successor) = &state.transitions[*index];
+            steps.push(transition);
+            state = successor;
         }
         steps
     }
 
-    pub(super) fn end(&self) -> &State {
+    pub(super) fn final_state(&self) -> &State {
         self.steps().last().map_or(&self.start, |(_, state)| state)
     }
 }
 
-/// The states along `moves`. `last` makes the state after them.
-fn follow<P: Play>(play: &P, moves: &[P::Move], words: &Words, last: &dyn Fn(&P) -> Rc<State>) -> Rc<State> {
-    let Some((first, rest)) = moves.split_first() else { return last(play) };
-    let mut after = play.clone();
-    let step = after.make(*first, words);
-    State::new(play, Verdict::Open, vec![(step, follow(&after, rest, words, last))], words)
+/// Builds a chain of states along `moves`, and returns the first. `build_last` builds the state after the final move.
+fn build_chain<G: Game>(
+    game: &G,
+    moves: &[G::Move],
+    strings: &StringTable,
+    build_last: &dyn Fn(&G) -> Rc<State>,
+) -> Rc<State> {
+    let Some((first_move, later_moves)) = moves.split_first() else { return build_last(game) };
+    let mut successor = game.clone();
+    let step = successor.make_move(*first_move, strings);
+    let next_state = build_chain(&successor, later_moves, strings, build_last);
+    State::new(game, Verdict::InProgress, vec![(step, next_state)], strings)
 }
 
-fn explore<P: Play>(play: &P, known: &mut HashMap<P::Key, Rc<State>>, depth: usize, words: &Words) -> Rc<State> {
-    assert!(depth <= MOST_MOVES, "a task exceeds the maximum number of moves");
-    if let Some(state) = known.get(&play.key()) {
+/// Builds the state for `game` and, recursively, every state reachable from it. `cache` holds those built so far.
+fn explore<G: Game>(
+    game: &G,
+    cache: &mut HashMap<G::Key, Rc<State>>,
+    depth: usize,
+    strings: &StringTable,
+) -> Rc<State> {
+    assert!(depth <= MAX_MOVES, "a task exceeds the maximum number of moves");
+    if let Some(state) = cache.get(&game.key()) {
         return Rc::clone(state);
     }
-    let mut next = Vec::new();
-    for chosen in play.moves() {
-        let mut after = play.clone();
-        let step = after.make(chosen, words);
-        next.push((step, explore(&after, known, depth + 1, words)));
+
+    let mut transitions = Vec::new();
+    for next_move in game.available_moves() {
+        let mut successor = game.clone();
+        let step = successor.make_move(next_move, strings);
+        transitions.push((step, explore(&successor, cache, depth + 1, strings)));
     }
-    let state = State::new(play, play.verdict(words), next, words);
-    known.insert(play.key(), Rc::clone(&state));
+
+    let state = State::new(game, game.verdict(strings), transitions, strings);
+    cache.insert(game.key(), Rc::clone(&state));
     state
 }
 
-const MOST_MOVES: usize = 16;
+/// The limit on the length of a game, which stops the search if a game never ends.
+const MAX_MOVES: usize = 16;

@@ -1,48 +1,55 @@
-//! Puts the events of a sequence of messages into rows.
+//! Arranges the events of a message sequence diagram into rows.
 //!
-//! There is one rule: at each node, the rows have the order of the run. Each message leaves in its place in this order,
-//! also if the plan names only its arrival. To save room, an event moves up into an earlier row, but never past another
-//! event of its node.
+//! The rows must show each node's events in the order in which they happened. That includes the sending of a message,
+//! even if the plan names only its arrival. To save space, an event may move up into an earlier row, but never past
+//! another event at the same node.
 
 use crate::{
     phrase,
     run::{Event, Run, Scene},
 };
 
-/// What a figure shows at one height.
+/// The events that a diagram draws at the same height.
 pub(crate) enum Row<'a> {
     /// The same event at different nodes, such as the votes for one proposal.
     Boxes(Vec<&'a Event>),
-    /// A message that leaves. The same message from another node shares the row if it is slow.
+    /// The sending of a message. If another node sends the same message and it is slow, the two share a row.
     Fans(Vec<Fan<'a>>),
-    /// The arrival of a message that has left in an earlier row.
-    Late { arrival: &'a Event, is_copy: bool },
+    /// The arrival of a slow or duplicated message that was sent in an earlier row.
+    LateArrival { arrival: &'a Event, is_duplicate: bool },
 }
 
-/// A message that leaves for one node or several.
+/// A message sent to one or more nodes, which is drawn as a fan of arrows.
 pub(crate) struct Fan<'a> {
-    pub(crate) sent: &'a Event,
-    /// The arrivals and losses in the same row.
+    pub(crate) send: &'a Event,
+    /// The arrivals and losses that are drawn in the same row as the send.
     pub(crate) arrivals: Vec<&'a Event>,
-    /// The receivers that it does not reach in this row.
-    pub(crate) slow: Vec<&'a str>,
-    /// Whether a later row shows its arrival.
+    /// The receivers that the message doesn't reach in this row.
+    pub(crate) slow_receivers: Vec<&'a str>,
+    /// Whether a later row shows the message arriving.
     pub(crate) arrives_later: bool,
 }
 
-pub(crate) fn rows<'a>(run: &'a Run, scenes: &[Scene<'a>]) -> Vec<Row<'a>> {
+/// Assigns each event of `scenes` to a row, and returns the rows from top to bottom.
+pub(crate) fn arrange_rows<'a>(run: &'a Run, scenes: &[Scene<'a>]) -> Vec<Row<'a>> {
     let mut rows: Vec<Row<'a>> = Vec::new();
-    for event in with_departures(run, scenes) {
-        // The event may join this row or a later one.
-        let is_at_node = |row: &Row<'_>| row.events().iter().any(|other| involves(run, other, &event.node));
-        let free = rows.iter().rposition(is_at_node).map_or(0, |nth| nth + 1);
-        if event.is_sent() {
-            rows.push(Row::Fans(vec![Fan { sent: event, arrivals: vec![], slow: vec![], arrives_later: false }]));
-        } else if event.is_message() {
-            arrive(&mut rows, free, run.departure(event), event);
+    for event in events_with_sends(run, scenes) {
+        // The event can't move above the last row that involves its node.
+        let involves_node = |row: &Row<'_>| row.events().iter().any(|other| involves(run, other, &event.node));
+        let first_free_row = rows.iter().rposition(involves_node).map_or(0, |index| index + 1);
+
+        if event.is_send() {
+            rows.push(Row::Fans(vec![Fan {
+                send: event,
+                arrivals: vec![],
+                slow_receivers: vec![],
+                arrives_later: false,
+            }]));
+        } else if event.is_delivery() {
+            place_arrival(&mut rows, first_free_row, run.find_send(event), event);
         } else {
-            let group = rows[free..].iter_mut().rev().find_map(|row| match row {
-                Row::Boxes(group) if group.iter().all(|other| event.joins(other)) => Some(group),
+            let group = rows[first_free_row..].iter_mut().rev().find_map(|row| match row {
+                Row::Boxes(group) if group.iter().all(|other| event.can_group_with(other)) => Some(group),
                 _ => None,
             });
             match group {
@@ -51,65 +58,79 @@ pub(crate) fn rows<'a>(run: &'a Run, scenes: &[Scene<'a>]) -> Vec<Row<'a>> {
             }
         }
     }
-    share(run, rows)
+
+    merge_slow_sends(run, rows)
 }
 
-/// The events that the plan names, and the departure of each of their messages, in the order of the run.
-pub(crate) fn with_departures<'a>(run: &'a Run, scenes: &[Scene<'a>]) -> Vec<&'a Event> {
+/// Returns the events that the plan names, plus the send of each delivered or lost message, in the order of the run.
+pub(crate) fn events_with_sends<'a>(run: &'a Run, scenes: &[Scene<'a>]) -> Vec<&'a Event> {
     let mut events: Vec<&Event> = scenes.iter().flat_map(|scene| scene.events.iter().copied()).collect();
-    let departures: Vec<&Event> = events.iter().filter(|it| it.is_message()).map(|it| run.departure(it)).collect();
-    events.extend(departures);
+    let sends: Vec<&Event> =
+        events.iter().filter(|event| event.is_delivery()).map(|event| run.find_send(event)).collect();
+    events.extend(sends);
+
     events.sort_by_key(|event| run.position(event));
     events.dedup_by_key(|event| run.position(event));
     events
 }
 
-/// Whether the event has a place in the order of this node. An event of the whole cluster has one at the nodes that its
-/// text names, such as the voters of a chosen value. A lost message has none.
+/// Whether `event` is ordered relative to the other events at `node`. An event that concerns the whole cluster involves
+/// the nodes that its label names, such as the voters of a chosen value. A lost message doesn't involve any node.
 pub(crate) fn involves(run: &Run, event: &Event, node: &str) -> bool {
-    if event.node.is_empty() { phrase::step(run, event).contains(node) } else { event.node == node && !event.is_lost() }
+    if event.node.is_empty() {
+        phrase::describe_event(run, event).contains(node)
+    } else {
+        event.node == node && !event.is_lost()
+    }
 }
 
-/// A message arrives in the row in which it leaves, unless its receiver has an event in this row or a later one.
-fn arrive<'a>(rows: &mut Vec<Row<'a>>, free: usize, sent: &Event, arrival: &'a Event) {
-    let mut fans = rows.iter_mut().enumerate().filter_map(|(nth, row)| match row {
-        Row::Fans(fans) => Some((nth, &mut fans[0])),
+/// Adds an arrival to the row in which its message was sent. If the receiver already has an event in that row or a
+/// later one, the arrival gets a new row instead.
+fn place_arrival<'a>(rows: &mut Vec<Row<'a>>, first_free_row: usize, send: &Event, arrival: &'a Event) {
+    let mut fans = rows.iter_mut().enumerate().filter_map(|(index, row)| match row {
+        Row::Fans(fans) => Some((index, &mut fans[0])),
         _ => None,
     });
-    let (nth, fan) = fans.find(|(_, fan)| std::ptr::eq(fan.sent, sent)).expect("each message has its departure");
-    if free <= nth || arrival.is_lost() {
+    let (send_row, fan) = fans.find(|(_, fan)| std::ptr::eq(fan.send, send)).expect("each message has its departure");
+
+    if send_row >= first_free_row || arrival.is_lost() {
         return fan.arrivals.push(arrival);
     }
-    let is_copy = fan.slow.contains(&&*arrival.node) || fan.arrivals.iter().any(|it| it.node == arrival.node);
-    if !is_copy {
-        fan.slow.push(&arrival.node);
+
+    let is_duplicate =
+        fan.slow_receivers.contains(&&*arrival.node) || fan.arrivals.iter().any(|other| other.node == arrival.node);
+    if !is_duplicate {
+        fan.slow_receivers.push(&arrival.node);
     }
     fan.arrives_later = true;
-    rows.push(Row::Late { arrival, is_copy });
+    rows.push(Row::LateArrival { arrival, is_duplicate });
 }
 
-/// Lets a slow message leave in the row above, if this row has the same message from another node.
-fn share<'a>(run: &Run, rows: Vec<Row<'a>>) -> Vec<Row<'a>> {
-    let mut shared: Vec<Row<'a>> = Vec::new();
+/// Moves each slow message up into the previous row, if that row shows another node sending the same message and
+/// doesn't involve this sender.
+fn merge_slow_sends<'a>(run: &Run, rows: Vec<Row<'a>>) -> Vec<Row<'a>> {
+    let mut merged: Vec<Row<'a>> = Vec::new();
     for mut row in rows {
         if let Row::Fans(fans) = &mut row
             && let [fan] = &mut fans[..]
             && fan.arrivals.is_empty()
         {
-            if fan.slow.is_empty() {
-                fan.slow.push(&fan.sent.from);
+            // If the figure shows no arrival at all, the arrow points towards the first receiver.
+            if fan.slow_receivers.is_empty() {
+                fan.slow_receivers.push(&fan.send.peer);
             }
-            if let Some(Row::Fans(above)) = shared.last_mut()
-                && above[0].sent.words() == fan.sent.words()
-                && !above.iter().flat_map(Fan::events).any(|other| involves(run, other, &fan.sent.node))
+
+            if let Some(Row::Fans(previous_fans)) = merged.last_mut()
+                && previous_fans[0].send.description() == fan.send.description()
+                && !previous_fans.iter().flat_map(Fan::events).any(|other| involves(run, other, &fan.send.node))
             {
-                above.append(fans);
+                previous_fans.append(fans);
                 continue;
             }
         }
-        shared.push(row);
+        merged.push(row);
     }
-    shared
+    merged
 }
 
 impl<'a> Row<'a> {
@@ -117,13 +138,14 @@ impl<'a> Row<'a> {
         match self {
             Self::Boxes(events) => events.clone(),
             Self::Fans(fans) => fans.iter().flat_map(Fan::events).collect(),
-            Self::Late { arrival, .. } => vec![arrival],
+            Self::LateArrival { arrival, .. } => vec![arrival],
         }
     }
 }
 
 impl<'a> Fan<'a> {
+    /// Returns the send, followed by the arrivals in the same row.
     pub(crate) fn events(&self) -> impl Iterator<Item = &'a Event> {
-        std::iter::once(self.sent).chain(self.arrivals.iter().copied())
+        std::iter::once(self.send).chain(self.arrivals.iter().copied())
     }
 }

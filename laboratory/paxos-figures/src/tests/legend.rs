@@ -1,32 +1,40 @@
-//! The book and the page of `paxos play` have one legend for *voted*, *chosen* and *learned*.
+//! Checks that the book's figures and the `paxos play` page use the same legend for *voted*, *chosen* and *learned*
+//! values.
 
-use super::read;
-use crate::canvas::STAGES;
+use super::read_file;
+use crate::canvas::VALUE_STAGES;
 
 #[test]
-fn the_page_has_the_words_of_the_book_in_their_order() {
-    let script = read("laboratory/paxos-play/page/slots.js");
-    let (_, mut rest) = script.split_once("get(\"legend\")").expect("the legend");
-    for (_, word) in STAGES {
-        (_, rest) = rest.split_once(&format!("\"{word}\")")).unwrap_or_else(|| panic!("the legend lacks {word}"));
+fn the_page_lists_the_same_stages_in_the_same_order() {
+    let javascript = read_file("laboratory/paxos-play/page/slots.js");
+    let (_, mut remaining_code) = javascript.split_once("get(\"legend\")").expect("the legend");
+
+    // Each search continues after the previous match, which checks the order.
+    for (_, stage) in VALUE_STAGES {
+        (_, remaining_code) =
+            remaining_code.split_once(&format!("\"{stage}\")")).unwrap_or_else(|| panic!("the legend lacks {stage}"));
     }
 }
 
 #[test]
-fn a_vote_is_tinted_a_chosen_value_has_a_thick_border_and_a_learned_value_is_filled() {
-    let (book, page) = (include_str!("../figure.css"), read("laboratory/paxos-play/page/style.css"));
-    for (style, selector, declaration) in [
-        (book, ".box", "fill-opacity: 0.12;"),
-        (&page, ".cell.vote", "var(--value) 12%"),
-        (&page, ".cell.vote", "border: 1px solid"),
-        (book, ".box.chosen", "stroke-width: 3;"),
-        (&page, ".cell.chosen", "border-width: 3px;"),
-        (&read("docs/src/figures/two-majorities.svg"), ".sets .chosen", "stroke-width: 3px;"),
-        (book, ".box.learned", "fill-opacity: 1;"),
-        (&page, ".cell.learned", "background: var(--value);"),
+fn the_book_and_the_page_style_each_stage_alike() {
+    let book_css = include_str!("../figure.css");
+    let page_css = read_file("laboratory/paxos-play/page/style.css");
+
+    // A vote is tinted, a chosen value has a thick border, and a learned value is filled.
+    for (css, selector, declaration) in [
+        (book_css, ".box", "fill-opacity: 0.12;"),
+        (&page_css, ".cell.vote", "var(--value) 12%"),
+        (&page_css, ".cell.vote", "border: 1px solid"),
+        (book_css, ".box.chosen", "stroke-width: 3;"),
+        (&page_css, ".cell.chosen", "border-width: 3px;"),
+        (&read_file("docs/src/figures/two-majorities.svg"), ".sets .chosen", "stroke-width: 3px;"),
+        (book_css, ".box.learned", "fill-opacity: 1;"),
+        (&page_css, ".cell.learned", "background: var(--value);"),
     ] {
-        let mut rules = style.split('}').filter_map(|rule| rule.split_once('{'));
-        let is_there = rules.any(|(name, body)| name.trim() == selector && body.contains(declaration));
-        assert!(is_there, "{selector} lacks {declaration}");
+        let mut rules = css.split('}').filter_map(|rule| rule.split_once('{'));
+        let is_declared =
+            rules.any(|(rule_selector, body)| rule_selector.trim() == selector && body.contains(declaration));
+        assert!(is_declared, "{selector} lacks {declaration}");
     }
 }

@@ -1,4 +1,5 @@
-//! Draws a move as a band: its messages, and the votes that they have caused.
+//! Draws one move of a [`DecisionGame`](super::DecisionGame) as a *band*: a horizontal slice of a sequence diagram,
+//! with the move's messages and the votes that they cause.
 
 use maud::{Markup, html};
 use paxos_messages::Ballot;
@@ -6,131 +7,163 @@ use paxos_process::NodeId;
 
 use super::{Links, Turn, cards};
 use crate::{
-    canvas::colour,
+    canvas::colour_class,
     essay::{
         cluster::{Event, Move, N2, NODES, Refusal, Vote},
         design::{Design, Rule},
-        picture::{BACK, BAND, BESIDE, OUT, Shapes, around, arrow, boxed, gap, inwards, time_lines, words, x},
-        words::{Spoken as _, say},
+        picture::{
+            BAND_HEIGHT, Drawing, IN_FLIGHT_OFFSET, REPLY_Y, REQUEST_Y, arrow, centred_area, column_x, gap_x,
+            inward_direction, label, text_box, timelines,
+        },
+        strings::{Localise as _, localise},
     },
 };
 
 impl Turn<'_> {
-    pub(super) fn band(&self) -> Shapes {
-        let band = html! {
-            (time_lines(BAND))
-            @for id in NODES { (self.on_the_way(id)) }
-            @for event in self.events { (self.event(*event)) }
-            @for id in NODES { (self.change(id)) }
+    pub(super) fn draw_band(&self) -> Drawing {
+        let markup = html! {
+            (timelines(BAND_HEIGHT))
+            @for id in NODES { (self.in_flight_line(id)) }
+            @for event in self.events { (self.draw_event(*event)) }
+            @for id in NODES { (self.state_change_box(id)) }
         };
-        Shapes { svg: band.into_string(), height: BAND }
+        Drawing { svg: markup.into_string(), height: BAND_HEIGHT }
     }
 
-    /// The part of the path of a proposal that lies in this band.
-    fn on_the_way(&self, id: NodeId) -> Markup {
+    /// Draws this band's part of the dashed line for a node's in-flight proposal. The line for a new proposal branches
+    /// off the node's timeline.
+    fn in_flight_line(&self, id: NodeId) -> Markup {
         let Some(proposal) = self.after.cluster.node(id).proposal else { return html! {} };
-        let is_old = self.before.node(id).proposal.is_some_and(|old| old.vote == proposal.vote);
-        let beside = x(id) + BESIDE * inwards(id);
-        let path = if is_old { format!("M{beside} 0V{BAND}") } else { format!("M{} 44L{beside} 49V{BAND}", x(id)) };
-        html! { g class={ "arrow " (colour(proposal.vote.value.name())) } { path class="waiting" d=(path) {} } }
+        let was_in_flight = self.before.node(id).proposal.is_some_and(|earlier| earlier.vote == proposal.vote);
+        let line_x = column_x(id) + IN_FLIGHT_OFFSET * inward_direction(id);
+
+        let path = if was_in_flight {
+            format!("M{line_x} 0V{BAND_HEIGHT}")
+        } else {
+            format!("M{} 44L{line_x} 49V{BAND_HEIGHT}", column_x(id))
+        };
+        html! { g class={ "arrow " (colour_class(proposal.vote.value.name())) } { path class="waiting" d=(path) {} } }
     }
 
-    fn event(&self, event: Event) -> Markup {
-        let (words, design) = (self.words, self.before.design);
-        let fault = |id, class, keys: &[&str]| {
-            let lines: Vec<_> = keys.iter().map(|key| say!(words, key)).collect();
-            boxed(around(x(id), 12, 76, 32), class, &lines)
+    fn draw_event(&self, event: Event) -> Markup {
+        let strings = self.strings;
+        let design = self.before.design;
+        let fault_box = |id, class, keys: &[&str]| {
+            let lines: Vec<_> = keys.iter().map(|key| localise!(strings, key)).collect();
+            text_box(centred_area(column_x(id), 12, 76, 32), class, &lines)
         };
+
         match event {
-            Event::Asked { from, to, ballot, reply } => self.question(from, to, ballot, reply),
-            Event::Arrived { from, to, vote, reply } => self.arrival(from, to, vote, reply),
-            Event::Crashed(id) => fault(id, "bad", &["label-crashes"]),
-            Event::Restarted(id) if design.has(Rule::Disk) => fault(id, "bad", &["label-restarts"]),
-            Event::Restarted(id) => fault(id, "bad", &["label-restarts", "label-forgets"]),
-            Event::TimedOut(id) if id == N2 => fault(id, "open", &["label-timeout"]),
+            Event::PrepareDelivered { from, to, ballot, reply } => self.draw_prepare(from, to, ballot, reply),
+            Event::ProposalDelivered { from, to, vote, reply } => self.draw_delivery(from, to, vote, reply),
+            Event::Crashed(id) => fault_box(id, "bad", &["label-crashes"]),
+            Event::Restarted(id) if design.has_rule(Rule::Disk) => fault_box(id, "bad", &["label-restarts"]),
+            Event::Restarted(id) => fault_box(id, "bad", &["label-restarts", "label-forgets"]),
+            Event::TimedOut(id) if id == N2 => fault_box(id, "open", &["label-timeout"]),
             Event::TimedOut(id) => {
-                html! { g { (self::words(gap(id, N2), 32, "note", &say!(words, "label-timeout"))) } }
+                html! { g { (label(gap_x(id, N2), 32, "note", &localise!(strings, "label-timeout"))) } }
             }
+            // These events are drawn by `in_flight_line` and `state_change_box`.
             Event::Proposed { .. } | Event::Chosen(_) | Event::Learned(..) => html! {},
         }
     }
 
-    /// The promise is above the arrow of the reply, and the reported vote below it. So no label joins the two.
-    fn question(&self, from: NodeId, to: NodeId, ballot: Ballot, reply: Result<Option<Vote>, Refusal>) -> Markup {
-        let (words, design) = (self.words, self.before.design);
-        let (question, answer) = match self.after.links {
-            Links::Named => ("label-prepare", Some("label-promise")),
-            _ if design.has(Rule::Promise) => ("label-will-you-promise", Some("label-promised")),
+    /// Draws the request and reply of phase 1. The promise is written above the reply's arrow and the reported vote
+    /// below it, so that no label has to combine the two.
+    fn draw_prepare(&self, from: NodeId, to: NodeId, ballot: Ballot, reply: Result<Option<Vote>, Refusal>) -> Markup {
+        let strings = self.strings;
+        let design = self.before.design;
+        let (request_key, reply_key) = match self.after.links {
+            Links::Textbook => ("label-prepare", Some("label-promise")),
+            _ if design.has_rule(Rule::Promise) => ("label-will-you-promise", Some("label-promised")),
             _ if design.has_locks() => ("label-have-you-voted", Some("label-locked")),
             _ => ("label-have-you-voted", None),
         };
-        let above = answer.map(|key| say!(words, key, ballot)).unwrap_or_default();
+        let reply_text = reply_key.map(|key| localise!(strings, key, ballot)).unwrap_or_default();
+
         html! {
-            (arrow(from, to, OUT, "", &say!(words, question, ballot)))
+            (arrow(from, to, REQUEST_Y, "", &localise!(strings, request_key, ballot)))
             @if let Ok(report) = reply {
-                (arrow(to, from, BACK, "back", &above))
-                @let class = report.map_or("", |vote| colour(vote.value.name()));
-                @let y = if answer.is_some() { BACK + 13 } else { BACK - 4 };
-                g class={ "arrow back " (class) } { (self::words(gap(from, to) + 4 * inwards(from), y, "small", &cards::vote(design, report, words))) }
+                (arrow(to, from, REPLY_Y, "back", &reply_text))
+                @let class = report.map_or("", |vote| colour_class(vote.value.name()));
+                // Without a promise or lock to show, the reported vote takes its place above the arrow.
+                @let y = if reply_key.is_some() { REPLY_Y + 13 } else { REPLY_Y - 4 };
+                @let vote_x = gap_x(from, to) + 4 * inward_direction(from);
+                g class={ "arrow back " (class) } {
+                    (label(vote_x, y, "small", &cards::vote_label(design, report, strings)))
+                }
             } @else if reply == Err(Refusal::Silent) {
-                g class="late" { (self::words(gap(from, to), BACK, "bad small", &say!(words, "label-no-answer"))) }
+                @let text = localise!(strings, "label-no-answer");
+                g class="late" { (label(gap_x(from, to), REPLY_Y, "bad small", &text)) }
             } @else {
-                (arrow(to, from, BACK, "back refused", &say!(words, "label-refused")))
+                (arrow(to, from, REPLY_Y, "back refused", &localise!(strings, "label-refused")))
             }
         }
     }
 
-    fn arrival(&self, from: NodeId, to: NodeId, vote: Vote, reply: Result<(), Refusal>) -> Markup {
-        let (words, design, Vote { ballot, value }) = (self.words, self.before.design, vote);
-        let (proposal, answer) = match self.after.links {
-            Links::Named => ("label-accept", "label-accepted"),
+    /// Draws the arrival of a proposal, and the reply to it.
+    fn draw_delivery(&self, from: NodeId, to: NodeId, vote: Vote, reply: Result<(), Refusal>) -> Markup {
+        let strings = self.strings;
+        let design = self.before.design;
+        let Vote { ballot, value } = vote;
+        let (request_key, reply_key) = match self.after.links {
+            Links::Textbook => ("label-accept", "label-accepted"),
             _ if design.has_ballots() => ("label-vote-in", "label-done"),
             _ if design.has_votes() => ("label-vote", "label-done"),
             _ => ("label-news", "label-done"),
         };
-        let class = colour(value.name());
+        let class = colour_class(value.name());
+
         html! {
-            (arrow(from, to, OUT, &format!("slow {class}"), &say!(words, proposal, value, ballot)))
+            @let request_text = localise!(strings, request_key, value, ballot);
+            (arrow(from, to, REQUEST_Y, &format!("slow {class}"), &request_text))
             @match reply {
                 _ if design == Design::COPIES => {},
-                _ if matches!(self.chosen, Move::ArriveUnanswered(..)) => {
+                _ if matches!(self.last_move, Move::DeliverWithoutReply(..)) => {
                     g class={ "arrow back " (class) } {
-                        @let reached = gap(from, to) - 20 * inwards(from);
-                        path class="waiting" d={ "M" (x(to)) " " (BACK) "H" (reached) } {}
-                        (self::words(reached, BACK + 13, "small", &say!(words, "label-reply-is-late")))
+                        @let end_x = gap_x(from, to) - 20 * inward_direction(from);
+                        path class="waiting" d={ "M" (column_x(to)) " " (REPLY_Y) "H" (end_x) } {}
+                        (label(end_x, REPLY_Y + 13, "small", &localise!(strings, "label-reply-is-late")))
                     }
                 },
-                Ok(()) => (arrow(to, from, BACK, &format!("back {class}"), &say!(words, answer))),
-                Err(_) => (arrow(to, from, BACK, "back refused", &say!(words, "label-refused"))),
+                Ok(()) => (arrow(to, from, REPLY_Y, &format!("back {class}"), &localise!(strings, reply_key))),
+                Err(_) => (arrow(to, from, REPLY_Y, "back refused", &localise!(strings, "label-refused"))),
             }
         }
     }
 
-    /// A box for a vote or a value that this node has got in this move. It stands away from the labels of the arrows.
-    fn change(&self, id: NodeId) -> Markup {
-        let (words, cluster) = (self.words, &self.after.cluster);
-        let (before, now) = (self.before.node(id), cluster.node(id));
-        let area = match self.chosen {
+    /// Draws a box for the value that a node learned, or else the vote that it cast, during this move. The box is
+    /// placed away from the labels of the arrows.
+    fn state_change_box(&self, id: NodeId) -> Markup {
+        let strings = self.strings;
+        let cluster = &self.after.cluster;
+        let before = self.before.node(id);
+        let after = cluster.node(id);
+
+        let area = match self.last_move {
             Move::Crash(_) | Move::Restart(_) => return html! {},
-            Move::Ask(N2, to) if id == N2 => around(x(id) + 29 * inwards(to), 24, 54, 31),
-            _ if id == N2 => around(x(id), 21, 54, 31),
-            _ => around(x(id) - 29 * inwards(id), 24, 54, 31),
+            Move::Prepare(N2, to) if id == N2 => centred_area(column_x(id) + 29 * inward_direction(to), 24, 54, 31),
+            _ if id == N2 => centred_area(column_x(id), 21, 54, 31),
+            _ => centred_area(column_x(id) - 29 * inward_direction(id), 24, 54, 31),
         };
-        let shape = if let Some(value) = now.learned.filter(|_| before.learned.is_none()) {
-            let is_counted = cluster.chosen.iter().any(|vote| vote.value == value);
-            let verb = say!(words, if is_counted { "label-learned" } else { "label-answers" });
-            boxed(area, &format!("learned {}", colour(value.name())), &[verb, value.spoken(words)])
-        } else if let Some(vote) = now.vote.filter(|_| before.vote != now.vote && cluster.design.has_votes()) {
+
+        let shape = if let Some(value) = after.learned.filter(|_| before.learned.is_none()) {
+            let is_chosen = cluster.chosen.iter().any(|vote| vote.value == value);
+            let verb = localise!(strings, if is_chosen { "label-learned" } else { "label-answers" });
+            text_box(area, &format!("learned {}", colour_class(value.name())), &[verb, value.localised(strings)])
+        } else if let Some(vote) = after.vote.filter(|_| before.vote != after.vote && cluster.design.has_votes()) {
             let lines = if cluster.design.has_ballots() {
-                [vote.value.spoken(words), vote.ballot.spoken(words)]
+                [vote.value.localised(strings), vote.ballot.localised(strings)]
             } else {
-                [say!(words, "label-voted"), vote.value.spoken(words)]
+                [localise!(strings, "label-voted"), vote.value.localised(strings)]
             };
-            boxed(area, &cards::class_of_vote(cluster, vote), &lines)
+            text_box(area, &cards::vote_class(cluster, vote), &lines)
         } else {
             return html! {};
         };
-        let is_receiver = matches!(self.chosen, Move::Arrive(_, to) if to == id);
+
+        // On the page, the receiver's box fades in with the request, and any other box with the reply.
+        let is_receiver = matches!(self.last_move, Move::Deliver(_, to) if to == id);
         html! { g class=(if is_receiver { "soon" } else { "late" }) { (shape) } }
     }
 }
