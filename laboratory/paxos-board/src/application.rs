@@ -1,9 +1,10 @@
-//! The application on a log with a leader, and the calls of its clients.
+//! The example application that the page runs on a leader-based log, and the calls that clients make to it.
 //!
-//! Each command appends to a text, and its answer is the text after it. `A1:x` is command 1 of client A, and appends
-//! `x`. For the log, this is a value like any other, so the board executes what each node delivers.
+//! The application's state is a string, called its *text*. Each command appends to the text and responds with the
+//! result. For example, `A1:x` is client A's command number 1, which appends `x`. The log treats commands as opaque
+//! values, so the board executes the values that each node delivers.
 
-mod senders;
+mod clients;
 
 use std::collections::BTreeMap;
 
@@ -13,235 +14,289 @@ use paxos_process::NodeId;
 
 use crate::{
     Call, Caller, Client,
-    words::{NO_OP, SKIPS, last},
+    phrases::{NO_OP, SKIPS_TEXT, last_n},
 };
 
-pub(crate) use senders::{Progress, Sender};
+pub(crate) use clients::{ClientState, SentCommand};
 
-/// What a node sends to a client, if it [executes the commands itself](crate::Executing).
+/// A response to a client from a node that [executes commands itself](crate::ExecutionHooks).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// The node has the answer to a command. Only a client that waits at this node gets it.
+    /// The response to a command. Only a client that is waiting on this node receives it.
     Command {
-        /// The command as in its request, such as `A1:x`.
+        /// The command as it was requested, such as `A1:x`.
         command: String,
-        /// The answer.
+        /// The text after the command was executed.
         answer: String,
     },
-    /// The node answers a read.
+    /// The response to a read.
     Read {
-        /// The number of the read.
+        /// The number that identifies the read.
         read: u64,
         /// The text that the read returns.
         value: String,
     },
 }
 
-/// The text of each node, and all calls.
+/// Each node's copy of the application state, and every call that the clients have made.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Application {
-    copies: BTreeMap<NodeId, State>,
-    /// The first value that a node has delivered in each slot. A snapshot stands for these values.
-    log: BTreeMap<Slot, String>,
-    /// The chosen value of each slot that a node has learned.
-    chosen: BTreeMap<Slot, String>,
-    /// What a correct node has after the slots below `executed`.
-    correct: State,
-    executed: u64,
+    node_states: BTreeMap<NodeId, TextState>,
+    /// The first value that any node delivered in each slot. Used to rebuild the state that a snapshot represents.
+    delivered_values: BTreeMap<Slot, String>,
+    /// The value that the votes chose in each slot that some node has learned.
+    chosen_values: BTreeMap<Slot, String>,
+    /// The state that a correct node has after executing the first `executed_slots` slots.
+    reference_state: TextState,
+    executed_slots: u64,
     calls: Vec<Call>,
-    /// For each call, the length of the longest answer that a client had got before it.
-    lengths_before: Vec<usize>,
-    /// For each client, its last call with its highest number.
-    newest: BTreeMap<char, Newest>,
+    /// For each entry in `calls`, the length of the longest response that any client had received before that call. A
+    /// read that returns a shorter text is stale.
+    longest_prior_responses: Vec<usize>,
+    /// For each client, the most recent call of its highest-numbered command.
+    latest_calls: BTreeMap<char, LatestCall>,
 }
 
+/// Where to find a client's latest call, and the node that it was sent to.
 #[derive(Clone, Copy, Debug)]
-struct Newest {
-    number: u64,
-    /// The position in `calls`.
-    call: usize,
+struct LatestCall {
+    command_number: u64,
+    /// The index into `Application::calls`.
+    call_index: usize,
     node: NodeId,
 }
 
+/// The replicated state machine: the text, and a table for detecting duplicate commands.
 #[derive(Clone, Debug, Default)]
-struct State {
+struct TextState {
     text: String,
     ends_with_word: bool,
-    /// For each client, the number of its last command and the answer.
-    last: BTreeMap<char, (u64, String)>,
+    /// For each client, the number of its last executed command and the response to that command.
+    last_executed: BTreeMap<char, (u64, String)>,
 }
 
 impl Application {
+    /// Returns the text on `node`.
     pub(crate) fn text(&self, node: NodeId) -> String {
-        self.copies.get(&node).map(|state| state.text.clone()).unwrap_or_default()
+        self.node_states.get(&node).map(|state| state.text.clone()).unwrap_or_default()
     }
 
-    /// What the page shows of the client, with its last `most` calls. `node` is the best node to ask, and `read` the
-    /// number of the next read.
-    pub(crate) fn client(&self, node: NodeId, read: u64, most: usize, callers: Vec<Caller>) -> Client {
-        let (next, letter) = self.next(FIRST_CLIENT);
-        let calls = last(&self.calls, most).iter().zip(last(&self.lengths_before, most));
+    /// Describes the clients for the page, including their last `call_limit` calls.
+    pub(crate) fn client_view(
+        &self,
+        suggested_node: NodeId,
+        next_read: u64,
+        call_limit: usize,
+        callers: Vec<Caller>,
+    ) -> Client {
+        let (prefix, letter) = self.suggest_command(FIRST_CLIENT);
+        let calls = last_n(&self.calls, call_limit).iter().zip(last_n(&self.longest_prior_responses, call_limit));
         Client {
-            node: node.to_string(),
-            next,
+            node: suggested_node.to_string(),
+            next: prefix,
             letter,
             again: self.last_command(FIRST_CLIENT),
-            read,
-            calls: calls.map(|(call, before)| Call { harm: self.harm(call, *before), ..call.clone() }).collect(),
+            read: next_read,
+            calls: calls
+                .map(|(call, longest_prior)| Call {
+                    harm: self.diagnose_response(call, *longest_prior),
+                    ..call.clone()
+                })
+                .collect(),
             callers,
         }
     }
 
-    /// The next command of a client, or its last one again.
-    pub(crate) fn command(&self, client: char, is_again: bool) -> String {
-        let (next, letter) = self.next(client);
-        self.last_command(client).filter(|_| is_again).unwrap_or_else(|| format!("{next}{letter}"))
-    }
-
-    /// Whether no correct node has had this text. Commands only append, so each right text begins the newest one.
-    pub(crate) fn is_wrong(&self, text: &str) -> bool {
-        !self.correct.text.starts_with(text)
-    }
-
-    fn harm(&self, call: &Call, length_before: usize) -> Option<String> {
-        let answer = call.answer.as_ref()?;
-        if self.is_wrong(answer) {
-            return Some(format!("wrong: executing the log gives “{}”", self.correct.text));
+    /// Returns the next command for `client` to send, or its last command if this is a retry.
+    pub(crate) fn command_to_send(&self, client: char, is_retry: bool) -> String {
+        if is_retry && let Some(retried) = self.last_command(client) {
+            return retried;
         }
-        let lacks = self.correct.text.get(answer.len()..length_before).filter(|it| call.is_read && !it.is_empty())?;
-        Some(format!("stale: “{}” is missing", lacks.trim()))
+        let (prefix, letter) = self.suggest_command(client);
+        format!("{prefix}{letter}")
+    }
+
+    /// Whether no correct node could have had this text. Commands only append, so every correct text is a prefix of the
+    /// reference text.
+    pub(crate) fn is_incorrect(&self, text: &str) -> bool {
+        !self.reference_state.text.starts_with(text)
+    }
+
+    /// Describes what is wrong with the response to `call`, if it is incorrect or stale.
+    fn diagnose_response(&self, call: &Call, longest_prior_response: usize) -> Option<String> {
+        let response = call.answer.as_ref()?;
+        if self.is_incorrect(response) {
+            return Some(format!("wrong: executing the log gives “{}”", self.reference_state.text));
+        }
+
+        let missing = self.reference_state.text.get(response.len()..longest_prior_response)?;
+        let is_stale = call.is_read && !missing.is_empty();
+        is_stale.then(|| format!("stale: “{}” is missing", missing.trim()))
     }
 
     fn last_command(&self, client: char) -> Option<String> {
-        Some(self.calls[self.newest.get(&client)?.call].what.clone())
+        Some(self.calls[self.latest_calls.get(&client)?.call_index].what.clone())
     }
 
-    /// The next command without its letter, and the suggested letter. The clients begin with different letters.
-    fn next(&self, client: char) -> (String, char) {
-        let number = self.newest.get(&client).map_or(0, |newest| newest.number);
-        let first = 9 * (client as usize - FIRST_CLIENT as usize);
-        let letter = ('x'..='z').chain('a'..'x').cycle().nth(first + (number % 26) as usize).unwrap_or('x');
-        (format!("{client}{}:", number.saturating_add(1)), letter)
+    /// Returns the prefix of the client's next command, such as `A2:`, and a suggested letter for it to append.
+    fn suggest_command(&self, client: char) -> (String, char) {
+        let last_number = self.latest_calls.get(&client).map_or(0, |latest| latest.command_number);
+        // Each client starts nine letters after the previous one, so that their commands look different.
+        let offset = 9 * (client as usize - FIRST_CLIENT as usize);
+        let letter = ('x'..='z').chain('a'..'x').cycle().nth(offset + (last_number % 26) as usize).unwrap_or('x');
+
+        (format!("{client}{}:", last_number.saturating_add(1)), letter)
     }
 
-    pub(crate) fn call(&mut self, node: NodeId, what: String, is_read: bool, at: usize) {
-        if is_read || is_command(&what) {
-            let longest = self.calls.iter().filter_map(|call| Some(call.answer.as_ref()?.len())).max();
-            self.lengths_before.push(longest.unwrap_or(0));
-            if let Some((client, number, _)) = numbered(&what)
-                && self.newest.get(&client).is_none_or(|newest| newest.number <= number)
+    /// Records that `request` was sent to `node` by the script command at `position`. No-ops and membership changes
+    /// aren't calls to the application, so they are ignored.
+    pub(crate) fn record_call(&mut self, node: NodeId, request: String, is_read: bool, position: usize) {
+        if is_read || is_command(&request) {
+            let longest_response = self.calls.iter().filter_map(|call| Some(call.answer.as_ref()?.len())).max();
+            self.longest_prior_responses.push(longest_response.unwrap_or(0));
+
+            if let Some((client, number, _)) = parse_command(&request)
+                && self.latest_calls.get(&client).is_none_or(|latest| latest.command_number <= number)
             {
-                self.newest.insert(client, Newest { number, call: self.calls.len(), node });
+                self.latest_calls
+                    .insert(client, LatestCall { command_number: number, call_index: self.calls.len(), node });
             }
+
             let node = node.to_string();
-            self.calls.push(Call { what, is_read, node, at, answer: None, failure: None, harm: None });
+            self.calls.push(Call {
+                what: request,
+                is_read,
+                node,
+                at: position,
+                answer: None,
+                failure: None,
+                harm: None,
+            });
         }
     }
 
-    /// The calls that wait for an answer of `node`.
-    pub(crate) fn waiting(&mut self, node: NodeId) -> impl Iterator<Item = &mut Call> {
+    /// Returns the calls that are still waiting for a response from `node`.
+    pub(crate) fn pending_calls(&mut self, node: NodeId) -> impl Iterator<Item = &mut Call> {
         let node = node.to_string();
         self.calls.iter_mut().filter(move |call| call.answer.is_none() && call.failure.is_none() && call.node == node)
     }
 
-    /// The call of the command at the position `at`, if `node` has refused it.
-    pub(crate) fn refused(&mut self, node: NodeId, at: usize) -> Option<&mut Call> {
-        self.calls.last_mut().filter(|call| call.at == at && call.failure.is_some() && call.node == node.to_string())
+    /// Returns the call made by the script command at `position`, if `node` rejected it.
+    pub(crate) fn rejected_call(&mut self, node: NodeId, position: usize) -> Option<&mut Call> {
+        self.calls
+            .last_mut()
+            .filter(|call| call.at == position && call.failure.is_some() && call.node == node.to_string())
     }
 
-    /// Passes a reply to the calls that wait for it. Returns a sentence about it, if a call has waited.
-    pub(crate) fn reply(&mut self, node: NodeId, reply: Reply) -> Option<String> {
-        let (what, is_read, answer) = match reply {
+    /// Completes the calls that are waiting for `reply`. Returns a sentence about the response if there were any.
+    pub(crate) fn on_reply(&mut self, node: NodeId, reply: Reply) -> Option<String> {
+        let (request, is_read, response) = match reply {
             Reply::Command { command, answer } => (command, false, answer),
             Reply::Read { read, value } => (format!("read {read}"), true, value),
         };
+
         let mut sentence = None;
-        for call in self.waiting(node).filter(|call| call.what == what && call.is_read == is_read) {
-            call.answer = Some(answer.clone());
-            sentence = Some(format!("{node} responds to {what} with “{answer}”."));
+        for call in self.pending_calls(node).filter(|call| call.what == request && call.is_read == is_read) {
+            call.answer = Some(response.clone());
+            sentence = Some(format!("{node} responds to {request} with “{response}”."));
         }
         sentence
     }
 
-    /// The votes have chosen `value` in a slot that a node has just learned. This node may have learned something else.
-    pub(crate) fn settle(&mut self, slot: Slot, value: String) {
-        self.chosen.entry(slot).or_insert(value);
-        while let Some(value) = self.chosen.get(&Slot(self.executed)) {
-            self.correct.execute(value);
-            self.executed += 1;
+    /// Records the value that the votes chose in a slot that a node has just learned, and advances the reference state.
+    /// A node with a broken rule may have learned a different value.
+    pub(crate) fn record_chosen(&mut self, slot: Slot, value: String) {
+        self.chosen_values.entry(slot).or_insert(value);
+        while let Some(value) = self.chosen_values.get(&Slot(self.executed_slots)) {
+            self.reference_state.execute(value);
+            self.executed_slots += 1;
         }
     }
 
-    /// Executes a delivered value, and returns its answer.
-    pub(crate) fn deliver(&mut self, node: NodeId, slot: Slot, value: &str) -> Option<String> {
-        self.log.entry(slot).or_insert_with(|| value.to_owned());
-        self.copies.entry(node).or_default().execute(value).map(str::to_owned)
+    /// Executes a value that `node` has delivered, and returns the response if there is one.
+    pub(crate) fn execute_delivered(&mut self, node: NodeId, slot: Slot, value: &str) -> Option<String> {
+        self.delivered_values.entry(slot).or_insert_with(|| value.to_owned());
+        self.node_states.entry(node).or_default().execute(value).map(str::to_owned)
     }
 
-    /// A sentence about a delivered value, if the node must not execute it.
-    pub(crate) fn why_it_skips(&self, node: NodeId, slot: Slot, value: &str) -> Option<String> {
-        let (client, last) = self.copies.get(&node)?.repeats(value)?;
+    /// Explains why `node` skips a delivered value. Returns `None` unless the value is a duplicate.
+    pub(crate) fn explain_skip(&self, node: NodeId, slot: Slot, value: &str) -> Option<String> {
+        let (client, number) = self.node_states.get(&node)?.find_duplicate(value)?;
         Some(format!(
-            "{node} has already executed command {last} of client {client}, so it {SKIPS} {value} in {slot} as a \
-             duplicate."
+            "{node} has already executed command {number} of client {client}, so it {SKIPS_TEXT} {value} in {slot} as \
+             a duplicate."
         ))
     }
 
-    pub(crate) fn install(&mut self, node: NodeId, upto: Slot) {
-        let mut state = State::default();
-        self.log.range(..upto).for_each(|(_, value)| _ = state.execute(value));
-        self.copies.insert(node, state);
+    /// Replaces the state of `node` with the result of executing all slots below `upto`.
+    pub(crate) fn install_snapshot(&mut self, node: NodeId, upto: Slot) {
+        let mut state = TextState::default();
+        for (_, value) in self.delivered_values.range(..upto) {
+            state.execute(value);
+        }
+        self.node_states.insert(node, state);
     }
 
-    /// A crash destroys the text, and the connections to the clients.
-    pub(crate) fn crash(&mut self, node: NodeId) {
-        self.copies.remove(&node);
-        self.waiting(node).for_each(|call| call.failure = Some(format!("no response: {node} crashed")));
+    /// Discards the node's state and fails its pending calls, because a crash also closes its client connections.
+    pub(crate) fn on_crash(&mut self, node: NodeId) {
+        self.node_states.remove(&node);
+        for call in self.pending_calls(node) {
+            call.failure = Some(format!("no response: {node} crashed"));
+        }
     }
 }
 
-impl State {
-    /// If the number of `value` is not new, returns its client and the last number of this client.
-    fn repeats(&self, value: &str) -> Option<(char, u64)> {
-        let (client, number, _) = numbered(value)?;
-        self.last.get(&client).map(|(last, _)| (client, *last)).filter(|(_, last)| number <= *last)
+impl TextState {
+    /// If `value` is a duplicate, returns its client and the number of that client's last executed command.
+    fn find_duplicate(&self, value: &str) -> Option<(char, u64)> {
+        let (client, number, _) = parse_command(value)?;
+        let &(last_number, _) = self.last_executed.get(&client)?;
+        (number <= last_number).then_some((client, last_number))
     }
 
-    /// Returns the answer. The rule is that of `Once` in `paxos-small`, a protocol that this crate must not contain.
+    /// Executes `value` unless it is a duplicate, and returns its response if that is known.
+    ///
+    /// This reimplements the deduplication rule of `Once` in `paxos-small`, because this crate must not depend on any
+    /// protocol.
     fn execute(&mut self, value: &str) -> Option<&str> {
-        let Some((client, number, letter)) = numbered(value) else {
+        let Some((client, number, letter)) = parse_command(value) else {
             return is_command(value).then(|| self.append(value));
         };
-        if self.repeats(value).is_none() {
-            let answer = self.append(letter).to_owned();
-            self.last.insert(client, (number, answer));
+
+        if self.find_duplicate(value).is_none() {
+            let response = self.append(letter).to_owned();
+            self.last_executed.insert(client, (number, response));
         }
-        self.last.get(&client).filter(|(last, _)| *last == number).map(|(_, answer)| answer.as_str())
+
+        // Only the response to a client's last command is kept, so an older duplicate gets none.
+        let (last_number, response) = self.last_executed.get(&client)?;
+        (*last_number == number).then_some(response.as_str())
     }
 
-    /// Letters follow each other directly, and a space separates a word from its neighbours.
-    fn append(&mut self, more: &str) -> &str {
-        let is_word = 1 < more.chars().count();
+    /// Appends `suffix` and returns the new text. Single letters are joined directly, but a longer word is separated
+    /// from its neighbours by spaces.
+    fn append(&mut self, suffix: &str) -> &str {
+        let is_word = suffix.chars().count() > 1;
         if !self.text.is_empty() && (is_word || self.ends_with_word) {
             self.text.push(' ');
         }
         self.ends_with_word = is_word;
-        self.text += more;
+        self.text += suffix;
         &self.text
     }
 }
 
-/// Whether a value is for the application, and not for the log itself.
+/// Whether `value` is an application command rather than a no-op or a membership change.
 fn is_command(value: &str) -> bool {
     value != NO_OP && value.parse::<Change>().is_err()
 }
 
-/// The client, the number and the letter of a command such as `A1:x`.
-pub(crate) fn numbered(value: &str) -> Option<(char, u64, &str)> {
-    let (name, letter) = value.split_once(':')?;
-    let client = name.chars().next().filter(char::is_ascii_uppercase)?;
-    Some((client, name[1..].parse().ok()?, letter))
+/// Splits a numbered command such as `A1:x` into its client, its number and the letter to append.
+pub(crate) fn parse_command(value: &str) -> Option<(char, u64, &str)> {
+    let (command_id, letter) = value.split_once(':')?;
+    let client = command_id.chars().next().filter(char::is_ascii_uppercase)?;
+    Some((client, command_id[1..].parse().ok()?, letter))
 }
 
-/// The only client while the network is whole.
+/// The first client, and the only one until the network is partitioned.
 const FIRST_CLIENT: char = 'A';

@@ -1,48 +1,51 @@
-//! A board: a cluster to which a student applies one command after the other.
+//! The [`Board`] trait, through which the page applies commands to a simulation and reads its state.
 
 use crate::{Guide, Timing, View};
 
-/// A cluster that runs one of the protocols that the page can show, or a node and its disk. Each command changes it, as
-/// in `cargo paxos run`.
+/// A simulation that a student controls one script command at a time, as in `cargo paxos run`. It is either a cluster
+/// running a protocol, or a single node with its disk.
 pub trait Board: Send {
-    /// Applies one command of the script language, such as `deliver n1 n2 Prepare`.
+    /// Applies one script command, such as `deliver n1 n2 Prepare`.
     ///
     /// # Errors
     ///
-    /// If the command is not valid, or is not possible now. The board does not change.
+    /// If the command is invalid or isn't possible in the current state. The board is then unchanged.
     fn apply(&mut self, command: &str) -> Result<(), String>;
 
-    /// What the page shows.
+    /// Returns everything that the page shows.
     fn view(&self) -> View;
 
-    /// What the page shows while the clock runs. It has only the end of the run, so it stays small in a long one.
+    /// Returns a reduced view for use while the clock is running. It covers only the end of the run, so it stays small
+    /// however long the run gets.
     fn glance(&self) -> View {
         self.view()
     }
 
-    /// The command that the clock appends next with these settings, and its time. The messages in `held` do not arrive.
-    /// `None` if nothing is under way, or if this board has no clock.
-    fn due(&self, _timing: Timing, _held: &[String]) -> Option<(u32, String)> {
+    /// Returns the time and text of the command that the clock would append next with the given timing. Messages that
+    /// the student is holding back (`held`) aren't delivered.
+    ///
+    /// Returns `None` if nothing is scheduled, or if this board has no clock.
+    fn next_due(&self, _timing: Timing, _held: &[String]) -> Option<(u32, String)> {
         None
     }
 
-    /// The effects of the last command, as `cargo paxos run` prints them.
+    /// Returns the effects of the last command, as `cargo paxos run` prints them.
     fn effects(&self) -> &[String];
 
-    /// A command that needs no decision of a student: a disk syncs, or a message arrives. The messages in `held` do not
-    /// arrive. `None` if nothing more happens on its own.
-    fn pending(&self, held: &[String]) -> Option<String>;
+    /// Returns a command that needs no decision from the student: a disk sync, or the delivery of a message that isn't
+    /// in `held`. Returns `None` if nothing more will happen on its own.
+    fn next_pending(&self, held: &[String]) -> Option<String>;
 
-    /// The next step, and a hint. `upcoming` is the next command of this run. `None` at its end: then the board
-    /// suggests a step.
+    /// Returns the next step and a hint. `upcoming` is the script's next command. At the end of the script it is
+    /// `None`, and the board suggests a step of its own.
     fn guide(&self, upcoming: Option<&str>, held: &[String]) -> Guide;
 
-    /// A copy in the same state.
-    fn copy(&self) -> Box<dyn Board>;
+    /// Returns an independent copy of this board.
+    fn clone_box(&self) -> Box<dyn Board>;
 }
 
 impl Clone for Box<dyn Board> {
     fn clone(&self) -> Self {
-        self.copy()
+        self.clone_box()
     }
 }

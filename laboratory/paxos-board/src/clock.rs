@@ -1,15 +1,16 @@
-//! The clock of a run. It gives each message, sync and timer a time, and names the command that is due next.
+//! The simulated clock, which schedules each message, sync and timer and determines which command is due next.
 //!
-//! The clock is no second engine. It only appends commands to the script, as a click does, and writes their time into a
-//! comment. So a run with a clock can go back, and opens as a link or in `paxos run` like any other.
+//! The clock doesn't run the cluster itself. It only appends commands to the script, just as a click does, and records
+//! their times in comments. A student can therefore step back through a timed run, share it as a link or open it in
+//! `paxos run`, like any other run.
 
 mod clients;
 mod faults;
 mod moments;
 mod observation;
-mod stamp;
 mod status;
 mod timeline;
+mod timestamp;
 
 use std::{collections::BTreeMap, ops::RangeInclusive, time::Duration};
 
@@ -19,132 +20,156 @@ use paxos_sim::Packet;
 
 use crate::{Countdown, Time, Timing, Trip};
 
-pub(crate) use clients::Attempt;
-pub(crate) use observation::{Leader, Observation, Situation};
-pub(crate) use stamp::{Stamp, without_stamp};
+pub(crate) use clients::ScheduledRequest;
+pub(crate) use observation::{ClusterState, Leader, Observation};
 pub(crate) use timeline::Timeline;
+pub(crate) use timestamp::{Timestamp, without_timestamp};
 
-/// When each message has left, and when each timer was set. All times are milliseconds since the clock was started.
+/// Tracks when each message was sent, each timer was set and each unsynced write began. All times are in milliseconds
+/// since the clock started.
 #[derive(Clone, Default)]
 pub(crate) struct Clock {
     pub(crate) now: u32,
     pub(crate) timing: Timing,
-    /// The messages in flight, in the order of the network, each with the time at which it has left.
-    flights: Vec<(Packet<String>, u32)>,
-    alarms: BTreeMap<(NodeId, String), Alarm>,
-    /// For each node with unsynced records, the time of the first one.
-    writes: BTreeMap<NodeId, u32>,
-    /// The number of timers with a random length that were set until now.
-    draws: u32,
+    /// The messages in flight, in the same order as in the simulated network, each with the time when it was sent.
+    in_flight: Vec<(Packet<String>, u32)>,
+    /// The running timers, by node and timer name.
+    running_timers: BTreeMap<(NodeId, String), RunningTimer>,
+    /// For each node with unsynced records, the time when it wrote the first of them.
+    unsynced_since: BTreeMap<NodeId, u32>,
+    /// The number of randomised timers set so far, which is the current index into the [`pseudo_random`] sequence.
+    random_timer_count: u32,
     pub(crate) timeline: Timeline,
 }
 
-/// A timer that is set.
 #[derive(Clone, Copy)]
-struct Alarm {
-    since: u32,
-    /// Where its length lies in its range, in thousandths. So new settings also apply to timers that already run.
-    share: u32,
+struct RunningTimer {
+    set_at: u32,
+    /// How far along its allowed range the timer's duration lies, in thousandths. Storing a fraction lets new settings
+    /// apply to timers that are already running.
+    permille: u32,
 }
 
-/// What is under way in a cluster.
-pub(crate) struct UnderWay {
+/// Everything in a cluster that the clock has to schedule.
+pub(crate) struct PendingWork {
     pub(crate) network: Vec<Packet<String>>,
     pub(crate) timers: Vec<(NodeId, String)>,
-    pub(crate) unsynced: Vec<NodeId>,
+    pub(crate) unsynced_nodes: Vec<NodeId>,
 }
 
-/// What the clock can do next.
+/// An event that the clock can trigger.
 #[derive(Clone, Copy)]
-pub(crate) enum Due<'a> {
-    /// The message at this position of the network arrives.
+pub(crate) enum ScheduledEvent<'a> {
+    /// The message at this index in the network arrives.
     Message(usize),
+    /// This node's disk syncs.
     Sync(NodeId),
+    /// This node's timer with the given name fires.
     Timer(NodeId, &'a str),
 }
 
 impl Clock {
-    /// Moves to the time of a command. Time never runs backwards, also not in a script that a student has edited.
-    pub(crate) fn advance(&mut self, stamp: Stamp) {
-        self.now = self.now.max(stamp.at);
-        self.timing = stamp.timing.unwrap_or(self.timing);
+    /// Advances to a command's `timestamp` and adopts any new settings. Time never runs backwards, even in a script
+    /// that a student has edited.
+    pub(crate) fn advance(&mut self, timestamp: Timestamp) {
+        self.now = self.now.max(timestamp.time);
+        self.timing = timestamp.timing.unwrap_or(self.timing);
     }
 
-    /// Gives the present time to all that is new in the cluster, and to the timers in `restarted`.
-    pub(crate) fn note(&mut self, UnderWay { network, timers, unsynced }: UnderWay, restarted: &[(NodeId, String)]) {
+    /// Brings the clock up to date with the cluster's pending work. New messages, timers and writes start at the
+    /// current time, as do the timers in `restarted`.
+    pub(crate) fn track(&mut self, pending: PendingWork, restarted: &[(NodeId, String)]) {
+        let PendingWork { network, timers, unsynced_nodes } = pending;
         let now = self.now;
-        // Of two equal messages, the older one arrives first. So the newer ones are still in flight.
-        let mut before: BTreeMap<Packet<String>, Vec<u32>> = BTreeMap::new();
-        self.flights.drain(..).for_each(|(packet, since)| before.entry(packet).or_default().push(since));
+
+        // Carry over the send times of the messages that are still in flight. Identical messages arrive oldest first,
+        // so if some copies have gone, the remaining ones are the newest.
+        let mut send_times: BTreeMap<Packet<String>, Vec<u32>> = BTreeMap::new();
+        for (packet, sent_at) in self.in_flight.drain(..) {
+            send_times.entry(packet).or_default().push(sent_at);
+        }
         for copies in network.chunk_by(|one, other| one == other) {
-            let mut times = before.remove(&copies[0]).unwrap_or_default();
+            let mut times = send_times.remove(&copies[0]).unwrap_or_default();
             times.drain(..times.len().saturating_sub(copies.len()));
             times.resize(copies.len(), now);
-            self.flights.extend(copies.iter().cloned().zip(times));
+            self.in_flight.extend(copies.iter().cloned().zip(times));
         }
-        self.alarms.retain(|timer, _| timers.contains(timer) && !restarted.contains(timer));
+
+        self.running_timers.retain(|timer, _| timers.contains(timer) && !restarted.contains(timer));
         for timer in timers {
-            self.alarms.entry(timer).or_insert_with_key(|(_, name)| {
-                self.draws += u32::from(is_random(name));
-                Alarm { since: now, share: share(self.draws) }
+            self.running_timers.entry(timer).or_insert_with_key(|(_, name)| {
+                self.random_timer_count += u32::from(is_randomised(name));
+                RunningTimer { set_at: now, permille: pseudo_random(self.random_timer_count) }
             });
         }
-        self.writes = unsynced.into_iter().map(|node| (node, self.writes.get(&node).copied().unwrap_or(now))).collect();
+
+        self.unsynced_since = unsynced_nodes
+            .into_iter()
+            .map(|node| (node, self.unsynced_since.get(&node).copied().unwrap_or(now)))
+            .collect();
     }
 
-    /// All that will happen, each with its time. Of two things at the same time, the first in this list comes first.
-    pub(crate) fn agenda(&self, timing: Timing) -> impl Iterator<Item = (u32, Due<'_>)> {
-        let syncs = self.writes.iter().map(|(node, since)| (since + SYNC, Due::Sync(*node)));
-        let trips = self.trips(timing).enumerate().map(|(index, trip)| (trip.due, Due::Message(index)));
-        let timers = self.alarms.iter().filter_map(move |((node, name), alarm)| {
-            Some((alarm.due(length(name, timing)?), Due::Timer(*node, name.as_str())))
+    /// Returns every scheduled event with its time. If two events have the same time, the one listed first happens
+    /// first.
+    pub(crate) fn schedule(&self, timing: Timing) -> impl Iterator<Item = (u32, ScheduledEvent<'_>)> {
+        let syncs =
+            self.unsynced_since.iter().map(|(node, since)| (since + SYNC_DELAY_MS, ScheduledEvent::Sync(*node)));
+        let arrivals = self.trips(timing).enumerate().map(|(index, trip)| (trip.due, ScheduledEvent::Message(index)));
+        let timers = self.running_timers.iter().filter_map(move |((node, name), timer)| {
+            Some((timer.expiry(timer_range(name, timing)?), ScheduledEvent::Timer(*node, name.as_str())))
         });
-        syncs.chain(trips).chain(timers)
+        syncs.chain(arrivals).chain(timers)
     }
 
     pub(crate) fn view(&self) -> Time {
-        // The other timers would distract from these.
-        let shown = self.alarms.iter().filter(|((_, name), _)| is_random(name));
-        let countdown = |((node, name), alarm): (&(NodeId, String), &Alarm)| {
-            let length = length(name, self.timing)?;
-            Some(Countdown { node: node.to_string(), longest: *length.end(), due: alarm.due(length) })
+        // Show only the election and retry timers, because the others would be a distraction.
+        let visible_timers = self.running_timers.iter().filter(|((_, name), _)| is_randomised(name));
+        let countdown = |((node, name), timer): (&(NodeId, String), &RunningTimer)| {
+            let range = timer_range(name, self.timing)?;
+            Some(Countdown { node: node.to_string(), longest: *range.end(), due: timer.expiry(range) })
         };
+
         Time {
             now: self.now,
             timing: self.timing,
             trips: self.trips(self.timing).collect(),
-            countdowns: shown.filter_map(countdown).collect(),
-            moments: self.timeline.moments.last.iter().cloned().collect(),
+            countdowns: visible_timers.filter_map(countdown).collect(),
+            moments: self.timeline.moments.entries.iter().cloned().collect(),
             status: self.timeline.status.text.clone(),
             outages: self.timeline.outages.iter().copied().collect(),
-            elections: self.timeline.elections,
-            needless: self.timeline.needless,
+            elections: self.timeline.election_count,
+            needless: self.timeline.needless_count,
         }
     }
 
-    /// Links differ from the delay by up to a tenth, so that few messages arrive at the same time. Each link has a
-    /// fixed delay, so it keeps the order of its messages, as TCP does.
+    /// Returns the send and arrival times of the messages in flight.
+    ///
+    /// Each link's latency differs from the configured delay by up to 10%, so that few messages arrive at the same
+    /// time. A link's latency is fixed, so it delivers its messages in order, as TCP does.
     fn trips(&self, Timing { delay, .. }: Timing) -> impl Iterator<Item = Trip> {
-        self.flights.iter().map(move |(Packet { from, to, .. }, since)| {
-            let link = u32::from(from.0) * u32::from(to.0);
-            let length = if from == to { 1 } else { (delay * (4_500 + share(link))).div_ceil(5_000) };
-            Trip { since: *since, due: since + length }
+        self.in_flight.iter().map(move |(Packet { from, to, .. }, sent_at)| {
+            let link_seed = u32::from(from.0) * u32::from(to.0);
+            // The factor ranges from 4,500/5,000 to just under 5,500/5,000.
+            let latency = if from == to { 1 } else { (delay * (4_500 + pseudo_random(link_seed))).div_ceil(5_000) };
+            Trip { since: *sent_at, due: sent_at + latency }
         })
     }
 }
 
-impl Alarm {
-    fn due(self, length: RangeInclusive<u32>) -> u32 {
-        self.since + length.start() + (length.end() - length.start()) * self.share / 1_000
+impl RunningTimer {
+    /// Returns the time when this timer fires, given the range of its possible durations.
+    fn expiry(self, range: RangeInclusive<u32>) -> u32 {
+        self.set_at + range.start() + (range.end() - range.start()) * self.permille / 1_000
     }
 }
 
-/// The shortest and the longest time of the timer with this name, by the rules of real nodes. `None` for the timers of
-/// an application, which only the student fires.
-fn length(name: &str, Timing { timeout, .. }: Timing) -> Option<RangeInclusive<u32>> {
-    let [heartbeat, timeout] = [HEARTBEAT, timeout].map(|time| Duration::from_millis(time.into()));
+/// Returns the range of durations for the timer called `name`, using the same rules as real nodes. Returns `None` for
+/// an application's timers, which only the student can fire.
+fn timer_range(name: &str, Timing { timeout, .. }: Timing) -> Option<RangeInclusive<u32>> {
+    let [heartbeat, timeout] = [HEARTBEAT_INTERVAL_MS, timeout].map(|millis| Duration::from_millis(millis.into()));
     let timeouts = Timeouts { heartbeat, election: timeout..=2 * timeout, retry: timeout..=2 * timeout };
-    let length = match name.trim_end_matches(char::is_numeric) {
+
+    let range = match name.trim_end_matches(char::is_numeric) {
         "Heartbeat" => multi::Timer::Heartbeat.length(&timeouts),
         "Election" => multi::Timer::Election.length(&timeouts),
         "Suspicion" => multi::Timer::Suspicion.length(&timeouts),
@@ -152,21 +177,23 @@ fn length(name: &str, Timing { timeout, .. }: Timing) -> Option<RangeInclusive<u
         "Retry" => single::Timer::Retry.length(&timeouts),
         _ => return None,
     };
-    Some(length.start().as_millis() as u32..=length.end().as_millis() as u32)
+
+    Some(range.start().as_millis() as u32..=range.end().as_millis() as u32)
 }
 
-/// Whether this is a timer after which a node begins an election or a ballot. Its length is random.
-fn is_random(name: &str) -> bool {
+/// Whether the timer called `name` has a random duration. These are the timers that start an election or a ballot.
+fn is_randomised(name: &str) -> bool {
     ["Election", "Retry"].contains(&name)
 }
 
-/// The `nth` number of a sequence below 1,000 that stands in for random numbers. Its steps are close to the golden
-/// ratio, which spreads the numbers evenly. So timers that are set one after the other get different lengths.
-const fn share(nth: u32) -> u32 {
-    nth % 1_000 * 617 % 1_000
+/// Returns an element of a fixed sequence of numbers below 1,000, which stands in for a random generator.
+///
+/// The step of 617/1,000 approximates the golden ratio, which spreads the numbers evenly, so timers that are set one
+/// after another get different durations.
+const fn pseudo_random(index: u32) -> u32 {
+    index % 1_000 * 617 % 1_000
 }
 
-/// The time between two heartbeats.
-const HEARTBEAT: u32 = 50;
-/// The time that a disk needs for a sync.
-const SYNC: u32 = 5;
+const HEARTBEAT_INTERVAL_MS: u32 = 50;
+/// How long a disk takes to sync.
+const SYNC_DELAY_MS: u32 = 5;

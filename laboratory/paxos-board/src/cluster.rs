@@ -1,5 +1,5 @@
-//! The simulated cluster of a board. [`Cluster`] hides the type of its processes, so that the rest of the board is not
-//! compiled again for each protocol and each mutant.
+//! Wraps the simulator for use by a board. The [`Cluster`] trait erases the type of the processes, so that the rest of
+//! the board isn't compiled again for every protocol and mutant.
 
 use paxos_check::Checkable;
 use paxos_judge::Explanation;
@@ -9,129 +9,170 @@ use paxos_sim::{Choice, Happening, History, Invariant, Packet, Script, Scriptabl
 
 use crate::{
     Reply,
-    seen::{Messages, Seen},
+    observer::{MessageTracker, Observer},
 };
 
-/// A process that the page can show. The page runs in several threads, as the model checker does.
-pub trait Shown: Scriptable + Checkable + 'static {}
-impl<P: Scriptable + Checkable + 'static> Shown for P {}
+/// A process that the page can show. It must be [`Checkable`] because the page, like the model checker, uses several
+/// threads.
+pub trait Playable: Scriptable + Checkable + 'static {}
+impl<P: Scriptable + Checkable + 'static> Playable for P {}
 
-/// The clients of a store. Their history shows some mistakes that no invariant of the cluster shows.
-pub trait Clients<P: Shown>: Send {
-    /// Receives every event of the cluster.
-    fn see(&mut self, happening: &Happening<'_, P>);
+/// Records what a store's clients observe. Their history reveals some bugs that don't violate any of the cluster's
+/// invariants.
+pub trait Clients<P: Playable>: Send {
+    /// Called for every event in the cluster.
+    fn observe(&mut self, happening: &Happening<'_, P>);
 
-    /// An answer that no single store could have given, if there is one.
-    fn misfit(&self) -> Option<Explanation>;
+    /// Explains a response that no single, unreplicated store could have given, if there is one.
+    fn linearizability_violation(&self) -> Option<Explanation>;
 
-    /// A copy with the same history.
-    fn copy(&self) -> Box<dyn Clients<P>>;
+    /// Returns a copy with the same history.
+    fn clone_box(&self) -> Box<dyn Clients<P>>;
 }
 
-impl<P: Shown> Clone for Box<dyn Clients<P>> {
+impl<P: Playable> Clone for Box<dyn Clients<P>> {
     fn clone(&self) -> Self {
-        self.copy()
+        self.clone_box()
     }
 }
 
-/// A [`World`] that chooses values of the type `V`. Its messages and timers are texts.
+/// A simulated cluster (a [`World`]) that chooses values of type `V`. Its messages and timers are exposed as strings.
 pub(crate) trait Cluster<V>: Send {
-    /// Replays a script, and reports its events to `seen`. Returns the script with its effects, and the violated
-    /// invariants.
+    /// Runs `script` and reports its events to `observer`. Returns the script annotated with its effects, and those of
+    /// `invariants` that are violated.
     fn replay(
         &mut self,
         script: &Script,
-        judged: &[Invariant],
-        seen: &mut Seen<V>,
+        invariants: &[Invariant],
+        observer: &mut Observer<V>,
     ) -> Result<(String, Vec<Invariant>), String>;
+
     fn setting(&self) -> &Setting;
+
     fn history(&self) -> &History<V>;
-    /// Whether no client has asked for a value yet.
-    fn is_unused(&self) -> bool;
-    /// Why a choice is not possible. A timer is given by its position in [`timers`](Self::timers).
-    fn obstacle(&self, choice: &AnyChoice) -> Option<String>;
+
+    /// Whether no client has requested a value yet.
+    fn has_no_requests(&self) -> bool;
+
+    /// Returns the reason why `choice` is impossible, or `None` if it is possible.
+    fn obstacle(&self, choice: &UntypedChoice) -> Option<String>;
+
+    /// Returns the messages in flight, each with its protocol phase.
     fn network(&self) -> Vec<(Packet<String>, Phase)>;
+
     fn is_up(&self, id: NodeId) -> bool;
-    fn unsynced(&self, id: NodeId) -> usize;
+
+    /// Returns the number of records that the node hasn't synced yet.
+    fn unsynced_count(&self, id: NodeId) -> usize;
+
+    /// Returns the names of the node's running timers.
     fn timers(&self, id: NodeId) -> Vec<String>;
-    fn waiting(&self, id: NodeId) -> Vec<Outgoing<String>>;
-    fn leads(&self, id: NodeId) -> Option<Ballot>;
+
+    /// Returns the messages that the node will send once its disk has synced.
+    fn awaiting_sync(&self, id: NodeId) -> Vec<Outgoing<String>>;
+
+    /// Returns the ballot in which the node believes that it is the leader.
+    fn leader_ballot(&self, id: NodeId) -> Option<Ballot>;
+
+    /// Returns the promises and votes that the node currently holds.
     fn memory(&self, id: NodeId) -> Memory<V>;
+
+    /// Returns the promises and votes that would survive if the node crashed now.
     fn memory_after_crash(&self, id: NodeId) -> Memory<V>;
-    /// The text of a node that executes the commands itself.
-    fn text(&self, id: NodeId) -> Option<String>;
+
+    /// Returns the application's text on the node, or `None` if the nodes don't execute commands themselves.
+    fn application_text(&self, id: NodeId) -> Option<String>;
+
     fn has_clients(&self) -> bool;
-    fn misfit(&self) -> Option<Explanation>;
-    fn drawing(&self, violated: &[&str]) -> String;
-    fn height_of_drawing(&self) -> usize;
-    fn copy(&self) -> Box<dyn Cluster<V>>;
+
+    fn linearizability_violation(&self) -> Option<Explanation>;
+
+    /// Renders the run as a space-time diagram in SVG, marked with the names of the `violated` invariants.
+    fn diagram(&self, violated: &[&str]) -> String;
+
+    fn diagram_height(&self) -> usize;
+
+    fn clone_box(&self) -> Box<dyn Cluster<V>>;
 }
 
 impl<V> Clone for Box<dyn Cluster<V>> {
     fn clone(&self) -> Self {
-        self.copy()
+        self.clone_box()
     }
 }
 
-/// A choice that is no request.
-pub(crate) type AnyChoice = Choice<usize, std::convert::Infallible>;
+/// A [`Choice`] that doesn't depend on the protocol's types. A timer is identified by its index in [`Cluster::timers`],
+/// and requests can't be expressed.
+pub(crate) type UntypedChoice = Choice<usize, std::convert::Infallible>;
 
-/// A cluster of processes of the type `P`.
+/// The implementation of [`Cluster`] for processes of type `P`.
 #[derive(Clone)]
-pub(crate) struct Nodes<P: Shown> {
+pub(crate) struct TypedCluster<P: Playable> {
     pub(crate) world: World<P>,
-    /// The ballot in which a node believes that it leads.
-    pub(crate) leads: fn(&P) -> Option<Ballot>,
-    /// `None` if no clients use this cluster.
+    /// Returns the ballot in which a process believes that it is the leader.
+    pub(crate) leader_ballot: fn(&P) -> Option<Ballot>,
+    /// The history of the store's clients, or `None` if this cluster has no such clients.
     pub(crate) clients: Option<Box<dyn Clients<P>>>,
-    pub(crate) executing: Option<Executing<P>>,
-    pub(crate) messages: Messages<P::Message>,
+    pub(crate) execution_hooks: Option<ExecutionHooks<P>>,
+    pub(crate) message_tracker: MessageTracker<P::Message>,
 }
 
-/// How the board reads the nodes of a log that execute the commands themselves.
+/// Functions that give the board access to the application state of nodes that execute commands themselves.
 #[derive(Clone)]
-pub struct Executing<P: Shown> {
-    /// The text of a node.
+pub struct ExecutionHooks<P: Playable> {
+    /// Returns the application's text on a node.
     pub text: fn(&P) -> String,
-    /// Finds the answers to clients among the outputs of a node.
+    /// Converts a node's output into a response to a client, if it is one.
     pub reply: fn(&P::Output) -> Option<Reply>,
 }
 
-impl<P: Shown> Cluster<P::Decree> for Nodes<P> {
+impl<P: Playable> Cluster<P::Decree> for TypedCluster<P> {
     fn replay(
         &mut self,
         script: &Script,
-        judged: &[Invariant],
-        seen: &mut Seen<P::Decree>,
+        invariants: &[Invariant],
+        observer: &mut Observer<P::Decree>,
     ) -> Result<(String, Vec<Invariant>), String> {
-        let (messages, clients, before) = (&mut self.messages, &mut self.clients, &self.world);
-        let mut watch = |happening: Happening<'_, P>| {
+        let tracker = &mut self.message_tracker;
+        let clients = &mut self.clients;
+        let world_before = &self.world;
+
+        let mut on_event = |happening: Happening<'_, P>| {
+            // If a node crashes without losing any records, the votes in those records count even though it never sent
+            // them.
             if let Happening::Crashed(node, 0) = happening {
-                // All records are on the disk. So the votes in them count, although the node crashes before it sends
-                // them.
-                let process = before.process(node);
-                let facts = before.waiting(node).filter_map(|outgoing| process.said(&outgoing.message));
-                let facts = facts.flat_map(|fact| if let Fact::All(facts) = fact { facts } else { vec![fact] });
-                facts.for_each(|fact| seen.see::<P>(Happening::Fact(node, &fact), messages));
+                let process = world_before.process(node);
+                let facts = world_before.waiting(node).filter_map(|outgoing| process.said(&outgoing.message));
+                for fact in facts.flat_map(|fact| if let Fact::All(facts) = fact { facts } else { vec![fact] }) {
+                    observer.observe::<P>(Happening::Fact(node, &fact), tracker);
+                }
             }
+
+            // In a single-decree protocol, track which promises and votes have reached each proposer.
             if let Happening::Delivered(Packet { from, to, message }) = happening
-                && !seen.kind.is_log()
-                && let Some(fact) = before.process(*from).said(message)
+                && !observer.kind.has_slots()
+                && let Some(fact) = world_before.process(*from).said(message)
             {
-                seen.attempts.answered(*from, *to, &fact);
+                observer.proposers.on_reply(*from, *to, &fact);
             }
-            seen.see(happening, messages);
-            if let (Happening::Told(node, output), Some(executing), Some(story)) =
-                (happening, &self.executing, &mut seen.story)
-                && let Some(reply) = (executing.reply)(output)
+
+            observer.observe(happening, tracker);
+
+            // Pass on the responses of nodes that execute commands themselves.
+            if let Happening::Told(node, output) = happening
+                && let Some(hooks) = &self.execution_hooks
+                && let Some(narrator) = &mut observer.narrator
+                && let Some(reply) = (hooks.reply)(output)
             {
-                story.reply(node, reply);
+                narrator.on_reply(node, reply);
             }
+
             if let Some(clients) = clients {
-                clients.see(&happening);
+                clients.observe(&happening);
             }
         };
-        let replayed = script.replay_judged(self.world.clone(), judged, &mut watch);
+
+        let replayed = script.replay_judged(self.world.clone(), invariants, &mut on_event);
         let replayed = replayed.map_err(|error| error.what)?;
         self.world = replayed.world;
         Ok((replayed.text, replayed.violated.iter().map(|(invariant, _)| *invariant).collect()))
@@ -145,11 +186,11 @@ impl<P: Shown> Cluster<P::Decree> for Nodes<P> {
         self.world.history()
     }
 
-    fn is_unused(&self) -> bool {
+    fn has_no_requests(&self) -> bool {
         self.world.history().wanted().len() == P::unasked().len()
     }
 
-    fn obstacle(&self, choice: &AnyChoice) -> Option<String> {
+    fn obstacle(&self, choice: &UntypedChoice) -> Option<String> {
         self.world.obstacle(&match *choice {
             Choice::Deliver(index) => Choice::Deliver(index),
             Choice::Duplicate(index) => Choice::Duplicate(index),
@@ -167,17 +208,17 @@ impl<P: Shown> Cluster<P::Decree> for Nodes<P> {
     }
 
     fn network(&self) -> Vec<(Packet<String>, Phase)> {
-        let as_text = |Packet { from, to, message }: &Packet<P::Message>| {
+        let stringify = |Packet { from, to, message }: &Packet<P::Message>| {
             (Packet { from: *from, to: *to, message: message.to_string() }, P::phase(message))
         };
-        self.world.network().iter().map(as_text).collect()
+        self.world.network().iter().map(stringify).collect()
     }
 
     fn is_up(&self, id: NodeId) -> bool {
         self.world.is_up(id)
     }
 
-    fn unsynced(&self, id: NodeId) -> usize {
+    fn unsynced_count(&self, id: NodeId) -> usize {
         self.world.unsynced(id)
     }
 
@@ -185,12 +226,15 @@ impl<P: Shown> Cluster<P::Decree> for Nodes<P> {
         self.world.timers(id).iter().map(ToString::to_string).collect()
     }
 
-    fn waiting(&self, id: NodeId) -> Vec<Outgoing<String>> {
-        self.world.waiting(id).map(|sent| Outgoing { to: sent.to, message: sent.message.to_string() }).collect()
+    fn awaiting_sync(&self, id: NodeId) -> Vec<Outgoing<String>> {
+        self.world
+            .waiting(id)
+            .map(|outgoing| Outgoing { to: outgoing.to, message: outgoing.message.to_string() })
+            .collect()
     }
 
-    fn leads(&self, id: NodeId) -> Option<Ballot> {
-        (self.leads)(self.world.process(id))
+    fn leader_ballot(&self, id: NodeId) -> Option<Ballot> {
+        (self.leader_ballot)(self.world.process(id))
     }
 
     fn memory(&self, id: NodeId) -> Memory<P::Decree> {
@@ -203,29 +247,31 @@ impl<P: Shown> Cluster<P::Decree> for Nodes<P> {
         crashed.process(id).memory()
     }
 
-    fn text(&self, id: NodeId) -> Option<String> {
-        Some((self.executing.as_ref()?.text)(self.world.process(id)))
+    fn application_text(&self, id: NodeId) -> Option<String> {
+        Some((self.execution_hooks.as_ref()?.text)(self.world.process(id)))
     }
 
     fn has_clients(&self) -> bool {
         self.clients.is_some()
     }
 
-    fn misfit(&self) -> Option<Explanation> {
-        self.clients.as_ref()?.misfit()
+    fn linearizability_violation(&self) -> Option<Explanation> {
+        self.clients.as_ref()?.linearizability_violation()
     }
 
-    fn drawing(&self, violated: &[&str]) -> String {
-        let mut drawing = self.messages.drawing.clone();
-        violated.iter().for_each(|name| drawing.violates(name));
-        drawing.finish()
+    fn diagram(&self, violated: &[&str]) -> String {
+        let mut diagram = self.message_tracker.diagram.clone();
+        for name in violated {
+            diagram.violates(name);
+        }
+        diagram.finish()
     }
 
-    fn height_of_drawing(&self) -> usize {
-        self.messages.drawing.height()
+    fn diagram_height(&self) -> usize {
+        self.message_tracker.diagram.height()
     }
 
-    fn copy(&self) -> Box<dyn Cluster<P::Decree>> {
+    fn clone_box(&self) -> Box<dyn Cluster<P::Decree>> {
         Box::new(self.clone())
     }
 }

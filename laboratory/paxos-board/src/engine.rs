@@ -1,4 +1,5 @@
-//! Answers the questions of the page. The page asks them over HTTP, or calls the same code in the browser.
+//! Handles the page's JSON requests. The page either sends them over HTTP or, when it runs entirely in the browser,
+//! calls this code directly.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -7,93 +8,106 @@ use serde_json::json;
 
 use crate::{Offer, Replay, Tick};
 
-/// Answers the questions of a page, in all windows that show it.
+/// Responds to requests from all the browser windows that show the page.
 pub struct Engine {
     offer: Offer,
-    /// The script that the page opens first. If it is empty, the page opens a cluster whose clock runs.
-    script: String,
-    /// The replay of each window. The last one was used last.
-    replays: Mutex<Vec<(Window, Replay)>>,
+    /// The script that the page opens first. If it is empty, the page opens a cluster with its clock running.
+    initial_script: String,
+    /// Each window's replay, from least to most recently used.
+    replays: Mutex<Vec<(WindowId, Replay)>>,
 }
 
-/// A random number that each window of the browser draws, so that two windows do not replace each other's boards.
-type Window = Option<u32>;
+/// A random ID that each browser window picks, so that windows don't evict each other's cached boards.
+type WindowId = Option<u32>;
 
-/// What the page can ask. Each question and each answer is JSON.
+/// A request from the page. Both requests and responses are encoded as JSON.
 #[derive(Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Question {
-    /// What can the page offer?
+    /// Returns the initial script, and the protocols and broken rules that the page offers.
     Start,
-    /// What does the page show after the first `at` commands of `script`? The messages in `held` do not arrive.
-    Show { script: String, at: Option<usize>, held: Vec<String>, window: Window },
-    /// What happens when all messages arrive that are not in `held`?
-    Finish { script: String, held: Vec<String>, window: Window },
-    /// What happens when only the heartbeats and their answers arrive?
-    Quiet { script: String, held: Vec<String>, window: Window },
-    /// What happens until a later time?
-    Tick { tick: Tick, window: Window },
-    /// What is this script as a test?
+    /// Shows the cluster after the first `at` commands of `script`. `held` lists the messages that the student is
+    /// holding back.
+    Show { script: String, at: Option<usize>, held: Vec<String>, window: WindowId },
+    /// Syncs all disks and delivers all messages that aren't in `held`.
+    Finish { script: String, held: Vec<String>, window: WindowId },
+    /// Delivers only the heartbeats and the replies to them.
+    Quiet { script: String, held: Vec<String>, window: WindowId },
+    /// Advances the clock.
+    Tick { tick: Tick, window: WindowId },
+    /// Converts `script` into a golden test.
     Test { script: String },
-    /// Which run of at most `depth` steps violates an invariant?
+    /// Searches for a run of at most `depth` steps that violates an invariant.
     Search { protocol: String, mutant: Option<String>, depth: usize },
 }
 
 impl Engine {
-    /// Creates the engine of a page that opens `script` first.
+    /// Creates an engine for a page that starts by opening `script`.
     #[must_use]
     pub const fn new(offer: Offer, script: String) -> Self {
-        Self { offer, script, replays: Mutex::new(Vec::new()) }
+        Self { offer, initial_script: script, replays: Mutex::new(Vec::new()) }
     }
 
-    /// Answers a question. A long search ends early if `is_wanted` returns false.
+    /// Handles a JSON `request` and returns the JSON response. A long search stops early if `should_continue` returns
+    /// false.
     ///
     /// # Errors
     ///
-    /// A sentence for the student, if there is no answer.
-    pub fn answer(&self, question: &str, is_wanted: &dyn Fn() -> bool) -> Result<String, String> {
-        match serde_json::from_str(question).map_err(|error| error.to_string())? {
+    /// If the request fails, returns a message to show to the student.
+    pub fn respond(&self, request: &str, should_continue: &dyn Fn() -> bool) -> Result<String, String> {
+        match serde_json::from_str(request).map_err(|error| error.to_string())? {
             Question::Start => {
                 let protocols: Vec<_> = (self.offer.protocols)()
                     .into_iter()
                     .map(|(name, about)| json!({ "name": name, "about": about }))
                     .collect();
-                text(&json!({ "script": self.script, "protocols": protocols, "rules": (self.offer.rules)() }))
+                to_json(
+                    &json!({ "script": self.initial_script, "protocols": protocols, "rules": (self.offer.rules)() }),
+                )
             }
             Question::Show { script, at, held, window } => {
-                text(&self.with_replay(window, |replay| replay.show(&script, at, &held))?)
+                to_json(&self.with_replay(window, |replay| replay.show(&script, at, &held))?)
             }
             Question::Finish { script, held, window } => {
-                text(&self.with_replay(window, |replay| replay.finish(&script, &held))?)
+                to_json(&self.with_replay(window, |replay| replay.finish(&script, &held))?)
             }
             Question::Quiet { script, held, window } => {
-                text(&self.with_replay(window, |replay| replay.quiet(&script, &held))?)
+                to_json(&self.with_replay(window, |replay| replay.deliver_routine(&script, &held))?)
             }
-            Question::Tick { tick, window } => text(&self.with_replay(window, |replay| replay.tick(tick))),
-            Question::Test { script } => text(&Replay::new(self.offer).golden(&script)?),
+            Question::Tick { tick, window } => to_json(&self.with_replay(window, |replay| replay.tick(tick))),
+            Question::Test { script } => to_json(&Replay::new(self.offer).golden(&script)?),
             Question::Search { protocol, mutant, depth } => {
-                (self.offer.search)(&protocol, mutant.as_deref(), depth, is_wanted)
+                (self.offer.search)(&protocol, mutant.as_deref(), depth, should_continue)
             }
         }
     }
 
-    fn with_replay<T>(&self, window: Window, show: impl FnOnce(&mut Replay) -> T) -> T {
+    /// Calls `action` with the window's replay, which is created if it isn't in the cache.
+    fn with_replay<T>(&self, window: WindowId, action: impl FnOnce(&mut Replay) -> T) -> T {
         let mut replays = self.replays.lock().unwrap_or_else(PoisonError::into_inner);
-        // A mutant can panic at an assertion. Then the next question begins with an empty board.
-        let known = replays.iter().position(|(known, _)| *known == window);
-        let mut replay = known.map_or_else(|| Replay::new(self.offer), |known| replays.remove(known).1);
-        let answer = show(&mut replay);
+
+        // Take the replay out of the cache while it is in use. If a mutant panics on an assertion, the replay is
+        // dropped and the next request starts afresh.
+        let mut replay = match replays.iter().position(|(id, _)| *id == window) {
+            Some(index) => {
+                let (_, cached) = replays.remove(index);
+                cached
+            }
+            None => Replay::new(self.offer),
+        };
+        let response = action(&mut replay);
+
         replays.push((window, replay));
-        if MOST_WINDOWS < replays.len() {
+        if replays.len() > MAX_CACHED_WINDOWS {
             replays.remove(0);
         }
-        answer
+        response
     }
 }
 
-fn text(answer: &impl Serialize) -> Result<String, String> {
-    serde_json::to_string(answer).map_err(|error| error.to_string())
+fn to_json(response: &impl Serialize) -> Result<String, String> {
+    serde_json::to_string(response).map_err(|error| error.to_string())
 }
 
-/// The number of replays that the engine keeps. A further window only makes the answers slower.
-const MOST_WINDOWS: usize = 4;
+/// The number of replays that the engine caches. More windows still work, but get slower responses.
+const MAX_CACHED_WINDOWS: usize = 4;

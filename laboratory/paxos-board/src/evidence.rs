@@ -1,4 +1,5 @@
-//! What an invariant says, and the two facts that contradict each other when it is violated.
+//! Explains the invariants and the chosen values to a student. When an invariant is violated, this module finds the
+//! *evidence*: two facts from the run that contradict each other.
 
 use paxos_judge::Explanation;
 use paxos_members::Change;
@@ -8,26 +9,26 @@ use paxos_sim::{History, Invariant};
 
 use crate::{
     Chosen, Evidence, Question,
-    seen::{Decision, Decree, Proposal, Seen, Votes},
-    words::{joined, list, names},
+    observer::{Decision, Decree, Observer, Votes},
+    phrases::{join_list, list_nodes, node_names},
 };
 
-/// What must always be true, in one sentence. A log makes a decision in each slot. With `promises_each_slot`, a promise
-/// is valid in one slot only.
-pub(crate) fn says(invariant: Invariant, is_log: bool, promises_each_slot: bool) -> String {
-    let slot = if is_log { " in the same slot" } else { "" };
+/// States `invariant` in one sentence. `has_slots` is whether the protocol decides a value for each of several slots,
+/// and `promises_each_slot` is whether a promise covers only one slot.
+pub(crate) fn describe_invariant(invariant: Invariant, has_slots: bool, promises_each_slot: bool) -> String {
+    let scope = if has_slots { " in the same slot" } else { "" };
     match invariant {
-        Invariant::Agreement => format!("No two different values are ever chosen{slot}."),
-        Invariant::Validity if is_log => "Every chosen value is a client's value or a no-op.".to_owned(),
+        Invariant::Agreement => format!("No two different values are ever chosen{scope}."),
+        Invariant::Validity if has_slots => "Every chosen value is a client's value or a no-op.".to_owned(),
         Invariant::Validity => "Every chosen value was proposed by a client.".to_owned(),
         Invariant::OnlyChosenIsLearned => "A node learns a value only if that value is chosen.".to_owned(),
         Invariant::PromisesOnlyGrow => {
-            let slot = if promises_each_slot { " in the same slot" } else { "" };
-            format!("A node never promises or votes in a ballot lower than its earlier ones{slot}.")
+            let scope = if promises_each_slot { " in the same slot" } else { "" };
+            format!("A node never promises or votes in a ballot lower than its earlier ones{scope}.")
         }
-        Invariant::OneValuePerBallot => format!("A ballot never proposes two different values{slot}."),
+        Invariant::OneValuePerBallot => format!("A ballot never proposes two different values{scope}."),
         Invariant::ChosenStaysChosen => {
-            format!("Once a value is chosen, every higher ballot proposes that value{slot}.")
+            format!("Once a value is chosen, every higher ballot proposes that value{scope}.")
         }
         Invariant::DurableBeforeVote => "Every promise and vote is on disk before it is sent.".to_owned(),
         Invariant::LogsArePrefixes => "Every node learns the log in order and without gaps.".to_owned(),
@@ -37,153 +38,210 @@ pub(crate) fn says(invariant: Invariant, is_log: bool, promises_each_slot: bool)
     }
 }
 
-/// Every value that is chosen, with the votes that choose it. A value can be chosen in several ballots.
-pub(crate) fn chosen<V: Decree>(seen: &Seen<V>, most: usize) -> Vec<Chosen> {
-    let earlier = seen.chosen().count().saturating_sub(most);
-    seen.chosen().skip(earlier).map(|decision| described(seen, decision)).collect()
+/// Returns the last `limit` chosen values, each with the votes that chose it. A value appears once for each ballot in
+/// which it was chosen.
+pub(crate) fn chosen_values<V: Decree>(observer: &Observer<V>, limit: usize) -> Vec<Chosen> {
+    let omitted = observer.decisions().count().saturating_sub(limit);
+    observer.decisions().skip(omitted).map(|decision| decision_view(observer, decision)).collect()
 }
 
-fn described<V: Decree>(seen: &Seen<V>, ((slot, ballot, value), voters, since): Decision<'_, V>) -> Chosen {
+fn decision_view<V: Decree>(observer: &Observer<V>, ((slot, ballot, value), voters, since): Decision<'_, V>) -> Chosen {
     Chosen {
-        slot: seen.kind.is_log().then(|| seen.voters.name(*slot)),
+        slot: observer.kind.has_slots().then(|| observer.voters.name(*slot)),
         value: value.to_string(),
-        ballot: seen.kind.ballot(*ballot),
-        voters: names(voters),
+        ballot: observer.kind.format_ballot(*ballot),
+        voters: node_names(voters),
         since,
     }
 }
 
-/// Whether a value is chosen. In a log, the question is about the value and the slot of the newest vote.
-pub(crate) fn question<V: Decree>(seen: &Seen<V>, chosen: &[Chosen]) -> Question {
-    let any = "Is a value chosen now?".to_owned();
-    let Some(newest @ ((at, ..), ..)) = seen.newest_vote() else {
+/// Builds the question "Is a value chosen now?" and its answer. If the protocol has slots, the question is about the
+/// value and slot of the newest vote.
+pub(crate) fn chosen_question<V: Decree>(observer: &Observer<V>, chosen: &[Chosen]) -> Question {
+    let general_text = "Is a value chosen now?".to_owned();
+    let Some(newest_vote @ ((newest_slot, ..), ..)) = observer.newest_vote() else {
         return Question {
-            text: any,
+            text: general_text,
             is_so: false,
-            is_open: !seen.kind.is_log(),
+            is_open: !observer.kind.has_slots(),
             since: None,
             why: "No node has stored a vote yet.".to_owned(),
         };
     };
-    let Chosen { slot, value, ballot, voters, .. } = described(seen, newest);
-    let is_meant = |it: &&Chosen| slot.is_none() || (&it.slot, &it.value) == (&slot, &value);
-    let mut meant: Vec<&Chosen> = chosen.iter().filter(is_meant).collect();
-    meant.dedup_by_key(|it| &it.value);
-    let votes =
-        meant.iter().map(|it| format!("{} voted for {} in {}.", joined(&it.voters, "and"), it.value, it.ballot));
-    let why = if !meant.is_empty() {
-        format!("{} That is a quorum.", votes.collect::<Vec<_>>().join(" "))
-    } else if seen.kind.name == "raft" {
+
+    // Find the chosen values that the question is about. Without slots, that is all of them.
+    let Chosen { slot, value, ballot, voters, .. } = decision_view(observer, newest_vote);
+    let is_relevant = |entry: &&Chosen| slot.is_none() || (entry.slot == slot && entry.value == value);
+    let mut relevant: Vec<&Chosen> = chosen.iter().filter(is_relevant).collect();
+    relevant.dedup_by_key(|entry| &entry.value);
+
+    let explanation = if !relevant.is_empty() {
+        let sentences = relevant
+            .iter()
+            .map(|entry| format!("{} voted for {} in {}.", join_list(&entry.voters, "and"), entry.value, entry.ballot));
+        format!("{} That is a quorum.", sentences.collect::<Vec<_>>().join(" "))
+    } else if observer.kind.name == "raft" {
         format!("No leader has stored both {value} and an entry from its own term on a majority of the voters.")
     } else {
-        format!("Only {} voted for {value} in {ballot}.", joined(&voters, "and"))
+        format!("Only {} voted for {value} in {ballot}.", join_list(&voters, "and"))
     };
-    let text = slot.as_ref().map_or(any, |slot| format!("Is {value} chosen in {slot} now?"));
-    let is_learned =
-        seen.nodes.values().any(|node| node.learned.contains_key(at) || node.before_crash.contains_key(at));
-    let is_counted = seen.story.as_ref().is_some_and(|story| story.counted.contains(at));
-    let since = chosen.iter().filter(is_meant).map(|it| it.since).min();
-    let is_open = slot.is_none() || since.is_none() || !(is_learned || is_counted);
-    Question { text, is_so: !meant.is_empty(), is_open, since, why: why + &seen.voters_of(*at) }
+
+    // The question isn't worth asking about a chosen slot once some node knows the answer.
+    let is_learned = observer
+        .nodes
+        .values()
+        .any(|node| node.learned.contains_key(newest_slot) || node.learned_before_crash.contains_key(newest_slot));
+    let leader_has_quorum =
+        observer.narrator.as_ref().is_some_and(|narrator| narrator.slots_with_quorum.contains(newest_slot));
+    let since = chosen.iter().filter(is_relevant).map(|entry| entry.since).min();
+
+    Question {
+        text: slot.as_ref().map_or(general_text, |slot| format!("Is {value} chosen in {slot} now?")),
+        is_so: !relevant.is_empty(),
+        is_open: slot.is_none() || since.is_none() || !(is_learned || leader_has_quorum),
+        since,
+        why: explanation + &observer.describe_voters(*newest_slot),
+    }
 }
 
-/// Two facts of the run that contradict each other.
-pub(crate) fn contradiction<V: Decree>(history: &History<V>, invariant: Invariant, seen: &Seen<V>) -> [Evidence; 2] {
+/// Returns two facts from the run that together violate `invariant`.
+pub(crate) fn violation_evidence<V: Decree>(
+    history: &History<V>,
+    invariant: Invariant,
+    observer: &Observer<V>,
+) -> [Evidence; 2] {
     let violators = invariant.violators(history);
-    let who = list(violators);
-    let now = |text: String| seen.evidence(violators, text);
-    let facts = match invariant {
-        Invariant::Agreement => two_are_chosen(seen).or_else(|| {
-            let two = history.learned().windows(2).find(|two| two[0].0 == two[1].0)?;
-            Some(
-                [&two[0], &two[1]]
-                    .map(|(slot, value)| now(format!("A node has committed {} as {value}.", seen.voters.name(*slot)))),
-            )
-        }),
-        Invariant::Visibility => history.unordered().map(|[one, other]| {
-            let [one, other] = [one, other].map(|slot| seen.voters.name(slot));
-            [(&one, &other), (&other, &one)]
-                .map(|(one, other)| now(format!("{one} is committed and doesn't depend on {other}.")))
-        }),
-        Invariant::SameOrder => history.two_answers().map(|(slot, answers)| {
-            answers
-                .map(|answer| now(format!("A node has executed {} with the result {answer}.", seen.voters.name(slot))))
-        }),
-        Invariant::Validity => a_stranger_is_chosen(history, seen),
-        Invariant::OnlyChosenIsLearned => seen.early.clone(),
-        Invariant::OneValuePerBallot => two_in_one_ballot(seen),
-        Invariant::ChosenStaysChosen => another_is_proposed(seen),
-        Invariant::PromisesOnlyGrow => seen.lowered.clone(),
-        Invariant::DurableBeforeVote if matches!(last_change(seen, violators), Some(Change::Settle(_))) => Some([
-            now(format!("{who} voted to let the old voters shut down.")),
-            now(format!("Some chosen values from the old voters' slots are not on disk at {who}.")),
-        ]),
-        Invariant::DurableBeforeVote => {
-            let sent = now(format!("{who} made a promise or cast a vote."));
-            let at = seen.last_promise(violators).unwrap_or(sent.at);
-            Some([Evidence { at, ..sent }, now(format!("That promise or vote is not on disk at {who}."))])
-        }
-        Invariant::LogsArePrefixes => Some([
-            now(format!("{who} delivered a slot to the application.")),
-            now(format!("An earlier slot had not been delivered at {who}.")),
-        ]),
-        Invariant::FreshReads => {
-            let news = violators.iter().find_map(|node| seen.nodes[&node].before_read.clone());
-            news.map(|news| [news, now(format!("Later, {who} received a read and responded without that value."))])
-        }
-    };
-    let unexplained = ["This step violated the invariant.", "See the diagram of the run."];
-    facts.unwrap_or_else(|| unexplained.map(|text| now(text.to_owned())))
+    let culprits = list_nodes(violators);
+    let fact = |text: String| observer.evidence(violators, text);
+
+    let facts =
+        match invariant {
+            Invariant::Agreement => find_two_chosen_values(observer).or_else(|| {
+                let conflicting = history.learned().windows(2).find_map(|pair| match pair {
+                    [first @ (slot, _), second @ (next_slot, _)] if slot == next_slot => Some([first, second]),
+                    _ => None,
+                })?;
+                Some(conflicting.map(|(slot, value)| {
+                    fact(format!("A node has committed {} as {value}.", observer.voters.name(*slot)))
+                }))
+            }),
+            Invariant::Visibility => history.unordered().map(|[one, other]| {
+                let [one, other] = [one, other].map(|slot| observer.voters.name(slot));
+                [(&one, &other), (&other, &one)]
+                    .map(|(one, other)| fact(format!("{one} is committed and doesn't depend on {other}.")))
+            }),
+            Invariant::SameOrder => history.two_answers().map(|(slot, results)| {
+                results.map(|result| {
+                    fact(format!("A node has executed {} with the result {result}.", observer.voters.name(slot)))
+                })
+            }),
+            Invariant::Validity => find_unrequested_value(history, observer),
+            Invariant::OnlyChosenIsLearned => observer.premature_learning.clone(),
+            Invariant::OneValuePerBallot => find_two_values_in_ballot(observer),
+            Invariant::ChosenStaysChosen => find_proposal_against_chosen(observer),
+            Invariant::PromisesOnlyGrow => observer.ballot_regression.clone(),
+            Invariant::DurableBeforeVote
+                if matches!(change_just_voted_for(observer, violators), Some(Change::Settle(_))) =>
+            {
+                Some([
+                    fact(format!("{culprits} voted to let the old voters shut down.")),
+                    fact(format!("Some chosen values from the old voters' slots are not on disk at {culprits}.")),
+                ])
+            }
+            Invariant::DurableBeforeVote => {
+                let sent = fact(format!("{culprits} made a promise or cast a vote."));
+                let at = observer.last_commitment_position(violators).unwrap_or(sent.at);
+                Some([Evidence { at, ..sent }, fact(format!("That promise or vote is not on disk at {culprits}."))])
+            }
+            Invariant::LogsArePrefixes => Some([
+                fact(format!("{culprits} delivered a slot to the application.")),
+                fact(format!("An earlier slot had not been delivered at {culprits}.")),
+            ]),
+            Invariant::FreshReads => {
+                let known_value = violators.iter().find_map(|node| observer.nodes[&node].learned_before_read.clone());
+                known_value.map(|learned| {
+                    [learned, fact(format!("Later, {culprits} received a read and responded without that value."))]
+                })
+            }
+        };
+
+    let fallback = ["This step violated the invariant.", "See the diagram of the run."];
+    facts.unwrap_or_else(|| fallback.map(|text| fact(text.to_owned())))
 }
 
-/// The change of members for which one of these nodes has voted in the last command.
-fn last_change<V: Decree>(seen: &Seen<V>, nodes: NodeSet) -> Option<Change> {
-    let is_meant = |votes: &Votes| votes.last == seen.steps && !votes.voters.intersection(nodes).is_empty();
-    seen.votes.iter().filter(|(_, votes)| is_meant(votes)).find_map(|((.., value), _)| value.to_string().parse().ok())
+/// Returns the membership change that one of `nodes` voted for during the last command, if any.
+fn change_just_voted_for<V: Decree>(observer: &Observer<V>, nodes: NodeSet) -> Option<Change> {
+    let is_relevant =
+        |votes: &Votes| votes.last_vote_position == observer.position && !votes.voters.intersection(nodes).is_empty();
+    observer
+        .votes
+        .iter()
+        .filter(|(_, votes)| is_relevant(votes))
+        .find_map(|((.., value), _)| value.to_string().parse().ok())
 }
 
-/// The answer that no single store could have given, and what it contradicts.
-pub(crate) fn unanswerable<V: Decree>(why: &Explanation, seen: &Seen<V>) -> [Evidence; 2] {
-    let value = why.value.as_ref().map_or_else(|| "no value".to_owned(), |value| format!("the value {value}"));
+/// Returns the evidence for a linearizability violation: what the earlier responses imply, and the response that
+/// contradicts them.
+pub(crate) fn linearizability_evidence<V: Decree>(explanation: &Explanation, observer: &Observer<V>) -> [Evidence; 2] {
+    let value = explanation.value.as_ref().map_or_else(|| "no value".to_owned(), |value| format!("the value {value}"));
     [
-        format!("Given all earlier responses, the key {} must have {value}.", why.key),
-        format!("Request {} nevertheless received this response: {}.", why.misfit.client, why.misfit.action),
+        format!("Given all earlier responses, the key {} must have {value}.", explanation.key),
+        format!(
+            "Request {} nevertheless received this response: {}.",
+            explanation.misfit.client, explanation.misfit.action
+        ),
     ]
-    .map(|text| seen.evidence(NodeSet::EMPTY, text))
+    .map(|text| observer.evidence(NodeSet::EMPTY, text))
 }
 
-/// Two different values that are chosen in one slot.
-pub(crate) fn two_are_chosen<V: Decree>(seen: &Seen<V>) -> Option<[Evidence; 2]> {
-    // The votes are in slot order. If each value equals the next one of the same slot, all of them are equal.
-    let two = |(one, next): &(Decision<'_, _>, Decision<'_, _>)| one.0.0 == next.0.0 && one.0.2 != next.0.2;
-    let (one, other) = seen.chosen().zip(seen.chosen().skip(1)).find(two)?;
-    Some([seen.is_chosen(one), seen.is_chosen(other)])
+/// Finds two different values that are chosen in the same slot.
+pub(crate) fn find_two_chosen_values<V: Decree>(observer: &Observer<V>) -> Option<[Evidence; 2]> {
+    // The decisions are sorted by slot, so if a slot has two different values, some adjacent pair differs.
+    let mut neighbours = observer.decisions().zip(observer.decisions().skip(1));
+    let (first, second) = neighbours.find(|(first, second)| {
+        let ((slot, _, value), ..) = first;
+        let ((next_slot, _, next_value), ..) = second;
+        slot == next_slot && value != next_value
+    })?;
+    Some([observer.chosen_evidence(first), observer.chosen_evidence(second)])
 }
 
-fn a_stranger_is_chosen<V: Decree>(history: &History<V>, seen: &Seen<V>) -> Option<[Evidence; 2]> {
-    let stranger = seen.chosen().find(|((.., value), ..)| !history.wanted().contains(value))?;
-    Some([seen.is_chosen(stranger), seen.evidence(NodeSet::EMPTY, format!("No client has proposed {}.", stranger.0.2))])
+/// Finds a chosen value that no client proposed.
+fn find_unrequested_value<V: Decree>(history: &History<V>, observer: &Observer<V>) -> Option<[Evidence; 2]> {
+    let decision = observer.decisions().find(|((.., value), ..)| !history.wanted().contains(value))?;
+    let ((.., value), ..) = decision;
+    let unrequested = observer.evidence(NodeSet::EMPTY, format!("No client has proposed {value}."));
+    Some([observer.chosen_evidence(decision), unrequested])
 }
 
-/// In the fast ballot of Fast Paxos, several values can be proposed.
-fn two_in_one_ballot<V: Decree>(seen: &Seen<V>) -> Option<[Evidence; 2]> {
-    let proposals = seen.proposals.iter().map(|(what, by)| (what, seen.is_proposed(what, *by)));
-    let votes = seen.votes.iter().map(|(what @ (_, ballot, value), Votes { voters, last, .. })| {
-        let text = format!("{} voted for {value} in {}.", list(*voters), seen.kind.ballot(*ballot));
-        (what, Evidence { at: *last, ..seen.evidence(*voters, text) })
-    });
-    let all: Vec<_> = proposals.chain(votes).filter(|((_, ballot, _), _)| *ballot != Ballot::FAST).collect();
-    let differs = |(slot, ballot, value): &Proposal<V>| {
-        all.iter().find(|(other, _)| (&other.0, &other.1) == (slot, ballot) && other.2 != *value)
-    };
-    all.iter().find_map(|(what, one)| Some([one.clone(), differs(what)?.1.clone()]))
+/// Finds two different values that were proposed or voted for in the same slot and ballot. Fast Paxos's fast ballot is
+/// exempt, because it allows several values.
+fn find_two_values_in_ballot<V: Decree>(observer: &Observer<V>) -> Option<[Evidence; 2]> {
+    let proposals =
+        observer.proposals.iter().map(|(proposal, origin)| (proposal, observer.proposal_evidence(proposal, *origin)));
+    let votes =
+        observer.votes.iter().map(|(proposal @ (_, ballot, value), Votes { voters, last_vote_position, .. })| {
+            let text =
+                format!("{} voted for {value} in {}.", list_nodes(*voters), observer.kind.format_ballot(*ballot));
+            (proposal, Evidence { at: *last_vote_position, ..observer.evidence(*voters, text) })
+        });
+    let facts: Vec<_> = proposals.chain(votes).filter(|((_, ballot, _), _)| *ballot != Ballot::FAST).collect();
+
+    facts.iter().find_map(|((slot, ballot, value), evidence)| {
+        let (_, conflicting) = facts.iter().find(|((other_slot, other_ballot, other_value), _)| {
+            other_slot == slot && other_ballot == ballot && other_value != value
+        })?;
+        Some([evidence.clone(), conflicting.clone()])
+    })
 }
 
-fn another_is_proposed<V: Decree>(seen: &Seen<V>) -> Option<[Evidence; 2]> {
-    seen.chosen().find_map(|one| {
-        let (slot, low, first) = one.0;
-        let mut later = seen.proposals.iter().filter(|((at, ballot, _), _)| at == slot && low < ballot);
-        let (what, by) = later.find(|((.., value), _)| value != first)?;
-        Some([seen.is_chosen(one), seen.is_proposed(what, *by)])
+/// Finds a chosen value, and a different value that was proposed for the same slot in a higher ballot.
+fn find_proposal_against_chosen<V: Decree>(observer: &Observer<V>) -> Option<[Evidence; 2]> {
+    observer.decisions().find_map(|decision| {
+        let ((chosen_slot, chosen_ballot, chosen_value), ..) = decision;
+        let (proposal, origin) = observer.proposals.iter().find(|((slot, ballot, value), _)| {
+            slot == chosen_slot && ballot > chosen_ballot && value != chosen_value
+        })?;
+        Some([observer.chosen_evidence(decision), observer.proposal_evidence(proposal, *origin)])
     })
 }

@@ -1,4 +1,5 @@
-//! The board of a cluster.
+//! [`Game`], the [`Board`] for a cluster. It applies script commands to the simulated cluster, checks the invariants
+//! after each one, and builds the [`View`] that the page draws.
 
 mod hint;
 mod log;
@@ -14,90 +15,102 @@ use paxos_trace::SpaceTime;
 
 use crate::{
     Action, Board, Envelope, Evidence, Guide, Light, Member, Step, Timing, View,
-    clock::{Clock, Stamp, without_stamp},
-    cluster::{AnyChoice, Clients, Cluster, Executing, Nodes, Shown},
-    evidence::{chosen, contradiction, question, says, two_are_chosen, unanswerable},
+    clock::{Clock, Timestamp, without_timestamp},
+    cluster::{Clients, Cluster, ExecutionHooks, Playable, TypedCluster, UntypedChoice},
+    evidence::{
+        chosen_question, chosen_values, describe_invariant, find_two_chosen_values, linearizability_evidence,
+        violation_evidence,
+    },
     kind::Kind,
-    seen::{Decree, Messages, Seen},
-    words::{last, names, shown, summary, until_synced},
+    observer::{Decree, MessageTracker, Observer},
+    phrases::{display_text, last_n, node_names, summarise_effects, unsynced_suffix},
 };
 
-/// A cluster, and what has happened in it.
+/// A simulated cluster that a student controls, together with the history of its run.
 #[derive(Clone)]
 pub struct Game<V: Decree> {
-    /// The head of the script, without the violation that it expects.
-    head: String,
+    /// The script's header, without its `expect` line.
+    script_header: String,
     protocol: String,
     kind: Kind,
-    /// The invariants that are checked.
-    judged: Vec<Invariant>,
-    /// Whether the votes show which values are chosen.
-    shows_chosen: bool,
-    /// Whether the script has the option `members`. Then the page offers to change them.
-    offers_changes: bool,
-    /// See [`with_button`](Self::with_button).
-    button: Option<(&'static str, &'static str, String)>,
-    world: Box<dyn Cluster<V>>,
-    seen: Seen<V>,
+    checked_invariants: Vec<Invariant>,
+    /// Whether the votes are enough to determine which values are chosen.
+    votes_reveal_chosen: bool,
+    /// Whether the page offers membership changes, which the script enables with the `members` option.
+    offers_membership_changes: bool,
+    /// The name, description and request of the button added by [`with_button`](Self::with_button).
+    extra_button: Option<(&'static str, &'static str, String)>,
+    cluster: Box<dyn Cluster<V>>,
+    observer: Observer<V>,
     /// The effects of the last command.
     effects: Vec<String>,
-    /// For each command, the height of the drawing after it.
-    ends: Vec<usize>,
-    broken: Vec<Broken>,
-    /// `None` until a command has a time.
+    /// The height of the space-time diagram after each command.
+    diagram_heights: Vec<usize>,
+    violations: Vec<Violation>,
+    /// The clock, or `None` until a command has a timestamp.
     clock: Option<Clock>,
 }
 
 /// A violated invariant.
 #[derive(Clone)]
-struct Broken {
+struct Violation {
     name: &'static str,
-    /// The position of the command that violated it.
-    by: usize,
-    /// Two facts that contradicted each other at that moment. Later, they may no longer do so: a value that a node has
-    /// learned too early can still be chosen.
+    /// The script position of the command that caused the violation.
+    position: usize,
+    /// Two facts that contradicted each other at the time. They are stored because the contradiction may disappear
+    /// later. For example, a value that a node learned too early can still become chosen.
     facts: [Evidence; 2],
 }
 
 impl<V: Decree> Game<V> {
-    /// Creates the board of `world`. `leads` returns the ballot in which a node believes that it leads. Without
-    /// `executing`, the board executes the values that a node delivers.
-    pub fn new<P: Shown<Decree = V>>(
+    /// Creates a board for `world`.
+    ///
+    /// `leader_ballot` returns the ballot in which a node believes that it is the leader. If `execution_hooks` is
+    /// `None`, the board itself executes the values that the nodes deliver.
+    pub fn new<P: Playable<Decree = V>>(
         header: Header,
         kind: Kind,
         world: World<P>,
-        leads: fn(&P) -> Option<Ballot>,
+        leader_ballot: fn(&P) -> Option<Ballot>,
         clients: Option<Box<dyn Clients<P>>>,
-        executing: Option<Executing<P>>,
+        execution_hooks: Option<ExecutionHooks<P>>,
     ) -> Self {
-        let (voters, protocol) = (SlotVoters::of(&world), header.protocol.clone());
-        let drawing = SpaceTime::with_voters(world.setting().quorums.members(), voters.clone(), kind.is_log());
-        let mut seen = Seen::new(world.setting(), voters, kind, P::HAS_OWNERS, P::PROMISES_EACH_SLOT);
-        if let Some(story) = &mut seen.story {
-            story.nodes_execute = executing.is_some();
-            story.has_leases = header.options.get("leases").is_some_and(|leases| *leases != 0);
+        let voters = SlotVoters::of(&world);
+        let protocol = header.protocol.clone();
+        let diagram = SpaceTime::with_voters(world.setting().quorums.members(), voters.clone(), kind.has_slots());
+        let mut observer = Observer::new(world.setting(), voters, kind, P::HAS_OWNERS, P::PROMISES_EACH_SLOT);
+        if let Some(narrator) = &mut observer.narrator {
+            narrator.nodes_execute = execution_hooks.is_some();
+            narrator.has_leases = header.options.get("leases").is_some_and(|leases| *leases != 0);
         }
-        let offers_changes = header.options.contains_key("members");
-        // `apply` replays each command as a script of its own. Most commands do not violate the invariant that the
-        // whole script expects to be violated.
-        let head = write_path(&Header { expect: None, ..header }, "", world.clone(), &[]);
-        let script = Script::parse(&head).expect("a generated header should parse");
-        let judged: Vec<Invariant> = script.checkable(&kind.judged()).collect();
-        let shows_chosen = judged.contains(&Invariant::OnlyChosenIsLearned);
-        let (effects, ends, broken) = (Vec::new(), Vec::new(), Vec::new());
+        let offers_membership_changes = header.options.contains_key("members");
+
+        // `apply` runs each command as a separate script with this header. The `expect` line has to go, because most
+        // commands don't cause the violation that the script as a whole expects.
+        let script_header = write_path(&Header { expect: None, ..header }, "", world.clone(), &[]);
+        let script = Script::parse(&script_header).expect("a generated header should parse");
+        let checked_invariants: Vec<Invariant> = script.checkable(&kind.applicable_invariants()).collect();
+        let votes_reveal_chosen = checked_invariants.contains(&Invariant::OnlyChosenIsLearned);
+
         Self {
-            head,
+            script_header,
             protocol,
             kind,
-            judged,
-            shows_chosen,
-            offers_changes,
-            button: None,
-            world: Box::new(Nodes { world, leads, clients, executing, messages: Messages::new(drawing) }),
-            seen,
-            effects,
-            ends,
-            broken,
+            checked_invariants,
+            votes_reveal_chosen,
+            offers_membership_changes,
+            extra_button: None,
+            cluster: Box::new(TypedCluster {
+                world,
+                leader_ballot,
+                clients,
+                execution_hooks,
+                message_tracker: MessageTracker::new(diagram),
+            }),
+            observer,
+            effects: Vec::new(),
+            diagram_heights: Vec::new(),
+            violations: Vec::new(),
             clock: None,
         }
     }
@@ -105,209 +118,256 @@ impl<V: Decree> Game<V> {
 
 impl<V: Decree> Board for Game<V> {
     fn apply(&mut self, command: &str) -> Result<(), String> {
-        let script = Script::parse(&format!("{}\n{command}", self.head)).map_err(|error| error.what)?;
-        if script.texts().1.len() != 1 {
+        let script = Script::parse(&format!("{}\n{command}", self.script_header)).map_err(|error| error.what)?;
+        let (_, commands) = script.texts();
+        if commands.len() != 1 {
             return Err("expected exactly one script command".to_owned());
         }
-        let new_clock = Stamp::of(command).filter(|_| self.clock.is_none()).map(|_| self.clock().into_owned());
-        self.seen.begin_command(self.ends.len() + 1);
-        let (text, violated) = self.world.replay(&script, &self.judged, &mut self.seen)?;
-        if let Some(story) = &mut self.seen.story {
-            let leaders = self.seen.nodes.keys().filter(|node| self.world.leads(**node).is_some());
-            story.end(leaders.copied().collect(), &self.seen.voters, self.seen.steps);
+
+        // The first command with a timestamp starts the clock, from the state before that command.
+        let starts_clock = self.clock.is_none() && Timestamp::parse(command).is_some();
+        let new_clock = starts_clock.then(|| self.clock_or_new().into_owned());
+
+        self.observer.start_command(self.position() + 1);
+        let (transcript, violated) = self.cluster.replay(&script, &self.checked_invariants, &mut self.observer)?;
+        if let Some(narrator) = &mut self.observer.narrator {
+            let leaders = self.observer.nodes.keys().filter(|node| self.cluster.leader_ballot(**node).is_some());
+            narrator.finish_command(leaders.copied().collect(), &self.observer.voters, self.observer.position);
         }
-        let below = text.lines().skip_while(|line| *line != command.trim()).skip(1);
-        let is_known = |line: &&str| self.broken.iter().any(|it| **line == format!("    violates {}", it.name));
-        self.effects = below.filter(|line| !is_known(line)).map(|line| line.trim().to_owned()).collect();
-        self.ends.push(self.world.height_of_drawing());
+
+        // The transcript lists the command's effects below it. Leave out the violations that were reported earlier.
+        let effect_lines = transcript.lines().skip_while(|line| *line != command.trim()).skip(1);
+        let is_old_violation =
+            |line: &&str| self.violations.iter().any(|violation| **line == format!("    violates {}", violation.name));
+        self.effects = effect_lines.filter(|line| !is_old_violation(line)).map(|line| line.trim().to_owned()).collect();
+        self.diagram_heights.push(self.cluster.diagram_height());
+
         for invariant in violated {
-            self.breaks(invariant.name(), |game| contradiction(game.world.history(), invariant, &game.seen));
+            self.record_violation(invariant.name(), |game| {
+                violation_evidence(game.cluster.history(), invariant, &game.observer)
+            });
         }
-        // A vote counts as soon as it is on the disk, even if the node crashes before it sends the vote.
-        if self.judged.contains(&Invariant::Agreement)
-            && let Some(facts) = two_are_chosen(&self.seen)
+        // Check agreement against the observer's votes too. A vote counts as soon as it is on disk, even if the node
+        // crashes before sending it.
+        if self.checked_invariants.contains(&Invariant::Agreement)
+            && let Some(facts) = find_two_chosen_values(&self.observer)
         {
-            self.breaks(Invariant::Agreement.name(), |_| facts.clone());
+            self.record_violation(Invariant::Agreement.name(), |_| facts.clone());
         }
-        if let Some(why) = self.world.misfit() {
-            self.breaks(LINEARIZABLE, |game| unanswerable(&why, &game.seen));
+        if let Some(explanation) = self.cluster.linearizability_violation() {
+            self.record_violation(LINEARIZABLE, |game| linearizability_evidence(&explanation, &game.observer));
         }
+
         if let Some(clock) = self.clock.take().or(new_clock) {
-            self.keep_time(clock, command);
+            self.update_clock(clock, command);
         }
         Ok(())
     }
 
     fn view(&self) -> View {
-        let chosen = self.shows_chosen.then(|| chosen(&self.seen, usize::MAX));
-        let violated: Vec<&str> = self.broken.iter().map(|broken| broken.name).collect();
-        // The clock soon makes more steps than a student can read, or a browser can draw quickly.
-        let is_long = self.clock.is_some() && LONG < self.ends.len();
+        let chosen = self.votes_reveal_chosen.then(|| chosen_values(&self.observer, usize::MAX));
+        let violated: Vec<&str> = self.violations.iter().map(|violation| violation.name).collect();
+        // A running clock soon produces more steps than a student can read, and the browser would be slow to draw them.
+        let is_long = self.clock.is_some() && self.position() > MAX_DIAGRAM_COMMANDS;
+
         View {
-            question: chosen.as_ref().map(|chosen| question(&self.seen, chosen)),
+            question: chosen.as_ref().map(|chosen| chosen_question(&self.observer, chosen)),
             chosen,
-            refused: self.seen.attempts.refused.iter().cloned().collect(),
+            refused: self.observer.proposers.refused_ballots.iter().cloned().collect(),
             time: self.clock.as_ref().map(Clock::view),
-            drawing: if is_long { String::new() } else { self.world.drawing(&violated) },
-            ends: self.ends.clone(),
-            ..self.present(if is_long { 4 * GLANCE } else { usize::MAX })
+            drawing: if is_long { String::new() } else { self.cluster.diagram(&violated) },
+            ends: self.diagram_heights.clone(),
+            ..self.current_view(if is_long { 4 * MAX_GLANCE_SLOTS } else { usize::MAX })
         }
     }
 
     fn glance(&self) -> View {
-        let chosen = self.shows_chosen.then(|| chosen(&self.seen, GLANCE));
-        View { chosen, time: Some(self.clock().view()), ..self.present(GLANCE) }
+        let chosen = self.votes_reveal_chosen.then(|| chosen_values(&self.observer, MAX_GLANCE_SLOTS));
+        View { chosen, time: Some(self.clock_or_new().view()), ..self.current_view(MAX_GLANCE_SLOTS) }
     }
 
-    fn due(&self, timing: Timing, held: &[String]) -> Option<(u32, String)> {
-        self.next_due(timing, held).map(|(command, stamp)| (stamp.at, format!("{command}{stamp}")))
+    fn next_due(&self, timing: Timing, held: &[String]) -> Option<(u32, String)> {
+        self.next_timed_command(timing, held)
+            .map(|(command, timestamp)| (timestamp.time, format!("{command}{timestamp}")))
     }
 
     fn effects(&self) -> &[String] {
         &self.effects
     }
 
-    fn pending(&self, held: &[String]) -> Option<String> {
-        let members = self.world.setting().quorums.members();
-        let sync = members.iter().find(|node| self.world.obstacle(&Choice::Sync(*node)).is_none());
-        sync.map(|node| format!("sync {node}")).or_else(|| {
-            let is_free = |message: &Envelope| message.why_not.is_none() && !held.contains(&message.words());
-            self.envelopes().into_iter().find(is_free).map(|message| format!("deliver {}", message.name))
-        })
+    fn next_pending(&self, held: &[String]) -> Option<String> {
+        let members = self.cluster.setting().quorums.members();
+        if let Some(node) = members.iter().find(|node| self.cluster.obstacle(&Choice::Sync(*node)).is_none()) {
+            return Some(format!("sync {node}"));
+        }
+
+        let is_deliverable = |message: &Envelope| message.why_not.is_none() && !held.contains(&message.hold_key());
+        self.envelopes().into_iter().find(is_deliverable).map(|message| format!("deliver {}", message.name))
     }
 
     fn guide(&self, upcoming: Option<&str>, held: &[String]) -> Guide {
-        let step = |command: &str, at| Step { command: self.named(command), text: "Next step".to_owned(), at };
+        let step =
+            |command: &str, at| Step { command: self.normalise_command(command), text: "Next step".to_owned(), at };
         let next = match (upcoming, &self.clock) {
-            (Some(command), _) => Some(step(without_stamp(command), None)),
-            (None, Some(clock)) => self.next_due(clock.timing, held).map(|(due, stamp)| step(&due, Some(stamp.at))),
-            (None, None) => self.pending(held).map(|command| step(&command, None)).or_else(|| self.idea()),
+            (Some(command), _) => Some(step(without_timestamp(command), None)),
+            (None, Some(clock)) => self
+                .next_timed_command(clock.timing, held)
+                .map(|(command, timestamp)| step(&command, Some(timestamp.time))),
+            (None, None) => {
+                self.next_pending(held).map(|command| step(&command, None)).or_else(|| self.suggested_request())
+            }
         };
         Guide { hint: self.hint(next.as_ref().map(|next| next.command.as_str()), held), next }
     }
 
-    fn copy(&self) -> Box<dyn Board> {
+    fn clone_box(&self) -> Box<dyn Board> {
         Box::new(self.clone())
     }
 }
 
 impl<V: Decree> Game<V> {
-    /// The cluster as it is now, with at most the last `most` slots, records and calls.
-    fn present(&self, most: usize) -> View {
-        // If the acceptors can change, the votes do not show what is chosen.
-        let sizes = if self.shows_chosen { format!(". {}", self.quorums()) } else { String::new() };
+    /// Returns the position in the script, which is the number of commands applied so far.
+    const fn position(&self) -> usize {
+        self.diagram_heights.len()
+    }
+
+    /// Builds the parts of the view that describe the current state, with at most the last `limit` slots, records and
+    /// calls.
+    fn current_view(&self, limit: usize) -> View {
+        // If the acceptors can change, the votes don't reveal what is chosen, so don't describe the quorums either.
+        let quorum_note =
+            if self.votes_reveal_chosen { format!(". {}", self.describe_quorums()) } else { String::new() };
         View {
             protocol: self.protocol.clone(),
-            about: self.kind.about() + &sizes,
+            about: self.kind.description() + &quorum_note,
             broken_rule: self.kind.broken_rule.map(str::to_owned),
-            nodes: self.seen.nodes.keys().map(|node| self.member(*node, most)).collect(),
-            table: Some(self.table(most)),
-            client: self.client(most),
-            reasons: self.seen.story.as_ref().map(|story| story.reasons.clone()).unwrap_or_default(),
-            summary: summary(&self.effects),
+            nodes: self.observer.nodes.keys().map(|node| self.member_view(*node, limit)).collect(),
+            table: Some(self.table_view(limit)),
+            client: self.client_view(limit),
+            reasons: self.observer.narrator.as_ref().map(|narrator| narrator.reasons.clone()).unwrap_or_default(),
+            summary: summarise_effects(&self.effects),
             messages: self.envelopes(),
-            links: self.links(),
-            sides: self.sides(),
-            invariants: self.lights(),
-            cost: Some(self.seen.cost),
-            cost_until_chosen: self.seen.cost_until_chosen,
-            cost_until_learned: self.seen.cost_until_learned,
-            moved: self.seen.moved.clone(),
+            links: self.link_actions(),
+            sides: self.side_views(),
+            invariants: self.invariant_lights(),
+            cost: Some(self.observer.cost),
+            cost_until_chosen: self.observer.cost_until_chosen,
+            cost_until_learned: self.observer.cost_until_learned,
+            moved: self.observer.moved_messages.clone(),
             effects: self.effects.clone(),
             ..View::default()
         }
     }
 
-    fn action(&self, command: String, choice: &AnyChoice) -> Action {
-        Action { command, why_not: self.world.obstacle(choice) }
+    /// Pairs `command` with the reason, if any, why the corresponding `choice` is impossible now.
+    fn action(&self, command: String, choice: &UntypedChoice) -> Action {
+        Action { command, why_not: self.cluster.obstacle(choice) }
     }
 
-    fn member(&self, id: NodeId, most: usize) -> Member {
-        let (memory, known) = (self.world.memory(id), &self.seen.nodes[&id]);
-        let within = |slot: &Slot| {
-            if self.kind.is_log() { format!("{}: ", self.seen.voters.name(*slot)) } else { String::new() }
+    /// Describes one node for the page, with at most its last `limit` votes, learned values and records.
+    fn member_view(&self, id: NodeId, limit: usize) -> Member {
+        let memory = self.cluster.memory(id);
+        let history = &self.observer.nodes[&id];
+        let slot_prefix = |slot: &Slot| {
+            if self.kind.has_slots() { format!("{}: ", self.observer.voters.name(*slot)) } else { String::new() }
         };
-        let promised = memory.promised.iter().map(|ballot| self.kind.ballot(*ballot));
-        let promises = memory.promises.iter().map(|(at, ballot)| within(at) + &self.kind.ballot(*ballot));
-        // When a slot is learned, a node no longer needs its promise and its vote for this slot.
-        let is_over = |is_empty: bool| is_empty && self.kind.is_log() && !known.learned.is_empty();
-        let old_promises =
-            (self.seen.promises_each_slot && is_over(memory.promises.is_empty())).then_some("only in learned slots");
-        let old_votes = is_over(memory.votes.is_empty()).then_some("only in learned slots");
-        let end = if self.kind.is_log() { "" } else { until_synced(&known.disk) };
-        let accepted = last(&memory.votes, most)
-            .iter()
-            .map(|(at, vote)| format!("{}{} in {}{end}", within(at), vote.value, self.kind.ballot(vote.ballot)));
-        let installed = known.installed.iter().map(|upto| format!("below {upto}: a snapshot"));
-        let learned = known.learned.iter().rev().take(most).rev().map(|(at, learned)| within(at) + learned);
+        let promised = memory.promised.iter().map(|ballot| self.kind.format_ballot(*ballot));
+        let promises =
+            memory.promises.iter().map(|(slot, ballot)| slot_prefix(slot) + &self.kind.format_ballot(*ballot));
+
+        // Once a slot is learned, a node no longer needs to keep its promise or vote for that slot.
+        let has_learned_slots = self.kind.has_slots() && !history.learned.is_empty();
+        let has_dropped_promises = has_learned_slots && self.observer.promises_each_slot && memory.promises.is_empty();
+        let has_dropped_votes = has_learned_slots && memory.votes.is_empty();
+        let old_promises = has_dropped_promises.then_some("only in learned slots");
+        let old_votes = has_dropped_votes.then_some("only in learned slots");
+
+        let suffix = if self.kind.has_slots() { "" } else { unsynced_suffix(&history.disk) };
+        let accepted = last_n(&memory.votes, limit).iter().map(|(slot, vote)| {
+            format!("{}{} in {}{suffix}", slot_prefix(slot), vote.value, self.kind.format_ballot(vote.ballot))
+        });
+        let snapshot = history.snapshot_end.iter().map(|upto| format!("below {upto}: a snapshot"));
+        let learned = history.learned.iter().rev().take(limit).rev().map(|(slot, value)| slot_prefix(slot) + value);
+
         let action = |verb: &str, choice| self.action(format!("{verb} {id}"), &choice);
-        let actions = if self.world.is_up(id) {
-            let timers = self.world.timers(id).into_iter().enumerate();
-            let fire = timers.map(|(nth, timer)| self.action(format!("fire {id} {timer}"), &Choice::Fire(id, nth)));
-            // A write can reach the disk before the sync returns.
-            let unsynced = self.world.unsynced(id);
-            let keeping = self.action(format!("crash {id} keeping {unsynced}"), &Choice::CrashKeeping(id, unsynced));
-            let keeping = (0 < unsynced).then_some(keeping);
-            let usual = [action("sync", Choice::Sync(id)), action("crash", Choice::Crash(id))];
-            usual.into_iter().chain(keeping).chain(fire).collect()
+        let actions = if self.cluster.is_up(id) {
+            let timers = self.cluster.timers(id).into_iter().enumerate();
+            let fire_actions =
+                timers.map(|(index, timer)| self.action(format!("fire {id} {timer}"), &Choice::Fire(id, index)));
+            // A write can reach the disk before the sync returns, so also offer a crash that keeps the unsynced
+            // records.
+            let count = self.cluster.unsynced_count(id);
+            let crash_keeping = self.action(format!("crash {id} keeping {count}"), &Choice::CrashKeeping(id, count));
+            let basic_actions = [action("sync", Choice::Sync(id)), action("crash", Choice::Crash(id))];
+            basic_actions.into_iter().chain((count > 0).then_some(crash_keeping)).chain(fire_actions).collect()
         } else {
             vec![action("restart", Choice::Restart(id)), action("lose", Choice::Lose(id))]
         };
-        let text = self.text(id);
+
+        let text = self.application_text(id);
         Member {
             name: id.to_string(),
-            up: self.world.is_up(id),
-            leads: self.world.leads(id).map(|ballot| self.kind.ballot(ballot)),
-            is_taking_over: self.world.leads(id).is_some()
-                && self.seen.story.as_ref().is_some_and(|story| !story.serves(id)),
-            is_text_wrong: self.seen.story.iter().zip(&text).any(|(story, text)| story.application.is_wrong(text)),
+            up: self.cluster.is_up(id),
+            leads: self.cluster.leader_ballot(id).map(|ballot| self.kind.format_ballot(ballot)),
+            is_taking_over: self.cluster.leader_ballot(id).is_some()
+                && self.observer.narrator.as_ref().is_some_and(|narrator| !narrator.is_serving(id)),
+            is_text_wrong: self
+                .observer
+                .narrator
+                .iter()
+                .zip(&text)
+                .any(|(narrator, text)| narrator.application.is_incorrect(text)),
             text,
             role: self.role(id),
             promised: promised.chain(promises).chain(old_promises.map(str::to_owned)).collect(),
             accepted: accepted.chain(old_votes.map(str::to_owned)).collect(),
-            learned: installed.chain(learned).collect(),
-            disk: last(&known.disk, most).to_vec(),
+            learned: snapshot.chain(learned).collect(),
+            disk: last_n(&history.disk, limit).to_vec(),
             waiting: self
-                .world
-                .waiting(id)
+                .cluster
+                .awaiting_sync(id)
                 .iter()
-                .map(|sent| format!("{} → {}", shown(&sent.message), names(sent.to).join(" ")))
+                .map(|outgoing| format!("{} → {}", display_text(&outgoing.message), node_names(outgoing.to).join(" ")))
                 .collect(),
             requests: self.requests(id),
             actions,
         }
     }
 
-    /// Records that an invariant is violated. `facts` are two facts that contradict each other.
-    fn breaks(&mut self, name: &'static str, facts: impl Fn(&Self) -> [Evidence; 2]) {
-        if self.broken.iter().all(|known| known.name != name) {
-            self.broken.push(Broken { name, by: self.ends.len(), facts: facts(self) });
+    /// Records that the invariant called `name` is violated, unless that is already known. `find_facts` returns the two
+    /// facts that contradict each other.
+    fn record_violation(&mut self, name: &'static str, find_facts: impl Fn(&Self) -> [Evidence; 2]) {
+        if self.violations.iter().all(|violation| violation.name != name) {
+            self.violations.push(Violation { name, position: self.position(), facts: find_facts(self) });
         }
     }
 
-    fn lights(&self) -> Vec<Light> {
-        let invariants =
-            self.judged.iter().map(|it| (it.name(), says(*it, self.kind.is_log(), self.seen.promises_each_slot)));
-        let answers = "Clients get the same responses as from a single store that executes one request at a time.";
-        let answers = self.world.has_clients().then(|| (LINEARIZABLE, answers.to_owned()));
-        invariants.chain(answers).map(|(name, says)| self.light(name, says)).collect()
+    /// Returns the status light of each checked invariant, and one for linearizability if the cluster has clients.
+    fn invariant_lights(&self) -> Vec<Light> {
+        let invariants = self.checked_invariants.iter().map(|invariant| {
+            (invariant.name(), describe_invariant(*invariant, self.kind.has_slots(), self.observer.promises_each_slot))
+        });
+        let definition = "Clients get the same responses as from a single store that executes one request at a time.";
+        let linearizability = self.cluster.has_clients().then(|| (LINEARIZABLE, definition.to_owned()));
+
+        invariants.chain(linearizability).map(|(name, description)| self.invariant_light(name, description)).collect()
     }
 
-    fn light(&self, name: &str, says: String) -> Light {
-        let broken = self.broken.iter().find(|broken| broken.name == name);
+    fn invariant_light(&self, name: &str, description: String) -> Light {
+        let violation = self.violations.iter().find(|violation| violation.name == name);
         Light {
             name: name.to_owned(),
-            says,
-            broken_by: broken.map(|broken| broken.by),
-            facts: broken.map_or_else(Vec::new, |broken| broken.facts.to_vec()),
+            says: description,
+            broken_by: violation.map(|violation| violation.position),
+            facts: violation.map_or_else(Vec::new, |violation| violation.facts.to_vec()),
         }
     }
 }
 
-/// While the clock runs, the page shows this many slots.
-const GLANCE: usize = 16;
-/// A run with a clock and more commands than this has no drawing.
-const LONG: usize = 1_000;
+/// The number of slots that the page shows while the clock is running (see [`Board::glance`]).
+const MAX_GLANCE_SLOTS: usize = 16;
+/// A timed run with more commands than this isn't drawn as a diagram.
+const MAX_DIAGRAM_COMMANDS: usize = 1_000;
 
-/// The name of the rule for the answers to clients.
+/// The name of the invariant that the clients' responses are linearizable.
 pub const LINEARIZABLE: &str = "Linearizable";

@@ -1,50 +1,52 @@
-//! What the nodes of a cluster run, and how the page describes it.
+//! The properties of the protocol that a cluster runs, and the text that the page uses to describe it.
 
 use paxos_messages::Ballot;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{Quorums, Rule};
 use paxos_sim::Invariant;
 
-/// What the nodes of a cluster run.
+/// Describes the protocol that a cluster runs.
 #[derive(Clone, Copy, Debug)]
 pub struct Kind {
-    /// The name of the protocol. The page gives reasons for what the nodes of `basic` do.
+    /// The protocol's name. Some of the page's explanations are specific to one protocol, such as `basic`.
     pub name: &'static str,
     /// A short description of the protocol.
     pub about: &'static str,
     /// What the protocol decides.
     pub decides: Decides,
-    /// Whether the nodes are a key-value store on this protocol.
+    /// Whether the nodes run a key-value store on top of this protocol.
     pub is_store: bool,
-    /// The rule that is wrong here, if there is one.
+    /// A description of the deliberately broken rule, if there is one.
     pub broken_rule: Option<&'static str>,
-    /// The value that the page suggests for each node. They differ, so that a student sees whose value is chosen.
-    pub values: [&'static str; MOST_NODES],
+    /// The value that the page suggests for each node to propose. The values differ, so that a student can see whose
+    /// value was chosen.
+    pub values: [&'static str; MAX_NODES],
 }
 
 /// What a protocol decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decides {
-    /// One value.
+    /// A single value.
     Value,
     /// A value for each slot of a log.
     Log {
-        /// Whether one node leads the others.
+        /// Whether the log has a leader.
         has_leader: bool,
     },
-    /// Changes of registers.
+    /// Updates to registers, as in CASPaxos.
     Registers,
-    /// The dependencies of commands.
+    /// The dependencies between commands, as in Egalitarian Paxos.
     Graph,
 }
 
 impl Kind {
-    /// Whether the protocol decides more than one value. Each change of a register counts as a slot of a log.
-    pub(crate) fn is_log(&self) -> bool {
+    /// Whether the protocol decides more than one value. The board treats each decision as a slot, even if it is a
+    /// register update.
+    pub(crate) fn has_slots(&self) -> bool {
         self.decides != Decides::Value
     }
 
-    /// Whether the protocol keeps a log, and not registers.
+    /// Whether the protocol keeps an actual log. This is narrower than [`has_slots`](Self::has_slots).
     pub(crate) const fn keeps_log(&self) -> bool {
         matches!(self.decides, Decides::Log { .. })
     }
@@ -53,17 +55,19 @@ impl Kind {
         self.decides == Decides::Log { has_leader: true }
     }
 
-    /// The value that the page suggests for a node.
-    pub(crate) fn value(&self, node: NodeId) -> &'static str {
-        self.values[(usize::from(node.0) + MOST_NODES - 1) % MOST_NODES]
+    /// Returns the value that the page suggests for `node` to propose.
+    pub(crate) fn suggested_value(&self, node: NodeId) -> &'static str {
+        // Node IDs start at 1.
+        self.values[(usize::from(node.0) + MAX_NODES - 1) % MAX_NODES]
     }
 
-    pub(crate) fn about(&self) -> String {
+    pub(crate) fn description(&self) -> String {
         format!("{}{}", self.about, if self.is_store { ", with a key-value store on top" } else { "" })
     }
 
-    pub(crate) fn task(&self) -> String {
-        let agree = match self.name {
+    /// Returns the hint that the page shows before the first command.
+    pub(crate) fn opening_hint(&self) -> String {
+        let goal = match self.name {
             "basic" if !self.is_store => {
                 "The nodes must agree on one value, even though messages can be lost and nodes can crash. To get a \
                  value chosen, a node collects promises and then votes."
@@ -74,48 +78,54 @@ impl Kind {
             }
             _ => "The nodes must agree, even though messages can be lost and nodes can crash.",
         };
-        format!("{agree} You decide what happens, step by step.")
+        format!("{goal} You decide what happens, step by step.")
     }
 
-    /// A ballot as the messages of the protocol show it. The terms of Raft are ballots that name no node.
-    pub(crate) fn ballot(&self, ballot: Ballot) -> String {
+    /// Formats `ballot` as it appears in the protocol's messages. A Raft term is represented as a ballot without a
+    /// node.
+    pub(crate) fn format_ballot(&self, ballot: Ballot) -> String {
         if self.name == "raft" { format!("t{}", ballot.round) } else { ballot.to_string() }
     }
 
-    /// The invariants that can fail. Two of them apply only to logs, and two only to dependencies. A store can choose a
-    /// batch of several commands, which no client has proposed.
-    pub(crate) fn judged(&self) -> Vec<Invariant> {
+    /// Returns the invariants that apply to this protocol. Two apply only to logs, and two only to dependency graphs.
+    /// `Validity` doesn't apply to a store that batches commands, because no client proposed the batch itself.
+    pub(crate) fn applicable_invariants(&self) -> Vec<Invariant> {
         let has_batches = self.is_store && self.broken_rule.is_none() && self.decides != Decides::Registers;
-        let concerns = |invariant: &Invariant| match invariant {
+        let applies = |invariant: &Invariant| match invariant {
             Invariant::LogsArePrefixes | Invariant::FreshReads => self.keeps_log(),
             Invariant::Visibility => self.decides == Decides::Graph,
             Invariant::SameOrder => self.decides == Decides::Graph && !self.is_store,
             Invariant::Validity => !has_batches,
             _ => true,
         };
-        Invariant::ALL.into_iter().filter(concerns).collect()
+        Invariant::ALL.into_iter().filter(applies).collect()
     }
 }
 
-/// How many nodes are a quorum, as a sentence without its full stop.
-pub(crate) fn sizes(quorums: &Quorums) -> String {
+/// Describes how many nodes form a quorum, as a sentence without a full stop.
+pub(crate) fn describe_quorum_sizes(quorums: &Quorums) -> String {
     let members = quorums.members();
     if matches!(quorums.rule(), Rule::Grid(_) | Rule::Weighted(..)) {
         return format!("{} nodes, with these quorums: {quorums}", members.len());
     }
-    let least = |is_enough: &dyn Fn(NodeSet) -> bool| {
-        (1..=members.len()).find(|count| is_enough(members.iter().take(*count).collect()))
+
+    let min_size = |is_quorum: &dyn Fn(NodeSet) -> bool| {
+        (1..=members.len()).find(|count| is_quorum(members.iter().take(*count).collect()))
     };
-    let sizes = [least(&|nodes| quorums.is_phase1(nodes)), least(&|nodes| quorums.is_phase2(nodes))];
-    let [elect, choose] = sizes.map(|count| count.expect("all members together should form a quorum"));
-    let fast = least(&|nodes| quorums.is_fast(nodes)).filter(|fast| *fast != choose);
-    let fast = fast.map_or_else(String::new, |fast| format!(", but the fast ballot b0.0 requires {fast}"));
-    if elect == choose {
-        format!("Any {choose} of {} nodes form a quorum{fast}", members.len())
+    let sizes = [min_size(&|nodes| quorums.is_phase1(nodes)), min_size(&|nodes| quorums.is_phase2(nodes))];
+    let [phase1_size, phase2_size] = sizes.map(|count| count.expect("all members together should form a quorum"));
+    let fast_size = min_size(&|nodes| quorums.is_fast(nodes)).filter(|size| *size != phase2_size);
+    let fast_note = fast_size.map_or_else(String::new, |size| format!(", but the fast ballot b0.0 requires {size}"));
+
+    if phase1_size == phase2_size {
+        format!("Any {phase2_size} of {} nodes form a quorum{fast_note}", members.len())
     } else {
-        format!("Any {elect} of {} nodes can elect a proposer, and any {choose} can choose a value", members.len())
+        format!(
+            "Any {phase1_size} of {} nodes can elect a proposer, and any {phase2_size} can choose a value",
+            members.len()
+        )
     }
 }
 
-/// The maximum number of nodes that the page shows.
-pub const MOST_NODES: usize = 7;
+/// The maximum number of nodes that the page can show.
+pub const MAX_NODES: usize = 7;

@@ -1,5 +1,7 @@
-//! Shows the cluster at any position of a script. Most requests of the page differ from the last one by a few commands.
-//! So this module keeps copies of the board, and replays only the commands after one of them.
+//! Reconstructs the cluster at any position in a script.
+//!
+//! Most requests from the page differ from the previous one by only a few commands. This module therefore keeps copies
+//! of the board as checkpoints, and replays only the commands that follow the nearest one.
 
 use paxos_sim::{Invariant, Script};
 use paxos_text::without_comment;
@@ -7,61 +9,64 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Board, Envelope, Guide, Offer, Timing, View};
 
-/// Replays scripts for the page. The next script can reuse the boards of the last one.
+/// Replays scripts for the page, reusing the checkpoints of the previous script where possible.
 pub struct Replay {
     offer: Offer,
-    head: String,
+    header: String,
+    /// The commands that have been applied to reach the current position.
     commands: Vec<String>,
-    /// Earlier boards, each with its position. The first one is the board before all commands.
-    boards: Vec<(usize, Box<dyn Board>)>,
-    /// The board after `commands`, while the clock runs.
-    running: Option<Box<dyn Board>>,
+    /// Copies of earlier boards, each with its position. The first is the board before any command.
+    checkpoints: Vec<(usize, Box<dyn Board>)>,
+    /// The board after all of `commands`, kept between ticks while the clock is running.
+    live_board: Option<Box<dyn Board>>,
 }
 
-/// Lets time pass in the run that the page has shown last. The page sends no script, because it can be long.
+/// A request to advance the clock in the run that the page last showed. It omits the script, which can be long.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Tick {
-    /// The position that the page shows.
+    /// The position that the page is showing.
     pub at: usize,
-    /// The next commands of the run. They are applied first.
+    /// Commands that are already in the script after that position. They are applied first.
     pub recorded: Vec<String>,
-    /// The clock then appends all commands that are due until this time. `None` if the run has further commands.
+    /// The time to advance to. After `recorded`, the clock appends every command that is due by then. `None` if the
+    /// script has further commands.
     pub until: Option<u32>,
-    /// The settings of the clock.
+    /// The clock's settings.
     pub timing: Timing,
-    /// The messages that do not arrive.
+    /// The messages that the student is holding back.
     pub held: Vec<String>,
 }
 
-/// The answer to a [`Tick`].
+/// The response to a [`Tick`].
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Ticked {
     /// The new position.
     pub at: usize,
-    /// The commands that the clock has appended.
+    /// The commands that the clock appended.
     pub appended: Vec<String>,
     /// When the next command is due.
     pub due: Option<u32>,
-    /// Why the run cannot go on.
+    /// The reason why the run can't continue, if any.
     pub problem: Option<String>,
-    /// The [glance](Board::glance) at the new position.
+    /// The [reduced view](Board::glance) at the new position.
     pub view: View,
 }
 
-/// The answer to a request of the page.
+/// The response to a request from the page: the script, a position in it, and the view at that position.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Answer {
-    /// The head of the script, with the comments above its last line.
+    /// The script's header, including any comments above its last line.
     pub head: String,
-    /// The commands of the script.
+    /// The script's commands.
     pub commands: Vec<String>,
-    /// For each command, the comment above it. Most of them are empty.
+    /// The comment above each command. Most are empty.
     pub comments: Vec<String>,
-    /// The position: this many commands have been applied.
+    /// The position, which is the number of commands that have been applied.
     pub at: usize,
-    /// Why the command after this position is not possible. `None` if all commands up to the requested position are.
+    /// The reason why the command after this position is impossible, or `None` if the requested position was reached.
     pub problem: Option<String>,
-    /// Whether a disk must sync or a message can arrive, so that there is something to [`finish`](Replay::finish).
+    /// Whether a disk needs to sync or a message can be delivered, so that there is something to
+    /// [`finish`](Replay::finish).
     pub is_pending: bool,
     /// What the student can do next.
     pub guide: Guide,
@@ -70,248 +75,306 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// The answer after the first `at` commands. `board` is the board at this position.
-    fn new(parts: Parts, at: usize, problem: Option<String>, board: &dyn Board, held: &[String]) -> Self {
-        let Parts { head, commands, comments } = parts;
-        let (is_pending, view) = (board.pending(held).is_some(), board.view());
-        let mut guide = board.guide(commands.get(at).map(String::as_str), held);
+    /// Builds the response from `board`, which is the board after the first `position` commands.
+    fn new(script: ScriptParts, position: usize, problem: Option<String>, board: &dyn Board, held: &[String]) -> Self {
+        let ScriptParts { header, commands, comments } = script;
+        let is_pending = board.next_pending(held).is_some();
+        let view = board.view();
+
+        let mut guide = board.guide(commands.get(position).map(String::as_str), held);
         if problem.is_some() {
-            // A step from here would replace the rest of the run. Only the student may decide this.
+            // Don't suggest a step, because it would replace the rest of the script. That decision is left to the
+            // student.
             let hint = "The run can't continue from here. Go back or take a different step.".to_owned();
             guide = Guide { next: None, hint };
-        } else if let Some(light) = view.invariants.iter().find(|light| light.broken_by == Some(at)) {
+        } else if let Some(light) = view.invariants.iter().find(|light| light.broken_by == Some(position)) {
             let facts: Vec<&str> = light.facts.iter().map(|fact| fact.text.as_str()).collect();
-            let (name, says, facts) = (&light.name, &light.says, facts.join(" "));
-            guide.hint = format!("{name} is violated. The invariant says: “{says}” But in this run: {facts}");
+            let name = &light.name;
+            let description = &light.says;
+            let facts = facts.join(" ");
+            guide.hint = format!("{name} is violated. The invariant says: “{description}” But in this run: {facts}");
         }
-        Self { head, commands, comments, at, problem, is_pending, guide, view }
+
+        Self { head: header, commands, comments, at: position, problem, is_pending, guide, view }
     }
 }
 
 impl Replay {
-    /// Shows the clusters of this page.
+    /// Creates a replay that builds its boards from `offer`.
     #[must_use]
     pub const fn new(offer: Offer) -> Self {
-        Self { offer, head: String::new(), commands: Vec::new(), boards: Vec::new(), running: None }
+        Self { offer, header: String::new(), commands: Vec::new(), checkpoints: Vec::new(), live_board: None }
     }
 
-    /// Applies the first `at` commands of `script`, or all of them if `at` is `None`. If a command is not possible, the
-    /// answer shows the board before it. The next step that it suggests delivers no message that is in `held`.
+    /// Applies the first `at` commands of `script`, or all of them if `at` is `None`. If a command is impossible, the
+    /// response shows the board before that command. The suggested next step never delivers a message in `held`.
     ///
     /// # Errors
     ///
-    /// If the script is too long, or if its head is not valid.
+    /// If the script is too long or its header is invalid.
     pub fn show(&mut self, script: &str, at: Option<usize>, held: &[String]) -> Result<Answer, String> {
-        let parts = self.split(script)?;
-        let wanted = at.unwrap_or(parts.commands.len()).min(parts.commands.len());
-        let (board, position, problem) = self.go(&parts.head, &parts.commands, wanted)?;
-        Ok(Answer::new(parts, position, problem, &*board, held))
+        let parsed = self.split_script(script)?;
+        let target = at.unwrap_or(parsed.commands.len()).min(parsed.commands.len());
+        let (board, position, problem) = self.seek(&parsed.header, &parsed.commands, target)?;
+        Ok(Answer::new(parsed, position, problem, &*board, held))
     }
 
-    /// Applies all commands of `script`. Then all disks sync, and all messages arrive, except those in `held`. If some
-    /// messages are held, each of these steps is a command of the answer.
+    /// Applies all commands of `script`, then syncs all disks and delivers all messages except those in `held`.
+    ///
+    /// If any messages are held, each of these steps is appended as a separate command. Otherwise a `stabilize` command
+    /// covers them.
     ///
     /// # Errors
     ///
     /// The same as for [`show`](Self::show).
     pub fn finish(&mut self, script: &str, held: &[String]) -> Result<Answer, String> {
-        let mut parts = self.split(script)?;
-        let (mut board, position, mut problem) = self.go(&parts.head, &parts.commands, parts.commands.len())?;
-        parts.commands.truncate(position);
-        let is_any_held = board.view().messages.iter().any(|message| held.contains(&message.words()));
+        let mut parsed = self.split_script(script)?;
+        let (mut board, position, mut problem) = self.seek(&parsed.header, &parsed.commands, parsed.commands.len())?;
+        parsed.commands.truncate(position);
+
+        let is_any_held = board.view().messages.iter().any(|message| held.contains(&message.hold_key()));
         while problem.is_none()
-            && let Some(step) = board.pending(held)
+            && let Some(step) = board.next_pending(held)
         {
-            if parts.commands.len() == MOST_COMMANDS {
-                problem = Some(format!("the page can show at most {MOST_COMMANDS} commands"));
+            if parsed.commands.len() == MAX_COMMANDS {
+                problem = Some(format!("the page can show at most {MAX_COMMANDS} commands"));
                 break;
             }
             let command = if is_any_held { step } else { "stabilize".to_owned() };
             board.apply(&command)?;
-            parts.commands.push(command);
+            parsed.commands.push(command);
         }
-        let at = parts.commands.len();
-        parts.comments.resize(at, String::new());
-        Ok(Answer::new(parts, at, problem, &*board, held))
+
+        let final_position = parsed.commands.len();
+        parsed.comments.resize(final_position, String::new());
+        Ok(Answer::new(parsed, final_position, problem, &*board, held))
     }
 
-    /// Applies all commands of `script`. Then the [routine](Envelope::is_routine) messages arrive, except those in
-    /// `held`, each as a command of the answer. The answer keeps the reasons for the last command of `script`.
+    /// Applies all commands of `script`, then delivers the [routine](Envelope::is_routine) messages that aren't in
+    /// `held`, appending a command for each. The response keeps the explanations for the script's last command.
     ///
     /// # Errors
     ///
     /// The same as for [`show`](Self::show).
-    pub fn quiet(&mut self, script: &str, held: &[String]) -> Result<Answer, String> {
-        let mut parts = self.split(script)?;
-        let (mut board, mut at, problem) = self.go(&parts.head, &parts.commands, parts.commands.len())?;
+    pub fn deliver_routine(&mut self, script: &str, held: &[String]) -> Result<Answer, String> {
+        let mut parsed = self.split_script(script)?;
+        let (mut board, mut position, problem) = self.seek(&parsed.header, &parsed.commands, parsed.commands.len())?;
         let View { mut messages, mut reasons, mut moved, .. } = board.view();
-        let arrives = |it: &&Envelope| it.is_routine && it.why_not.is_none() && !held.contains(&it.words());
+
+        let should_deliver = |message: &&Envelope| {
+            message.is_routine && message.why_not.is_none() && !held.contains(&message.hold_key())
+        };
         while problem.is_none()
-            && at < MOST_COMMANDS
-            && let Some(message) = messages.iter().find(arrives)
+            && position < MAX_COMMANDS
+            && let Some(message) = messages.iter().find(should_deliver)
         {
             let command = format!("deliver {}", message.name);
             board.apply(&command)?;
-            parts.commands.push(command);
-            parts.comments.push(String::new());
+            parsed.commands.push(command);
+            parsed.comments.push(String::new());
+
             let view = board.view();
             reasons.extend(view.reasons);
             moved.extend(view.moved);
-            (messages, at) = (view.messages, at + 1);
+            messages = view.messages;
+            position += 1;
         }
-        let answer = Answer::new(parts, at, problem, &*board, held);
-        Ok(Answer { view: View { reasons, moved, ..answer.view }, ..answer })
+
+        let response = Answer::new(parsed, position, problem, &*board, held);
+        Ok(Answer { view: View { reasons, moved, ..response.view }, ..response })
     }
 
-    /// Goes on from the last position. It ends early at a command that breaks an invariant, so that the student sees
-    /// this moment. `None` if the last position is not that of `tick`: then the page must [`show`](Self::show) its
-    /// script first.
+    /// Continues the run from its current position. It stops early after a command that violates an invariant, so that
+    /// the student sees that moment.
+    ///
+    /// Returns `None` if the tick's position isn't the current one. The page must then call [`show`](Self::show) with
+    /// its script first.
     pub fn tick(&mut self, Tick { at, recorded, until, timing, held }: Tick) -> Option<Ticked> {
-        if self.boards.is_empty() || at != self.commands.len() {
+        if self.checkpoints.is_empty() || at != self.commands.len() {
             return None;
         }
-        let mut board =
-            self.running.take().or_else(|| Some(self.go(&self.head.clone(), &self.commands.clone(), at).ok()?.0))?;
-        let (mut recorded, mut appended, mut problem) = (recorded.into_iter(), Vec::new(), None);
-        // A quarter of the bytes is left for the head and the comments.
-        let is_full = MOST_BYTES / 4 * 3 < self.commands.iter().map(String::len).sum();
-        for _ in 0..MOST_IN_A_TICK {
-            let next = recorded.next();
-            let is_new = next.is_none();
-            let due = || board.due(timing, &held).filter(|(due, _)| Some(*due) <= until).map(|(_, command)| command);
-            let Some(command) = next.or_else(due) else { break };
-            if is_new && (is_full || MOST_COMMANDS <= self.commands.len()) {
+
+        let mut board = match self.live_board.take() {
+            Some(board) => board,
+            None => {
+                let (board, ..) = self.seek(&self.header.clone(), &self.commands.clone(), at).ok()?;
+                board
+            }
+        };
+
+        let mut recorded = recorded.into_iter();
+        let mut appended = Vec::new();
+        let mut problem = None;
+        // Reserve a quarter of the size limit for the header and the comments.
+        let is_full = self.commands.iter().map(String::len).sum::<usize>() > MAX_SCRIPT_BYTES / 4 * 3;
+        for _ in 0..MAX_COMMANDS_PER_TICK {
+            let recorded_command = recorded.next();
+            let is_new = recorded_command.is_none();
+            let due_command =
+                || board.next_due(timing, &held).filter(|(time, _)| Some(*time) <= until).map(|(_, command)| command);
+            let Some(command) = recorded_command.or_else(due_command) else { break };
+
+            if is_new && (is_full || self.commands.len() >= MAX_COMMANDS) {
                 problem = Some("This run is as long as the page can show. Go back or start a new run.".to_owned());
                 break;
             }
-            if let Err(why) = board.apply(&command) {
-                problem = Some(format!("{command}: {why}"));
+            if let Err(reason) = board.apply(&command) {
+                problem = Some(format!("{command}: {reason}"));
                 break;
             }
-            appended.extend(is_new.then(|| command.clone()));
+
+            if is_new {
+                appended.push(command.clone());
+            }
             self.commands.push(command);
-            self.keep(self.commands.len(), &*board);
+            self.save_checkpoint(self.commands.len(), &*board);
             if board.effects().iter().any(|effect| effect.starts_with("violates")) {
                 break;
             }
         }
-        let (due, view) = (board.due(timing, &held).map(|(due, _)| due), board.glance());
-        self.running = Some(board);
+
+        let due = board.next_due(timing, &held).map(|(time, _)| time);
+        let view = board.glance();
+        self.live_board = Some(board);
         Some(Ticked { at: self.commands.len(), appended, due, problem, view })
     }
 
-    /// The script with the effects of each command, as `cargo paxos run` prints them. A test can compare them: see
-    /// `paxos_sim::golden`.
+    /// Returns `script` as a golden test, in which each command is followed by its effects as `cargo paxos run` prints
+    /// them. See `paxos_sim::golden` for how to check such a file.
     ///
     /// # Errors
     ///
     /// The same as for [`show`](Self::show), or if a command is not possible.
     pub fn golden(&self, script: &str) -> Result<String, String> {
-        let Parts { head, commands, .. } = self.split(script)?;
-        let mut board = (self.offer.board)(&head)?;
+        let ScriptParts { header, commands, .. } = self.split_script(script)?;
+        let mut board = (self.offer.board)(&header)?;
+
         let mut text = String::new();
         for command in commands {
-            board.apply(&command).map_err(|why| format!("{command}: {why}"))?;
+            board.apply(&command).map_err(|reason| format!("{command}: {reason}"))?;
             text += &format!("{command}\n");
-            board.effects().iter().for_each(|effect| text += &format!("    {effect}\n"));
+            for effect in board.effects() {
+                text += &format!("    {effect}\n");
+            }
         }
-        // A golden script can expect only one violation, and only of an invariant of a cluster.
-        let broken = board.view().invariants.into_iter().filter(|light| light.broken_by.is_some());
-        let expect = match broken.map(|light| light.name).collect::<Vec<_>>().as_slice() {
+
+        // A golden script can expect only one violation, which must be of one of a cluster's invariants.
+        let violated = board.view().invariants.into_iter().filter(|light| light.broken_by.is_some());
+        let expect_line = match violated.map(|light| light.name).collect::<Vec<_>>().as_slice() {
             [name] if (self.offer.texts)(script).is_none() && name.parse::<Invariant>().is_ok() => {
                 format!("expect {name}\n")
             }
             _ => String::new(),
         };
-        Ok(format!("{head}\n{expect}\n{text}"))
+        Ok(format!("{header}\n{expect_line}\n{text}"))
     }
 
-    /// Applies `wanted` commands. If one of them is not possible, returns the board before it.
-    fn go(&mut self, head: &str, commands: &[String], wanted: usize) -> Result<Reached, String> {
-        let mut problem = None;
-        let same = if head == self.head { common(&self.commands, commands) } else { 0 };
-        if head != self.head || self.boards.is_empty() {
-            self.boards = vec![(0, (self.offer.board)(head)?)];
+    /// Moves to the position `target`, starting from the latest checkpoint that is still valid. If a command is
+    /// impossible, it stops just before that command.
+    fn seek(&mut self, header: &str, commands: &[String], target: usize) -> Result<SeekResult, String> {
+        let unchanged_count = if header == self.header { common_prefix_len(&self.commands, commands) } else { 0 };
+        if header != self.header || self.checkpoints.is_empty() {
+            self.checkpoints = vec![(0, (self.offer.board)(header)?)];
         }
-        self.running = None;
-        self.boards.retain(|(position, _)| *position <= same.min(wanted));
-        let (mut position, mut board) = self.boards[self.boards.len() - 1].clone();
-        while position < wanted {
-            if let Err(why) = board.apply(&commands[position]) {
-                problem = Some(format!("{}: {why}", commands[position]));
+        self.live_board = None;
+        self.checkpoints.retain(|(position, _)| *position <= unchanged_count.min(target));
+
+        let (mut position, mut board) = self.checkpoints[self.checkpoints.len() - 1].clone();
+        let mut problem = None;
+        while position < target {
+            if let Err(reason) = board.apply(&commands[position]) {
+                problem = Some(format!("{}: {reason}", commands[position]));
                 break;
             }
             position += 1;
-            self.keep(position, &*board);
+            self.save_checkpoint(position, &*board);
         }
-        (self.head, self.commands) = (head.to_owned(), commands[..position].to_vec());
+
+        self.header = header.to_owned();
+        self.commands = commands[..position].to_vec();
         Ok((board, position, problem))
     }
 
-    /// Keeps a copy of some boards. Their distances double towards the beginning, so a long run needs only a few of
-    /// them.
-    fn keep(&mut self, position: usize, board: &dyn Board) {
-        if position.is_multiple_of(STEP) {
-            self.boards.retain(|(old, _)| *old == 0 || position - old <= (4 * STEP) << (old / STEP).trailing_zeros());
-            self.boards.push((position, board.copy()));
+    /// Saves a copy of `board` if `position` is a multiple of the checkpoint spacing. Older checkpoints are thinned out
+    /// so that the gaps double towards the start, which means that even a long run needs only a few.
+    fn save_checkpoint(&mut self, position: usize, board: &dyn Board) {
+        if position.is_multiple_of(CHECKPOINT_SPACING) {
+            // Each factor of two in a checkpoint's index doubles how long it is kept.
+            let max_age =
+                |saved_at: usize| (4 * CHECKPOINT_SPACING) << (saved_at / CHECKPOINT_SPACING).trailing_zeros();
+            self.checkpoints.retain(|&(saved_at, _)| saved_at == 0 || position - saved_at <= max_age(saved_at));
+            self.checkpoints.push((position, board.clone_box()));
         }
     }
 
-    fn split(&self, script: &str) -> Result<Parts, String> {
-        if MOST_BYTES < script.len() {
-            return Err(format!("the script has {} bytes, but the page can open at most {MOST_BYTES}", script.len()));
+    /// Splits `script` into its header, commands and comments, and checks its size.
+    fn split_script(&self, script: &str) -> Result<ScriptParts, String> {
+        if script.len() > MAX_SCRIPT_BYTES {
+            return Err(format!(
+                "the script has {} bytes, but the page can open at most {MAX_SCRIPT_BYTES}",
+                script.len()
+            ));
         }
+
         let parsed;
-        let (head, commands) = match (self.offer.texts)(script) {
-            Some(texts) => texts,
+        let (header, commands) = match (self.offer.texts)(script) {
+            Some(lines) => lines,
             None => {
                 parsed = Script::parse(script).map_err(|error| error.to_string())?;
                 parsed.texts()
             }
         };
-        if MOST_COMMANDS < commands.len() {
+        if commands.len() > MAX_COMMANDS {
             return Err(format!(
-                "the script has {} commands, but the page can open at most {MOST_COMMANDS}",
+                "the script has {} commands, but the page can open at most {MAX_COMMANDS}",
                 commands.len()
             ));
         }
-        let (mut lines, mut comments, mut said) = (Vec::new(), Vec::new(), Vec::new());
+
+        // Attach each block of comments to the header line or command that follows it.
+        let mut header_lines = Vec::new();
+        let mut comments = Vec::new();
+        let mut comment_block = Vec::new();
         for (_, line) in paxos_text::lines(script) {
-            let is = |text: &&str| [line, without_comment(line)].contains(text);
+            let is_this_line = |text: &&str| [line, without_comment(line)].contains(text);
             if line.starts_with('#') {
-                said.push(line);
-            } else if commands.get(comments.len()).is_some_and(is) {
-                let words = said.drain(..).flat_map(|line: &str| line.trim_start_matches('#').split_whitespace());
+                comment_block.push(line);
+            } else if commands.get(comments.len()).is_some_and(is_this_line) {
+                let words =
+                    comment_block.drain(..).flat_map(|line: &str| line.trim_start_matches('#').split_whitespace());
                 comments.push(words.collect::<Vec<_>>().join(" "));
-            } else if head.iter().any(is) {
-                lines.append(&mut said);
-                lines.extend(Some(line).filter(|line| !line.starts_with("expect ")));
+            } else if header.iter().any(is_this_line) {
+                header_lines.append(&mut comment_block);
+                if !line.starts_with("expect ") {
+                    header_lines.push(line);
+                }
             }
         }
-        Ok(Parts { head: lines.join("\n"), commands: commands.into_iter().map(str::to_owned).collect(), comments })
+
+        let commands = commands.into_iter().map(str::to_owned).collect();
+        Ok(ScriptParts { header: header_lines.join("\n"), commands, comments })
     }
 }
 
-/// A board, the number of commands that led to it, and the reason why the next one is not possible.
-type Reached = (Box<dyn Board>, usize, Option<String>);
+/// A board, the position that it has reached, and the reason why the next command is impossible, if it is.
+type SeekResult = (Box<dyn Board>, usize, Option<String>);
 
-/// A script without the results of its commands: after a step back, the run can have others.
-struct Parts {
-    head: String,
+/// A script without its recorded effects, which may no longer apply once the student steps back and changes the run.
+struct ScriptParts {
+    header: String,
     commands: Vec<String>,
+    /// The comment above each command.
     comments: Vec<String>,
 }
 
-/// The number of commands at the beginning that both lists share.
-fn common(one: &[String], other: &[String]) -> usize {
+fn common_prefix_len(one: &[String], other: &[String]) -> usize {
     one.iter().zip(other).take_while(|(one, other)| one == other).count()
 }
 
-/// The shortest distance between two stored boards, in commands.
-const STEP: usize = 40;
-/// The maximum number of commands in a script. The clock needs more than half an hour for them, with five nodes.
-const MOST_COMMANDS: usize = 20_000;
-/// The maximum number of commands in a tick, so that the page gets an answer soon.
-const MOST_IN_A_TICK: usize = 200;
-/// The maximum length of a script in bytes.
-const MOST_BYTES: usize = 1 << 20;
+/// The minimum distance between two checkpoints, in commands.
+const CHECKPOINT_SPACING: usize = 40;
+/// The maximum number of commands in a script. With five nodes, the clock takes more than half an hour to reach it.
+const MAX_COMMANDS: usize = 20_000;
+/// Limits the work in one tick, so that the page gets a prompt response.
+const MAX_COMMANDS_PER_TICK: usize = 200;
+const MAX_SCRIPT_BYTES: usize = 1 << 20;

@@ -1,4 +1,7 @@
-//! What the page shows, as plain data. The page draws these fields, and contains no rules of a protocol.
+//! The plain data that the page draws. It is sent to the page's JavaScript as JSON, so the page needs no protocol logic
+//! of its own.
+//!
+//! A *position* identifies a command by its place in the script, counting from 1.
 
 mod time;
 
@@ -6,171 +9,172 @@ use serde::Serialize;
 
 pub use time::{Countdown, Moment, Outage, Time, Timing, Trip};
 
-/// The cluster after the last command.
+/// Everything that the page shows about the cluster after the last command.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct View {
-    /// The protocol, such as `basic`.
+    /// The protocol's name, such as `basic`.
     pub protocol: String,
     /// A short description of the protocol.
     pub about: String,
-    /// The broken rule, if a mutant replaces the protocol.
+    /// The broken rule, if the nodes run a mutant (a protocol with one deliberate bug).
     pub broken_rule: Option<String>,
     /// The nodes, in order.
     pub nodes: Vec<Member>,
-    /// The votes and the learned values of all nodes. `None` if there is only one node and its disk.
+    /// The votes and learned values of all nodes, or `None` if the board is a single node with its disk.
     pub table: Option<Table>,
-    /// The client of a log with a leader.
+    /// The example application's clients, if the protocol is a leader-based log.
     pub client: Option<Client>,
-    /// In a log with a leader: why the nodes have done what the last command has caused.
+    /// For a leader-based log, explanations of what the nodes did in response to the last command.
     pub reasons: Vec<String>,
     /// The messages in flight.
     pub messages: Vec<Envelope>,
-    /// For each link, the command that cuts it, or that repairs it if it is cut.
+    /// For each link, the command that cuts it, or that heals it if it is already cut.
     pub links: Vec<Action>,
-    /// The sides of a split network, between which no message passes. Empty if the network is not split.
+    /// The sides of a network partition. Empty if the network isn't partitioned.
     pub sides: Vec<Side>,
-    /// The invariants of this protocol.
+    /// The status of each of the protocol's invariants.
     pub invariants: Vec<Light>,
-    /// The question that the student answers. `None` if the votes do not show the answer.
+    /// The question for the student to answer, or `None` if the votes don't determine the answer.
     pub question: Option<Question>,
-    /// The values that are chosen, as all votes show. `None` if the votes do not show it, because the acceptors can
-    /// change.
+    /// The values that are chosen according to all the votes cast. `None` if the votes don't determine this, because
+    /// the acceptors can change.
     pub chosen: Option<Vec<Chosen>>,
-    /// What the run has cost until now. `None` if there is only one node and its disk.
+    /// The cost of the run so far, or `None` if the board is a single node with its disk.
     pub cost: Option<Cost>,
-    /// What the run had cost when the first value was chosen. `None` if no value is chosen.
+    /// The cost up to the point when the first value was chosen, or `None` if none is chosen.
     pub cost_until_chosen: Option<Cost>,
-    /// What the run had cost when the first node had learned a value. `None` if no node has learned one.
+    /// The cost up to the point when the first node learned a value, or `None` if no node has.
     pub cost_until_learned: Option<Cost>,
-    /// The ballots in which a node has refused to vote, if the protocol makes only one decision.
+    /// For a single-decree protocol, the ballots in which some node refused to vote.
     pub refused: Vec<String>,
-    /// The messages that the last command has moved.
+    /// The messages that the last command delivered or dropped.
     pub moved: Vec<Moved>,
     /// The effects of the last command, as `cargo paxos run` prints them.
     pub effects: Vec<String>,
-    /// The effects that matter to a student. Empty if the board does not select them.
+    /// The effects that matter to a student. Empty if this board doesn't summarise its effects.
     pub summary: Vec<String>,
-    /// The clock. `None` if no command has had a time.
+    /// The state of the clock, or `None` if no command has had a timestamp.
     pub time: Option<Time>,
     /// The run as a space-time diagram, in SVG.
     pub drawing: String,
-    /// For each command, the vertical position in the drawing at which its effects end, in pixels.
+    /// For each command, the vertical offset in `drawing` at which its effects end, in pixels.
     pub ends: Vec<usize>,
 }
 
-/// A node.
+/// The state of one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Member {
-    /// The name, such as `n1`.
+    /// The node's name, such as `n1`.
     pub name: String,
     /// Whether the node is running.
     pub up: bool,
-    /// The ballot or term in which this node believes that it leads.
+    /// The ballot or term in which the node believes that it is the leader.
     pub leads: Option<String>,
-    /// Whether it is elected, but has not yet reported to its application that it leads.
+    /// Whether the node has been elected but hasn't yet notified its application that it is the leader.
     pub is_taking_over: bool,
-    /// The text that the commands of the [`Client`] append to. `None` without a client, and while the node is down.
+    /// The node's copy of the text that the [`Client`] appends to. `None` if there is no client or the node is down.
     pub text: Option<String>,
-    /// Whether no correct execution of the log gives this text.
+    /// Whether `text` is something that no correct execution of the log could produce.
     pub is_text_wrong: bool,
-    /// What the chosen changes of members have made of this node, such as `voter`, `learner` or `spare`. The node
-    /// itself may not know it yet. `None` if the members stay the same.
+    /// The node's role according to the chosen membership changes, such as `voter`, `learner` or `spare`. The node
+    /// itself may not know its role yet. `None` if the membership is fixed.
     pub role: Option<&'static str>,
-    /// The highest ballot that the node has promised, or that of each slot, such as `s0: b1.1`.
+    /// The highest ballot that the node has promised, either overall or per slot, as in `s0: b1.1`.
     pub promised: Vec<String>,
-    /// The highest vote of the node in each slot, such as `blue in b1.1`.
+    /// The node's highest vote in each slot, such as `blue in b1.1`.
     pub accepted: Vec<String>,
-    /// The values that the node has learned since its last start.
+    /// The values that the node has learned since it last started.
     pub learned: Vec<String>,
     /// The records that the node has written.
     pub disk: Vec<Record>,
-    /// The messages that wait until the disk has synced.
+    /// The messages that the node will send once its disk has synced.
     pub waiting: Vec<String>,
-    /// What the application of this node can ask for.
+    /// The requests that the node's application can make.
     pub requests: Vec<Request>,
-    /// The commands for this node, such as `crash n1`.
+    /// The other commands that apply to this node, such as `crash n1`.
     pub actions: Vec<Action>,
 }
 
-/// The table of slots. One decision has one column.
+/// The table of slots. For a single-decree protocol, it has one column.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Table {
-    /// The number of slots that a long log leaves out at its beginning.
+    /// The number of slots omitted from the start of a long log.
     pub earlier: usize,
-    /// The slots, in order. The first one can be a pinned one from the earlier slots.
+    /// The slots, in order. The first may be a pinned slot from the omitted part.
     pub columns: Vec<Column>,
 }
 
-/// A slot.
+/// The column for one slot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Column {
-    /// Its name. `None` if the protocol decides only one value.
+    /// The slot's name, or `None` if the protocol decides only one value.
     pub slot: Option<String>,
-    /// Its voters, after the changes that are chosen now. `None` if the members stay the same.
+    /// The slot's voters according to the membership changes chosen so far, or `None` if the membership is fixed.
     pub voters: Option<Vec<String>>,
-    /// Whether a change in an earlier slot that is still open could give it other voters.
+    /// Whether a membership change in an earlier, still undecided slot could give this slot different voters.
     pub may_change: bool,
-    /// Whether the page keeps it in view, because the votes of a minority have lost there.
+    /// Whether the page keeps this slot in view because a minority's votes lost in it.
     pub is_pinned: bool,
     /// A cell for each node, in the order of [`View::nodes`].
     pub cells: Vec<Cell>,
 }
 
-/// What a node has in a slot. The default is a hole, or an unused slot.
+/// One node's state in one slot. The default value represents a hole or an unused slot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Cell {
-    /// Its last vote. Some protocols drop it when the slot is learned.
+    /// The node's last vote. Some protocols discard it once the slot is learned.
     pub vote: Option<Voted>,
-    /// The value that it has delivered, or has recorded as chosen.
+    /// The value that the node has delivered or recorded as chosen.
     pub learned: Option<String>,
-    /// Whether it has delivered this value to its application since its last start.
+    /// Whether the node has delivered this value to its application since it last started.
     pub is_delivered: bool,
     /// Whether a snapshot has replaced the slot.
     pub is_in_snapshot: bool,
 }
 
-/// A vote, or an entry of Raft.
+/// A vote, or a Raft log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Voted {
-    /// The value.
+    /// The value that was voted for.
     pub value: String,
-    /// The ballot of the vote, or the term of the entry.
+    /// The vote's ballot, or the entry's term.
     pub ballot: String,
-    /// Whether a crash can no longer destroy it.
+    /// Whether the vote is durable and would survive a crash.
     pub is_synced: bool,
 }
 
-/// A client that appends letters to a text, and reads the text.
+/// The client panel of the example application, whose commands append letters to a text and whose reads return that
+/// text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Client {
-    /// The suggested receiver: the newest leader, or else a running node.
+    /// The node that the page suggests sending requests to: the newest leader, or else a running node.
     pub node: String,
-    /// The next command without its letter, such as `A2:`.
+    /// The prefix of the next command, such as `A2:`.
     pub next: String,
-    /// The suggested letter.
+    /// The letter that the page suggests appending.
     pub letter: char,
-    /// The last command, such as `A1:x`.
+    /// The last command, such as `A1:x`, which the student can retry.
     pub again: Option<String>,
     /// The number of the next read.
     pub read: u64,
-    /// All commands and reads of the run, also those of other clients and those without a number.
+    /// The run's commands and reads, including unnumbered commands and those of other clients.
     pub calls: Vec<Call>,
-    /// The clients in the picture. The fields above are those of the first one, A.
+    /// The clients that the page draws. `next`, `letter` and `again` above refer to the first client, A.
     pub callers: Vec<Caller>,
 }
 
-/// A client that numbers its commands. Each side of a split has one.
+/// A client that sends numbered commands. Each side of a partition has one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Caller {
-    /// The name, such as `A`.
+    /// The client's name, such as `A`.
     pub name: char,
-    /// The nodes that it can reach.
+    /// The nodes that the client can reach.
     pub side: Vec<String>,
-    /// The node that it has asked last. `None` if it only waits for a leader.
+    /// The node that the client last contacted, or `None` if it is only waiting for a leader.
     pub node: Option<String>,
-    /// `asks`, `answered`, or `waits` if no node of its side can answer.
+    /// The client's state: `asks`, `answered`, or `waits` if no node on its side can respond.
     pub state: &'static str,
-    /// Its state in a few words, such as `waiting on A2:y`.
+    /// A short description of the state, such as `waiting on A2:y`.
     pub says: String,
     /// See [`Client::next`].
     pub next: String,
@@ -180,88 +184,88 @@ pub struct Caller {
     pub again: Option<String>,
 }
 
-/// A side of a split network.
+/// One side of a network partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Side {
-    /// Its nodes, also those that are down.
+    /// The nodes on this side, including any that are down.
     pub nodes: Vec<String>,
-    /// How many of them count, such as `2 of 5 nodes`.
+    /// How many of these nodes count towards a quorum, such as `2 of 5 nodes`.
     pub count: String,
-    /// Whether they can get a value chosen.
+    /// Whether this side can get a value chosen.
     pub has_quorum: bool,
-    /// The same in words, such as `no majority`. `None` if the board does not know the acceptors.
+    /// A short explanation of `has_quorum`, such as `no majority`. `None` if the board doesn't know the acceptors.
     pub verdict: Option<String>,
 }
 
-/// A command or a read that was sent to a node. It waits until it has an answer or a failure.
+/// A command or read that a client sent to a node. It is pending until it has an `answer` or a `failure`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Call {
-    /// The command or the read, such as `A1:x` or `read 1`.
+    /// The request, such as `A1:x` or `read 1`.
     pub what: String,
-    /// Whether it is a read.
+    /// Whether the request is a read.
     pub is_read: bool,
-    /// The node that was asked.
+    /// The node that the request was sent to.
     pub node: String,
-    /// The position of the request, from 1.
+    /// The position of the request.
     pub at: usize,
-    /// The text that the node has returned.
+    /// The text that the node responded with.
     pub answer: Option<String>,
-    /// Why no answer will come, such as `rejected: n2 leads`.
+    /// The reason why there will be no response, such as `rejected: n2 leads`.
     pub failure: Option<String>,
-    /// What is wrong with the answer, such as `stale: “y” is missing`. `None` if it is right.
+    /// What is wrong with the response, such as `stale: “y” is missing`. `None` if it is correct.
     pub harm: Option<String>,
 }
 
-/// What a student can do next.
+/// Guidance on what the student can do next.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Guide {
-    /// The next step. `None` if nothing more happens on its own.
+    /// The next step, or `None` if nothing more will happen on its own.
     pub next: Option<Step>,
     /// A hint, in a few sentences.
     pub hint: String,
 }
 
-/// A step of a run.
+/// A step that the page suggests taking next.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Step {
-    /// The command. It names a message in the same way as [`Envelope::name`].
+    /// The script command. If it refers to a message, it uses the [`Envelope::name`].
     pub command: String,
-    /// The name of its button, such as `Ask n1 to propose blue`.
+    /// The button's label, such as `Ask n1 to propose blue`.
     pub text: String,
-    /// Its time, if the clock has named it.
+    /// The step's time, if the clock scheduled it.
     pub at: Option<u32>,
 }
 
-/// A request of an application.
+/// A button that sends a node a request from its application.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Request {
-    /// The name, such as `Propose`.
+    /// The button's name, such as `Propose`.
     pub name: &'static str,
     /// The request as a sentence, without the value, such as `Ask n1 to propose`.
     pub asks: String,
-    /// The command, without the value.
+    /// The script command, without the value.
     pub command: String,
-    /// The suggested value. `None` if the request has no value.
+    /// The suggested value, or `None` if the request doesn't take one.
     pub value: Option<String>,
-    /// Why the request is not possible now. `None` if it is possible.
+    /// The reason why the request is impossible now, or `None` if it is possible.
     pub why_not: Option<String>,
 }
 
-/// A record on a disk.
+/// A record that a node has written to its disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Record {
     /// The record as text.
     pub text: String,
-    /// Whether a crash can no longer destroy it.
+    /// Whether the record is durable and would survive a crash.
     pub synced: bool,
 }
 
-/// A command that the page offers.
+/// A command that the page offers to the student.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Action {
-    /// The command of the script language.
+    /// The script command.
     pub command: String,
-    /// Why the command is not possible now. `None` if it is possible.
+    /// The reason why the command is impossible now, or `None` if it is possible.
     pub why_not: Option<String>,
 }
 
@@ -274,19 +278,19 @@ pub struct Envelope {
     pub to: String,
     /// The message as text, such as `Prepare b1.1`.
     pub text: String,
-    /// What the message does, such as `n1 has voted in s0`.
+    /// A description of what the message does, such as `n1 has voted in s0`.
     pub says: String,
-    /// Whether it is a heartbeat of a leader or the answer to one, and no read waits for it.
+    /// Whether the message is a leader's heartbeat or a reply to one, and no read is waiting for it.
     pub is_routine: bool,
-    /// Its phase: elect, propose, decide or learn.
+    /// The protocol phase that the message belongs to: `elect`, `propose`, `decide` or `learn`.
     pub phase: &'static str,
-    /// The words that name this message in a command, after `deliver`, `duplicate` or `drop`.
+    /// How a `deliver`, `duplicate` or `drop` command refers to this message.
     pub name: String,
-    /// Why the message cannot arrive now. `None` if it can.
+    /// The reason why the message can't be delivered now, or `None` if it can.
     pub why_not: Option<String>,
 }
 
-/// A message that has arrived, or was lost.
+/// A message that was just delivered or lost, which the page animates.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Moved {
     /// The sender.
@@ -295,96 +299,97 @@ pub struct Moved {
     pub to: String,
     /// The message as text.
     pub text: String,
-    /// Its phase.
+    /// The protocol phase that the message belongs to.
     pub phase: &'static str,
-    /// Whether it was lost.
+    /// Whether the message was lost.
     pub is_lost: bool,
 }
 
-/// A question about the whole cluster. No node can answer it alone.
+/// A quiz question about the whole cluster, which no single node could answer on its own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Question {
     /// The question, such as `Is a chosen in s1 now?`.
     pub text: String,
     /// Whether the answer is yes.
     pub is_so: bool,
-    /// Whether it is worth asking. In a log, it is not before the first vote, or when a node knows the answer.
+    /// Whether the question is worth asking. In a log, it isn't before the first vote or once a node knows the answer.
     pub is_open: bool,
-    /// The position of the command since which the answer is yes.
+    /// The position of the command that made the answer yes.
     pub since: Option<usize>,
-    /// The votes that show it, in one or two sentences.
+    /// One or two sentences about the votes that justify the answer.
     pub why: String,
 }
 
 impl Envelope {
-    /// The sender, the receiver and the text. Two copies of a message have the same words.
+    /// Returns the key that identifies this message in a list of held messages: its sender, receiver and text.
+    /// Duplicates of a message have the same key.
     #[must_use]
-    pub fn words(&self) -> String {
+    pub fn hold_key(&self) -> String {
         format!("{} {} {}", self.from, self.to, self.text)
     }
 }
 
-/// An invariant, and the reason if it is violated.
+/// The status light for an invariant, with the evidence if it is violated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Light {
-    /// The name, such as `Agreement`.
+    /// The invariant's name, such as `Agreement`.
     pub name: String,
-    /// What must always be true, in one sentence.
+    /// The invariant, stated in one sentence.
     pub says: String,
-    /// If it is violated: the position of the command that violated it, from 1.
+    /// The position of the command that violated the invariant, if any.
     pub broken_by: Option<usize>,
-    /// If it is violated: two facts that contradict each other.
+    /// Two facts that contradict each other, if the invariant is violated.
     pub facts: Vec<Evidence>,
 }
 
-/// A fact of the run.
+/// A fact from the run that helps to show a violation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Evidence {
     /// The fact as a sentence.
     pub text: String,
-    /// The nodes that it is about.
+    /// The nodes that the fact is about.
     pub nodes: Vec<String>,
-    /// The position of the command that made it true, from 1.
+    /// The position of the command that made the fact true.
     pub at: usize,
 }
 
-/// A chosen value, with the votes that choose it.
+/// A chosen value, with the votes that chose it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Chosen {
-    /// The slot. `None` if the protocol decides only one value.
+    /// The slot's name, or `None` if the protocol decides only one value.
     pub slot: Option<String>,
     /// The value.
     pub value: String,
-    /// The ballot of these votes.
+    /// The ballot in which the votes were cast.
     pub ballot: String,
-    /// The nodes that have voted.
+    /// The nodes that voted for the value.
     pub voters: Vec<String>,
-    /// The position of the command that has chosen it, from 1.
+    /// The position of the command that made the value chosen.
     pub since: usize,
 }
 
-/// What a run has cost.
+/// The cost of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Cost {
-    /// Messages to other nodes.
+    /// The number of messages sent to other nodes.
     pub messages: usize,
-    /// Message delays: the length of the longest chain of messages in which each one caused the next.
+    /// The number of message delays, which is the length of the longest chain in which each message caused the next.
     pub delays: usize,
-    /// Disk syncs.
+    /// The number of disk syncs.
     pub syncs: usize,
 }
 
-/// A broken rule that the student can select. A mutant of the protocol follows it.
+/// A broken rule that the student can select, and the mutant that implements it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Rule {
-    /// The name of the mutant, such as `M2`.
+    /// The mutant's name, such as `M2`.
     pub mutant: String,
-    /// Its protocol.
+    /// The protocol that the mutant is based on.
     pub protocol: String,
-    /// The wrong rule, as the mutant follows it.
+    /// A description of the broken rule.
     pub rule: String,
-    /// The lines with which a script begins in which the mistake can be seen.
+    /// The header lines of a script in which the bug can appear.
     pub head: Vec<String>,
-    /// The stored run that shows the mistake, if only that run can show it.
+    /// The stored script that shows the bug, if only that run can show it.
     pub script: Option<String>,
 }

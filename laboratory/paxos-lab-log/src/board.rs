@@ -1,6 +1,6 @@
 //! Connects this log to the interactive page, for `paxos play` and `paxos lab play`.
 
-use paxos_board::{Decides, Decree, Executing, Game, Kind, Reply};
+use paxos_board::{Decides, Decree, ExecutionHooks, Game, Kind, Reply};
 use paxos_sim::{Header, World};
 
 use crate::{Cluster, Node, Output, PROTOCOL, Rules};
@@ -33,7 +33,7 @@ pub fn game(
         Output::Read { read, text } => Some(Reply::Read { read, value: text }),
         _ => None,
     };
-    let executing = Executing { text: |node: &Node| node.text().to_owned(), reply: to_reply };
+    let executing = ExecutionHooks { text: |node: &Node| node.text().to_owned(), reply: to_reply };
     let game = Game::new(header, kind, world, Node::leads, None, Some(executing));
 
     Ok(match cluster.change() {

@@ -43,7 +43,7 @@ pub(crate) fn serve_queries(offer: Offer, default_script: String) -> ExitCode {
         let engine = Engine::new(offer, script);
 
         for query in input_lines {
-            let response = catch_unwind(AssertUnwindSafe(|| engine.answer(&query, &|| true)));
+            let response = catch_unwind(AssertUnwindSafe(|| engine.respond(&query, &|| true)));
             let response = response.unwrap_or_else(|_| {
                 let verdict = panic_verdict(&CurrentCase::default());
                 Err(format!("{}. {}", verdict.mistake.unwrap_or_default(), verdict.consequence))

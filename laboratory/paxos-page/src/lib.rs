@@ -25,7 +25,7 @@ pub extern "C" fn question(length: usize) -> *mut u8 {
 #[unsafe(no_mangle)]
 pub extern "C" fn answer() -> bool {
     let question = String::from_utf8_lossy(&lock(&QUESTION)).into_owned();
-    let answer = ENGINE.answer(&question, &|| true);
+    let answer = ENGINE.respond(&question, &|| true);
     let is_answered = answer.is_ok();
     *lock(&TEXT) = answer.unwrap_or_else(|problem| problem);
     is_answered

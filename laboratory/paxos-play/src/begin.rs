@@ -1,6 +1,6 @@
 //! What the page offers, and the boards that it creates from the heads of scripts.
 
-use paxos_board::{Board, Clients, Decides, Game, Kind, MOST_NODES, Offer, Rule};
+use paxos_board::{Board, Clients, Decides, Game, Kind, MAX_NODES, Offer, Rule};
 use paxos_catalogue::{
     ENTRIES, Entry, Make, Options, Protocol, Purpose, Subject, Tuning, Visitor, acceptors, find, tuning,
 };
@@ -34,8 +34,8 @@ pub fn board(head: &str) -> Result<Box<dyn Board>, String> {
         return Ok(Box::new(OneDisk::new(head)?));
     }
     let header = Script::parse(head).map_err(|error| error.to_string())?.header;
-    if MOST_NODES < header.quorums.members().len() {
-        return Err(format!("the page can show at most {MOST_NODES} nodes"));
+    if MAX_NODES < header.quorums.members().len() {
+        return Err(format!("the page can show at most {MAX_NODES} nodes"));
     }
     if header.protocol == PROTOCOL {
         return lab::board(header);
@@ -135,17 +135,17 @@ impl Visitor<String> for Begin {
 struct Judged(History);
 
 impl Clients<WrongService> for Judged {
-    fn see(&mut self, happening: &Happening<'_, WrongService>) {
+    fn observe(&mut self, happening: &Happening<'_, WrongService>) {
         self.0.record(happening);
     }
 
-    fn misfit(&self) -> Option<Explanation> {
+    fn linearizability_violation(&self) -> Option<Explanation> {
         self.0.linearizability_violation()
     }
 
-    fn copy(&self) -> Box<dyn Clients<WrongService>> {
+    fn clone_box(&self) -> Box<dyn Clients<WrongService>> {
         Box::new(Self(self.0.clone()))
     }
 }
 
-const COLOURS: [&str; MOST_NODES] = ["blue", "red", "green", "yellow", "white", "black", "grey"];
+const COLOURS: [&str; MAX_NODES] = ["blue", "red", "green", "yellow", "white", "black", "grey"];

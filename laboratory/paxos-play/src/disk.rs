@@ -1,6 +1,6 @@
 //! The board of one node and its disk. A script is about a disk if its protocol is `store`.
 
-use paxos_board::{Action, Board, Evidence, Guide, Light, Member, Record, Step, View, until_synced};
+use paxos_board::{Action, Board, Evidence, Guide, Light, Member, Record, Step, View, unsynced_suffix};
 use paxos_mutants::{DiskEvent, Mutant, WrongDisk, split_disk_script};
 use paxos_sim::Invariant;
 
@@ -34,7 +34,7 @@ impl OneDisk {
         let acceptor = self.store.node().map(|node| node.acceptor());
         let accepted = acceptor.and_then(|acceptor| acceptor.accepted());
         let disk: Vec<_> = self.store.records().into_iter().map(|(text, synced)| Record { text, synced }).collect();
-        let accepted = accepted.map(|vote| format!("{} in {}{}", vote.value, vote.ballot, until_synced(&disk)));
+        let accepted = accepted.map(|vote| format!("{} in {}{}", vote.value, vote.ballot, unsynced_suffix(&disk)));
         let promised = acceptor.and_then(|acceptor| acceptor.promised()).map(|ballot| ballot.to_string());
         let offered = COMMANDS.iter().filter(|command| (**command == "restart") == acceptor.is_none());
         let action = |command: &&str| {
@@ -106,7 +106,7 @@ impl Board for OneDisk {
         &self.effects
     }
 
-    fn pending(&self, _: &[String]) -> Option<String> {
+    fn next_pending(&self, _: &[String]) -> Option<String> {
         None
     }
 
@@ -123,7 +123,7 @@ impl Board for OneDisk {
         Guide { next, hint }
     }
 
-    fn copy(&self) -> Box<dyn Board> {
+    fn clone_box(&self) -> Box<dyn Board> {
         Box::new(self.clone())
     }
 }

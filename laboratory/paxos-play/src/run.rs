@@ -25,6 +25,6 @@ pub fn run(flags: &Play) -> anyhow::Result<ExitCode> {
         return Ok(usage(problem));
     }
     let (stop, engine) = (stop_on_interrupt()?, Engine::new(OFFER, script.unwrap_or_default()));
-    serve(&flags.page, &stop, move |question, is_wanted| engine.answer(question, is_wanted))?;
+    serve(&flags.page, &stop, move |question, is_wanted| engine.respond(question, is_wanted))?;
     Ok(ExitCode::SUCCESS)
 }

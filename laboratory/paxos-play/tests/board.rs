@@ -416,7 +416,7 @@ fn every_reason_is_true() {
         let (mut facts, mut run) = (Facts { majority: nodes / 2 + 1, ..Facts::default() }, head);
         let mut view = board.view();
         for step in 0..40 {
-            let pending = board.pending(&[]);
+            let pending = board.next_pending(&[]);
             let mut all = offered(&view);
             all.retain(|command| !command.starts_with("lose") && !command.starts_with("cut"));
             // Most messages arrive, and sometimes nothing more happens on its own.
@@ -458,7 +458,7 @@ impl Facts {
     /// `before` is the view before the command.
     fn note(&mut self, before: &View, command: &str, now: &View) {
         let name = command.strip_prefix("deliver ").or_else(|| command.strip_prefix("duplicate "));
-        let arrived = before.messages.iter().filter(|it| name == Some(&it.name)).map(Envelope::words);
+        let arrived = before.messages.iter().filter(|it| name == Some(&it.name)).map(Envelope::hold_key);
         // `elect    n1 → n1  Promise b1.1`: a message to itself arrives at once.
         let sent: Vec<String> = now.effects.iter().map(|it| it.replace(" →", "")).collect();
         let to_itself = sent.iter().filter_map(|it| Some(it.split_once(' ')?.1.trim_start().to_owned()));

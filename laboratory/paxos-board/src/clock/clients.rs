@@ -1,118 +1,163 @@
-//! The clients that the clock runs. Each sends one command after the other to the newest leader of its side.
+//! Schedules the requests of the simulated clients while the clock runs. Each client sends one command at a time to the
+//! newest leader on its side of the network.
 //!
-//! A client knows each new leader of its side at once. So an outage contains only the time that the nodes need.
+//! A client finds out about a new leader on its side immediately, so an outage measures only the time that the nodes
+//! need to recover.
 
 use std::collections::BTreeMap;
 
 use paxos_process::NodeId;
 
-use super::{Observation, Situation};
+use super::{ClusterState, Observation};
 use crate::{
     Timing,
-    application::{Progress, Sender},
+    application::{ClientState, SentCommand},
 };
 
-/// When the clients have sent their commands.
+/// Tracks each client's activity in order to decide when it sends its next request.
 #[derive(Clone, Default)]
-pub(super) struct Clients {
-    times: BTreeMap<char, Times>,
-    /// When any client has last got an answer.
-    last_answer: u32,
+pub(super) struct ClientScheduler {
+    activity: BTreeMap<char, Activity>,
+    /// When any client last received a response.
+    last_response_at: u32,
 }
 
+/// The times of one client's recent activity.
 #[derive(Clone, Copy)]
-struct Times {
-    /// When it has sent its last command for the first time.
-    first_sent: u32,
-    /// When it has last sent a command, or has got an answer.
-    last_active: u32,
-    /// The last time at which its side had no leader with a quorum.
-    last_unserved: u32,
-    has_repeated: bool,
+struct Activity {
+    /// When the client first sent its latest command.
+    first_sent_at: u32,
+    /// When the client last sent a command or received a response.
+    last_active_at: u32,
+    /// The last time that the client's side had no leader that could reach a quorum.
+    last_unserved_at: u32,
+    has_retried: bool,
 }
 
-/// The next request of a client.
-pub(crate) struct Attempt {
-    pub(crate) at: u32,
+/// A request that a client is due to send.
+pub(crate) struct ScheduledRequest {
+    pub(crate) time: u32,
     pub(crate) client: char,
     pub(crate) node: NodeId,
-    /// Whether the client repeats its last command.
-    pub(crate) is_again: bool,
+    /// Whether the client is retrying its last command.
+    pub(crate) is_retry: bool,
 }
 
-/// What a client has just done or got.
-pub(super) enum News<'a> {
-    /// It has sent a new command.
-    Sends(&'a Progress),
-    /// It has sent its command again. With `is_timeout`, the same node has had enough time to answer.
-    Repeats { call: &'a Progress, is_timeout: bool },
-    /// `waited` is the time since the first attempt, if there were several.
-    Answered { call: &'a Progress, waited: Option<u32> },
+/// Something that has just happened to a client.
+pub(super) enum ClientEvent<'a> {
+    /// The client sent a new command.
+    Sent(&'a SentCommand),
+    /// The client retried its command. `is_timeout` means that it retried with the same node, which had had enough time
+    /// to respond.
+    Retried { command: &'a SentCommand, is_timeout: bool },
+    /// The client received a response. If it had to retry, `total_wait` is the time since its first attempt.
+    Completed { command: &'a SentCommand, total_wait: Option<u32> },
 }
 
-impl Clients {
-    /// Notes what the command has changed for one client. `before` is the cluster before it.
-    pub(super) fn see<'a>(
+impl ClientScheduler {
+    /// Updates a client's activity after a script command, and returns what happened to that client, if anything.
+    /// `previous_state` is the cluster's state before the command.
+    pub(super) fn observe<'a>(
         &mut self,
-        sender: &'a Sender,
-        before: &Situation,
-        seen: &Observation<'_>,
-    ) -> Option<News<'a>> {
-        let now = seen.at;
-        let new = Times { first_sent: now, last_active: now, last_unserved: now, has_repeated: false };
-        let times = self.times.entry(sender.name).or_insert(new);
-        if !seen.now.leader_of(sender.side).is_some_and(|leader| seen.now.reach.can_choose(leader)) {
-            times.last_unserved = now;
+        client: &'a ClientState,
+        previous_state: &ClusterState,
+        observation: &Observation<'_>,
+    ) -> Option<ClientEvent<'a>> {
+        let time = observation.time;
+        let cluster = &observation.state;
+        let initial =
+            Activity { first_sent_at: time, last_active_at: time, last_unserved_at: time, has_retried: false };
+        let activity = self.activity.entry(client.name).or_insert(initial);
+        if !cluster.leader_of(client.side).is_some_and(|leader| cluster.connectivity.can_choose(leader)) {
+            activity.last_unserved_at = time;
         }
-        let call = sender.last.as_ref()?;
-        let earlier = before.senders.iter().find(|it| it.name == sender.name)?.last.as_ref();
-        let earlier = earlier.filter(|earlier| earlier.command == call.command);
-        let open = earlier.filter(|earlier| !earlier.is_answered);
-        let is_sent = earlier.is_none_or(|earlier| earlier.at != call.at);
-        if is_sent {
-            (times.last_active, times.has_repeated) = (now, open.is_some());
-            times.first_sent = if open.is_some() { times.first_sent } else { now };
+
+        // Find out how far the client's latest command had got before this step, if it had been sent at all.
+        let latest = client.last_command.as_ref()?;
+        let previous_client = previous_state.clients.iter().find(|other| other.name == client.name)?;
+        let previous = previous_client.last_command.as_ref().filter(|previous| previous.text == latest.text);
+        let unanswered = previous.filter(|previous| !previous.has_response);
+
+        let was_just_sent = previous.is_none_or(|previous| previous.position != latest.position);
+        if was_just_sent {
+            activity.last_active_at = time;
+            activity.has_retried = unanswered.is_some();
+            if unanswered.is_none() {
+                activity.first_sent_at = time;
+            }
         }
-        if call.is_answered && earlier.is_none_or(|earlier| !earlier.is_answered) {
-            (times.last_active, self.last_answer) = (now, now);
-            return Some(News::Answered { call, waited: times.has_repeated.then(|| now - times.first_sent) });
+
+        if latest.has_response && previous.is_none_or(|previous| !previous.has_response) {
+            activity.last_active_at = time;
+            self.last_response_at = time;
+            let total_wait = activity.has_retried.then(|| time - activity.first_sent_at);
+            return Some(ClientEvent::Completed { command: latest, total_wait });
         }
-        let repeats = |open: &Progress| News::Repeats { call, is_timeout: !open.has_failed && open.node == call.node };
-        is_sent.then(|| open.map_or(News::Sends(call), repeats))
+
+        was_just_sent.then(|| match unanswered {
+            Some(previous) => ClientEvent::Retried {
+                command: latest,
+                is_timeout: !previous.has_failed && previous.node == latest.node,
+            },
+            None => ClientEvent::Sent(latest),
+        })
     }
 
-    /// Since when this client has waited for its command while no other client has got an answer.
-    pub(super) fn waits_since(&self, client: char) -> Option<u32> {
-        Some(self.times.get(&client)?.first_sent.max(self.last_answer))
+    /// Returns the time since which `client` has been waiting for its command without any client receiving a response.
+    pub(super) fn stalled_since(&self, client: char) -> Option<u32> {
+        Some(self.activity.get(&client)?.first_sent_at.max(self.last_response_at))
     }
 
-    /// The request that is due next. A client of the leader `awaited` does not pause, because its answer ends an
-    /// outage.
-    pub(super) fn next(&self, now: &Situation, timing: Timing, awaited: Option<NodeId>) -> Option<Attempt> {
-        let senders = now.senders.iter().filter(|sender| !sender.has_left());
-        senders.filter_map(|sender| self.next_of(sender, now, timing, awaited)).min_by_key(|attempt| attempt.at)
+    /// Returns the earliest request that any client is due to send.
+    ///
+    /// `new_leader` is the working leader during an outage. Its client doesn't pause between commands, because the next
+    /// response will end the outage.
+    pub(super) fn next_request(
+        &self,
+        state: &ClusterState,
+        timing: Timing,
+        new_leader: Option<NodeId>,
+    ) -> Option<ScheduledRequest> {
+        let clients = state.clients.iter().filter(|client| !client.has_left());
+        clients
+            .filter_map(|client| self.next_request_of(client, state, timing, new_leader))
+            .min_by_key(|request| request.time)
     }
 
-    fn next_of(&self, sender: &Sender, now: &Situation, timing: Timing, awaited: Option<NodeId>) -> Option<Attempt> {
-        let Times { last_active, last_unserved, .. } = *self.times.get(&sender.name)?;
-        let attempt = |at, node| Attempt { at, client: sender.name, node, is_again: sender.waiting().is_some() };
-        let Some(leader) = now.leader_of(sender.side) else {
-            // In a split, the client tries one node, so that a student sees what this side does with a command.
-            let is_trying = sender.side != now.reach.nodes && sender.waiting().is_none();
-            let node = sender.side.intersection(now.reach.running).iter().next().filter(|_| is_trying)?;
-            return Some(attempt(last_active + PAUSE, node));
+    fn next_request_of(
+        &self,
+        client: &ClientState,
+        state: &ClusterState,
+        timing: Timing,
+        new_leader: Option<NodeId>,
+    ) -> Option<ScheduledRequest> {
+        let Activity { last_active_at, last_unserved_at, .. } = *self.activity.get(&client.name)?;
+        let is_retry = client.pending_command().is_some();
+        let request = |time, node| ScheduledRequest { time, client: client.name, node, is_retry };
+
+        let Some(leader) = state.leader_of(client.side) else {
+            // During a partition, the client tries one node anyway, so that the student sees how a side without a
+            // leader handles a command.
+            let is_partitioned = client.side != state.connectivity.nodes;
+            if !is_partitioned || is_retry {
+                return None;
+            }
+            let node = client.side.intersection(state.connectivity.running).iter().next()?;
+            return Some(request(last_active_at + THINK_TIME_MS, node));
         };
-        let at = match sender.waiting() {
-            // The leader repeats its proposal anyway. A copy of the command would only fill another slot.
-            Some(call) if call.node == leader && !now.reach.can_choose(leader) => return None,
-            Some(call) if call.has_failed || call.node != leader => last_active + timing.delay,
-            Some(_) => last_active.max(last_unserved) + timing.timeout + 4 * timing.delay,
-            None if awaited == Some(leader) => last_active,
-            None => last_active + PAUSE,
+
+        let time = match client.pending_command() {
+            // The leader retransmits its proposal anyway, so a retry would only fill another slot.
+            Some(sent) if sent.node == leader && !state.connectivity.can_choose(leader) => return None,
+            Some(sent) if sent.has_failed || sent.node != leader => last_active_at + timing.delay,
+            // Give the leader an election timeout and two round trips to respond.
+            Some(_) => last_active_at.max(last_unserved_at) + timing.timeout + 4 * timing.delay,
+            None if new_leader == Some(leader) => last_active_at,
+            None => last_active_at + THINK_TIME_MS,
         };
-        Some(attempt(at, leader))
+        Some(request(time, leader))
     }
 }
 
-/// The time between an answer and the next command of a client.
-const PAUSE: u32 = 60;
+/// How long a client waits after a response before it sends its next command.
+const THINK_TIME_MS: u32 = 60;

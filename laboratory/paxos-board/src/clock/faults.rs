@@ -1,88 +1,106 @@
-//! Names the faults of a run, and their repairs.
+//! Describes faults (crashes, cut links and lost messages) and their repairs for the timeline.
 
 use std::collections::BTreeSet;
 
 use paxos_process::NodeSet;
 
-use super::{Observation, Situation};
+use super::{ClusterState, Observation};
 use crate::{
     Moved,
-    reach::{Link, Reach},
-    words::{joined, names},
+    connectivity::{Connectivity, Link},
+    phrases::{join_list, node_names},
 };
 
-/// The kind and the text of the moment, if the command is a fault or a repair. `before` is the cluster before it.
-pub(super) fn fault(seen: &Observation<'_>, before: &Situation) -> Option<(&'static str, String)> {
-    if before.reach.cut != seen.now.reach.cut {
-        return Some(links(&seen.now, &before.reach));
+/// Returns the [kind](crate::Moment::kind) and text of a timeline entry if the observed command is a fault or a repair.
+/// `previous_state` is the cluster's state before the command.
+pub(super) fn describe_fault(
+    observation: &Observation<'_>,
+    previous_state: &ClusterState,
+) -> Option<(&'static str, String)> {
+    if previous_state.connectivity.cut_links != observation.state.connectivity.cut_links {
+        return Some(describe_link_change(&observation.state, &previous_state.connectivity));
     }
-    let message = |Moved { from, to, text, .. }: &Moved| format!("“{text}” from {from} to {to}");
-    Some(match *seen.command.split(' ').collect::<Vec<_>>() {
+
+    let describe = |Moved { from, to, text, .. }: &Moved| format!("“{text}” from {from} to {to}");
+    Some(match *observation.command.split(' ').collect::<Vec<_>>() {
         ["crash", node, ..] => {
-            ("crash", format!("{}{node} crashes.", if before.leads(node) { "The leader " } else { "" }))
+            ("crash", format!("{}{node} crashes.", if previous_state.is_leader(node) { "The leader " } else { "" }))
         }
-        ["restart", node] if seen.now.reach.lost_disks.iter().any(|lost| lost.to_string() == node) => {
+        ["restart", node] if observation.state.connectivity.lost_disks.iter().any(|id| id.to_string() == node) => {
             ("repair", format!("{node} restarts with an empty disk. It can't vote until it has recovered."))
         }
         ["restart", node] => ("repair", format!("{node} restarts from the state on its disk.")),
         ["lose", node] => ("crash", format!("{node} loses its disk.")),
-        // The clock also drops messages, but only because of a fault that has its moment already.
+        // The clock drops messages too, but only as a result of a fault that is already in the timeline.
         ["drop", ..] => {
-            let lost = seen.moved.first().filter(|moved| could_arrive(moved, &seen.now.reach))?;
-            ("crash", format!("The message {} is lost.", message(lost)))
+            let lost = observation
+                .moved_messages
+                .first()
+                .filter(|moved| could_arrive(moved, &observation.state.connectivity))?;
+            ("crash", format!("The message {} is lost.", describe(lost)))
         }
-        ["duplicate", ..] => ("note", format!("A duplicate of the message {} arrives.", message(seen.moved.first()?))),
+        ["duplicate", ..] => {
+            ("note", format!("A duplicate of the message {} arrives.", describe(observation.moved_messages.first()?)))
+        }
         _ => return None,
     })
 }
 
-fn could_arrive(message: &Moved, reach: &Reach) -> bool {
-    let node = |name: &str| reach.nodes.iter().find(|node| node.to_string() == name);
-    let link = node(&message.from).zip(node(&message.to));
-    link.is_some_and(|(from, to)| reach.running.contains(to) && reach.works(from, to))
+/// Whether the message's receiver is running and its link works.
+fn could_arrive(message: &Moved, connectivity: &Connectivity) -> bool {
+    let find_node = |name: &str| connectivity.nodes.iter().find(|id| id.to_string() == name);
+    let link = find_node(&message.from).zip(find_node(&message.to));
+    link.is_some_and(|(from, to)| connectivity.running.contains(to) && connectivity.link_works(from, to))
 }
 
-fn links(now: &Situation, before: &Reach) -> (&'static str, String) {
-    let (cut, sides) = (&now.reach.cut, now.reach.sides());
-    if cut.is_empty() {
+/// Returns the kind and text of a timeline entry for a command that cut or healed links.
+fn describe_link_change(state: &ClusterState, previous: &Connectivity) -> (&'static str, String) {
+    let cut_links = &state.connectivity.cut_links;
+    let sides = state.connectivity.sides();
+    if cut_links.is_empty() {
         return ("repair", "The network heals, and all links work again.".to_owned());
     }
-    if 1 < sides.len() && sides != before.sides() {
-        return ("cut", split(now, &sides));
+    if sides.len() > 1 && sides != previous.sides() {
+        return ("cut", describe_partition(state, &sides));
     }
-    let broken = changed(&(cut - &before.cut), "cut");
-    let repaired = changed(&(&before.cut - cut), "healed");
-    let kind = if broken.is_some() { "cut" } else { "repair" };
-    (kind, [broken, repaired].into_iter().flatten().collect::<Vec<_>>().join(" "))
+
+    let cut_text = describe_links(&(cut_links - &previous.cut_links), "cut");
+    let healed_text = describe_links(&(&previous.cut_links - cut_links), "healed");
+    let kind = if cut_text.is_some() { "cut" } else { "repair" };
+    (kind, [cut_text, healed_text].into_iter().flatten().collect::<Vec<_>>().join(" "))
 }
 
-fn split(now: &Situation, sides: &[NodeSet]) -> String {
-    let Situation { reach, leaders, .. } = now;
-    let named: Vec<String> = sides.iter().map(|side| names(*side).join(" ")).collect();
-    let mut text = format!("The network is partitioned: {}.", named.join(" | "));
-    if reach.quorums.is_none() {
+/// Lists the sides of a new partition, and reports whether the newest leader can still reach a quorum.
+fn describe_partition(state: &ClusterState, sides: &[NodeSet]) -> String {
+    let ClusterState { connectivity, leaders, .. } = state;
+    let side_names: Vec<String> = sides.iter().map(|side| node_names(*side).join(" ")).collect();
+    let mut text = format!("The network is partitioned: {}.", side_names.join(" | "));
+    if connectivity.quorums.is_none() {
         return text;
     }
-    let quorum = reach.quorum();
+
+    let quorum = connectivity.quorum_noun();
     if let Some(leader) = leaders.last() {
-        let does = if reach.can_choose(leader.node) { "can still reach" } else { "is cut off from" };
-        text += &format!(" The leader {} {does} a {quorum}.", leader.node);
+        let verb = if connectivity.can_choose(leader.node) { "can still reach" } else { "is cut off from" };
+        text += &format!(" The leader {} {verb} a {quorum}.", leader.node);
     }
     text
 }
 
-/// A sentence about links that are now in this `state`. It names the two directions of a link together.
-fn changed(links: &BTreeSet<Link>, state: &str) -> Option<String> {
-    let name = |&(from, to): &Link| {
+/// Returns a sentence stating that `links` are now in `new_state`, or `None` if there are no links. The two directions
+/// of a link are listed as one.
+fn describe_links(links: &BTreeSet<Link>, new_state: &str) -> Option<String> {
+    let format_link = |&(from, to): &Link| {
         if links.contains(&(to, from)) {
             (from < to).then(|| format!("{from} ↔ {to}"))
         } else {
             Some(format!("{from} → {to}"))
         }
     };
-    match links.iter().filter_map(name).collect::<Vec<_>>().as_slice() {
+
+    match links.iter().filter_map(format_link).collect::<Vec<_>>().as_slice() {
         [] => None,
-        [link] => Some(format!("The link {link} is {state}.")),
-        several => Some(format!("The links {} are {state}.", joined(several, "and"))),
+        [link] => Some(format!("The link {link} is {new_state}.")),
+        link_names => Some(format!("The links {} are {new_state}.", join_list(link_names, "and"))),
     }
 }

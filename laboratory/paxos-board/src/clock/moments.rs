@@ -1,61 +1,75 @@
-//! The list of the last moments. A moment that repeats is counted, so that it does not push the others out of view.
+//! Keeps the timeline's latest entries, called *moments*. A moment that recurs is counted instead of being listed
+//! again, so that it doesn't push the others out of view.
 
 use std::collections::VecDeque;
 
 use super::Observation;
-use crate::{Moment, words::IGNORES};
+use crate::{Moment, phrases::IGNORES_TEXT};
 
+/// The latest moments of a run.
 #[derive(Clone, Default)]
 pub(super) struct Moments {
-    pub(super) last: VecDeque<Moment>,
-    /// The number of moments since the last fault or the end of the last outage. Only these take a repetition.
-    recent: usize,
+    /// The moments, oldest first.
+    pub(super) entries: VecDeque<Moment>,
+    /// The number of moments since the last fault or the end of the last outage. A recurrence is merged only into one
+    /// of these.
+    recent_count: usize,
 }
 
 impl Moments {
-    pub(super) fn add(&mut self, seen: &Observation<'_>, kind: &'static str, text: String) {
-        if let Some(same) = self.repeated(kind, &text) {
-            same.times += 1;
-            push(&mut same.again, seen.at);
+    /// Adds a moment, or counts it as a recurrence of a recent one.
+    pub(super) fn add(&mut self, observation: &Observation<'_>, kind: &'static str, text: String) {
+        if let Some(existing) = self.find_recurrence(kind, &text) {
+            existing.times += 1;
+            push_bounded(&mut existing.again, observation.time);
             return;
         }
-        self.recent += 1;
-        push(&mut self.last, Moment { at: seen.at, step: seen.step, kind, text, times: 1, again: VecDeque::new() });
+
+        self.recent_count += 1;
+        push_bounded(
+            &mut self.entries,
+            Moment { at: observation.time, step: observation.position, kind, text, times: 1, again: VecDeque::new() },
+        );
     }
 
-    /// Adds a moment that changes the situation. What repeats after it is news again.
-    pub(super) fn add_turn(&mut self, seen: &Observation<'_>, kind: &'static str, text: String) {
-        self.recent = 0;
-        self.add(seen, kind, text);
+    /// Adds a moment that changes the situation, such as a fault. Earlier moments that recur after it get new entries.
+    pub(super) fn add_turning_point(&mut self, observation: &Observation<'_>, kind: &'static str, text: String) {
+        self.recent_count = 0;
+        self.add(observation, kind, text);
     }
 
-    /// The recent moment with this text. Timers and ballots also repeat with other nodes and numbers. Two such moments
-    /// get their own lines, and further ones count for the second.
-    fn repeated(&mut self, kind: &str, text: &str) -> Option<&mut Moment> {
-        let first = self.last.len().saturating_sub(self.recent);
-        let recent = || self.last.iter().enumerate().skip(first);
-        let words = |text: &str| text.replace(char::is_numeric, "");
-        let may_differ = ["timeout", "needless"].contains(&kind) || text.contains(IGNORES);
-        let similar = || recent().filter(|(_, moment)| may_differ && words(&moment.text) == words(text)).nth(1);
-        let (place, _) = recent().find(|(_, moment)| moment.text == text).or_else(similar)?;
-        self.last.get_mut(place)
+    /// Finds the recent moment that a new one should be merged into, which is normally the one with the same text.
+    ///
+    /// Moments about timers and ballots also recur with different nodes and numbers. The first two of these get their
+    /// own entries, and any further ones are merged into the second.
+    fn find_recurrence(&mut self, kind: &str, text: &str) -> Option<&mut Moment> {
+        let first_recent = self.entries.len().saturating_sub(self.recent_count);
+        let recent = || self.entries.iter().enumerate().skip(first_recent);
+
+        let without_digits = |text: &str| text.replace(char::is_numeric, "");
+        let may_vary = ["timeout", "needless"].contains(&kind) || text.contains(IGNORES_TEXT);
+        let second_similar =
+            || recent().filter(|(_, moment)| may_vary && without_digits(&moment.text) == without_digits(text)).nth(1);
+
+        let (index, _) = recent().find(|(_, moment)| moment.text == text).or_else(second_similar)?;
+        self.entries.get_mut(index)
     }
 
-    /// Corrects the text of the newest moment that has the text `old`.
+    /// Replaces the text of the newest moment that reads `old`.
     pub(super) fn reword(&mut self, old: &str, new: &str) {
-        if let Some(moment) = self.last.iter_mut().rfind(|moment| moment.text == old) {
+        if let Some(moment) = self.entries.iter_mut().rfind(|moment| moment.text == old) {
             new.clone_into(&mut moment.text);
         }
     }
 }
 
-/// Keeps only the last items. With all of them, a long run would get slow.
-pub(super) fn push<T>(last: &mut VecDeque<T>, new: T) {
-    last.push_back(new);
-    if KEPT < last.len() {
-        last.pop_front();
+/// Appends `item` and drops the oldest one if the queue is full. Keeping everything would slow down a long run.
+pub(super) fn push_bounded<T>(queue: &mut VecDeque<T>, item: T) {
+    queue.push_back(item);
+    if queue.len() > MAX_ENTRIES {
+        queue.pop_front();
     }
 }
 
-/// The number of moments, of their repetitions and of outages that the page gets.
-const KEPT: usize = 60;
+/// The maximum number of moments, of recurrences per moment, and of outages that the page receives.
+const MAX_ENTRIES: usize = 60;

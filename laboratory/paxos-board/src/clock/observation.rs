@@ -1,37 +1,42 @@
-//! What the timeline learns from each command.
+//! The input that the timeline receives after each script command: what the command did, and the resulting state of the
+//! cluster.
 
 use paxos_messages::Ballot;
 use paxos_process::{NodeId, NodeSet};
 
-use crate::{Moved, Timing, application::Sender, reach::Reach};
+use crate::{Moved, Timing, application::ClientState, connectivity::Connectivity};
 
-/// A command, and the cluster after it.
+/// A script command, its effects, and the state of the cluster afterwards.
 pub(crate) struct Observation<'a> {
-    pub(crate) at: u32,
-    pub(crate) step: usize,
+    pub(crate) time: u32,
+    /// The command's position in the script, counting from 1.
+    pub(crate) position: usize,
     pub(crate) timing: Timing,
     pub(crate) command: &'a str,
     pub(crate) effects: &'a [String],
+    /// The narrator's explanations of what the command caused.
     pub(crate) reasons: &'a [String],
-    pub(crate) moved: &'a [Moved],
-    /// The nodes that have sent the first request of a ballot in this command.
-    pub(crate) opened: Vec<(NodeId, String)>,
-    pub(crate) has_leaders: bool,
+    /// The messages that the command delivered or dropped.
+    pub(crate) moved_messages: &'a [Moved],
+    /// The ballots for which a node requested promises during this command, each with that node.
+    pub(crate) opened_ballots: Vec<(NodeId, String)>,
+    pub(crate) is_leader_based: bool,
     pub(crate) has_client: bool,
-    /// Whether all rules are known to be correct.
+    /// Whether all the protocol's rules are known to be correct.
     pub(crate) is_correct: bool,
-    /// The nodes that lack more chosen slots than a follower usually does.
-    pub(crate) behind: NodeSet,
-    pub(crate) now: Situation,
+    /// The nodes that are missing more chosen slots than a follower normally does.
+    pub(crate) lagging_nodes: NodeSet,
+    pub(crate) state: ClusterState,
 }
 
-/// The network, the leaders and the clients at one moment.
+/// The network, leaders and clients at one point in a run.
 #[derive(Clone, Default)]
-pub(crate) struct Situation {
-    pub(crate) reach: Reach,
-    /// The running nodes that serve clients, lowest ballot first. Some of them may not know yet that they are replaced.
+pub(crate) struct ClusterState {
+    pub(crate) connectivity: Connectivity,
+    /// The running nodes that are serving clients, lowest ballot first. Some may not know yet that they have been
+    /// replaced.
     pub(crate) leaders: Vec<Leader>,
-    pub(crate) senders: Vec<Sender>,
+    pub(crate) clients: Vec<ClientState>,
 }
 
 /// A node that has won an election.
@@ -39,18 +44,18 @@ pub(crate) struct Situation {
 pub(crate) struct Leader {
     pub(crate) node: NodeId,
     pub(crate) ballot: Ballot,
-    /// The ballot as the messages show it.
-    pub(crate) shown: String,
+    /// The ballot as it appears in the protocol's messages.
+    pub(crate) ballot_text: String,
 }
 
-impl Situation {
-    /// The leader with the highest ballot on this side.
+impl ClusterState {
+    /// Returns the leader with the highest ballot on `side`.
     pub(crate) fn leader_of(&self, side: NodeSet) -> Option<NodeId> {
         self.leaders.iter().map(|leader| leader.node).rfind(|node| side.contains(*node))
     }
 
-    /// Whether the node with this name serves clients.
-    pub(super) fn leads(&self, name: &str) -> bool {
+    /// Whether the node called `name` is serving clients as a leader.
+    pub(super) fn is_leader(&self, name: &str) -> bool {
         self.leaders.iter().any(|leader| leader.node.to_string() == name)
     }
 }

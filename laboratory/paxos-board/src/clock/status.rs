@@ -1,156 +1,190 @@
-//! Whether the service is up. If it is down: why, and what would end the outage.
+//! Builds the status line, which reports whether the service is up. During an outage, it gives the cause and what would
+//! end it.
 
 use paxos_process::{NodeId, NodeSet};
 
-use super::{HEARTBEAT, Observation};
+use super::{HEARTBEAT_INTERVAL_MS, Observation};
 use crate::{
     Timing,
-    reach::Reach,
-    words::{joined, list, names},
+    connectivity::Connectivity,
+    phrases::{join_list, list_nodes, node_names},
 };
 
-/// The state of the service, in a few sentences.
+/// The state of the service, described in a few sentences.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(super) struct Status {
-    /// `None` if nothing keeps the nodes from choosing a value.
-    pub(super) cause: Option<Cause>,
+    /// Why the service is down, or `None` if nothing prevents the nodes from choosing a value.
+    pub(super) cause: Option<OutageCause>,
     pub(super) text: String,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Cause {
+pub(super) enum OutageCause {
+    /// No node can reach a quorum.
     NoQuorum,
-    Timeout,
-    Election,
+    /// The election timeout is too short for the network's delay or the heartbeat interval.
+    TimeoutTooShort,
+    /// An election can succeed, but hasn't yet.
+    AwaitingElection,
 }
 
-/// What the timeline knows about an outage that has not ended.
+/// What the timeline knows about an outage that hasn't ended yet.
 #[derive(Clone, Copy)]
-pub(super) struct Down {
-    /// Whether a timer has run out at a node that can win, or such a node has begun a ballot.
-    pub(super) is_noticed: bool,
-    /// Whether a node has begun a needless election in it.
-    pub(super) has_needless: bool,
+pub(super) struct OngoingOutage {
+    /// Whether a node that can win an election has timed out or started a ballot.
+    pub(super) is_detected: bool,
+    /// Whether a node has started a [needless election](crate::Time::needless) during the outage.
+    pub(super) had_needless_election: bool,
 }
 
 impl Status {
-    /// `leader` is the leader that can get commands chosen.
-    pub(super) fn of(seen: &Observation<'_>, leader: Option<NodeId>, down: Option<Down>) -> Self {
-        let reach = &seen.now.reach;
+    /// Determines the status after a command. `leader` is the leader that can get commands chosen, if there is one.
+    pub(super) fn new(observation: &Observation<'_>, leader: Option<NodeId>, outage: Option<OngoingOutage>) -> Self {
+        let connectivity = &observation.state.connectivity;
         if let Some(leader) = leader {
-            return Self { cause: None, text: led(leader, seen, down.is_some()) };
+            return Self { cause: None, text: describe_working_leader(leader, observation, outage.is_some()) };
         }
-        if let Some(why) = without_quorum(reach) {
-            let result = if seen.has_client { "The service is down" } else { "No new ballot can succeed" };
-            return Self { cause: Some(Cause::NoQuorum), text: format!("{result} because {why}. {}", remedy(reach)) };
+
+        if let Some(reason) = explain_missing_quorum(connectivity) {
+            let consequence = if observation.has_client { "The service is down" } else { "No new ballot can succeed" };
+            return Self {
+                cause: Some(OutageCause::NoQuorum),
+                text: format!("{consequence} because {reason}. {}", suggest_repair(connectivity)),
+            };
         }
-        let Some(down) = down else { return Self::default() };
-        match too_short(seen.timing, down) {
-            Some(text) => Self { cause: Some(Cause::Timeout), text },
-            None => Self { cause: Some(Cause::Election), text: election(reach, down) },
+
+        let Some(outage) = outage else { return Self::default() };
+        match explain_short_timeout(observation.timing, outage) {
+            Some(text) => Self { cause: Some(OutageCause::TimeoutTooShort), text },
+            None => Self { cause: Some(OutageCause::AwaitingElection), text: describe_election(connectivity, outage) },
         }
     }
 }
 
-fn led(leader: NodeId, seen: &Observation<'_>, is_down: bool) -> String {
-    let reach = &seen.now.reach;
-    let behind = seen.behind.intersection(reach.answering(leader)).intersection(reach.voters());
-    if reach.quorums.is_none() {
-        format!("{leader} is the leader.{}", unknown_quorums(reach))
-    } else if is_down {
+/// Returns the status text for a cluster whose `leader` can get commands chosen.
+fn describe_working_leader(leader: NodeId, observation: &Observation<'_>, is_in_outage: bool) -> String {
+    let connectivity = &observation.state.connectivity;
+    let lagging_voters =
+        observation.lagging_nodes.intersection(connectivity.reachable_from(leader)).intersection(connectivity.voters());
+
+    if connectivity.quorums.is_none() {
+        format!("{leader} is the leader.{}", unknown_quorums_advice(connectivity))
+    } else if is_in_outage {
         format!("{leader} is the leader. The outage will end when its next command is chosen.")
-    } else if 1 < reach.sides().len() {
+    } else if connectivity.sides().len() > 1 {
         format!(
             "The service is up only on {leader}'s side. No other side can elect a leader, so clients there must wait."
         )
-    } else if !behind.is_empty() {
-        let who = list(behind);
-        format!("The service is up. {who} must still catch up, which may take several heartbeats from {leader}.")
+    } else if !lagging_voters.is_empty() {
+        format!(
+            "The service is up. {} must still catch up, which may take several heartbeats from {leader}.",
+            list_nodes(lagging_voters)
+        )
     } else {
-        format!("The service is up: {leader} is the leader and can reach a {}.", reach.quorum())
+        format!("The service is up: {leader} is the leader and can reach a {}.", connectivity.quorum_noun())
     }
 }
 
-/// What a student can do if the board does not know the quorums, after a space.
-fn unknown_quorums(reach: &Reach) -> &'static str {
-    if !reach.has_faults() {
+/// Returns general advice, with a leading space, for when the board doesn't know the quorums. It is empty if there are
+/// no faults.
+fn unknown_quorums_advice(connectivity: &Connectivity) -> &'static str {
+    if !connectivity.has_faults() {
         return "";
     }
     " During a membership change, both the old and the new voters may be needed. If clients get no response, restart \
      any crashed nodes and heal any cut links."
 }
 
-/// Why no node can win a ballot. `None` if one can.
-fn without_quorum(reach: &Reach) -> Option<String> {
-    let quorum = reach.quorum();
-    if reach.quorums.is_none() || !reach.candidates().is_empty() {
+/// Explains why no node can win a ballot. Returns `None` if one can, or if the quorums are unknown.
+fn explain_missing_quorum(connectivity: &Connectivity) -> Option<String> {
+    let quorum = connectivity.quorum_noun();
+    if connectivity.quorums.is_none() || !connectivity.candidates().is_empty() {
         None
-    } else if !reach.is_quorum(reach.running) {
-        let disks =
-            if reach.lost_disks.is_subset(reach.nodes.difference(reach.running)) { "" } else { " with intact disks" };
-        Some(format!("too few nodes are running{disks}: {} is not a {quorum}", reach.count(reach.running)))
-    } else if reach.sides().iter().all(|side| !reach.is_quorum(side.intersection(reach.running))) {
+    } else if !connectivity.is_quorum(connectivity.running) {
+        let crashed = connectivity.nodes.difference(connectivity.running);
+        let qualifier = if connectivity.lost_disks.is_subset(crashed) { "" } else { " with intact disks" };
+        let count = connectivity.describe_count(connectivity.running);
+        Some(format!("too few nodes are running{qualifier}: {count} is not a {quorum}"))
+    } else if connectivity.sides().iter().all(|side| !connectivity.is_quorum(side.intersection(connectivity.running))) {
         Some(format!("no side of the partition has a {quorum}"))
     } else {
         Some(format!("no node can reach a {quorum} over links that work in both directions"))
     }
 }
 
-/// The fewest repairs after which a node can win a ballot again.
-fn remedy(reach: &Reach) -> String {
-    let fewest = |links: &Reach| {
-        let helps = |restarted: &NodeSet| {
-            !Reach { running: reach.running.union(*restarted), ..links.clone() }.candidates().is_empty()
+/// Suggests the smallest repair that would let some node win a ballot again.
+fn suggest_repair(connectivity: &Connectivity) -> String {
+    // The smallest set of crashed nodes whose restart would restore a quorum, given the links in `network`.
+    let fewest_restarts = |network: &Connectivity| {
+        let restores_quorum = |restarted: &NodeSet| {
+            !Connectivity { running: connectivity.running.union(*restarted), ..network.clone() }.candidates().is_empty()
         };
-        reach.nodes.difference(reach.running).subsets().filter(helps).min_by_key(|nodes| (nodes.len(), *nodes))
+        connectivity
+            .nodes
+            .difference(connectivity.running)
+            .subsets()
+            .filter(restores_quorum)
+            .min_by_key(|nodes| (nodes.len(), *nodes))
     };
-    let restart = |nodes| format!("restart {}", list(nodes));
-    let healed = Reach { cut: [].into(), ..reach.clone() };
-    let Some(after_healing) = fewest(&healed) else {
+    let restart = |nodes| format!("restart {}", list_nodes(nodes));
+
+    let healed_network = Connectivity { cut_links: [].into(), ..connectivity.clone() };
+    let Some(restarts_after_healing) = fewest_restarts(&healed_network) else {
         return "Restarting nodes won't help, because too many disks have been lost.".to_owned();
     };
-    let repair = match (fewest(reach), after_healing.is_empty()) {
+
+    let is_healing_enough = restarts_after_healing.is_empty();
+    let repair = match (fewest_restarts(connectivity), is_healing_enough) {
         (None, true) => "heal the network".to_owned(),
         (Some(nodes), true) => format!("heal the network or {}", restart(nodes)),
         (Some(nodes), false) => restart(nodes),
-        (None, false) => format!("heal the network and {}", restart(after_healing)),
+        (None, false) => format!("heal the network and {}", restart(restarts_after_healing)),
     };
     format!("To recover, {repair}.")
 }
 
-/// An election takes two round trips, but a timer is often longer than the timeout. So between one and two round trips,
-/// the timeout is the cause only after a needless election.
-fn too_short(Timing { timeout, delay }: Timing, down: Down) -> Option<String> {
-    let than = if timeout < 2 * delay {
+/// Returns a status text that blames the election timeout, if it is too short.
+///
+/// An election takes two round trips, but a randomised timer often runs longer than the minimum timeout. A timeout of
+/// between one and two round trips is therefore blamed only after a needless election.
+fn explain_short_timeout(Timing { timeout, delay }: Timing, outage: OngoingOutage) -> Option<String> {
+    let lower_bound = if timeout < 2 * delay {
         format!("a round trip of {} ms", 2 * delay)
-    } else if timeout < HEARTBEAT {
-        format!("the {HEARTBEAT} ms between heartbeats")
-    } else if timeout < 4 * delay && down.has_needless {
+    } else if timeout < HEARTBEAT_INTERVAL_MS {
+        format!("the {HEARTBEAT_INTERVAL_MS} ms between heartbeats")
+    } else if timeout < 4 * delay && outage.had_needless_election {
         format!("the two round trips of an election ({} ms)", 4 * delay)
     } else {
         return None;
     };
-    // The page's `timeline.js` looks for "raise the timeout", and then keeps the slider in view.
+
+    // The page's `timeline.js` searches for "raise the timeout" to decide whether to keep the timeout slider in view.
     Some(format!(
-        "The service is down. Elections can fail because the timeout of {timeout} ms is shorter than {than}. \
+        "The service is down. Elections can fail because the timeout of {timeout} ms is shorter than {lower_bound}. \
          To recover, raise the timeout."
     ))
 }
 
-fn election(reach: &Reach, down: Down) -> String {
-    if reach.quorums.is_none() {
-        return format!("The service is down until a node wins an election.{}", unknown_quorums(reach));
+/// Returns the status text for an outage that an election will end.
+fn describe_election(connectivity: &Connectivity, outage: OngoingOutage) -> String {
+    if connectivity.quorums.is_none() {
+        return format!("The service is down until a node wins an election.{}", unknown_quorums_advice(connectivity));
     }
-    let (candidates, quorum) = (reach.candidates(), reach.quorum());
-    let mut text = if down.is_noticed {
+
+    let candidates = connectivity.candidates();
+    let quorum = connectivity.quorum_noun();
+    let mut text = if outage.is_detected {
         format!("The service is down during the election, which ends when a {quorum} supports one candidate.")
     } else {
-        let who = joined(&names(candidates), "or");
-        format!("The service is down until {who} wins an election. The failover starts when a timer expires.")
+        let names = join_list(&node_names(candidates), "or");
+        format!("The service is down until {names} wins an election. The failover starts when a timer expires.")
     };
-    let side = reach.sides().into_iter().find(|side| !side.intersection(candidates).is_empty()).unwrap_or_default();
-    let running = side.intersection(reach.running);
-    if running.iter().any(|node| reach.answering(node) != running) {
+
+    // Warn if some links are cut within the candidates' side.
+    let side =
+        connectivity.sides().into_iter().find(|side| !side.intersection(candidates).is_empty()).unwrap_or_default();
+    let running = side.intersection(connectivity.running);
+    if running.iter().any(|node| connectivity.reachable_from(node) != running) {
         text += " Cut links can prevent an election. If it takes too long, heal the network.";
     }
     text

@@ -1,4 +1,5 @@
-//! The story of a run with a clock: its faults, elections and outages.
+//! Builds the timeline of a timed run: the faults, elections and outages that the page lists as *moments*, and the
+//! current status of the service.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -6,288 +7,374 @@ use paxos_messages::Ballot;
 use paxos_process::NodeId;
 
 use super::{
-    Observation, Situation,
-    clients::{Attempt, Clients, News},
-    faults::fault,
-    moments::{Moments, push},
-    status::{Cause, Down, Status},
+    ClusterState, Observation,
+    clients::{ClientEvent, ClientScheduler, ScheduledRequest},
+    faults::describe_fault,
+    moments::{Moments, push_bounded},
+    status::{OngoingOutage, OutageCause, Status},
 };
 use crate::{
     Outage, Timing,
-    words::{AGAIN, APPENDS_NO_OP, IGNORES, PROPOSES_NO_OP, REJECTED_READ, SKIPS, TOO_FEW, joined, names},
+    phrases::{
+        AGAIN_TEXT, APPENDS_NO_OP_TEXT, IGNORES_TEXT, PROPOSES_NO_OP_TEXT, REJECTED_READ_PREFIX, SKIPS_TEXT,
+        TOO_FEW_TEXT, join_list, node_names,
+    },
 };
 
+/// The notable events of a timed run so far, and the state needed to recognise the next ones.
 #[derive(Clone, Default)]
 pub(crate) struct Timeline {
     pub(super) moments: Moments,
     pub(super) outages: VecDeque<Outage>,
     pub(super) status: Status,
-    pub(super) elections: usize,
-    pub(super) needless: usize,
-    /// The number of needless elections before the last outage.
-    needless_before: usize,
-    /// The cluster after the last command. While the timeline sees a command, this is the cluster before it.
-    cluster: Situation,
-    /// The highest ballot in which a node has led.
-    newest: Option<Ballot>,
-    /// The leader in this ballot, while it reaches a quorum. Without it, the service is down.
-    working: Option<NodeId>,
-    /// The node that has last begun an election or won one, unless a fault has come in between.
+    pub(super) election_count: usize,
+    /// The number of [needless elections](crate::Time::needless).
+    pub(super) needless_count: usize,
+    /// The value of `needless_count` when the latest outage started.
+    needless_before_outage: usize,
+    /// The cluster's state after the last observed command. While a new command is being observed, this is still the
+    /// state before it.
+    last_state: ClusterState,
+    /// The highest ballot in which any node has led.
+    highest_leader_ballot: Option<Ballot>,
+    /// The leader of that ballot, as long as it can reach a quorum. Without one, the service is down.
+    working_leader: Option<NodeId>,
+    /// The node that most recently started or won an election. It is cleared if a link is cut or the node can no longer
+    /// win.
     last_candidate: Option<NodeId>,
-    has_candidate_led: bool,
-    /// Whether a node that can win has begun a ballot since the last leader was elected.
+    has_candidate_won: bool,
+    /// Whether a node that can win has started a ballot since the last leader was elected.
     is_electing: bool,
-    /// A node repeats its `Prepare`, but this begins no further election.
-    opened: BTreeSet<(NodeId, String)>,
-    clients: Clients,
-    /// If the last commands have only changed links: their time, and the timeline before them.
-    before_links: Option<(u32, Box<Self>)>,
+    /// The ballots opened so far, so that a retransmitted `Prepare` doesn't count as another election.
+    known_ballots: BTreeSet<(NodeId, String)>,
+    scheduler: ClientScheduler,
+    /// If the latest commands only cut or healed links, their time and a copy of the timeline from before the first of
+    /// them.
+    before_link_changes: Option<(u32, Box<Self>)>,
 }
 
 impl Timeline {
-    /// A split takes a command for each link. So commands that change links at the same time count as one: each of them
-    /// begins with the timeline before the first.
-    pub(crate) fn see(&mut self, seen: &Observation<'_>) {
-        let changes_links = matches!(seen.command.split(' ').next(), Some("cut" | "heal"));
-        if let Some((_, before)) = self.before_links.take().filter(|(at, _)| changes_links && *at == seen.at) {
-            *self = *before;
+    /// Updates the timeline after a script command.
+    ///
+    /// A partition takes one command per link, but should appear as a single event. Consecutive commands that change
+    /// links at the same time therefore each start again from the timeline as it was before the first.
+    pub(crate) fn observe(&mut self, observation: &Observation<'_>) {
+        let changes_links = matches!(observation.command.split(' ').next(), Some("cut" | "heal"));
+        if let Some((_, checkpoint)) =
+            self.before_link_changes.take().filter(|(time, _)| changes_links && *time == observation.time)
+        {
+            *self = *checkpoint;
         }
-        let before = changes_links.then(|| (seen.at, Box::new(self.clone())));
-        self.follow(seen);
-        self.before_links = before;
+
+        let checkpoint = changes_links.then(|| (observation.time, Box::new(self.clone())));
+        self.update(observation);
+        self.before_link_changes = checkpoint;
     }
 
-    /// The request of a client that is due next.
-    pub(crate) fn next_attempt(&self, timing: Timing) -> Option<Attempt> {
+    /// Returns the client request that is due next.
+    pub(crate) fn next_client_request(&self, timing: Timing) -> Option<ScheduledRequest> {
         let is_down = self.outages.back().is_some_and(|outage| outage.ended.is_none());
-        self.clients.next(&self.cluster, timing, self.working.filter(|_| is_down))
+        self.scheduler.next_request(&self.last_state, timing, self.working_leader.filter(|_| is_down))
     }
 
-    fn follow(&mut self, seen: &Observation<'_>) {
-        let reach = &seen.now.reach;
-        self.last_candidate.take_if(|last| !reach.cut.is_empty() || !reach.can_win(*last));
-        let fault = fault(seen, &self.cluster);
+    fn update(&mut self, observation: &Observation<'_>) {
+        let connectivity = &observation.state.connectivity;
+        self.last_candidate
+            .take_if(|candidate| !connectivity.cut_links.is_empty() || !connectivity.can_win(*candidate));
+
+        let fault = describe_fault(observation, &self.last_state);
         let is_fault = fault.is_some();
         if let Some((kind, text)) = fault {
-            self.moments.add_turn(seen, kind, text);
+            self.moments.add_turning_point(observation, kind, text);
         }
-        self.see_timer(seen);
-        for ballot in &seen.opened {
-            if self.opened.insert(ballot.clone()) {
-                self.see_ballot(seen, ballot);
+
+        self.observe_timer(observation);
+        for ballot in &observation.opened_ballots {
+            if self.known_ballots.insert(ballot.clone()) {
+                self.observe_ballot(observation, ballot);
             }
         }
-        self.see_leaders(seen);
-        self.see_outage(seen, is_fault);
-        self.see_reasons(seen);
-        self.see_clients(seen);
-        self.see_status(seen, is_fault);
-        self.cluster = seen.now.clone();
+
+        self.observe_leaders(observation);
+        self.observe_outage(observation, is_fault);
+        self.observe_reasons(observation);
+        self.observe_clients(observation);
+        self.observe_status(observation, is_fault);
+
+        self.last_state = observation.state.clone();
     }
 
-    fn see_timer(&mut self, seen: &Observation<'_>) {
-        let ["fire", node, timer] = *seen.command.split(' ').collect::<Vec<_>>() else { return };
-        let reach = &seen.now.reach;
-        let Some(id) = reach.nodes.iter().find(|it| it.to_string() == node) else { return };
+    /// Adds a moment if the command fired an election or retry timer that had an effect.
+    fn observe_timer(&mut self, observation: &Observation<'_>) {
+        let ["fire", node, timer] = *observation.command.split(' ').collect::<Vec<_>>() else { return };
+        let connectivity = &observation.state.connectivity;
+        let Some(id) = connectivity.nodes.iter().find(|id| id.to_string() == node) else { return };
+
         let text = match timer {
-            _ if seen.effects.is_empty() => return,
+            _ if observation.effects.is_empty() => return,
             "Retry" => format!("{node}'s retry timer expires, so it tries again."),
-            "Election" if seen.now.leads(node) || !seen.has_leaders => return,
-            "Election" if self.cluster.leads(node) => {
-                format!("The leader {node} hasn't heard from a {} in time, so it steps down.", reach.quorum())
+            "Election" if observation.state.is_leader(node) || !observation.is_leader_based => return,
+            "Election" if self.last_state.is_leader(node) => {
+                format!(
+                    "The leader {node} hasn't heard from a {} in time, so it steps down.",
+                    connectivity.quorum_noun()
+                )
             }
-            "Election" if !reach.voters().contains(id) => {
+            "Election" if !connectivity.voters().contains(id) => {
                 format!("{node}'s election timer expires, but it isn't a voter.")
             }
-            // All nodes of a minority share one line.
-            "Election" if !reach.can_win(id) => {
-                let group =
-                    reach.answering(id).intersection(reach.voters()).iter().filter(|it| !reach.can_win(*it)).collect();
+            // List all the nodes of a minority together, so that their timeouts merge into one moment.
+            "Election" if !connectivity.can_win(id) => {
+                let reachable_voters = connectivity.reachable_from(id).intersection(connectivity.voters());
+                let minority = reachable_voters.iter().filter(|voter| !connectivity.can_win(*voter)).collect();
                 format!(
                     "The election timer expires on {}, which can't reach a {}.",
-                    joined(&names(group), "or"),
-                    reach.quorum()
+                    join_list(&node_names(minority), "or"),
+                    connectivity.quorum_noun()
                 )
             }
             "Election" => {
-                self.outage().into_iter().for_each(|outage| _ = outage.noticed.get_or_insert(seen.at));
-                let asks = seen.effects.iter().any(|it| it.contains("  Probe ") || it.contains("  PreVote "));
-                let pre_vote = " It asks whether the others have also lost contact with the leader (pre-vote).";
-                format!("{node}'s election timer expires.{}", if asks { pre_vote } else { "" })
+                if let Some(ongoing) = self.ongoing_outage() {
+                    ongoing.noticed.get_or_insert(observation.time);
+                }
+                let is_pre_vote = |effect: &String| effect.contains("  Probe ") || effect.contains("  PreVote ");
+                let pre_vote_note = if observation.effects.iter().any(is_pre_vote) {
+                    " It asks whether the others have also lost contact with the leader (pre-vote)."
+                } else {
+                    ""
+                };
+                format!("{node}'s election timer expires.{pre_vote_note}")
             }
             _ => return,
         };
-        self.moments.add(seen, "timeout", text);
+
+        self.moments.add(observation, "timeout", text);
     }
 
-    fn see_ballot(&mut self, seen: &Observation<'_>, (node, ballot): &(NodeId, String)) {
-        // A leader also opens a ballot when the voters change, and a node when it is asked to.
-        let is_after_timeout = seen.command.starts_with("fire ") || seen.command.contains(" Willing");
-        let running = self.last_candidate.replace(*node).filter(|_| seen.has_leaders && is_after_timeout);
-        self.elections += 1;
-        self.needless += usize::from(running.is_some());
-        let reach = &seen.now.reach;
-        let needless = |why| ("needless", format!("{node} starts a needless election in {ballot}: {why}."));
-        let (kind, text) = match running {
-            Some(last) if self.has_candidate_led => needless(format!("the leader {last} hasn't failed")),
-            Some(last) if last == *node => needless("it has abandoned its previous attempt".to_owned()),
-            Some(last) => needless(format!("{last} is already a candidate")),
-            // Without its ballot, this text repeats, and takes one line.
-            None if !reach.is_quorum(reach.answering(*node)) => {
-                ("election", format!("{node} starts a new ballot but can't get replies from a {}.", reach.quorum()))
+    /// Counts and announces a new ballot. It is a needless election if a timeout started it while the last candidate or
+    /// leader was still healthy.
+    fn observe_ballot(&mut self, observation: &Observation<'_>, (node, ballot): &(NodeId, String)) {
+        // Not every ballot follows a timeout. A leader also opens one when the voters change, and any node does so on
+        // request.
+        let is_after_timeout = observation.command.starts_with("fire ") || observation.command.contains(" Willing");
+        let healthy_candidate =
+            self.last_candidate.replace(*node).filter(|_| observation.is_leader_based && is_after_timeout);
+        self.election_count += 1;
+        self.needless_count += usize::from(healthy_candidate.is_some());
+
+        let connectivity = &observation.state.connectivity;
+        let needless_moment =
+            |reason| ("needless", format!("{node} starts a needless election in {ballot}: {reason}."));
+        let (kind, text) = match healthy_candidate {
+            Some(leader) if self.has_candidate_won => needless_moment(format!("the leader {leader} hasn't failed")),
+            Some(candidate) if candidate == *node => {
+                needless_moment("it has abandoned its previous attempt".to_owned())
             }
-            None if seen.has_leaders => ("election", format!("{node} starts an election in {ballot}.")),
+            Some(candidate) => needless_moment(format!("{candidate} is already a candidate")),
+            // This text omits the ballot, so that repeated attempts merge into one moment.
+            None if !connectivity.is_quorum(connectivity.reachable_from(*node)) => (
+                "election",
+                format!("{node} starts a new ballot but can't get replies from a {}.", connectivity.quorum_noun()),
+            ),
+            None if observation.is_leader_based => ("election", format!("{node} starts an election in {ballot}.")),
             None => ("election", format!("{node} starts ballot {ballot}.")),
         };
-        self.has_candidate_led = false;
-        self.is_electing |= reach.can_win(*node);
-        self.moments.add(seen, kind, text);
+
+        self.has_candidate_won = false;
+        self.is_electing |= connectivity.can_win(*node);
+        self.moments.add(observation, kind, text);
     }
 
-    /// Announces each leader once, when it is elected.
-    fn see_leaders(&mut self, seen: &Observation<'_>) {
-        let (before, leaders) = (self.cluster.leaders.clone(), &seen.now.leaders);
-        for leader in leaders.iter().filter(|leader| !before.contains(leader)) {
-            (self.last_candidate, self.has_candidate_led) = (Some(leader.node), true);
+    /// Announces each leader when it is elected, and when it steps down because it has been replaced.
+    fn observe_leaders(&mut self, observation: &Observation<'_>) {
+        let previous_leaders = self.last_state.leaders.clone();
+        let leaders = &observation.state.leaders;
+        for leader in leaders.iter().filter(|leader| !previous_leaders.contains(leader)) {
+            self.last_candidate = Some(leader.node);
+            self.has_candidate_won = true;
             self.is_electing = false;
-            self.newest = self.newest.max(Some(leader.ballot));
-            self.outage().into_iter().for_each(|outage| outage.elected = Some(seen.at));
-            self.moments.add(seen, "leader", format!("{} becomes the leader in {}.", leader.node, leader.shown));
+            self.highest_leader_ballot = self.highest_leader_ballot.max(Some(leader.ballot));
+            if let Some(ongoing) = self.ongoing_outage() {
+                ongoing.elected = Some(observation.time);
+            }
+            self.moments.add(
+                observation,
+                "leader",
+                format!("{} becomes the leader in {}.", leader.node, leader.ballot_text),
+            );
         }
-        if leaders.iter().any(|leader| !before.contains(leader))
-            && let Some(text) = rivals(seen)
+
+        if leaders.iter().any(|leader| !previous_leaders.contains(leader))
+            && let Some(text) = describe_rival_leaders(observation)
         {
-            self.moments.add(seen, "rivals", text);
+            self.moments.add(observation, "rivals", text);
         }
-        let has_left = |node: NodeId| leaders.iter().all(|leader| leader.node != node);
-        for old in before.iter().filter(|old| has_left(old.node) && Some(old.ballot) < self.newest) {
-            if seen.command.starts_with("deliver ") {
+
+        let has_stepped_down = |node: NodeId| leaders.iter().all(|leader| leader.node != node);
+        for former in previous_leaders
+            .iter()
+            .filter(|former| has_stepped_down(former.node) && Some(former.ballot) < self.highest_leader_ballot)
+        {
+            if observation.command.starts_with("deliver ") {
                 self.moments.add(
-                    seen,
+                    observation,
                     "note",
-                    format!("{} steps down after finding out that it has been replaced.", old.node),
+                    format!("{} steps down after finding out that it has been replaced.", former.node),
                 );
             }
         }
     }
 
-    fn see_outage(&mut self, seen: &Observation<'_>, is_fault: bool) {
-        let newest = seen.now.leaders.last().filter(|leader| Some(leader.ballot) == self.newest);
-        let working = newest.map(|leader| leader.node).filter(|node| seen.now.reach.can_choose(*node));
-        let before = std::mem::replace(&mut self.working, working);
-        if working.is_none() && seen.has_client {
-            // A leader that steps down without a fault has been unable to answer for some time.
-            let mut senders = seen.now.senders.iter().filter(|_| !is_fault);
-            let waiting = senders.find(|sender| sender.waiting().is_some_and(|call| Some(call.node) == before));
-            let since = waiting.and_then(|sender| self.clients.waits_since(sender.name));
-            self.begin_outage(since.unwrap_or(seen.at));
+    /// Updates the working leader, and starts an outage if there is none.
+    fn observe_outage(&mut self, observation: &Observation<'_>, is_fault: bool) {
+        let newest_leader =
+            observation.state.leaders.last().filter(|leader| Some(leader.ballot) == self.highest_leader_ballot);
+        let working_leader =
+            newest_leader.map(|leader| leader.node).filter(|node| observation.state.connectivity.can_choose(*node));
+        let previous_leader = std::mem::replace(&mut self.working_leader, working_leader);
+
+        if working_leader.is_none() && observation.has_client {
+            // If the leader stepped down without a fault, it has been unable to respond for a while, so backdate the
+            // outage to when its client stalled.
+            let stalled_client = observation.state.clients.iter().find(|client| {
+                !is_fault && client.pending_command().is_some_and(|sent| Some(sent.node) == previous_leader)
+            });
+            let since = stalled_client.and_then(|client| self.scheduler.stalled_since(client.name));
+            self.start_outage(since.unwrap_or(observation.time));
         }
     }
 
-    /// Takes the reasons that are a part of a fail-over or a read, and the results of a protocol without a leader.
-    fn see_reasons(&mut self, seen: &Observation<'_>) {
-        let is_of_leader = |reason: &str| reason.split(' ').next().is_some_and(|node| seen.now.leads(node));
-        for reason in seen.reasons {
-            let is_of_fail_over =
-                [IGNORES, AGAIN, PROPOSES_NO_OP, APPENDS_NO_OP, TOO_FEW, " read "].iter().any(|it| reason.contains(it));
-            if is_of_fail_over || (reason.contains(SKIPS) && is_of_leader(reason)) {
-                self.moments.add(seen, "note", reason.clone());
+    /// Adds moments for the narrator's explanations that concern a failover or a read, for rejected reads, and for the
+    /// values learned in a leaderless protocol.
+    fn observe_reasons(&mut self, observation: &Observation<'_>) {
+        let is_about_leader =
+            |reason: &str| reason.split(' ').next().is_some_and(|node| observation.state.is_leader(node));
+        for reason in observation.reasons {
+            let is_notable =
+                [IGNORES_TEXT, AGAIN_TEXT, PROPOSES_NO_OP_TEXT, APPENDS_NO_OP_TEXT, TOO_FEW_TEXT, " read "]
+                    .iter()
+                    .any(|phrase| reason.contains(phrase));
+            if is_notable || (reason.contains(SKIPS_TEXT) && is_about_leader(reason)) {
+                self.moments.add(observation, "note", reason.clone());
             }
         }
-        for output in seen.effects.iter().filter_map(|effect| effect.strip_prefix("output")) {
-            if let Some((node, read)) = output.split_once(REJECTED_READ) {
-                self.moments.add(seen, "note", format!("{} rejects {}.", node.trim(), read.trim()));
+
+        for output in observation.effects.iter().filter_map(|effect| effect.strip_prefix("output")) {
+            if let Some((node, read)) = output.split_once(REJECTED_READ_PREFIX) {
+                self.moments.add(observation, "note", format!("{} rejects {}.", node.trim(), read.trim()));
             }
-            if let Some((node, value)) = output.trim().split_once(" learned ").filter(|_| !seen.has_leaders) {
-                self.moments.add(seen, "answer", format!("{node} learns {value}."));
+            if let Some((node, value)) = output.trim().split_once(" learned ").filter(|_| !observation.is_leader_based)
+            {
+                self.moments.add(observation, "answer", format!("{node} learns {value}."));
             }
         }
     }
 
-    fn see_clients(&mut self, seen: &Observation<'_>) {
-        for sender in &seen.now.senders {
-            let (name, is_alone) = (sender.name, sender.side == seen.now.reach.nodes);
-            match self.clients.see(sender, &self.cluster, seen) {
-                Some(News::Sends(call)) if !seen.now.reach.can_choose(call.node) => {
-                    let (command, node, quorum) = (&call.command, call.node, seen.now.reach.quorum());
+    /// Adds moments for the clients' requests and responses. A timeout can start an outage, and a response can end one.
+    fn observe_clients(&mut self, observation: &Observation<'_>) {
+        for client in &observation.state.clients {
+            let name = client.name;
+            let is_unpartitioned = client.side == observation.state.connectivity.nodes;
+            match self.scheduler.observe(client, &self.last_state, observation) {
+                Some(ClientEvent::Sent(sent)) if !observation.state.connectivity.can_choose(sent.node) => {
+                    let command = &sent.text;
+                    let node = sent.node;
+                    let quorum = observation.state.connectivity.quorum_noun();
                     let text =
                         format!("Client {name} sends {command} to {node}, which can't get replies from a {quorum}.");
-                    self.moments.add(seen, "note", text);
+                    self.moments.add(observation, "note", text);
                 }
-                Some(News::Repeats { call, is_timeout }) => {
-                    if is_timeout && self.working == Some(call.node) {
-                        self.begin_outage(self.clients.waits_since(name).unwrap_or(seen.at));
+                Some(ClientEvent::Retried { command: sent, is_timeout }) => {
+                    if is_timeout && self.working_leader == Some(sent.node) {
+                        self.start_outage(self.scheduler.stalled_since(name).unwrap_or(observation.time));
                     }
-                    let (command, node) = (&call.command, call.node);
+                    let command = &sent.text;
+                    let node = sent.node;
                     let text = format!("Client {name} has had no response to {command}, so it retries with {node}.");
-                    self.moments.add(seen, "note", text);
+                    self.moments.add(observation, "note", text);
                 }
-                // An answer that was on its way at the fault does not end the outage.
-                Some(News::Answered { call, waited }) if self.working == Some(call.node) => {
-                    if let Some(outage) = self.outage() {
-                        outage.ended = Some(seen.at);
-                        let length = seen.at - outage.since;
-                        let again = if is_alone {
+                // A response that was already in flight when the fault happened doesn't end the outage.
+                Some(ClientEvent::Completed { command: sent, total_wait })
+                    if self.working_leader == Some(sent.node) =>
+                {
+                    if let Some(outage) = self.ongoing_outage() {
+                        outage.ended = Some(observation.time);
+                        let duration = observation.time - outage.since;
+                        let response = if is_unpartitioned {
                             "a response again".to_owned()
                         } else {
-                            format!("a response from {}", call.node)
+                            format!("a response from {}", sent.node)
                         };
-                        let text = format!("Client {name} gets {again} after an outage of {length} ms.");
-                        self.moments.add_turn(seen, "answer", text);
-                    } else if let Some(waited) = waited {
-                        let text = format!("Client {name} gets the response to {} after {waited} ms.", call.command);
-                        self.moments.add(seen, "answer", text);
+                        let text = format!("Client {name} gets {response} after an outage of {duration} ms.");
+                        self.moments.add_turning_point(observation, "answer", text);
+                    } else if let Some(millis) = total_wait {
+                        let text = format!("Client {name} gets the response to {} after {millis} ms.", sent.text);
+                        self.moments.add(observation, "answer", text);
                     }
                 }
-                Some(News::Sends(_) | News::Answered { .. }) | None => {}
+                Some(ClientEvent::Sent(_) | ClientEvent::Completed { .. }) | None => {}
             }
         }
     }
 
-    fn see_status(&mut self, seen: &Observation<'_>, is_fault: bool) {
-        let (has_needless, is_electing) = (self.needless_before < self.needless, self.is_electing);
-        let down =
-            self.outage().map(|outage| Down { is_noticed: is_electing || outage.noticed.is_some(), has_needless });
-        let status = Status::of(seen, self.working, down);
-        // The moments of timers and candidates already say how an election goes on.
-        let goes_on = !is_fault && status.cause == Some(Cause::Election) && status.cause == self.status.cause;
-        if status.cause.is_some() && status != self.status && !goes_on {
-            // A slider passes many values, and only the last one matters.
-            let is_setting = status.cause == Some(Cause::Timeout) && status.cause == self.status.cause;
-            if is_setting {
+    /// Updates the status, and adds a moment if the service is down for a new reason.
+    fn observe_status(&mut self, observation: &Observation<'_>, is_fault: bool) {
+        let had_needless_election = self.needless_count > self.needless_before_outage;
+        let is_electing = self.is_electing;
+        let ongoing = self.ongoing_outage().map(|outage| OngoingOutage {
+            is_detected: is_electing || outage.noticed.is_some(),
+            had_needless_election,
+        });
+        let status = Status::new(observation, self.working_leader, ongoing);
+
+        // The moments about timers and candidates already show how an election is progressing.
+        let is_same_election =
+            !is_fault && status.cause == Some(OutageCause::AwaitingElection) && status.cause == self.status.cause;
+        if status.cause.is_some() && status != self.status && !is_same_election {
+            // Dragging a slider passes through many values, and only the last one matters.
+            let is_adjusting_timing =
+                status.cause == Some(OutageCause::TimeoutTooShort) && status.cause == self.status.cause;
+            if is_adjusting_timing {
                 self.moments.reword(&self.status.text, &status.text);
             } else {
-                self.moments.add(seen, "down", status.text.clone());
+                self.moments.add(observation, "down", status.text.clone());
             }
         }
+
         self.status = status;
     }
 
-    /// The outage that has not ended yet.
-    fn outage(&mut self) -> Option<&mut Outage> {
+    fn ongoing_outage(&mut self) -> Option<&mut Outage> {
         self.outages.back_mut().filter(|outage| outage.ended.is_none())
     }
 
-    fn begin_outage(&mut self, since: u32) {
-        if self.outage().is_none() {
-            self.needless_before = self.needless;
-            push(&mut self.outages, Outage { since, noticed: None, elected: None, ended: None });
+    /// Starts an outage at the time `since`, unless one is already ongoing.
+    fn start_outage(&mut self, since: u32) {
+        if self.ongoing_outage().is_none() {
+            self.needless_before_outage = self.needless_count;
+            push_bounded(&mut self.outages, Outage { since, noticed: None, elected: None, ended: None });
         }
     }
 }
 
-/// Says why several leaders do no harm, if there are several.
-fn rivals(seen: &Observation<'_>) -> Option<String> {
-    let (newest, older) = seen.now.leaders.split_last().filter(|(_, older)| !older.is_empty())?;
-    let all: Vec<String> = older.iter().chain([newest]).map(|leader| leader.node.to_string()).collect();
-    let each = if all.len() == 2 { "both" } else { "all" };
-    let both = format!("{} {each} believe that they are the leader.", joined(&all, "and"));
-    if !seen.is_correct {
-        return Some(both);
+/// If several nodes believe that they are the leader, names them. If the protocol is correct, it also explains why this
+/// is safe.
+fn describe_rival_leaders(observation: &Observation<'_>) -> Option<String> {
+    let (newest, older) = observation.state.leaders.split_last().filter(|(_, older)| !older.is_empty())?;
+    let leader_names: Vec<String> = older.iter().chain([newest]).map(|leader| leader.node.to_string()).collect();
+    let quantifier = if leader_names.len() == 2 { "both" } else { "all" };
+    let rivalry = format!("{} {quantifier} believe that they are the leader.", join_list(&leader_names, "and"));
+    if !observation.is_correct {
+        return Some(rivalry);
     }
-    let (node, ballot, quorum) = (newest.node, &newest.shown, seen.now.reach.quorum());
-    let has = if ballot.starts_with('t') { "reached its term" } else { "promised its ballot" };
+
+    let node = newest.node;
+    let ballot = &newest.ballot_text;
+    let quorum = observation.state.connectivity.quorum_noun();
+    // Raft's terms are written as `t1`, `t2` and so on.
+    let action = if ballot.starts_with('t') { "reached its term" } else { "promised its ballot" };
     Some(format!(
-        "{both} Only {node} can get a new command chosen, because a {quorum} has {has} {ballot} and refuses lower ones."
+        "{rivalry} Only {node} can get a new command chosen, because a {quorum} has {action} {ballot} and refuses \
+         lower ones."
     ))
 }

@@ -1,4 +1,4 @@
-//! What a student can do now, in a few sentences.
+//! Writes the hint that tells a student what has just happened and what they can do next.
 
 use paxos_messages::Phase;
 use paxos_process::NodeId;
@@ -6,148 +6,192 @@ use paxos_sim::Choice;
 
 use super::{Decree, Game};
 use crate::{
-    attempts::{Asked, Proposed},
-    words::joined,
+    phrases::join_list,
+    proposers::{ExplainedProposal, ProposeRequest},
 };
 
 impl<V: Decree> Game<V> {
-    /// A hint about the command `next`. `None` if nothing more happens on its own. The messages in `held` do not
-    /// arrive.
+    /// Returns the hint for the current state. `next` is the next command, or `None` if nothing more will happen on its
+    /// own. `held` lists the messages that the student is holding back.
     pub(super) fn hint(&self, next: Option<&str>, held: &[String]) -> String {
-        if self.ends.is_empty() {
-            return self.kind.task();
+        if self.position() == 0 {
+            return self.kind.opening_hint();
         }
-        if let Some(Asked { node, value, busy_with: Some(first), at, is_late: false }) = &self.seen.attempts.asked
-            && *at == self.ends.len()
+
+        if let Some(request) = &self.observer.proposers.last_request
+            && let ProposeRequest { node, value, unfinished_value: Some(unfinished), had_learned: false, .. } = request
+            && request.position == self.position()
             && self.effects.is_empty()
         {
-            return format!("{node} is still trying to get {first} chosen, so it ignores the request for {value}.");
-        }
-        let Some(next) = next else { return self.ending(held) };
-        let crashed = self.seen.crashed.filter(|(_, at)| *at == self.ends.len());
-        let crashed = crashed
-            .map(|(node, _)| format!("{node} has crashed. Messages that it has already sent can still arrive. "));
-        self.discovery().unwrap_or_else(|| crashed.unwrap_or_default() + &self.about(next))
-    }
-
-    fn about(&self, next: &str) -> String {
-        if let Some(message) = self.envelopes().into_iter().find(|it| next == format!("deliver {}", it.name)) {
-            return format!("{}. Deliver this message to {}, or pick another one first.", message.says, message.to);
-        }
-        let members = self.world.setting().quorums.members();
-        if let Some(node) = members.iter().find(|node| next == format!("sync {node}")) {
-            let waiting = self.world.waiting(node).into_iter().next();
-            let sends = waiting.map(|sent| format!("It will send “{}” once its disk has synced. ", sent.message));
             return format!(
-                "{node} hasn't synced its latest records yet. {}If it crashes before the sync, it loses those records.",
-                sends.unwrap_or_default()
+                "{node} is still trying to get {unfinished} chosen, so it ignores the request for {value}."
             );
         }
-        let leads = |node: &NodeId| self.world.leads(*node).is_some() && next == format!("fire {node} Election");
-        if let Some(leader) = members.iter().find(leads) {
+
+        let Some(next) = next else { return self.idle_hint(held) };
+        if let Some(explanation) = self.explain_new_proposal() {
+            return explanation;
+        }
+
+        let crash_note = match self.observer.last_crash {
+            Some((node, position)) if position == self.position() => {
+                format!("{node} has crashed. Messages that it has already sent can still arrive. ")
+            }
+            _ => String::new(),
+        };
+        crash_note + &self.describe_next_step(next)
+    }
+
+    /// Describes the command `next` in the light of the cluster's current state.
+    fn describe_next_step(&self, next: &str) -> String {
+        if let Some(message) =
+            self.envelopes().into_iter().find(|envelope| next == format!("deliver {}", envelope.name))
+        {
+            return format!("{}. Deliver this message to {}, or pick another one first.", message.says, message.to);
+        }
+
+        let members = self.cluster.setting().quorums.members();
+        if let Some(node) = members.iter().find(|node| next == format!("sync {node}")) {
+            let unsent = self.cluster.awaiting_sync(node).into_iter().next();
+            let unsent_note =
+                unsent.map(|outgoing| format!("It will send “{}” once its disk has synced. ", outgoing.message));
+            return format!(
+                "{node} hasn't synced its latest records yet. {}If it crashes before the sync, it loses those records.",
+                unsent_note.unwrap_or_default()
+            );
+        }
+
+        let is_leader_timing_out =
+            |node: &NodeId| self.cluster.leader_ballot(*node).is_some() && next == format!("fire {node} Election");
+        if let Some(leader) = members.iter().find(is_leader_timing_out) {
             return format!(
                 "Next, the leader {leader}'s Election timer fires. It steps down if too few nodes have replied to it."
             );
         }
-        announced(next)
+
+        describe_command(next)
     }
 
-    /// Why a proposer proposes its value. `None` if it has not begun to do so in this step.
-    fn discovery(&self) -> Option<String> {
-        let made = self.proposed().filter(|made| made.at == self.ends.len())?;
-        let mut network = self.world.network().into_iter();
-        let is_asking = network.any(|(sent, phase)| sent.from == made.node && phase == Phase::Propose);
-        is_asking.then(|| made.reason())
+    /// Explains a proposer's choice of value, if it started proposing during the last command.
+    fn explain_new_proposal(&self) -> Option<String> {
+        let proposal = self.last_basic_proposal().filter(|proposal| proposal.position == self.position())?;
+        let mut network = self.cluster.network().into_iter();
+        let is_in_flight = network.any(|(packet, phase)| packet.from == proposal.node && phase == Phase::Propose);
+        is_in_flight.then(|| proposal.explain_value())
     }
 
-    /// The last proposal. `None` if the proposer does not follow the rules of Basic Paxos.
-    fn proposed(&self) -> Option<&Proposed> {
-        self.seen.attempts.proposed.as_ref().filter(|_| self.is_basic())
+    /// Returns the last proposal, or `None` if the proposers don't follow the rules of Basic Paxos.
+    fn last_basic_proposal(&self) -> Option<&ExplainedProposal> {
+        self.observer.proposers.last_proposal.as_ref().filter(|_| self.is_correct_basic_paxos())
     }
 
-    fn is_basic(&self) -> bool {
+    fn is_correct_basic_paxos(&self) -> bool {
         self.kind.name == "basic" && self.kind.broken_rule.is_none()
     }
 
-    /// What the proposer `node` waits for, such as `one more vote`.
-    fn lacks(&self, node: NodeId) -> Option<String> {
-        let is_waiting = self.is_basic() && !self.world.timers(node).is_empty();
-        is_waiting.then(|| self.seen.attempts.lacks(node, &self.world.setting().quorums))?
+    /// Describes what the proposer on `node` is waiting for, such as `one more vote`.
+    fn missing_replies(&self, node: NodeId) -> Option<String> {
+        let is_waiting = self.is_correct_basic_paxos() && !self.cluster.timers(node).is_empty();
+        if !is_waiting {
+            return None;
+        }
+        self.observer.proposers.describe_missing_replies(node, &self.cluster.setting().quorums)
     }
 
-    /// What to try when nothing more happens on its own.
-    fn ending(&self, held: &[String]) -> String {
-        if self.envelopes().iter().any(|message| held.contains(&message.words())) {
+    /// Suggests what to try when nothing more will happen on its own.
+    fn idle_hint(&self, held: &[String]) -> String {
+        if self.envelopes().iter().any(|message| held.contains(&message.hold_key())) {
             return "Only held messages are left to deliver. Press Hold again to release one.".to_owned();
         }
-        let members = self.world.setting().quorums.members();
-        let is_correct = self.kind.broken_rule.is_none() && self.broken.is_empty();
+
+        let members = self.cluster.setting().quorums.members();
+        let is_correct = self.kind.broken_rule.is_none() && self.violations.is_empty();
         let mut learned =
-            members.iter().filter_map(|node| Some((node, self.seen.nodes[&node].learned.values().next()?)));
-        if !self.kind.is_log()
+            members.iter().filter_map(|node| Some((node, self.observer.nodes[&node].learned.values().next()?)));
+        if !self.kind.has_slots()
             && is_correct
             && let Some((node, value)) = learned.next()
         {
-            return self.decided(node, value);
+            return self.hint_after_decision(node, value);
         }
-        if self.seen.voters.configuration().is_some_and(|now| now.old.is_some()) && is_correct {
+
+        if self.observer.voters.configuration().is_some_and(|configuration| configuration.old.is_some()) && is_correct {
             return "The membership change hasn't settled yet. Fire the leader's Heartbeat timer so that it finds out \
                     which nodes have the old slots. If there is no leader, ask a voter to lead."
                 .to_owned();
         }
-        let up = |node: &NodeId| self.world.is_up(*node);
-        let is_cut = |(from, to): &(NodeId, NodeId)| self.world.obstacle(&Choice::Heal(*from, *to)).is_none();
-        let cut = self.world.network().iter().map(|(sent, _)| (sent.from, sent.to)).find(is_cut);
-        let has_timers = members.iter().any(|node| !self.world.timers(node).is_empty());
-        let possible = [
+
+        let is_up = |node: &NodeId| self.cluster.is_up(*node);
+        // A link can be healed only if it is cut.
+        let is_cut = |(from, to): &(NodeId, NodeId)| self.cluster.obstacle(&Choice::Heal(*from, *to)).is_none();
+        let blocking_link = self.cluster.network().iter().map(|(packet, _)| (packet.from, packet.to)).find(is_cut);
+        let has_timers = members.iter().any(|node| !self.cluster.timers(node).is_empty());
+        let options = [
             has_timers.then(|| "run the clock to let the timers fire".to_owned()),
-            members.iter().find(up).map(|node| format!("give {node} a request")),
-            members.iter().find(|node| !up(node)).map(|node| format!("restart {node}")),
-            cut.map(|(from, to)| format!("heal the link {from} → {to}")),
+            members.iter().find(is_up).map(|node| format!("give {node} a request")),
+            members.iter().find(|node| !is_up(node)).map(|node| format!("restart {node}")),
+            blocking_link.map(|(from, to)| format!("heal the link {from} → {to}")),
         ];
-        let possible: Vec<String> = possible.into_iter().flatten().collect();
-        let lacks = members.iter().filter_map(|node| Some(format!("{node} needs {}. ", self.lacks(node)?)));
-        format!("No message can be delivered. {}You can {}.", lacks.collect::<String>(), joined(&possible, "or"))
+        let options: Vec<String> = options.into_iter().flatten().collect();
+
+        let proposer_needs =
+            members.iter().filter_map(|node| Some(format!("{node} needs {}. ", self.missing_replies(node)?)));
+        format!(
+            "No message can be delivered. {}You can {}.",
+            proposer_needs.collect::<String>(),
+            join_list(&options, "or")
+        )
     }
 
-    /// What to try after `knower` has learned the only decision.
-    fn decided(&self, knower: NodeId, value: &str) -> String {
-        if let Some(Asked { node, value: wanted, is_late, at, .. }) = &self.seen.attempts.asked {
-            if *is_late && *at == self.ends.len() {
+    /// Suggests what to try once `learner` has learned the chosen value in a single-decree protocol.
+    fn hint_after_decision(&self, learner: NodeId, value: &str) -> String {
+        if let Some(ProposeRequest { node, value: requested, had_learned, position: requested_at, .. }) =
+            &self.observer.proposers.last_request
+        {
+            if *had_learned && *requested_at == self.position() {
                 return format!(
                     "{node} has already learned {value}, so it doesn't propose anything. {}",
-                    self.experiment(value)
+                    self.suggest_experiment(value)
                 );
             }
+
             let timer =
-                self.world.timers(*node).into_iter().next().filter(|_| self.seen.nodes[node].learned.is_empty());
+                self.cluster.timers(*node).into_iter().next().filter(|_| self.observer.nodes[node].learned.is_empty());
             if let Some(timer) = timer {
-                let lacks = self.lacks(*node).map_or_else(String::new, |lacks| format!("needs {lacks} but "));
+                let shortfall =
+                    self.missing_replies(*node).map_or_else(String::new, |missing| format!("needs {missing} but "));
                 return format!(
-                    "{node} {lacks}won't get any more replies. Fire its {timer} timer to start a higher ballot."
+                    "{node} {shortfall}won't get any more replies. Fire its {timer} timer to start a higher ballot."
                 );
             }
-            let made = self.proposed().filter(|made| made.node == *node && *at <= made.at && made.value != *wanted);
-            if let Some(result) = made.and_then(|made| made.result(wanted)) {
-                return result;
+
+            let proposal = self.last_basic_proposal().filter(|proposal| {
+                proposal.node == *node && *requested_at <= proposal.position && proposal.value != *requested
+            });
+            if let Some(explanation) = proposal.and_then(|proposal| proposal.explain_replacement(requested)) {
+                return explanation;
             }
         }
-        let experiment = self.experiment(value);
+
+        let experiment = self.suggest_experiment(value);
         format!(
-            "{knower} has learned {value}, and nothing more will happen on its own. Try to get a different value \
+            "{learner} has learned {value}, and nothing more will happen on its own. Try to get a different value \
              chosen. {experiment}"
         )
     }
 
-    /// How a student can try to replace the chosen value: a node that does not know the result proposes another value.
-    fn experiment(&self, chosen: &str) -> String {
-        let knows = |node: &NodeId| self.world.is_up(*node) && !self.seen.nodes[node].learned.is_empty();
-        let others = self.world.setting().quorums.members().iter().filter(|node| self.kind.value(*node) != chosen);
-        let Some(node) = others.min_by_key(knows) else { return String::new() };
-        let propose = format!("ask it to propose {}", self.kind.value(node));
-        if !self.world.is_up(node) {
+    /// Suggests how a student can try to replace the `chosen` value: have a node that doesn't know the result propose a
+    /// different one.
+    fn suggest_experiment(&self, chosen: &str) -> String {
+        let knows_result = |node: &NodeId| self.cluster.is_up(*node) && !self.observer.nodes[node].learned.is_empty();
+        let candidates =
+            self.cluster.setting().quorums.members().iter().filter(|node| self.kind.suggested_value(*node) != chosen);
+        let Some(node) = candidates.min_by_key(knows_result) else { return String::new() };
+
+        let propose = format!("ask it to propose {}", self.kind.suggested_value(node));
+        if !self.cluster.is_up(node) {
             format!("Restart {node} and {propose}.")
-        } else if knows(&node) {
+        } else if knows_result(&node) {
             format!("Crash {node} and restart it so that it forgets the result, then {propose}.")
         } else {
             format!("{node} doesn't know the result, so {propose}.")
@@ -155,8 +199,8 @@ impl<V: Decree> Game<V> {
     }
 }
 
-/// What the next command of a script does.
-fn announced(next: &str) -> String {
+/// Describes the script command `next` from its text alone.
+fn describe_command(next: &str) -> String {
     match *next.splitn(4, ' ').collect::<Vec<_>>() {
         ["sync"] => "Next, all disks sync.".to_owned(),
         ["deliver"] => "Next, all messages that are now in flight arrive.".to_owned(),

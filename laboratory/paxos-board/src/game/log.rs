@@ -1,4 +1,4 @@
-//! The table of slots, and the client of a log.
+//! Builds the parts of the view that concern a log: the table of slots, the leaders and the clients.
 
 use paxos_messages::{Memory, Slot, Vote};
 use paxos_process::NodeId;
@@ -6,74 +6,100 @@ use paxos_process::NodeId;
 use super::{Decree, Game};
 use crate::{
     Client, Table,
-    application::Sender,
-    clock::{Leader, Situation},
-    table::{Row, table},
-    words::last,
+    application::ClientState,
+    clock::{ClusterState, Leader},
+    phrases::last_n,
+    table::{Row, build_table},
 };
 
 impl<V: Decree> Game<V> {
-    /// For a log with a rule that may be wrong, such as that of a student. The page then says what the nodes do, but
-    /// does not claim that a rule of the protocol is the cause.
+    /// Marks the log as having a rule that may be incorrect, such as one that a student wrote. The page then describes
+    /// what the nodes do without claiming that a rule of the protocol is the cause.
     #[must_use]
     pub fn with_unknown_rule(mut self) -> Self {
-        self.seen.story.iter_mut().for_each(|story| story.is_correct = false);
+        if let Some(narrator) = &mut self.observer.narrator {
+            narrator.is_correct = false;
+        }
         self
     }
 
-    pub(super) fn table(&self, most: usize) -> Table {
-        let row = |(id, known): (&NodeId, _)| {
-            let stable = (0 < self.world.unsynced(*id)).then(|| as_text(self.world.memory_after_crash(*id), most));
-            Row { known, memory: as_text(self.world.memory(*id), most), stable }
+    /// Builds the table of slots, limited to the last `limit` columns.
+    pub(super) fn table_view(&self, limit: usize) -> Table {
+        let row = |(id, history): (&NodeId, _)| {
+            let has_unsynced = self.cluster.unsynced_count(*id) > 0;
+            let durable_memory = has_unsynced.then(|| stringify_votes(self.cluster.memory_after_crash(*id), limit));
+            Row { history, memory: stringify_votes(self.cluster.memory(*id), limit), durable_memory }
         };
-        let rows: Vec<Row<'_>> = self.seen.nodes.iter().map(row).collect();
-        let chosen = self.seen.chosen().map(|((slot, ..), ..)| *slot);
-        let open = self
+        let rows: Vec<Row<'_>> = self.observer.nodes.iter().map(row).collect();
+
+        let chosen_slots = self.observer.decisions().map(|((slot, ..), ..)| *slot);
+        let first_unchosen = self
             .configuration()
-            .map(|_| chosen.fold(Slot(0), |open, slot| if slot == open { open.next() } else { open }));
-        // With a clock, the log soon pushes this slot out of view.
-        let pinned =
-            self.clock.as_ref().and(self.seen.story.as_ref()).and_then(|_| self.seen.contested(self.reach().running));
-        table(&self.kind, &rows, &self.seen.voters, open, most, pinned)
+            .map(|_| chosen_slots.fold(Slot(0), |first, slot| if slot == first { first.next() } else { first }));
+
+        // With a clock, new slots would soon push a slot with losing votes out of view, so pin it.
+        let pinned = if self.clock.is_some() && self.observer.narrator.is_some() {
+            self.observer.contested_slot(self.connectivity().running)
+        } else {
+            None
+        };
+
+        build_table(&self.kind, &rows, &self.observer.voters, first_unchosen, limit, pinned)
     }
 
-    pub(super) fn client(&self, most: usize) -> Option<Client> {
-        let (application, now) = (&self.seen.story.as_ref()?.application, self.situation());
-        let caller = |sender: &Sender| {
-            application.caller(sender, now.leader_of(sender.side).map(|leader| now.reach.can_choose(leader)))
+    /// Describes the clients and their last `limit` calls. Returns `None` unless the example application is running.
+    pub(super) fn client_view(&self, limit: usize) -> Option<Client> {
+        let application = &self.observer.narrator.as_ref()?.application;
+        let state = self.cluster_state();
+
+        let caller_view = |client: &ClientState| {
+            application
+                .caller_view(client, state.leader_of(client.side).map(|leader| state.connectivity.can_choose(leader)))
         };
-        let callers = now.senders.iter().filter(|sender| !sender.has_left()).map(caller).collect();
-        Some(application.client(self.best_receiver()?, self.seen.number.saturating_add(1), most, callers))
+        let callers = state.clients.iter().filter(|client| !client.has_left()).map(caller_view).collect();
+
+        let next_read = self.observer.highest_request_number.saturating_add(1);
+        Some(application.client_view(self.suggested_node()?, next_read, limit, callers))
     }
 
-    pub(super) fn situation(&self) -> Situation {
-        let (story, reach) = (self.seen.story.as_ref(), self.reach());
-        let leader = |node: NodeId| {
-            let ballot = self.world.leads(node).filter(|_| story.is_some_and(|story| story.serves(node)))?;
-            Some(Leader { node, ballot, shown: self.kind.ballot(ballot) })
+    /// Returns the current connectivity, leaders and clients.
+    pub(super) fn cluster_state(&self) -> ClusterState {
+        let narrator = self.observer.narrator.as_ref();
+        let connectivity = self.connectivity();
+
+        let as_leader = |node: NodeId| {
+            let ballot = self
+                .cluster
+                .leader_ballot(node)
+                .filter(|_| narrator.is_some_and(|narrator| narrator.is_serving(node)))?;
+            Some(Leader { node, ballot, ballot_text: self.kind.format_ballot(ballot) })
         };
-        let mut leaders: Vec<Leader> = reach.running.iter().filter_map(leader).collect();
+        let mut leaders: Vec<Leader> = connectivity.running.iter().filter_map(as_leader).collect();
         leaders.sort_by_key(|leader| leader.ballot);
-        let senders =
-            story.zip(self.best_receiver()).map(|(story, node)| story.application.senders(&reach.sides(), node));
-        Situation { reach, leaders, senders: senders.unwrap_or_default() }
+
+        let clients = narrator
+            .zip(self.suggested_node())
+            .map(|(narrator, node)| narrator.application.place_clients(&connectivity.sides(), node));
+        ClusterState { connectivity, leaders, clients: clients.unwrap_or_default() }
     }
 
-    /// The newest leader, or else a running node.
-    fn best_receiver(&self) -> Option<NodeId> {
-        let rank = |node: &NodeId| (self.world.is_up(*node), self.world.leads(*node));
-        self.seen.nodes.keys().rev().copied().max_by_key(rank)
+    /// Returns the best node to send a request to: the newest running leader, or else any running node.
+    fn suggested_node(&self) -> Option<NodeId> {
+        let rank = |node: &NodeId| (self.cluster.is_up(*node), self.cluster.leader_ballot(*node));
+        // `max_by_key` returns the last of several equal maxima, so reversing makes the lowest ID win a tie.
+        self.observer.nodes.keys().rev().copied().max_by_key(rank)
     }
 
-    pub(super) fn text(&self, id: NodeId) -> Option<String> {
-        let story = self.seen.story.as_ref().filter(|_| self.world.is_up(id))?;
-        Some(self.world.text(id).unwrap_or_else(|| story.application.text(id)))
+    /// Returns the application's text on a node, or `None` if the node is down or there is no application.
+    pub(super) fn application_text(&self, id: NodeId) -> Option<String> {
+        let narrator = self.observer.narrator.as_ref().filter(|_| self.cluster.is_up(id))?;
+        Some(self.cluster.application_text(id).unwrap_or_else(|| narrator.application.text(id)))
     }
 }
 
-/// The last `most` votes of a node, with their values as text.
-fn as_text<V: Decree>(Memory { promised, promises, from, votes }: Memory<V>, most: usize) -> Memory<String> {
-    let votes = last(&votes, most)
+/// Keeps the last `limit` votes in a node's memory and converts their values to strings.
+fn stringify_votes<V: Decree>(Memory { promised, promises, from, votes }: Memory<V>, limit: usize) -> Memory<String> {
+    let votes = last_n(&votes, limit)
         .iter()
         .map(|(slot, vote)| (*slot, Vote { ballot: vote.ballot, value: vote.value.to_string() }));
     Memory { promised, promises, from, votes: votes.collect() }

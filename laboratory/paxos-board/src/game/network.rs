@@ -1,4 +1,5 @@
-//! The messages in flight, and the links between the nodes.
+//! Builds the network's part of the view: the messages in flight, the links between nodes, and the sides of a
+//! partition.
 
 use paxos_messages::{Phase, Slot};
 use paxos_process::NodeId;
@@ -7,82 +8,100 @@ use paxos_sim::{Choice, Packet};
 use super::{Decree, Game};
 use crate::{
     Action, Envelope, Side,
-    reach::Reach,
-    words::{meaning, shown},
+    connectivity::Connectivity,
+    phrases::{describe_message, display_text},
 };
 
 impl<V: Decree> Game<V> {
-    /// The names of the messages in flight. A command names a message by its sender, its receiver and its text, or by
-    /// its number if the text would name another message or cannot be parsed.
-    pub(super) fn names(&self) -> Vec<String> {
-        let words = |(packet, _): &(Packet<String>, _)| format!("{} {} {}", packet.from, packet.to, packet.message);
-        let texts: Vec<String> = self.world.network().iter().map(words).collect();
+    /// Returns the name by which a script command refers to each message in flight.
+    ///
+    /// The name is normally the message's sender, receiver and text. Its index is used instead if an earlier message
+    /// has the same text, or if the script parser would misread the text.
+    pub(super) fn message_names(&self) -> Vec<String> {
+        let full_text = |(packet, _): &(Packet<String>, _)| format!("{} {} {}", packet.from, packet.to, packet.message);
+        let texts: Vec<String> = self.cluster.network().iter().map(full_text).collect();
+
         let name = |(index, text): (usize, &String)| {
-            let is_plain = !text.contains("  ") && !text.contains(char::is_control) && !text.contains(" #");
-            if is_plain && !texts[..index].contains(text) { text.clone() } else { index.to_string() }
+            let is_parsable = !text.contains("  ") && !text.contains(char::is_control) && !text.contains(" #");
+            if is_parsable && !texts[..index].contains(text) { text.clone() } else { index.to_string() }
         };
         texts.iter().enumerate().map(name).collect()
     }
 
+    /// Describes each message in flight for the page.
     pub(super) fn envelopes(&self) -> Vec<Envelope> {
         let envelope = |((index, (packet, phase)), name): ((usize, (Packet<String>, Phase)), String)| {
-            let (text, story) = (packet.message, self.seen.story.as_ref());
-            let does = story.and_then(|story| story.meaning(&text)).unwrap_or_else(|| meaning(&text).to_owned());
+            let text = packet.message;
+            let narrator = self.observer.narrator.as_ref();
+            let description = narrator
+                .and_then(|narrator| narrator.describe_message(&text))
+                .unwrap_or_else(|| describe_message(&text).to_owned());
             Envelope {
                 from: packet.from.to_string(),
                 to: packet.to.to_string(),
-                says: format!("{} {does}", packet.from),
-                is_routine: story.is_some_and(|story| story.is_routine(packet.from, &text)),
-                text: shown(&text),
+                says: format!("{} {description}", packet.from),
+                is_routine: narrator.is_some_and(|narrator| narrator.is_routine(packet.from, &text)),
+                text: display_text(&text),
                 phase: phase.name(),
                 name,
-                why_not: self.world.obstacle(&Choice::Deliver(index)),
+                why_not: self.cluster.obstacle(&Choice::Deliver(index)),
             }
         };
-        self.world.network().into_iter().enumerate().zip(self.names()).map(envelope).collect()
+
+        self.cluster.network().into_iter().enumerate().zip(self.message_names()).map(envelope).collect()
     }
 
-    /// The command, with the name of its message as in [`names`](Self::names). A script can also name a message by its
-    /// number, or by the beginning of its text.
-    pub(super) fn named(&self, command: &str) -> String {
-        let Some((verb @ ("deliver" | "duplicate" | "drop"), wanted)) = command.split_once(' ') else {
+    /// Rewrites `command` to refer to its message by the name from [`message_names`](Self::message_names). A script may
+    /// instead use the message's index or a prefix of its text.
+    pub(super) fn normalise_command(&self, command: &str) -> String {
+        let Some((verb @ ("deliver" | "duplicate" | "drop"), reference)) = command.split_once(' ') else {
             return command.to_owned();
         };
-        let all = self.names();
-        let number = wanted.parse().ok().and_then(|number: usize| all.get(number));
-        let found = number.or_else(|| all.iter().find(|name| *name == wanted));
-        let found = found.or_else(|| all.iter().find(|name| name.starts_with(wanted)));
-        found.map_or_else(|| command.to_owned(), |name| format!("{verb} {name}"))
+
+        let candidates = self.message_names();
+        let by_index = reference.parse().ok().and_then(|index: usize| candidates.get(index));
+        let matching_name = by_index
+            .or_else(|| candidates.iter().find(|name| *name == reference))
+            .or_else(|| candidates.iter().find(|name| name.starts_with(reference)));
+        matching_name.map_or_else(|| command.to_owned(), |name| format!("{verb} {name}"))
     }
 
-    pub(super) fn reach(&self) -> Reach {
-        let first = self.world.setting().quorums;
-        let quorums = self.configuration().map_or(first, |_| self.seen.voters.of_slot(Slot::END));
-        // Each protocol has its own rule for when the old voters stop to count.
+    /// Returns the current state of the nodes, links and quorums.
+    pub(super) fn connectivity(&self) -> Connectivity {
+        let initial_quorums = self.cluster.setting().quorums;
+        let quorums = self.configuration().map_or(initial_quorums, |_| self.observer.voters.of_slot(Slot::END));
+        // Each protocol has its own rule for when the old voters stop counting, so treat the quorums as unknown during
+        // a membership change.
         let is_changing =
-            self.seen.proposed_change.is_some() || self.configuration().is_some_and(|now| now.old.is_some());
-        Reach {
-            nodes: first.members(),
-            running: first.members().iter().filter(|node| self.world.is_up(*node)).collect(),
-            lost_disks: self.seen.lost_disks,
-            cut: self.seen.cut.clone(),
-            quorums: (self.shows_chosen && !is_changing).then_some(quorums),
+            self.observer.proposed_change.is_some() || self.configuration().is_some_and(|config| config.old.is_some());
+
+        Connectivity {
+            nodes: initial_quorums.members(),
+            running: initial_quorums.members().iter().filter(|node| self.cluster.is_up(*node)).collect(),
+            lost_disks: self.observer.lost_disks,
+            cut_links: self.observer.cut_links.clone(),
+            quorums: (self.votes_reveal_chosen && !is_changing).then_some(quorums),
         }
     }
 
-    pub(super) fn sides(&self) -> Vec<Side> {
-        let now = self.situation();
-        let sides = now.reach.sides();
-        sides.iter().filter(|_| 1 < sides.len()).map(|side| now.reach.side(*side, now.leader_of(*side))).collect()
+    /// Describes each side of the partition. Returns an empty list if the network isn't partitioned.
+    pub(super) fn side_views(&self) -> Vec<Side> {
+        let state = self.cluster_state();
+        let sides = state.connectivity.sides();
+        if sides.len() <= 1 {
+            return Vec::new();
+        }
+        sides.iter().map(|side| state.connectivity.side_view(*side, state.leader_of(*side))).collect()
     }
 
-    pub(super) fn links(&self) -> Vec<Action> {
-        let members = self.world.setting().quorums.members();
+    /// Returns an action for each one-way link, which cuts the link or, if it is already cut, heals it.
+    pub(super) fn link_actions(&self) -> Vec<Action> {
+        let members = self.cluster.setting().quorums.members();
         let pairs = members.iter().flat_map(|from| members.iter().map(move |to| (from, to)));
-        let link = |(from, to): (NodeId, NodeId)| {
+        let toggle = |(from, to): (NodeId, NodeId)| {
             let cut = self.action(format!("cut {from} {to}"), &Choice::Cut(from, to));
             if cut.why_not.is_none() { cut } else { self.action(format!("heal {from} {to}"), &Choice::Heal(from, to)) }
         };
-        pairs.filter(|(from, to)| from != to).map(link).collect()
+        pairs.filter(|(from, to)| from != to).map(toggle).collect()
     }
 }

@@ -1,4 +1,5 @@
-//! Connects a game with its [`Clock`].
+//! Connects a game to its [`Clock`]: reports each command to the clock, and turns the clock's next event into a
+//! command.
 
 use std::borrow::Cow;
 
@@ -8,93 +9,124 @@ use paxos_sim::Choice;
 use super::{Decree, Game};
 use crate::{
     Timing,
-    clock::{Attempt, Clock, Due, Observation, Stamp, UnderWay, without_stamp},
+    clock::{Clock, Observation, PendingWork, ScheduledEvent, ScheduledRequest, Timestamp, without_timestamp},
 };
 
 impl<V: Decree> Game<V> {
-    /// The clock of this run. If no command has had a time yet, it is a clock that begins now.
-    pub(super) fn clock(&self) -> Cow<'_, Clock> {
-        let begin = || {
+    /// Returns this run's clock. If no command has had a timestamp yet, returns a new clock that starts from the
+    /// current state.
+    pub(super) fn clock_or_new(&self) -> Cow<'_, Clock> {
+        let start_clock = || {
             let mut clock = Clock::default();
-            clock.note(self.under_way(), &[]);
-            let seen = Observation { effects: &[], reasons: &[], opened: Vec::new(), ..self.observe(&clock, "") };
-            clock.timeline.see(&seen);
+            clock.track(self.pending_work(), &[]);
+            let observation =
+                Observation { effects: &[], reasons: &[], opened_ballots: Vec::new(), ..self.observation(&clock, "") };
+            clock.timeline.observe(&observation);
             Cow::Owned(clock)
         };
-        self.clock.as_ref().map_or_else(begin, Cow::Borrowed)
+        self.clock.as_ref().map_or_else(start_clock, Cow::Borrowed)
     }
 
-    /// Shows the clock what `command` has done.
-    pub(super) fn keep_time(&mut self, mut clock: Clock, command: &str) {
-        Stamp::of(command).into_iter().for_each(|stamp| clock.advance(stamp));
-        clock.note(self.under_way(), &self.seen.timers_set);
-        let seen = self.observe(&clock, without_stamp(command));
-        clock.timeline.see(&seen);
+    /// Reports the results of `command` to `clock`, and stores it as this game's clock.
+    pub(super) fn update_clock(&mut self, mut clock: Clock, command: &str) {
+        if let Some(timestamp) = Timestamp::parse(command) {
+            clock.advance(timestamp);
+        }
+        clock.track(self.pending_work(), &self.observer.timers_set);
+
+        let observation = self.observation(&clock, without_timestamp(command));
+        clock.timeline.observe(&observation);
         self.clock = Some(clock);
     }
 
-    /// The command that is due next with these settings. The messages in `held` do not arrive.
-    pub(super) fn next_due(&self, timing: Timing, held: &[String]) -> Option<(String, Stamp)> {
-        let (clock, timing) = (self.clock(), timing.within_limits());
+    /// Returns the command that is due next with the given `timing`, and its timestamp. Messages in `held` aren't
+    /// delivered.
+    pub(super) fn next_timed_command(&self, timing: Timing, held: &[String]) -> Option<(String, Timestamp)> {
+        let clock = self.clock_or_new();
+        let timing = timing.clamped();
+
         let messages = if held.is_empty() { Vec::new() } else { self.envelopes() };
-        let is_held =
-            |due| matches!(due, Due::Message(at) if messages.get(at).is_some_and(|it| held.contains(&it.words())));
-        let next = clock.agenda(timing).filter(|(_, due)| !is_held(*due)).min_by_key(|(at, _)| *at);
-        let call = clock.timeline.next_attempt(timing).filter(|call| next.is_none_or(|(other, _)| call.at < other));
-        let (at, command) = match (call, next) {
-            (Some(Attempt { at, client, node, is_again }), _) => {
-                let command = self.seen.story.as_ref()?.application.command(client, is_again);
-                (at, format!("request {node} propose {command}"))
+        let is_held = |event| match event {
+            ScheduledEvent::Message(index) => {
+                messages.get(index).is_some_and(|message| held.contains(&message.hold_key()))
             }
-            (None, Some((at, Due::Message(index)))) => (at, self.end_of_trip(index)),
-            (None, Some((at, Due::Sync(node)))) => (at, format!("sync {node}")),
-            (None, Some((at, Due::Timer(node, name)))) => (at, format!("fire {node} {name}")),
+            _ => false,
+        };
+        let next_event = clock.schedule(timing).filter(|(_, event)| !is_held(*event)).min_by_key(|(time, _)| *time);
+
+        // A client's request goes first only if it is due strictly before the next event.
+        let request = clock.timeline.next_client_request(timing);
+        let request = request.filter(|request| next_event.is_none_or(|(event_time, _)| request.time < event_time));
+        let (time, command) = match (request, next_event) {
+            (Some(ScheduledRequest { time, client, node, is_retry }), _) => {
+                let command = self.observer.narrator.as_ref()?.application.command_to_send(client, is_retry);
+                (time, format!("request {node} propose {command}"))
+            }
+            (None, Some((time, ScheduledEvent::Message(index)))) => (time, self.arrival_command(index)),
+            (None, Some((time, ScheduledEvent::Sync(node)))) => (time, format!("sync {node}")),
+            (None, Some((time, ScheduledEvent::Timer(node, name)))) => (time, format!("fire {node} {name}")),
             (None, None) => return None,
         };
-        Some((command, Stamp { at: at.max(clock.now), timing: Some(timing).filter(|new| *new != clock.timing) }))
+
+        let changed_timing = (timing != clock.timing).then_some(timing);
+        Some((command, Timestamp { time: time.max(clock.now), timing: changed_timing }))
     }
 
-    /// A message arrives, or is lost if its receiver is down or its link is cut. The command names only the kind of the
-    /// message where this is enough, so that the link to a long run stays short.
-    fn end_of_trip(&self, index: usize) -> String {
-        let verb = if self.world.obstacle(&Choice::Deliver(index)).is_none() { "deliver" } else { "drop" };
-        let names = self.names();
-        let short = names[index].split(' ').take(3).collect::<Vec<_>>().join(" ");
-        let is_enough = names.iter().enumerate().all(|(other, name)| other == index || !name.starts_with(&short));
-        format!("{verb} {}", if is_enough { &short } else { &names[index] })
+    /// Returns the command that delivers the message at `index`, or drops it if its receiver is down or its link is
+    /// cut.
+    ///
+    /// Where possible, the command names only the message's sender, receiver and kind. This keeps the URL of a long run
+    /// short.
+    fn arrival_command(&self, index: usize) -> String {
+        let verb = if self.cluster.obstacle(&Choice::Deliver(index)).is_none() { "deliver" } else { "drop" };
+
+        let names = self.message_names();
+        let short_name = names[index].split(' ').take(3).collect::<Vec<_>>().join(" ");
+        let is_unambiguous =
+            names.iter().enumerate().all(|(other, name)| other == index || !name.starts_with(&short_name));
+        format!("{verb} {}", if is_unambiguous { &short_name } else { &names[index] })
     }
 
-    fn under_way(&self) -> UnderWay {
-        let nodes = || self.seen.nodes.keys().copied().filter(|node| self.world.is_up(*node));
-        UnderWay {
-            network: self.world.network().into_iter().map(|(packet, _)| packet).collect(),
-            timers: nodes().flat_map(|node| self.world.timers(node).into_iter().map(move |it| (node, it))).collect(),
-            unsynced: nodes().filter(|node| 0 < self.world.unsynced(*node)).collect(),
+    fn pending_work(&self) -> PendingWork {
+        let running_nodes = || self.observer.nodes.keys().copied().filter(|node| self.cluster.is_up(*node));
+        PendingWork {
+            network: self.cluster.network().into_iter().map(|(packet, _)| packet).collect(),
+            timers: running_nodes()
+                .flat_map(|node| self.cluster.timers(node).into_iter().map(move |timer| (node, timer)))
+                .collect(),
+            unsynced_nodes: running_nodes().filter(|node| self.cluster.unsynced_count(*node) > 0).collect(),
         }
     }
 
-    /// See [`Observation::behind`].
-    fn behind(&self) -> NodeSet {
-        let newest = self.seen.nodes.values().map(|known| known.end().0).max().unwrap_or(0);
-        self.seen.nodes.iter().filter(|(_, known)| known.end().0 + 3 <= newest).map(|(node, _)| *node).collect()
+    /// Returns the nodes that are at least three slots behind the most advanced node.
+    fn lagging_nodes(&self) -> NodeSet {
+        let furthest = self.observer.nodes.values().map(|history| history.learned_end().0).max().unwrap_or(0);
+        let lagging = self.observer.nodes.iter().filter(|(_, history)| history.learned_end().0 + 3 <= furthest);
+        lagging.map(|(node, _)| *node).collect()
     }
 
-    fn observe<'a>(&'a self, clock: &Clock, command: &'a str) -> Observation<'a> {
-        let story = self.seen.story.as_ref();
+    /// Gathers what the timeline needs to know about the last `command`.
+    fn observation<'a>(&'a self, clock: &Clock, command: &'a str) -> Observation<'a> {
+        let narrator = self.observer.narrator.as_ref();
         Observation {
-            at: clock.now,
-            step: self.ends.len(),
+            time: clock.now,
+            position: self.position(),
             timing: clock.timing,
             command,
             effects: &self.effects,
-            reasons: story.map_or(&[], |story| &story.reasons),
-            moved: &self.seen.moved,
-            opened: self.seen.opened.iter().map(|(node, ballot)| (*node, self.kind.ballot(*ballot))).collect(),
-            has_leaders: self.kind.has_leader(),
-            has_client: story.is_some(),
-            is_correct: story.is_some_and(|story| story.is_correct),
-            behind: self.behind(),
-            now: self.situation(),
+            reasons: narrator.map_or(&[], |narrator| &narrator.reasons),
+            moved_messages: &self.observer.moved_messages,
+            opened_ballots: self
+                .observer
+                .opened_ballots
+                .iter()
+                .map(|(node, ballot)| (*node, self.kind.format_ballot(*ballot)))
+                .collect(),
+            is_leader_based: self.kind.has_leader(),
+            has_client: narrator.is_some(),
+            is_correct: narrator.is_some_and(|narrator| narrator.is_correct),
+            lagging_nodes: self.lagging_nodes(),
+            state: self.cluster_state(),
         }
     }
 }

@@ -1,105 +1,108 @@
-//! What the page shows of a clock. All times are milliseconds since the clock was started.
+//! The plain data that the page draws for the clock and its timeline. All times are in milliseconds since the clock
+//! started.
 
 use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
-/// The clock after the last command.
+/// The state of the clock after the last command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Time {
     /// The time of the last command.
     pub now: u32,
-    /// The settings.
+    /// The clock's settings.
     pub timing: Timing,
-    /// The trip of each message, in the order of [`View::messages`](crate::View::messages).
+    /// The send and arrival times of each message in flight, in the order of [`View::messages`](crate::View::messages).
     pub trips: Vec<Trip>,
-    /// The timers after which a node begins an election or a ballot.
+    /// The running timers that will start an election or a ballot when they fire.
     pub countdowns: Vec<Countdown>,
-    /// The last moments that matter, oldest first.
+    /// The latest notable events, oldest first.
     pub moments: Vec<Moment>,
-    /// Whether the service is up. If it is down: why, and what would end the outage. Empty if there is nothing to say.
+    /// Whether the service is up and, if it is down, the cause and what would end the outage. Empty if there is nothing
+    /// to report.
     pub status: String,
-    /// The last outages, oldest first.
+    /// The latest outages, oldest first.
     pub outages: Vec<Outage>,
-    /// The number of elections that have begun.
+    /// The number of elections started so far.
     pub elections: usize,
-    /// How many of them have begun although the last leader or candidate had not failed, and could reach all running
-    /// nodes. More patience would have saved them.
+    /// The number of needless elections. These started even though the last leader or candidate hadn't failed and could
+    /// reach all running nodes, so a longer timeout would have avoided them.
     pub needless: usize,
 }
 
-/// The settings of a clock, in milliseconds.
+/// The clock's settings, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timing {
-    /// The shortest election timeout, and the shortest time before a proposer tries again. The longest is twice as
+    /// The minimum election timeout, which is also the minimum time before a proposer retries. The maximum is twice as
     /// long.
     pub timeout: u32,
-    /// The time that a message takes.
+    /// The one-way network delay.
     pub delay: u32,
 }
 
 impl Default for Timing {
-    /// Timeouts of 150 to 300 ms are those of the Raft paper (Ongaro and Ousterhout, 2014, §9.3).
+    /// Uses the Raft paper's election timeouts of 150 to 300 ms (Ongaro and Ousterhout, 2014, §9.3).
     fn default() -> Self {
         Self { timeout: 150, delay: 15 }
     }
 }
 
 impl Timing {
-    /// The nearest settings with which time passes, and no sum overflows.
-    pub(crate) fn within_limits(self) -> Self {
-        let [timeout, delay] = [self.timeout, self.delay].map(|time| time.clamp(1, 10_000));
+    /// Clamps both settings to a range in which time always advances and no sum overflows.
+    pub(crate) fn clamped(self) -> Self {
+        let [timeout, delay] = [self.timeout, self.delay].map(|millis| millis.clamp(1, 10_000));
         Self { timeout, delay }
     }
 }
 
-/// When a message has left, and when it arrives.
+/// The send and arrival times of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Trip {
-    /// When it has left.
+    /// When the message was sent.
     pub since: u32,
-    /// When it arrives, or is lost because its receiver is down or its link is cut.
+    /// When the message will arrive, or be lost if its receiver is down or its link is cut.
     pub due: u32,
 }
 
-/// A timer that runs down.
+/// A running timer, which the page shows counting down.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Countdown {
-    /// Its node.
+    /// The node that set the timer.
     pub node: String,
-    /// When it fires.
+    /// When the timer will fire.
     pub due: u32,
-    /// The longest time for which such a timer can run.
+    /// The maximum duration of this kind of timer.
     pub longest: u32,
 }
 
-/// An event that a student should notice.
+/// An entry in the timeline, describing an event that the student should notice.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Moment {
-    /// Its time.
+    /// When the event first happened.
     pub at: u32,
-    /// The position of its command, from 1.
+    /// The position of the event's command in the script, counting from 1.
     pub step: usize,
-    /// `crash`, `cut`, `repair`, `down`, `timeout`, `election`, `needless`, `leader`, `rivals`, `answer` or `note`.
+    /// The kind of event: `crash`, `cut`, `repair`, `down`, `timeout`, `election`, `needless`, `leader`, `rivals`,
+    /// `answer` or `note`.
     pub kind: &'static str,
-    /// What has happened, in one or two sentences.
+    /// A description in one or two sentences.
     pub text: String,
-    /// How often it has happened. For a timer or an election, this can include other nodes.
+    /// How many times the event has happened. For a timer or an election, the count can include other nodes.
     pub times: usize,
-    /// When it has happened again, for the last few times.
+    /// The times of the most recent recurrences.
     pub again: VecDeque<u32>,
 }
 
-/// A time in which no client gets an answer. It begins when no leader reaches a quorum, or with a command that gets no
-/// answer in time.
+/// A period in which no client gets a response. It starts when no leader can reach a quorum, or with a command that
+/// times out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Outage {
-    /// When it has begun.
+    /// When the outage started.
     pub since: u32,
-    /// When the first election timer has fired at a node that reaches a quorum.
+    /// When an election timer first fired on a node that could reach a quorum.
     pub noticed: Option<u32>,
-    /// When the last leader was elected.
+    /// When a leader was last elected during the outage.
     pub elected: Option<u32>,
-    /// When a client has got an answer again.
+    /// When a client next received a response, which ended the outage.
     pub ended: Option<u32>,
 }

@@ -2,7 +2,7 @@
 
 use std::{process::ExitCode, sync::OnceLock};
 
-use paxos_board::{Board, MOST_NODES, Offer};
+use paxos_board::{Board, MAX_NODES, Offer};
 use paxos_lab_log::{PROTOCOL, Rules, game};
 use paxos_sim::Script;
 
@@ -30,8 +30,8 @@ fn board(header_text: &str) -> Result<Box<dyn Board>, String> {
             "this page can only run the labs' log with your own rule. Use `paxos play` for anything else".to_owned()
         );
     }
-    if header.quorums.members().len() > MOST_NODES {
-        return Err(format!("the page can show at most {MOST_NODES} nodes"));
+    if header.quorums.members().len() > MAX_NODES {
+        return Err(format!("the page can show at most {MAX_NODES} nodes"));
     }
 
     Ok(Box::new(game(header, RULES.get_or_init(Rules::correct), None)?.with_unknown_rule()))

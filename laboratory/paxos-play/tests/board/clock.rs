@@ -199,7 +199,7 @@ fn a_held_message_does_not_arrive() {
     let mut run = Run::new(&format!("protocol basic\nnodes 3\n{AT_ONCE}\nrequest n1 propose a"));
     run.held = vec!["n1 n2 Prepare b1.1".to_owned()];
     run.wait(140);
-    assert_eq!(run.view.messages.iter().map(paxos_board::Envelope::words).collect::<Vec<_>>(), run.held);
+    assert_eq!(run.view.messages.iter().map(paxos_board::Envelope::hold_key).collect::<Vec<_>>(), run.held);
 }
 
 /// So a link shows what its sender has seen, and `paxos run` replays the script.

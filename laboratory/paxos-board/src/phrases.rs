@@ -1,58 +1,64 @@
-//! Parts of the sentences that the page shows.
+//! Functions and phrases for building the sentences that the page shows.
 
 use paxos_process::NodeSet;
 
 use crate::Record;
 
-/// The names of the nodes, in order.
-pub(crate) fn names(nodes: NodeSet) -> Vec<String> {
+/// Returns the names of `nodes`, in order.
+pub(crate) fn node_names(nodes: NodeSet) -> Vec<String> {
     nodes.iter().map(|node| node.to_string()).collect()
 }
 
-/// The names of the nodes as a part of a sentence, such as `n1, n2 and n3`.
-pub(crate) fn list(nodes: NodeSet) -> String {
-    joined(&names(nodes), "and")
+/// Formats `nodes` as a list for use in a sentence, such as `n1, n2 and n3`.
+pub(crate) fn list_nodes(nodes: NodeSet) -> String {
+    join_list(&node_names(nodes), "and")
 }
 
-/// The items as a part of a sentence, such as `n1, n2 and n3` with the word `and`.
-pub(crate) fn joined(items: &[String], word: &str) -> String {
+/// Joins `items` with commas and a final `conjunction`, as in `n1, n2 and n3` or `n1 or n2`.
+pub(crate) fn join_list(items: &[String], conjunction: &str) -> String {
     match items {
-        [first @ .., last] if !first.is_empty() => format!("{} {word} {last}", first.join(", ")),
+        [leading @ .., last] if !leading.is_empty() => format!("{} {conjunction} {last}", leading.join(", ")),
         _ => items.concat(),
     }
 }
 
-/// The last `most` items, or all of them.
-pub(crate) fn last<T>(items: &[T], most: usize) -> &[T] {
-    &items[items.len().saturating_sub(most)..]
+/// Returns the last `count` items, or all of them if there are fewer.
+pub(crate) fn last_n<T>(items: &[T], count: usize) -> &[T] {
+    &items[items.len().saturating_sub(count)..]
 }
 
-/// What follows the vote of a node with this disk. A vote counts only when it is on the disk.
+/// Returns the suffix that marks a node's vote as not yet durable, or an empty string if `disk` has no unsynced vote. A
+/// vote counts only once it is on disk.
 #[must_use]
-pub fn until_synced(disk: &[Record]) -> &'static str {
+pub fn unsynced_suffix(disk: &[Record]) -> &'static str {
     let is_unsynced = disk.iter().any(|record| !record.synced && record.text.starts_with("Accepted"));
     if is_unsynced { ", not on disk yet" } else { "" }
 }
 
-/// A message of a log as the page shows it. No slot is below s0, so the page leaves out the fields with this limit.
-pub(crate) fn shown(text: &str) -> String {
+/// Rewords the text of a log's message for display. Fields that refer to the slots below `s0` are omitted, because
+/// there are no such slots.
+pub(crate) fn display_text(text: &str) -> String {
     let parts = text.split(", ").filter(|part| !["chosen below s0", "everywhere s0"].contains(part));
     let text = parts.collect::<Vec<_>>().join(", ").replace(", everywhere s", ", everywhere below s");
     text.replace(", learned s", ", learned below s")
 }
 
-/// The effects that the page shows as text. Of a long list, only violations and outputs are left, if it has some.
-pub(crate) fn summary(effects: &[String]) -> Vec<String> {
+/// Selects and rewords the effects that the page shows as text. A long list is reduced to its violations and outputs,
+/// if it has any.
+pub(crate) fn summarise_effects(effects: &[String]) -> Vec<String> {
     let is_result = |effect: &String| effect.starts_with("violates") || effect.starts_with("output");
-    let is_long = 4 < effects.len() && effects.iter().any(is_result);
-    // An elected node that still takes over also refuses with these words. The client shows the reason.
-    let line = |effect: &String| shown(effect.trim_end_matches(": no leader is known"));
-    effects.iter().filter(|effect| !is_long || is_result(effect)).map(line).collect()
+    let is_long = effects.len() > 4 && effects.iter().any(is_result);
+    // A newly elected node that is still taking over also rejects requests with "no leader is known", so drop that
+    // phrase. The list of client calls shows the real reason.
+    let reword = |effect: &String| display_text(effect.trim_end_matches(": no leader is known"));
+    effects.iter().filter(|effect| !is_long || is_result(effect)).map(reword).collect()
 }
 
-/// What a message with this text does, without its sender. The first word with a capital letter is the kind of the
-/// message. In a log without a leader, the slot comes before it.
-pub(crate) fn meaning(text: &str) -> &'static str {
+/// Describes what a message does, as a phrase that follows the sender's name.
+///
+/// The message's kind is the first capitalised word of `text`. It isn't always the first word, because a leaderless log
+/// puts the slot before it.
+pub(crate) fn describe_message(text: &str) -> &'static str {
     match text.split(' ').find(|word| word.starts_with(char::is_uppercase)).unwrap_or_default() {
         "Prepare" => "asks for a promise to refuse lower ballots",
         "Promise" => "promises to refuse lower ballots",
@@ -96,7 +102,7 @@ pub(crate) fn meaning(text: &str) -> &'static str {
         "Gone" => "has executed and forgotten this command",
         "FetchPage" => "asks for part of a snapshot",
         "Page" => "sends part of a snapshot",
-        // Logs without a leader
+        // Leaderless logs
         "Ask" => "asks which slots have votes",
         "Heard" => "reports which slots have votes",
         "Learned" => "reports how many slots it has learned",
@@ -104,17 +110,18 @@ pub(crate) fn meaning(text: &str) -> &'static str {
     }
 }
 
-/// The text of the value that changes nothing.
+/// The text of a no-op, the value that fills a slot without changing anything.
 pub(crate) const NO_OP: &str = "no-op";
 
-// The timeline uses these words to pick out the explanations that it shows while the clock runs.
-pub(crate) const IGNORES: &str = "ignores";
-pub(crate) const SKIPS: &str = "skips";
-pub(crate) const AGAIN: &str = "again.";
-pub(crate) const PROPOSES_NO_OP: &str = "proposes a no-op";
-pub(crate) const APPENDS_NO_OP: &str = "appends a no-op";
-pub(crate) const TOO_FEW: &str = "too few";
+// The narrator writes these phrases into its explanations. The timeline searches for them to pick out the explanations
+// that it shows while the clock runs.
+pub(crate) const IGNORES_TEXT: &str = "ignores";
+pub(crate) const SKIPS_TEXT: &str = "skips";
+pub(crate) const AGAIN_TEXT: &str = "again.";
+pub(crate) const PROPOSES_NO_OP_TEXT: &str = "proposes a no-op";
+pub(crate) const APPENDS_NO_OP_TEXT: &str = "appends a no-op";
+pub(crate) const TOO_FEW_TEXT: &str = "too few";
 
 /// The start of a node's output when it rejects a read. Recorded runs contain this output, so the protocols keep its
 /// wording.
-pub(crate) const REJECTED_READ: &str = "may not answer ";
+pub(crate) const REJECTED_READ_PREFIX: &str = "may not answer ";
