@@ -180,7 +180,7 @@ fn build_and_copy(program: &Program, destination: &Path) -> anyhow::Result<Optio
     Ok(Some(destination))
 }
 
-/// Runs a command to completion and passes on exit codes 0 (passed) and 2 (invalid arguments). Code 4 means that the
+/// Runs a command to completion and passes on exit codes 0 (passed) and 2 (invalid input). Code 4 means that the
 /// command itself failed. Anything else, such as a panic in the node, counts as a failure of the answer.
 fn run_to_completion(command: &mut Command) -> anyhow::Result<ExitCode> {
     let code = command.status().context("cannot start the program")?.code();

@@ -60,8 +60,8 @@ struct Lead {
     /// The promises received so far, in order of arrival.
     promises: Vec<Promise>,
     is_elected: bool,
-    /// The takeover values that the leader has yet to propose. A new promise may change them, so it resets this to
-    /// `None`.
+    /// The takeover values that the leader has yet to propose. Reset to `None` by each new promise, which may change
+    /// them.
     takeover_plan: Option<BTreeMap<Slot, Entry>>,
     /// The first slot that was free for new commands after the takeover, or `Slot::END` until the leader knows it.
     taken_over: Slot,

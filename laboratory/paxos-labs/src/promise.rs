@@ -61,7 +61,7 @@ pub(crate) fn find_faults(
     let mut faults = Faults::<Outcome>::new();
     if before.accepted != after.accepted {
         let text = format!("{node} changed its vote while handling `Prepare {ballot}`");
-        faults.push(partial_fault(text, |actual, expected| actual.1.accepted = expected.1.accepted));
+        faults.push(partial_fault(text, |(_, state), (_, expected)| state.accepted = expected.accepted));
     }
 
     match (answer, before.promised) {
@@ -73,17 +73,17 @@ pub(crate) fn find_faults(
         (Answer::Promise(reported), _) => {
             if before.accepted != *reported {
                 let text = describe_misreported_vote(node, before, ballot, reported.as_ref());
-                faults.push(partial_fault(text, |actual, expected| actual.0 = expected.0));
+                faults.push(partial_fault(text, |(reply, _), (expected, _)| *reply = expected));
             }
             if after.promised != Some(ballot) {
                 let text = format!("{node} promised {ballot}, but did not record it in `acceptor.promised`");
-                faults.push(partial_fault(text, |actual, expected| actual.1.promised = expected.1.promised));
+                faults.push(partial_fault(text, |(_, state), (_, expected)| state.promised = expected.promised));
             }
         }
         (Answer::Refuse, Some(promised)) if ballot <= promised => {
             if before.promised != after.promised {
                 let text = format!("{node} refused {ballot}, but still {}", describe_promise_change(before, after));
-                faults.push(partial_fault(text, |actual, expected| actual.1.promised = expected.1.promised));
+                faults.push(partial_fault(text, |(_, state), (_, expected)| state.promised = expected.promised));
             }
         }
         (Answer::Refuse, promised) => {

@@ -64,12 +64,12 @@ pub(crate) fn find_faults(node: NodeId, before: &Acceptor, vote: &Vote, outcome:
         _ if is_duplicate && before != after => {
             let text =
                 format!("{node} changed its state on a duplicate `Accept` for {ballot}, in which it had already voted");
-            faults.push(partial_fault(text, |actual, expected| actual.2 = expected.2));
+            faults.push(partial_fault(text, |(.., state), (.., expected)| *state = expected));
         }
         _ if is_duplicate => {}
         (Answer::Refuse, Some(_)) if before != after => {
             let text = format!("{node} refused to vote in {ballot}, but still changed its state");
-            faults.push(partial_fault(text, |actual, expected| actual.2 = expected.2));
+            faults.push(partial_fault(text, |(.., state), (.., expected)| *state = expected));
         }
         (Answer::Refuse, Some(_)) => {}
         (Answer::Refuse, None) => {
@@ -83,7 +83,7 @@ pub(crate) fn find_faults(node: NodeId, before: &Acceptor, vote: &Vote, outcome:
             if after.accepted.as_ref() != Some(vote) {
                 let text =
                     format!("{node} voted for `{value}` in {ballot}, but did not record it in `acceptor.accepted`");
-                faults.push(partial_fault(text, |actual, expected| actual.2.accepted = expected.2.accepted));
+                faults.push(partial_fault(text, |(.., state), (.., expected)| state.accepted = expected.accepted));
             }
             if after.promised != Some(*ballot) {
                 let promise_text = match after.promised {
@@ -92,7 +92,7 @@ pub(crate) fn find_faults(node: NodeId, before: &Acceptor, vote: &Vote, outcome:
                     Some(promised) => format!("its highest promise was still {promised}"),
                 };
                 let text = format!("{node} voted in {ballot}, but {promise_text} (a vote also counts as a promise)");
-                faults.push(partial_fault(text, |actual, expected| actual.2.promised = expected.2.promised));
+                faults.push(partial_fault(text, |(.., state), (.., expected)| state.promised = expected.promised));
             }
         }
     }
@@ -116,19 +116,19 @@ fn find_disk_faults(node: NodeId, vote: &Vote, is_duplicate: bool, (answer, disk
     if *answer == Answer::Refuse {
         if !disk.written.is_empty() && !is_duplicate {
             let text = format!("{node} refused to vote in {ballot}, but still wrote the vote to disk");
-            faults.push(partial_fault(text, |actual, expected| actual.1 = expected.1));
+            faults.push(partial_fault(text, |(_, disk, _), (_, expected, _)| *disk = expected));
         }
         return faults;
     }
 
-    if disk.written.is_empty() && !is_duplicate || disk.written.iter().any(|written| written != vote) {
+    if (disk.written.is_empty() && !is_duplicate) || disk.written.iter().any(|written| written != vote) {
         let problem = if disk.written.is_empty() { "did not write the vote" } else { "wrote a different vote" };
         let text = format!("{node} voted for `{value}` in {ballot}, but {problem} to disk");
-        faults.push(partial_fault(text, |actual, expected| actual.1 = expected.1));
+        faults.push(partial_fault(text, |(_, disk, _), (_, expected, _)| *disk = expected));
     }
     if *answer == Answer::Vote {
         let text = format!("{node} sent its vote for `{value}` in {ballot} before the vote was synced to disk");
-        faults.push(partial_fault(text, |actual, expected| actual.0 = expected.0));
+        faults.push(partial_fault(text, |(reply, ..), (expected, ..)| *reply = expected));
     }
     faults
 }

@@ -118,7 +118,7 @@ struct RunBuilder {
 
 impl RunBuilder {
     fn prepare(&mut self, node: NodeId, ballot: Ballot) -> Option<Promise> {
-        let mut report = self.cluster.report(node, ballot)?; // refusals are omitted, like a lost `Prepare`
+        let mut report = self.cluster.report(node, ballot)?; // a refusal is treated as a lost `Prepare`
 
         if self.should_inject(Violation::HiddenVote)
             && let Some((slot, hidden)) = report.pop_last()

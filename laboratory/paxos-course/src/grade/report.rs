@@ -132,8 +132,8 @@ fn csv_cell(value: &Value) -> String {
     format!("\"{prefix}{}\"", text.replace('"', "\"\""))
 }
 
-/// Returns a JSON string with its control characters replaced by spaces. Students choose the file names, and could
-/// otherwise send escape sequences to the teacher's terminal.
+/// Returns the text of a JSON string, with control characters replaced by spaces. Students choose the file names, and
+/// could otherwise send escape sequences to the teacher's terminal.
 fn sanitise(text: &Value) -> String {
     text.as_str().unwrap_or_default().replace(char::is_control, " ")
 }

@@ -70,7 +70,7 @@ impl Node {
         }
     }
 
-    /// Raises the promised ballot. When it increases, this node's own proposer is outbid and gives up.
+    /// Raises the promise to `ballot` if that is higher, in which case this node's own proposer steps down.
     fn promise(&mut self, ballot: Ballot, out: &mut Effects) {
         if self.promised < Some(ballot) {
             self.promised = Some(ballot);

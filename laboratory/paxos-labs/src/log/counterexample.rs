@@ -84,7 +84,7 @@ impl<'a> CounterexampleSearch<'a> {
             found.extend(case_run.or_else(|| self.try_long_runs(&stored)));
         }
         if found.is_empty() {
-            // A mistake has already been seen, so it is worth trying more runs.
+            // If a mistake has already been seen, it is worth trying more runs.
             let run_count = if self.first_mistake.is_some() { 8 * RANDOM_RUNS } else { RANDOM_RUNS };
             found.extend(
                 (0..run_count)
@@ -94,7 +94,7 @@ impl<'a> CounterexampleSearch<'a> {
             );
         }
 
-        // Shrink the runs, and let the model checker look for an even shorter one than the best.
+        // Shrink the runs, and let the model checker try to shorten the best one further.
         let Some(best) = found.into_iter().map(|playback| self.shrink(playback)).min_by_key(rank) else {
             return self.slow_run.take();
         };

@@ -12,9 +12,10 @@ use crate::page::{OFFER, serve_queries};
 static RULES: OnceLock<Rules> = OnceLock::new();
 
 /// What the page offers: only the labs' log with the student's rules.
-const LOG_OFFER: Offer = Offer { board, protocols: || vec![(PROTOCOL, "Multi-Paxos with your own rule")], ..OFFER };
+const LOG_OFFER: Offer =
+    Offer { board: create_board, protocols: || vec![(PROTOCOL, "Multi-Paxos with your own rule")], ..OFFER };
 
-/// Responds to the page's requests until standard input is closed.
+/// Serves the page's queries until standard input is closed.
 pub(crate) fn run(lab: &str, rules: Rules) -> ExitCode {
     _ = RULES.set(rules);
     // With fixed voters, the nodes would not call the rules of lab 12.
@@ -23,7 +24,7 @@ pub(crate) fn run(lab: &str, rules: Rules) -> ExitCode {
 }
 
 /// Creates the page's state from a script's header.
-fn board(header_text: &str) -> Result<Box<dyn Board>, String> {
+fn create_board(header_text: &str) -> Result<Box<dyn Board>, String> {
     let header = Script::parse(header_text).map_err(|error| error.to_string())?.header;
     if header.protocol != PROTOCOL || header.mutant.is_some() {
         return Err(

@@ -192,7 +192,7 @@ enum Event {
 fn next_events(events: &[Event]) -> Vec<Event> {
     let read_count = events.iter().filter(|event| matches!(event, Event::Read(_))).count() as u64;
     let confirms = (1..=read_count).flat_map(|question| (1..=3).map(move |node| Event::Confirm(node, question)));
-    let execute = Some(Event::Execute).filter(|execute| !events.contains(execute));
+    let execute = (!events.contains(&Event::Execute)).then_some(Event::Execute);
     // Read IDs count down, so that an answer can't get away with using them as question numbers.
     execute.into_iter().chain([Event::Read(9 - read_count)]).chain(confirms).collect()
 }

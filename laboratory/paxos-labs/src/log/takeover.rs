@@ -210,7 +210,10 @@ pub(super) fn find_similar_bug(rules: &Rules) -> Option<&'static Wrong> {
             elections.iter().inspect(|_| note_rule_call()).map(|(from, promises)| (rules.take_over)(*from, promises));
         values.map(|values| values.into_iter().filter(|(_, value)| *value != Entry::Noop).collect()).collect()
     };
-    let student_commands = Some(proposed_commands(rules))
-        .filter(|student_commands| *student_commands != proposed_commands(&Rules::correct()))?;
+
+    let student_commands = proposed_commands(rules);
+    if student_commands == proposed_commands(&Rules::correct()) {
+        return None;
+    }
     WRONG.iter().find(|wrong| wrong.lab == LAB.name && proposed_commands(&(wrong.rules)()) == student_commands)
 }

@@ -194,8 +194,8 @@ fn build_scenario(steps: &[Step], values: &BTreeMap<Ballot, char>, survivor: Nod
     // The cluster must include the owner of every ballot, and have an odd size of at least 3.
     let nodes = elected_ballots().map(|ballot| ballot.node.0).fold(3, u8::max) | 1;
 
-    // A proposer restarts before its second ballot, and recovering from disk could hide the bug. Prefer a middle node
-    // that never restarts for that reason.
+    // A proposer restarts before its second ballot, and recovering from disk could hide the bug, so prefer a middle
+    // node that starts at most one ballot.
     let owns_at_most_one_ballot = |node: &NodeId| elected_ballots().filter(|ballot| ballot.node == *node).count() <= 1;
     let middle = [2, 1, 3].map(NodeId).into_iter().find(owns_at_most_one_ballot).unwrap_or(NodeId(2));
     let mut others: Vec<NodeId> = (1..=nodes).map(NodeId).filter(|node| *node != middle).collect();

@@ -250,7 +250,7 @@ fn answers_that_fail_on_unusual_input() -> Vec<(&'static str, Rules)> {
 }
 
 /// Promises `ballot` unless it is too low, and returns whether it did. The round and the node are packed into one
-/// number, which only works for node IDs below eight.
+/// number, which only works for up to eight nodes.
 fn try_promise_packed(promised: &mut u64, ballot: Ballot) -> bool {
     let packed = 8 * ballot.round + u64::from(ballot.node.0);
     *promised = packed.max(*promised);

@@ -66,7 +66,8 @@ fn solutions_pass_with_any_correct_earlier_answers() {
     }
 }
 
-/// With a time limit instead, a faster machine would find more bugs. Lab 1 searches two clusters.
+/// Searches are limited by states rather than by time, or a faster machine would find more bugs. Lab 1 searches two
+/// clusters, so it explores twice the limit.
 #[test]
 fn each_search_stops_at_the_state_limit() {
     assert_eq!(grade("promise", CORRECT, 500).states, 2 * 500);
