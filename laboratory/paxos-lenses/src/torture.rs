@@ -32,10 +32,10 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
     let seed = flags.seed.unwrap_or_else(|| RandomState::new().hash_one(0) >> 32);
     let mut directory = OutputDirectory::new(flags.keep.as_deref(), "--data", "paxos-torture-", false)?;
     let (plan, combination) = select(flags, seed);
-    let selected = Selected { seed, combination, faults: plan.faults.clone() };
+    let selected = Selected { seed, combination, faults: plan.fault_kinds.clone() };
     if !flags.json {
         let Torture { nodes, seconds, clients, .. } = flags;
-        let (clients, faults) = (counted(clients, "client"), names(&plan.faults, ", "));
+        let (clients, faults) = (counted(clients, "client"), names(&plan.fault_kinds, ", "));
         say(format_args!("{nodes} nodes, {clients}, seed {seed}. Injecting these faults for {seconds} s: {faults}"));
         say(format_args!("Combination: {combination}"));
     }
@@ -54,8 +54,8 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
         }
     };
     let mut run = Run::new(cluster, events, plan, combination, flags.clients, bar.clone(), tell)?;
-    run.most_recorded = flags.trace_most << 20;
-    let told = run.all_steps();
+    run.max_recording_bytes = flags.trace_most << 20;
+    let told = run.execute();
     drop(run); // all processes must have ended before their directory is removed
     match told {
         Err(error) if error.is::<Interrupted>() => {
@@ -74,8 +74,8 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
             if let Some(directory) = &flags.trace {
                 let clock = Instant::now();
                 bar.set_message("replaying the nodes' recorded runs");
-                facts.replayed = Some(judge_nodes(runs, directory).map_err(|error| format!("{error:#}")));
-                facts.took += clock.elapsed();
+                facts.replay_result = Some(judge_nodes(runs, directory).map_err(|error| format!("{error:#}")));
+                facts.elapsed += clock.elapsed();
             }
             bar.finish_and_clear();
             judge(flags, &facts, directory, &selected)
@@ -85,14 +85,14 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
 
 /// Selects the faults and the features that the user has not set.
 fn select(flags: &Torture, seed: u64) -> (Plan, Combination) {
-    let protocol = Combination::protocol(seed, &flags.candidate_protocols());
+    let protocol = Combination::pick_protocol(seed, &flags.candidate_protocols());
     let named: BTreeSet<Fault> = flags.faults.iter().copied().flatten().collect();
     let by_name = !named.is_empty();
     let is_usual = |fault: &Fault| *fault != Fault::Lie && flags.check_fault(protocol, *fault).is_ok();
     let allowed = if by_name { named } else { Fault::value_variants().iter().copied().filter(is_usual).collect() };
     let plan = Plan::new(seed, NodeSet::first(flags.nodes), Duration::from_secs(flags.seconds), &allowed, by_name);
     // A recording cannot show a compacted log. And a lying disk really stores a new log, which would hide its fault.
-    let without_snapshots = (flags.trace.is_some() || plan.faults.contains(&Fault::Lie)).then_some(false);
+    let without_snapshots = (flags.trace.is_some() || plan.fault_kinds.contains(&Fault::Lie)).then_some(false);
     let given = Features { snapshots: flags.features.snapshots.or(without_snapshots), ..flags.features };
     let combination = Combination::new(seed, protocol, flags.nodes, &given, protocol.recalls() && plan.loses_disks());
     (plan, combination)
@@ -132,7 +132,7 @@ fn judge(
     mut directory: OutputDirectory,
     selected: &Selected,
 ) -> anyhow::Result<ExitCode> {
-    let verdict = Verdict::on(facts, flags.memory.saturating_mul(1 << 20));
+    let verdict = Verdict::new(facts, flags.memory.saturating_mul(1 << 20));
     if flags.json {
         let mut told = verdict.to_json(facts);
         told["seed"] = selected.seed.into();
@@ -144,13 +144,13 @@ fn judge(
         verdict.lines(facts).iter().for_each(say);
     }
     if let Some(file) = &flags.history {
-        save_history(&facts.seen.history, file)?;
+        save_history(&facts.load_results.history, file)?;
     }
-    if flags.keep.is_some() || verdict.code() != 0 {
+    if flags.keep.is_some() || verdict.exit_code() != 0 {
         let kept = directory.keep();
         let history = kept.join("history.ndjson");
-        save_history(&facts.seen.history, &history)?;
-        fs::write(kept.join("events"), facts.record.events.join("\n") + "\n")
+        save_history(&facts.load_results.history, &history)?;
+        fs::write(kept.join("events"), facts.observations.events.join("\n") + "\n")
             .context("cannot write the list of events")?;
         if !flags.json {
             say(format_args!("Combination: {}; faults: {}", selected.combination, names(&selected.faults, ", ")));
@@ -166,7 +166,7 @@ fn judge(
             ));
         }
     }
-    Ok(ExitCode::from(verdict.code()))
+    Ok(ExitCode::from(verdict.exit_code()))
 }
 
 fn names<'a>(faults: impl IntoIterator<Item = &'a Fault>, separator: &str) -> String {

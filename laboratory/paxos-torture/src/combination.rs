@@ -1,7 +1,8 @@
-//! The features of a run. Wrong answers are most likely where two features meet, so each seed selects its own
-//! combination.
+//! Selects the protocol and the optional features that a run uses. Bugs are most likely where two features interact, so
+//! each seed selects its own combination.
 //!
-//! The seed selects every feature, also one that the user has set. So an option changes only its own feature.
+//! A random value is picked for every feature, even one that the user has set. As a result, setting one feature doesn't
+//! change what the seed selects for the others.
 
 use std::fmt;
 
@@ -13,61 +14,63 @@ use rand::{RngExt, seq::IndexedRandom};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use serde_json::{Value, json};
 
-/// What is turned on in a run. `paxos torture --help` explains each feature.
+/// The protocol and features of a run. `paxos torture --help` explains each feature.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Combination {
-    /// The protocol of the nodes.
+    /// The protocol that the nodes run.
     pub protocol: Protocol,
-    /// The quorums of the first members.
+    /// The quorum rule of the initial members.
     pub quorums: Rule,
-    /// Whether the leader has a lease.
+    /// Whether the leader holds a lease, which lets it serve reads without contacting other nodes.
     pub leases: bool,
-    /// Whether the leader asks only as many nodes as it needs.
+    /// Whether the leader requests votes from only as many nodes as it needs.
     pub thrifty: bool,
-    /// Whether the clients share a connection, so that the nodes join their requests.
+    /// Whether the clients share one connection, so that the nodes combine their requests into one message.
     pub joined: bool,
-    /// Whether the log grows fast enough for snapshots.
+    /// Whether an extra client writes large values, so that the log grows fast enough to trigger snapshots.
     pub snapshots: bool,
-    /// Whether a change of members selects new quorums too.
+    /// Whether each membership change also picks a new quorum rule.
     pub(crate) varies_quorums: bool,
-    /// Whether nodes lose their disks. Then no single node may be a quorum.
+    /// Whether nodes may lose their disks. If so, no single node may form a quorum.
     pub(crate) loses_disks: bool,
 }
 
 impl Combination {
-    /// Selects one of `protocols`, which must not be empty. Those with a leader are more likely, because they have more
-    /// features.
-    pub fn protocol(seed: u64, protocols: &[Protocol]) -> Protocol {
+    /// Picks one of `protocols`, which must not be empty. Leader-based protocols are more likely, because they have
+    /// more features to test.
+    pub fn pick_protocol(seed: u64, protocols: &[Protocol]) -> Protocol {
         let weight = |protocol: &Protocol| if protocol.has_leader() { 4 } else { 1 };
-        *protocols.choose_weighted(&mut random(seed, 1), weight).expect("there is a protocol")
+        *protocols.choose_weighted(&mut seeded_rng(seed, PROTOCOL_STREAM), weight).expect("there is a protocol")
     }
 
-    /// Selects the features that `protocol` has, and that are not `given`.
-    pub fn new(seed: u64, protocol: Protocol, nodes: u8, given: &Features, loses_disks: bool) -> Self {
-        let mut rng = random(seed, 2);
-        let [leases, thrifty, joined, snapshots, quorums]: [bool; 5] = rng.random();
-        let has_own_quorums = matches!(protocol, Protocol::Fast | Protocol::Epaxos);
-        let varies_quorums = quorums && !has_own_quorums && given.quorums.is_none();
-        let rule = if varies_quorums { any_rule(&mut rng, nodes, loses_disks) } else { protocol.quorums() };
+    /// Picks a random subset of the features that `protocol` supports. Any feature set in `overrides` keeps that value.
+    pub fn new(seed: u64, protocol: Protocol, node_count: u8, overrides: &Features, loses_disks: bool) -> Self {
+        let mut rng = seeded_rng(seed, FEATURES_STREAM);
+        let [leases, thrifty, joined, snapshots, wants_random_quorums]: [bool; 5] = rng.random();
+        let has_fixed_quorums = matches!(protocol, Protocol::Fast | Protocol::Epaxos);
+        let varies_quorums = wants_random_quorums && !has_fixed_quorums && overrides.quorums.is_none();
+        let rule =
+            if varies_quorums { random_quorum_rule(&mut rng, node_count, loses_disks) } else { protocol.quorums() };
+
         Self {
             protocol,
-            quorums: given.quorums.unwrap_or(rule),
-            leases: given.leases.unwrap_or(leases && protocol.has_leader()),
-            thrifty: given.thrifty.unwrap_or(thrifty && protocol == Protocol::Multi),
-            joined: given.joined.unwrap_or(joined),
-            snapshots: given.snapshots.unwrap_or(snapshots && protocol.has_log()),
+            quorums: overrides.quorums.unwrap_or(rule),
+            leases: overrides.leases.unwrap_or(leases && protocol.has_leader()),
+            thrifty: overrides.thrifty.unwrap_or(thrifty && protocol == Protocol::Multi),
+            joined: overrides.joined.unwrap_or(joined),
+            snapshots: overrides.snapshots.unwrap_or(snapshots && protocol.has_log()),
             varies_quorums,
             loses_disks,
         }
     }
 
-    /// The options of each node.
-    pub fn options(&self) -> Vec<String> {
+    /// Returns the command-line options that enable these features on a node.
+    pub fn node_options(&self) -> Vec<String> {
         let options = [(self.leases, "--leases"), (self.thrifty, "--thrifty")];
-        options.into_iter().filter(|(is_on, _)| *is_on).map(|(_, option)| option.to_owned()).collect()
+        options.into_iter().filter(|(is_enabled, _)| *is_enabled).map(|(_, option)| option.to_owned()).collect()
     }
 
-    /// The combination as one JSON object.
+    /// Returns the combination as a JSON object.
     pub fn to_json(&self) -> Value {
         let Self { protocol, quorums, leases, thrifty, joined, snapshots, .. } = self;
         json!({
@@ -77,45 +80,60 @@ impl Combination {
     }
 }
 
-/// Shown as `multi, quorums flexible 4 2, leases, snapshots`.
+/// Formats the combination as, for example, `multi, quorums flexible 4 2, leases, snapshots`.
 impl fmt::Display for Combination {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { protocol, quorums, leases, thrifty, joined, snapshots, .. } = *self;
         write!(f, "{}, quorums {quorums}", protocol.name())?;
         let features = [(leases, "leases"), (thrifty, "thrifty"), (joined, "joined"), (snapshots, "snapshots")];
-        features.into_iter().filter(|(is_on, _)| *is_on).try_for_each(|(_, name)| write!(f, ", {name}"))
+        features.into_iter().filter(|(is_enabled, _)| *is_enabled).try_for_each(|(_, name)| write!(f, ", {name}"))
     }
 }
 
-/// Selects flexible quorums, a grid or weights for this many nodes. Majorities remain if no attempt fits.
-pub(crate) fn any_rule(rng: &mut ChaCha8Rng, nodes: u8, loses_disks: bool) -> Rule {
-    let rules = (0..100).map(|_| match rng.random_range(0..3) {
+/// Picks a random flexible, grid or weighted quorum rule for `node_count` nodes. Falls back to majority quorums if 100
+/// attempts produce no suitable rule.
+pub(crate) fn random_quorum_rule(rng: &mut ChaCha8Rng, node_count: u8, loses_disks: bool) -> Rule {
+    let candidates = (0..100).map(|_| match rng.random_range(0..3) {
         0 => {
-            let phase2 = rng.random_range(1..=nodes);
-            Rule::Flexible(nodes + 1 - phase2, phase2)
+            let phase2_size = rng.random_range(1..=node_count);
+            Rule::Flexible(node_count + 1 - phase2_size, phase2_size)
         }
-        1 => Rule::Grid(rng.random_range(2..nodes)),
+        1 => Rule::Grid(rng.random_range(2..node_count)),
         _ => {
-            let weights: Vec<u8> = (0..nodes).map(|_| rng.random_range(1..=3)).collect();
-            let most = weights.iter().sum::<u8>() / 2 + 1;
-            Rule::Weighted(most, most, Weights::of(weights).expect("a cluster has few nodes"))
+            let weights: Vec<u8> = (0..node_count).map(|_| rng.random_range(1..=3)).collect();
+            let majority_weight = weights.iter().sum::<u8>() / 2 + 1;
+            Rule::Weighted(majority_weight, majority_weight, Weights::of(weights).expect("a cluster has few nodes"))
         }
     });
-    let fits = |quorums: Quorums| !loses_disks || survives_a_lost_disk(&quorums);
-    rules.into_iter().find(|rule| rule.of(NodeSet::first(nodes)).is_ok_and(fits)).unwrap_or(Rule::Majority)
+
+    let is_suitable = |quorums: Quorums| !loses_disks || survives_disk_loss(&quorums);
+    candidates
+        .into_iter()
+        .find(|rule| rule.of(NodeSet::first(node_count)).is_ok_and(is_suitable))
+        .unwrap_or(Rule::Majority)
 }
 
-/// Whether each promise and each chosen value is on at least two disks.
-pub(crate) fn survives_a_lost_disk(quorums: &Quorums) -> bool {
-    quorums.members().iter().map(NodeSet::only).all(|one| !quorums.is_phase1(one) && !quorums.is_phase2(one))
+/// Whether every quorum has at least two nodes, so that each promise and each chosen value is on at least two disks.
+pub(crate) fn survives_disk_loss(quorums: &Quorums) -> bool {
+    quorums
+        .members()
+        .iter()
+        .map(NodeSet::only)
+        .all(|singleton| !quorums.is_phase1(singleton) && !quorums.is_phase2(singleton))
 }
 
-/// Random numbers that are independent of those of the plan.
-fn random(seed: u64, stream: u64) -> ChaCha8Rng {
+/// Creates a random number generator for one stream of `seed`. Different streams are independent of each other, and the
+/// fault plan uses stream 0.
+fn seeded_rng(seed: u64, stream: u64) -> ChaCha8Rng {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     rng.set_stream(stream);
     rng
 }
+
+/// The random number stream that picks the protocol.
+const PROTOCOL_STREAM: u64 = 1;
+/// The random number stream that picks the features.
+const FEATURES_STREAM: u64 = 2;
 
 #[cfg(test)]
 mod tests {
@@ -124,32 +142,39 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_seeds_select_all_protocols_and_all_combinations() {
-        let protocols: BTreeSet<_> = (0..100).map(|seed| Combination::protocol(seed, &Protocol::ALL).name()).collect();
+    fn seeds_cover_every_protocol_and_feature_combination() {
+        let protocols: BTreeSet<_> =
+            (0..100).map(|seed| Combination::pick_protocol(seed, &Protocol::ALL).name()).collect();
         assert_eq!(protocols.len(), Protocol::ALL.len());
-        for (protocol, expected) in [(Protocol::Multi, 32), (Protocol::Raft, 16), (Protocol::Epaxos, 2)] {
-            let all = (0..300).map(|seed| Combination::new(seed, protocol, 5, &Features::default(), false));
-            let all = all.map(|it| [it.leases, it.thrifty, it.joined, it.snapshots, it.quorums == Rule::Majority]);
-            assert_eq!(all.collect::<BTreeSet<_>>().len(), expected, "{protocol:?}");
+
+        // Each feature that a protocol supports doubles its number of combinations.
+        for (protocol, expected_count) in [(Protocol::Multi, 32), (Protocol::Raft, 16), (Protocol::Epaxos, 2)] {
+            let combinations = (0..300).map(|seed| Combination::new(seed, protocol, 5, &Features::default(), false));
+            let feature_sets: BTreeSet<_> = combinations
+                .map(|Combination { leases, thrifty, joined, snapshots, quorums, .. }| {
+                    [leases, thrifty, joined, snapshots, quorums == Rule::Majority]
+                })
+                .collect();
+            assert_eq!(feature_sets.len(), expected_count, "{protocol:?}");
         }
     }
 
     #[test]
-    fn an_option_sets_its_own_feature_and_no_other() {
+    fn overriding_one_feature_leaves_the_others_unchanged() {
         for seed in 0..20 {
-            let free = Combination::new(seed, Protocol::Multi, 5, &Features::default(), true);
-            let given = Features { leases: Some(!free.leases), ..Features::default() };
-            let expected = Combination { leases: !free.leases, ..free };
-            assert_eq!(Combination::new(seed, Protocol::Multi, 5, &given, true), expected);
+            let original = Combination::new(seed, Protocol::Multi, 5, &Features::default(), true);
+            let overrides = Features { leases: Some(!original.leases), ..Features::default() };
+            let expected = Combination { leases: !original.leases, ..original };
+            assert_eq!(Combination::new(seed, Protocol::Multi, 5, &overrides, true), expected);
         }
     }
 
     #[test]
-    fn a_single_node_is_a_quorum_only_if_no_disk_is_lost() {
-        for (nodes, loses_disks) in (3..=10).flat_map(|nodes| [(nodes, false), (nodes, true)]) {
-            let rules = (0..100).map(|seed| any_rule(&mut random(seed, 0), nodes, loses_disks));
-            let all: Vec<_> = rules.map(|rule| rule.of(NodeSet::first(nodes)).unwrap()).collect();
-            assert_eq!(all.iter().all(survives_a_lost_disk), loses_disks, "{nodes}");
+    fn single_node_quorums_occur_only_without_disk_loss() {
+        for (node_count, loses_disks) in (3..=10).flat_map(|node_count| [(node_count, false), (node_count, true)]) {
+            let rules = (0..100).map(|seed| random_quorum_rule(&mut seeded_rng(seed, 0), node_count, loses_disks));
+            let quorum_systems: Vec<_> = rules.map(|rule| rule.of(NodeSet::first(node_count)).unwrap()).collect();
+            assert_eq!(quorum_systems.iter().all(survives_disk_loss), loses_disks, "{node_count}");
         }
     }
 }

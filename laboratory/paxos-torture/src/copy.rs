@@ -1,8 +1,8 @@
-//! An old copy of the data directory of a node.
+//! Makes an *old copy* of a node's data directory, to test that a node detects when it is restarted with outdated data.
 //!
-//! If a node votes with an old copy before it meets a peer that knows the missing part, no protocol can be safe. So a
-//! test copies the directory of the leader, while all nodes are connected: it votes for each write, and reports this to
-//! all peers.
+//! No protocol can be safe if a node votes with an old copy before it meets a peer that knows what the copy is missing.
+//! Tests therefore copy the leader's directory while all nodes are connected: the leader votes for every write and
+//! reports this to all its peers.
 
 use std::{
     fs, io,
@@ -16,60 +16,68 @@ use paxos_server::{
     inspect::{inspect, leader},
 };
 
-/// A copy beside the data directory. It is removed when this value is dropped.
+/// A copy of a node's data directory, stored next to the original. Dropping this value deletes the copy.
 pub struct OldCopy {
-    data: PathBuf,
-    aside: PathBuf,
+    data_dir: PathBuf,
+    copy_dir: PathBuf,
 }
 
 impl OldCopy {
-    /// How long a leader must continue to write after the copy, so that all peers know a missing vote.
-    pub const AGE: Duration = Duration::from_millis(500);
+    /// How long the leader must keep writing after the copy is made, so that every peer knows of a vote that is missing
+    /// from the copy.
+    pub const MIN_AGE: Duration = Duration::from_millis(500);
 
-    /// The leader, if all nodes are connected to each other.
-    pub fn victim(cluster: &LocalCluster) -> Option<NodeId> {
-        let (nodes, inspected) =
-            (&cluster.members, inspect(&cluster.config(), Instant::now() + Duration::from_secs(1)));
-        let connected = |node| {
-            let peers = inspected[node].iter().flat_map(|found| &found.peers);
-            peers.filter(|peer| peer.connected && nodes.contains_key(&peer.node)).count()
+    /// Returns the node whose data should be copied, which is the leader. Returns `None` if there is no leader or some
+    /// nodes aren't connected to each other.
+    pub fn find_victim(cluster: &LocalCluster) -> Option<NodeId> {
+        let members = &cluster.members;
+        let inspected = inspect(&cluster.config(), Instant::now() + Duration::from_secs(1));
+        let connected_peer_count = |node| {
+            let peers = inspected[node].iter().flat_map(|status| &status.peers);
+            peers.filter(|peer| peer.connected && members.contains_key(&peer.node)).count()
         };
-        leader(&inspected).filter(|_| nodes.keys().all(|node| connected(node) + 1 == nodes.len()))
+
+        leader(&inspected).filter(|_| members.keys().all(|node| connected_peer_count(node) + 1 == members.len()))
     }
 
-    /// Copies the directory of a running node, which is paused meanwhile.
+    /// Copies the data directory of a running node. The node is paused during the copy.
     ///
     /// # Errors
     ///
-    /// If a file cannot be copied. This also happens if the node renames it just before its pause.
-    pub fn of(supervisor: &Supervisor, node: NodeId) -> io::Result<Self> {
-        let data = supervisor.cluster.data(node);
-        let copy = Self { aside: data.with_extension("copy"), data };
-        fs::create_dir(&copy.aside)?;
+    /// If a file can't be copied, for example because the node renamed it just before it was paused.
+    pub fn create(supervisor: &Supervisor, node: NodeId) -> io::Result<Self> {
+        let data_dir = supervisor.cluster.data(node);
+        let copy = Self { copy_dir: data_dir.with_extension("copy"), data_dir };
+        fs::create_dir(&copy.copy_dir)?;
+
         supervisor.pause(node);
-        let copied = fs::read_dir(&copy.data).and_then(|mut files| {
-            files
-                .try_for_each(|file| file.and_then(|it| fs::copy(it.path(), copy.aside.join(it.file_name()))).map(drop))
+        let copy_result = fs::read_dir(&copy.data_dir).and_then(|entries| {
+            for entry in entries {
+                let entry = entry?;
+                fs::copy(entry.path(), copy.copy_dir.join(entry.file_name()))?;
+            }
+            Ok(())
         });
         supervisor.resume(node);
-        copied.map(|()| copy)
+
+        copy_result.map(|()| copy)
     }
 
-    /// Exchanges the copy and the data directory. The node must not run.
+    /// Swaps the copy with the data directory. The node must not be running.
     ///
     /// # Errors
     ///
-    /// If a directory cannot be renamed.
+    /// If a directory can't be renamed.
     pub fn swap(&self) -> io::Result<()> {
-        let between = self.data.with_extension("between");
-        fs::rename(&self.data, &between)?;
-        fs::rename(&self.aside, &self.data)?;
-        fs::rename(&between, &self.aside)
+        let temp_dir = self.data_dir.with_extension("between");
+        fs::rename(&self.data_dir, &temp_dir)?;
+        fs::rename(&self.copy_dir, &self.data_dir)?;
+        fs::rename(&temp_dir, &self.copy_dir)
     }
 }
 
 impl Drop for OldCopy {
     fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.aside); // after a failure, there is just no further copy of this node
+        let _ = fs::remove_dir_all(&self.copy_dir); // a failure only prevents further copies of this node's data
     }
 }

@@ -1,8 +1,10 @@
-//! A node for Maelstrom, a test tool from the author of Jepsen. Its replica sends and receives messages as lines, so
-//! the network faults of Maelstrom also affect the messages of Paxos. `words.rs` has the lines.
+//! A key-value store node for Maelstrom, a distributed systems test tool from the author of Jepsen.
 //!
-//! Three message types are our own. `paxos` is a message between replicas. `forward` sends the request of a client to
-//! the leader, and `forwarded` returns the result.
+//! Maelstrom exchanges messages with a node as lines of JSON on stdin and stdout, in the format that `wire.rs` defines.
+//! The replicas communicate the same way, so Maelstrom's network faults also affect the Paxos messages.
+//!
+//! The nodes use three extra message types among themselves. `paxos` carries a message between replicas, `forward`
+//! sends a client's request to the leader, and `forwarded` returns the result.
 
 use std::{
     collections::BTreeMap,
@@ -34,21 +36,26 @@ use tokio::{
 };
 use tracing::{debug, info, warn};
 
-mod words;
+mod wire;
 
-pub use words::{ABSENT, Line, MISMATCH, TIMEOUT, UNAVAILABLE};
-use words::{Asked, Init, Lines, MALFORMED, NOT_SUPPORTED, bytes, id, refusal, reply, write};
+use wire::{
+    ClientRequest, Init, MALFORMED_REQUEST, NOT_SUPPORTED, StdoutOutbox, encode_json, error_body, node_id_at, respond,
+    write_line,
+};
+pub use wire::{KEY_DOES_NOT_EXIST, Line, PRECONDITION_FAILED, TIMEOUT, UNAVAILABLE};
 
-/// A node that has received its name. Its process is a store on Multi-Paxos.
+/// A node that Maelstrom has initialised. `P` is its replica: the state machine of a Multi-Paxos key-value store.
 pub struct Node<P: Process> {
-    me: usize,
-    names: Vec<String>,
+    /// This node's position in `node_names`.
+    own_index: usize,
+    node_names: Vec<String>,
+    /// Passes requests and peer messages to the replica's thread.
     postbox: Postbox<P, Carried<P, Ask, Reply>>,
-    /// The session of each client.
+    /// The session of each client, by client name.
     sessions: Mutex<BTreeMap<String, SessionId>>,
-    /// The requests to other nodes that wait for an answer. Their numbers are random, so that an answer to an earlier
-    /// process of this node matches none of them.
-    forwards: Mutex<BTreeMap<u64, oneshot::Sender<Reply>>>,
+    /// The forwarded requests that are waiting for a reply, by ID. The IDs are random, so that a reply meant for an
+    /// earlier incarnation of this node doesn't match any of them.
+    pending_forwards: Mutex<BTreeMap<u64, oneshot::Sender<Reply>>>,
 }
 
 impl<P> Node<P>
@@ -62,16 +69,16 @@ where
         > + Send
         + 'static,
 {
-    /// Runs a node until stdin is closed. `fresh` creates a replica that has stored nothing. The node stores its data
-    /// in a subdirectory of `directory` that has its name.
+    /// Runs a node until stdin is closed. `new_replica` creates a replica with no stored state. The node keeps its data
+    /// in a subdirectory of `directory` that is named after the node.
     ///
     /// # Errors
     ///
-    /// If the message `init` has invalid names, if the data of the node cannot be opened, or if its disk fails.
-    pub fn run(directory: &Path, fresh: impl FnOnce(NodeId, Quorums) -> P) -> anyhow::Result<()> {
+    /// If the `init` message contains invalid names, the node's data can't be opened, or its disk fails.
+    pub fn run(directory: &Path, new_replica: impl FnOnce(NodeId, Quorums) -> P) -> anyhow::Result<()> {
         let (sender, lines) = mpsc::unbounded_channel();
         thread::spawn(move || {
-            // An error counts as the end of stdin.
+            // A read error is treated as the end of stdin.
             for text in io::stdin().lock().lines().map_while(Result::ok) {
                 match serde_json::from_str(&text) {
                     Ok(line) => _ = sender.send((line, text.len())),
@@ -79,228 +86,284 @@ where
                 }
             }
         });
+
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
-        runtime.block_on(Self::serve(directory, fresh, lines))
+        runtime.block_on(Self::serve(directory, new_replica, lines))
     }
 
-    /// Handles the lines from stdin, each with its length in bytes.
+    /// Waits for the `init` message, starts the replica and then handles the remaining lines. `lines` yields each line
+    /// from stdin together with its length in bytes.
     async fn serve(
         directory: &Path,
-        fresh: impl FnOnce(NodeId, Quorums) -> P,
+        new_replica: impl FnOnce(NodeId, Quorums) -> P,
         mut lines: mpsc::UnboundedReceiver<(Line, usize)>,
     ) -> anyhow::Result<()> {
-        let (first, init) = loop {
+        let (init_line, init) = loop {
             let Some((line, _)) = lines.recv().await else { return Ok(()) };
             if line.body["type"] != "init" {
-                reply(&line, refusal(UNAVAILABLE, "the node hasn't received the init message yet"));
+                respond(&line, error_body(UNAVAILABLE, "the node hasn't received the init message yet"));
                 continue;
             }
             match serde_json::from_value(line.body.clone()) {
                 Ok(init) => break (line, init),
-                Err(error) => reply(&line, refusal(MALFORMED, error)),
+                Err(error) => respond(&line, error_body(MALFORMED_REQUEST, error)),
             }
         };
-        let (node, mut driving) = Self::start(init, directory, fresh)?;
-        reply(&first, json!({ "type": "init_ok" }));
-        let ended = loop {
+
+        let (node, mut replica_thread) = Self::start(init, directory, new_replica)?;
+        respond(&init_line, json!({ "type": "init_ok" }));
+
+        let thread_result = loop {
             tokio::select! {
-                ended = &mut driving => break ended,
+                thread_result = &mut replica_thread => break thread_result,
                 line = lines.recv() => match line {
-                    Some((line, bytes)) => node.hear(line, bytes),
+                    Some((line, byte_count)) => node.handle_line(line, byte_count),
                     None => {
                         node.postbox.stop();
-                        break driving.await;
+                        break replica_thread.await;
                     }
                 }
             }
         };
-        ended.unwrap_or_else(|_| bail!("its replica panicked")).context("the node stopped")
+        thread_result.unwrap_or_else(|_| bail!("its replica panicked")).context("the node stopped")
     }
 
-    /// Starts the replica in a thread. The result of the thread is the reason why the replica has ended.
+    /// Recovers the replica from disk and starts it on its own thread. The thread's result says why the replica
+    /// stopped.
     fn start(
         init: Init,
         directory: &Path,
-        fresh: impl FnOnce(NodeId, Quorums) -> P,
+        new_replica: impl FnOnce(NodeId, Quorums) -> P,
     ) -> anyhow::Result<(Arc<Self>, JoinHandle<anyhow::Result<()>>)> {
-        let Init { node_id, node_ids: names } = init;
-        let me = names
+        let Init { node_id, node_ids: node_names } = init;
+        let own_index = node_names
             .iter()
             .position(|name| *name == node_id)
             .context("invalid init message: node_id is not in node_ids")?;
-        let count = u8::try_from(names.len())
+        let node_count = u8::try_from(node_names.len())
             .ok()
             .filter(|count| *count <= 64)
             .context("invalid init message: node_ids lists more than 64 nodes")?;
-        let quorums = Quorums::majority(NodeSet::first(count)).context("invalid init message: node_ids is empty")?;
-        let seed = RandomState::new().hash_one(me);
-        let memory = directory.join(&node_id);
-        let (mut store, recovered) =
-            Store::<Record<_>>::open(&memory, identity(Protocol::Multi.words(), id(me), "maelstrom", &quorums))?;
-        info!(target: "paxos::maelstrom", node = node_id, memory = %memory.display(), records = recovered.len(), "ready");
-        let mut service = fresh(id(me), quorums);
-        let (postbox, inbox) = mailbox(INBOX);
-        let timeouts =
-            Timeouts { heartbeat: HEARTBEAT, election: 5 * HEARTBEAT..=10 * HEARTBEAT, ..Timeouts::default() };
+        let quorums =
+            Quorums::majority(NodeSet::first(node_count)).context("invalid init message: node_ids is empty")?;
+
+        let seed = RandomState::new().hash_one(own_index);
+        let data_dir = directory.join(&node_id);
+        let (mut store, recovered_records) = Store::<Record<_>>::open(
+            &data_dir,
+            identity(Protocol::Multi.words(), node_id_at(own_index), "maelstrom", &quorums),
+        )?;
+        info!(target: "paxos::maelstrom", node = node_id, memory = %data_dir.display(), records = recovered_records.len(), "ready");
+        let mut replica = new_replica(node_id_at(own_index), quorums);
+
+        let (postbox, inbox) = mailbox(MAX_INBOX_BYTES);
+        let timeouts = Timeouts {
+            heartbeat: HEARTBEAT_INTERVAL,
+            election: 5 * HEARTBEAT_INTERVAL..=10 * HEARTBEAT_INTERVAL,
+            ..Timeouts::default()
+        };
         let clock = Clock::new(seed, Box::new(move |timer: Timer| timer.length(&timeouts)));
-        // The service itself returns the token of a request with the answer.
-        let answers = Carried::new(|token, ask| Request::client(token, ask).into(), Output::answer);
-        let mut local = Local::new(inbox, clock, answers, BATCH);
-        let mut net = Lines { me, names: names.clone() };
-        let driving = spawn_blocking(move || {
-            drive(id(me), &mut service, recovered, &mut store, &mut net, &mut local, &mut ()).context("its disk failed")
+        // The replica includes each request's token in its reply, which identifies the waiting caller.
+        let replies = Carried::new(|token, request| Request::client(token, request).into(), Output::answer);
+        let mut local = Local::new(inbox, clock, replies, MAX_BATCH_EVENTS);
+        let mut outbox = StdoutOutbox { own_index, node_names: node_names.clone() };
+        let replica_thread = spawn_blocking(move || {
+            drive(node_id_at(own_index), &mut replica, recovered_records, &mut store, &mut outbox, &mut local, &mut ())
+                .context("its disk failed")
         });
-        let (sessions, forwards) = Default::default();
-        Ok((Arc::new(Self { me, names, postbox, sessions, forwards }), driving))
+
+        let node =
+            Self { own_index, node_names, postbox, sessions: Mutex::default(), pending_forwards: Mutex::default() };
+        Ok((Arc::new(node), replica_thread))
     }
 
-    fn hear(self: &Arc<Self>, line: Line, bytes: usize) {
-        let from = self.names.iter().position(|name| *name == line.src).filter(|from| *from != self.me);
-        match (line.body["type"].as_str().unwrap_or_default(), from) {
-            ("paxos", Some(from)) => match serde_json::from_value(line.body["message"].clone()) {
-                Ok(message) => drop(self.postbox.messages(id(from), vec![message], bytes)),
+    /// Dispatches a line from a peer or a client according to its message type.
+    fn handle_line(self: &Arc<Self>, line: Line, byte_count: usize) {
+        let peer_index =
+            self.node_names.iter().position(|name| *name == line.src).filter(|index| *index != self.own_index);
+        match (line.body["type"].as_str().unwrap_or_default(), peer_index) {
+            ("paxos", Some(sender_index)) => match serde_json::from_value(line.body["message"].clone()) {
+                Ok(message) => drop(self.postbox.messages(node_id_at(sender_index), vec![message], byte_count)),
                 Err(error) => {
                     warn!(target: "paxos::maelstrom", from = line.src, %error, "ignoring an invalid peer message");
                 }
             },
-            ("forward", Some(_)) => self.carry_out(line),
+            ("forward", Some(_)) => self.handle_forward(line),
             ("forwarded", Some(_)) => {
-                let waiting = line.body["id"].as_u64().and_then(|id| lock(&self.forwards).remove(&id));
-                if let (Some(waiting), Ok(reply)) = (waiting, serde_json::from_value(line.body["reply"].clone())) {
-                    let _ = waiting.send(reply); // the receiver may be gone
+                let reply_sender = line.body["id"].as_u64().and_then(|id| lock(&self.pending_forwards).remove(&id));
+                if let (Some(reply_sender), Ok(reply)) =
+                    (reply_sender, serde_json::from_value(line.body["reply"].clone()))
+                {
+                    let _ = reply_sender.send(reply); // the request may have timed out
                 }
             }
-            ("read" | "write" | "cas", _) => self.client(line),
-            ("init", _) => reply(&line, json!({ "type": "init_ok" })), // a repeated message
+            ("read" | "write" | "cas", _) => self.handle_client_request(line),
+            ("init", _) => respond(&line, json!({ "type": "init_ok" })), // a duplicate
             (kind, _) => {
                 debug!(target: "paxos::maelstrom", kind, "unknown message type");
-                reply(&line, refusal(NOT_SUPPORTED, format!("unknown message type {kind:?}")));
+                respond(&line, error_body(NOT_SUPPORTED, format!("unknown message type {kind:?}")));
             }
         }
     }
 
-    /// Executes a request that another node has forwarded. This works only if this node is the leader.
-    fn carry_out(self: &Arc<Self>, line: Line) {
-        let Ok(ask) = serde_json::from_value::<Ask>(line.body["ask"].clone()) else { return };
+    /// Executes a request that another node has forwarded, and sends the reply back. The request can succeed only if
+    /// this node is the leader.
+    fn handle_forward(self: &Arc<Self>, line: Line) {
+        let Ok(request) = serde_json::from_value::<Ask>(line.body["ask"].clone()) else { return };
         let node = Arc::clone(self);
         tokio::spawn(async move {
-            let Ok(answer) = node.postbox.ask(ask, ASK) else { return };
-            if let Ok(reply) = answer.await {
+            let Ok(pending_reply) = node.postbox.ask(request, NOMINAL_REQUEST_BYTES) else { return };
+            if let Ok(reply) = pending_reply.await {
                 let body = json!({ "type": "forwarded", "id": line.body["id"], "reply": reply });
-                write(&line.dest, &line.src, &body);
+                write_line(&line.dest, &line.src, &body);
             }
         });
     }
 
-    fn client(self: &Arc<Self>, line: Line) {
-        let asked = match serde_json::from_value::<Asked>(line.body.clone()) {
-            Ok(asked) => asked,
-            Err(error) => return reply(&line, refusal(MALFORMED, error)),
+    /// Parses a client's request, then executes it and responds in a background task.
+    fn handle_client_request(self: &Arc<Self>, line: Line) {
+        let request = match serde_json::from_value::<ClientRequest>(line.body.clone()) {
+            Ok(request) => request,
+            Err(error) => return respond(&line, error_body(MALFORMED_REQUEST, error)),
         };
+
         let node = Arc::clone(self);
-        tokio::spawn(async move { reply(&line, node.perform(&line, asked).await) });
+        tokio::spawn(async move { respond(&line, node.execute(&line, request).await) });
     }
 
-    /// Executes the request of a client, and returns the answer. The answer reports that the operation was not executed
-    /// only if this is certain.
-    async fn perform(&self, line: &Line, asked: Asked) -> Value {
+    /// Executes a client's request and returns the response body. The response claims that the operation wasn't
+    /// executed only if that is certain.
+    async fn execute(&self, line: &Line, request: ClientRequest) -> Value {
         let deadline = &mut (Instant::now() + REQUEST_TIMEOUT);
-        let operation = match asked {
-            Asked::Read { key } => return found(self.ask(&Ask::Read(Query::Get { key: bytes(&key) }), deadline).await),
-            Asked::Write { key, value } => Operation::Put { key: bytes(&key), value: bytes(&value) },
-            Asked::Cas { key, from, to } => {
-                Operation::CompareAndSwap { key: bytes(&key), expected: Some(bytes(&from)), value: bytes(&to) }
+        let operation = match request {
+            ClientRequest::Read { key } => {
+                return read_response(
+                    self.send_with_retries(&Ask::Read(Query::Get { key: encode_json(&key) }), deadline).await,
+                );
             }
+            ClientRequest::Write { key, value } => {
+                Operation::Put { key: encode_json(&key), value: encode_json(&value) }
+            }
+            ClientRequest::Cas { key, from, to } => Operation::CompareAndSwap {
+                key: encode_json(&key),
+                expected: Some(encode_json(&from)),
+                value: encode_json(&to),
+            },
         };
-        let message = line.body["msg_id"].as_u64();
-        let Some(session) = self.session(&line.src, message.is_some(), deadline).await else {
-            // An operation is sent only in a session, so it was certainly not executed.
-            return refusal(UNAVAILABLE, "the operation was not executed: no leader responded in time");
+
+        let message_id = line.body["msg_id"].as_u64();
+        let Some(session) = self.find_or_open_session(&line.src, message_id.is_some(), deadline).await else {
+            // Operations are only sent within a session, so this one definitely wasn't executed.
+            return error_body(UNAVAILABLE, "the operation was not executed: no leader responded in time");
         };
-        // A client has one request at a time, and the numbers of its messages increase. So the store can use them to
-        // execute each message only once, even if its line arrives twice.
-        let sequence = message.unwrap_or(0);
+
+        // A client has one request in flight at a time, and its message IDs increase. The store can therefore use them
+        // as sequence numbers, and executes a request only once even if its line arrives twice.
+        let sequence = message_id.unwrap_or(0);
         let command = Command::Do { session, sequence, acknowledged: sequence, operation };
-        let answer = self.ask(&Ask::Execute(command), deadline).await;
-        if matches!(answer, Some(Reply::Done(Outcome::Failed(Failure::SessionExpired)))) {
-            lock(&self.sessions).retain(|_, known| *known != session); // the next write opens a new one
+        let reply = self.send_with_retries(&Ask::Execute(command), deadline).await;
+
+        if matches!(reply, Some(Reply::Done(Outcome::Failed(Failure::SessionExpired)))) {
+            // The client's next write opens a new session.
+            lock(&self.sessions).retain(|_, client_session| *client_session != session);
         }
-        told(answer)
+        write_response(reply)
     }
 
-    /// The session of a client, which is opened for its first write. Returns `None` after the deadline. A message that
-    /// is not `numbered` gets a session of its own, because the store could not distinguish it from the others.
-    async fn session(&self, client: &str, numbered: bool, deadline: &mut Instant) -> Option<SessionId> {
-        let open = lock(&self.sessions).get(client).copied().filter(|_| numbered);
-        if open.is_some() {
-            return open;
+    /// Returns a client's session, which is opened on its first write, or `None` if the deadline passes. A message
+    /// without an ID gets a session of its own, because the store couldn't otherwise tell it apart from other messages.
+    async fn find_or_open_session(
+        &self,
+        client: &str,
+        has_message_id: bool,
+        deadline: &mut Instant,
+    ) -> Option<SessionId> {
+        let existing_session = lock(&self.sessions).get(client).copied().filter(|_| has_message_id);
+        if existing_session.is_some() {
+            return existing_session;
         }
-        let open = Ask::Execute(Command::Open { nonce: RandomState::new().hash_one(client) });
-        let Some(Reply::Done(Outcome::Opened(session))) = self.ask(&open, deadline).await else { return None };
-        // If the first line has arrived twice, both copies must use the same session.
-        Some(if numbered { *lock(&self.sessions).entry(client.to_owned()).or_insert(session) } else { session })
+
+        let open_request = Ask::Execute(Command::Open { nonce: RandomState::new().hash_one(client) });
+        let Some(Reply::Done(Outcome::Opened(session))) = self.send_with_retries(&open_request, deadline).await else {
+            return None;
+        };
+
+        // If the client's first write arrived twice, both copies must use the same session.
+        Some(if has_message_id { *lock(&self.sessions).entry(client.to_owned()).or_insert(session) } else { session })
     }
 
-    /// Sends a request to the leader, and repeats it until there is a final answer. Returns `None` after the deadline.
-    /// Time in which the machine stalls does not count: it moves the deadline.
-    async fn ask(&self, ask: &Ask, deadline: &mut Instant) -> Option<Reply> {
+    /// Sends a request to the leader and retries until there is a final reply. Returns `None` if the deadline passes.
+    /// If the machine stalls, the deadline is extended by the lost time.
+    async fn send_with_retries(&self, request: &Ask, deadline: &mut Instant) -> Option<Reply> {
         while Instant::now() < *deadline {
-            let began = Instant::now();
-            let mut reply = match self.postbox.ask(ask.clone(), ASK) {
-                Ok(answer) => timeout(ATTEMPT, answer).await.ok().and_then(Result::ok),
+            let attempt_start = Instant::now();
+            // Try the local replica first. If it isn't the leader, it may know which node is.
+            let mut reply = match self.postbox.ask(request.clone(), NOMINAL_REQUEST_BYTES) {
+                Ok(pending_reply) => timeout(ATTEMPT_TIMEOUT, pending_reply).await.ok().and_then(Result::ok),
                 Err(_) => None,
             };
             if let Some(Reply::NotLeader { leader: Some(leader) }) = reply {
-                reply = self.forward(leader, ask).await;
+                reply = self.forward(leader, request).await;
             }
+
             match reply {
-                None | Some(Reply::NotLeader { .. } | Reply::Busy | Reply::Unknown) => sleep(PAUSE).await,
+                None | Some(Reply::NotLeader { .. } | Reply::Busy | Reply::Unknown) => sleep(RETRY_DELAY).await,
                 reply => return reply,
             }
-            *deadline += began.elapsed().saturating_sub(2 * ATTEMPT + PAUSE);
+
+            // An iteration waits for at most two timeouts and one delay, so any time beyond that was a stall.
+            *deadline += attempt_start.elapsed().saturating_sub(2 * ATTEMPT_TIMEOUT + RETRY_DELAY);
         }
         None
     }
 
-    async fn forward(&self, leader: NodeId, ask: &Ask) -> Option<Reply> {
-        let name = self.names.get(usize::from(leader.0).checked_sub(1)?)?;
-        let (sender, answer) = oneshot::channel();
-        let number = RandomState::new().hash_one(leader);
-        lock(&self.forwards).insert(number, sender);
-        write(&self.names[self.me], name, &json!({ "type": "forward", "id": number, "ask": ask }));
-        let reply = timeout(ATTEMPT, answer).await;
-        lock(&self.forwards).remove(&number);
+    /// Forwards a request to `leader` and waits for its reply. Returns `None` on a timeout or if `leader` is unknown.
+    async fn forward(&self, leader: NodeId, request: &Ask) -> Option<Reply> {
+        let leader_name = self.node_names.get(usize::from(leader.0).checked_sub(1)?)?;
+        let (reply_sender, reply_receiver) = oneshot::channel();
+        let forward_id = RandomState::new().hash_one(leader);
+        lock(&self.pending_forwards).insert(forward_id, reply_sender);
+
+        write_line(
+            &self.node_names[self.own_index],
+            leader_name,
+            &json!({ "type": "forward", "id": forward_id, "ask": request }),
+        );
+        let reply = timeout(ATTEMPT_TIMEOUT, reply_receiver).await;
+        lock(&self.pending_forwards).remove(&forward_id);
         reply.ok()?.ok()
     }
 }
 
-/// The answer to the client of a read.
-fn found(reply: Option<Reply>) -> Value {
+/// Converts the store's reply to a read into a Maelstrom response body.
+fn read_response(reply: Option<Reply>) -> Value {
     match reply {
         Some(Reply::Found(Found::Value(Some(value)))) => match serde_json::from_slice::<Value>(value.as_slice()) {
             Ok(value) => json!({ "type": "read_ok", "value": value }),
-            Err(error) => refusal(TIMEOUT, error),
+            Err(error) => error_body(TIMEOUT, error),
         },
-        Some(Reply::Found(Found::Value(None))) => refusal(ABSENT, "the key does not exist"),
-        _ => refusal(UNAVAILABLE, "no node served the read in time"), // true in any case: a read has no effect
+        Some(Reply::Found(Found::Value(None))) => error_body(KEY_DOES_NOT_EXIST, "the key does not exist"),
+        _ => error_body(UNAVAILABLE, "no node served the read in time"), // always safe: a read has no effect
     }
 }
 
-/// The answer to the client of a write.
-fn told(reply: Option<Reply>) -> Value {
+/// Converts the store's reply to a write or compare-and-swap into a Maelstrom response body.
+fn write_response(reply: Option<Reply>) -> Value {
     match reply {
         Some(Reply::Done(Outcome::Wrote(Written::Put { .. }))) => json!({ "type": "write_ok" }),
         Some(Reply::Done(Outcome::Wrote(Written::Compared { swapped: true, .. }))) => json!({ "type": "cas_ok" }),
         Some(Reply::Done(Outcome::Wrote(Written::Compared { existed: true, .. }))) => {
-            refusal(MISMATCH, "the current value differs from the expected one")
+            error_body(PRECONDITION_FAILED, "the current value differs from the expected one")
         }
-        Some(Reply::Done(Outcome::Wrote(Written::Compared { .. }))) => refusal(ABSENT, "the key does not exist"),
-        // The session stores these answers, so a copy of the command will not be executed either.
+        Some(Reply::Done(Outcome::Wrote(Written::Compared { .. }))) => {
+            error_body(KEY_DOES_NOT_EXIST, "the key does not exist")
+        }
+        // The session remembers these failures, so a duplicate of the command won't be executed either.
         Some(Reply::Done(Outcome::Failed(failure @ (Failure::KeyTooLong | Failure::ValueTooLong)))) => {
-            refusal(MALFORMED, failure)
+            error_body(MALFORMED_REQUEST, failure)
         }
-        Some(Reply::Done(Outcome::Failed(failure @ Failure::StoreFull))) => refusal(UNAVAILABLE, failure),
-        _ => refusal(TIMEOUT, "the outcome of the operation is unknown"),
+        Some(Reply::Done(Outcome::Failed(failure @ Failure::StoreFull))) => error_body(UNAVAILABLE, failure),
+        _ => error_body(TIMEOUT, "the outcome of the operation is unknown"),
     }
 }
 
@@ -308,17 +371,17 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("no thread panics while it holds the lock")
 }
 
-/// The time between two heartbeats of a leader.
-const HEARTBEAT: Duration = Duration::from_millis(50);
+/// The interval between a leader's heartbeats.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
 /// The timeout for one attempt to reach the leader.
-const ATTEMPT: Duration = Duration::from_millis(500);
-/// The pause before the next attempt.
-const PAUSE: Duration = Duration::from_millis(30);
-/// How long a node tries to execute the request of a client.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
+/// The delay before the next attempt.
+const RETRY_DELAY: Duration = Duration::from_millis(30);
+/// How long a node keeps trying to execute a client's request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
-/// The maximum size of all inputs that wait for the replica, in bytes.
-const INBOX: usize = 64 << 20;
-/// A request counts as this many bytes in the inbox.
-const ASK: usize = 1 << 10;
-/// The maximum number of events that share one sync.
-const BATCH: usize = 4_096;
+/// The maximum total size of the inputs waiting for the replica.
+const MAX_INBOX_BYTES: usize = 64 << 20;
+/// How much of the inbox's capacity each request uses, regardless of its real size.
+const NOMINAL_REQUEST_BYTES: usize = 1 << 10;
+/// The maximum number of events that share one disk sync.
+const MAX_BATCH_EVENTS: usize = 4_096;

@@ -1,7 +1,9 @@
-//! Injects the planned faults, and checks how each process ends.
+//! The *nemesis* (Jepsen's term for a fault injector) starts the node processes, injects the planned faults, and checks
+//! why each process exits.
 //!
-//! A node may end only if this program kills it, if its disk fails and the node reports this, if its log is damaged or
-//! an old copy, if another program uses its port, or if it is removed. Every other end is recorded as a violation.
+//! A node may exit only if the nemesis kills it, it reports a disk failure, its log is corrupted or an old copy,
+//! another program is using its port, or it has been removed from the cluster. Any other exit is recorded as a
+//! violation.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,362 +21,438 @@ use rand::RngExt;
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 
 use super::{
+    labels::counter_label,
     network::Network,
-    plan::{NodeFault, Plan, PlannedFault, What},
-    words::label,
+    plan::{Action, NodeFault, Plan, PlannedFault},
 };
 
 mod data;
-mod moments;
+mod targeted;
 
-/// The processes and their current faults.
+/// Controls the node processes and tracks the faults that currently affect them.
 pub(super) struct Nemesis {
     pub(super) supervisor: Supervisor,
     network: Network,
-    /// The random number generator for the faults of failing disks.
+    /// Generates the seeds for the nodes' disk faults.
     rng: ChaCha8Rng,
-    /// Whether every disk reports syncs that it has not done, until all faults end.
-    lie: bool,
-    /// Whether a sync of each disk hangs from time to time.
-    hangs: bool,
-    ready: BTreeSet<NodeId>,
-    /// The nodes that do not run, and when they are started again.
-    down: BTreeMap<NodeId, Instant>,
-    paused: BTreeMap<NodeId, Instant>,
+    /// Whether every disk acknowledges syncs without performing them. This lasts until the cluster is healed.
+    disks_skip_syncs: bool,
+    /// Whether every disk occasionally hangs during a sync.
+    syncs_hang: bool,
+    /// The running nodes that have reported that they are ready.
+    ready_nodes: BTreeSet<NodeId>,
+    /// The nodes that are down, and when to restart each one.
+    down_until: BTreeMap<NodeId, Instant>,
+    /// The nodes that are paused, and when to resume each one.
+    paused_until: BTreeMap<NodeId, Instant>,
     /// The nodes that were last started with a failing disk.
-    failing: BTreeSet<NodeId>,
-    /// The damaged logs that were not refused yet, with the position of the damage.
-    damaged: BTreeMap<NodeId, usize>,
-    /// The node whose damaged data was replaced by an empty directory, and that does not vote yet. The number is the
-    /// length of its log file, in bytes, when this happened.
+    failing_disks: BTreeSet<NodeId>,
+    /// The nodes that haven't yet rejected their corrupted write-ahead log, and the offset of the corrupted byte.
+    corrupted_offsets: BTreeMap<NodeId, usize>,
+    /// The node that lost its data directory and isn't voting again yet, and how many bytes of diagnostic output it had
+    /// logged at the time.
     recovering: Option<(NodeId, usize)>,
-    /// The number of disks that were replaced.
-    replaced: u64,
-    /// The node that was started with an old copy of its data, and has not stopped yet.
-    pub(super) old_copy: Option<NodeId>,
-    away: Option<moments::Away>,
-    first: Vec<NodeId>,
-    removed: Vec<NodeId>,
-    /// The change of members that is in progress.
+    /// The number of disks replaced so far.
+    replaced_disk_count: u64,
+    /// The node that was started with an old copy of its data and hasn't exited yet.
+    pub(super) node_on_old_copy: Option<NodeId>,
+    /// The node, if any, that is being kept down while the membership changes.
+    absence: Option<targeted::Absence>,
+    initial_members: Vec<NodeId>,
+    removed_members: Vec<NodeId>,
+    /// The membership change that the operator is working on.
     pub(super) goal: Option<Goal>,
-    pub(super) interrupts: u32,
-    pub(super) record: Record,
+    /// How many times the user has interrupted the run (Ctrl-C).
+    pub(super) interrupt_count: u32,
+    pub(super) observations: Observations,
 }
 
-/// The events of a run.
+/// What the nemesis did and observed during a run.
 #[derive(Clone, Debug, Default)]
-pub struct Record {
-    /// The number of events of each kind.
+pub struct Observations {
+    /// How often each kind of fault or event occurred, by counter name.
     pub counts: BTreeMap<&'static str, u64>,
-    /// All violations.
-    pub wrong: Vec<String>,
-    /// The maximum memory of each node, in bytes, if the system reports it.
-    pub memory: BTreeMap<NodeId, u64>,
-    /// A line of text for each fault, and for the other events of the run.
+    /// A description of each case in which a node misbehaved.
+    pub violations: Vec<String>,
+    /// Each node's peak memory use in bytes, if the operating system reports it.
+    pub peak_memory: BTreeMap<NodeId, u64>,
+    /// One line of text for each fault or other event.
     pub events: Vec<String>,
-    /// The number of damaged logs.
-    pub damaged: u64,
-    /// How many of the damaged logs were refused, with the file and the position.
-    pub refused: u64,
+    /// The number of write-ahead logs that were corrupted.
+    pub corrupted_logs: u64,
+    /// How many corrupted logs were rejected with an error that gave the file and the offset.
+    pub rejected_logs: u64,
 }
 
 impl Nemesis {
-    /// Starts the proxies between the nodes. No node runs yet.
+    /// Starts the proxies between the nodes, but not the nodes themselves.
     pub(super) fn new(supervisor: Supervisor, plan: &Plan) -> anyhow::Result<Self> {
         let seed = plan.seed;
-        let network = Network::between(&supervisor.cluster.members, seed)?;
+        let network = Network::start(&supervisor.cluster.members, seed)?;
+
         Ok(Self {
-            first: supervisor.cluster.members.keys().copied().collect(),
-            removed: Vec::new(),
+            initial_members: supervisor.cluster.members.keys().copied().collect(),
+            removed_members: Vec::new(),
             goal: None,
             supervisor,
             network,
             rng: ChaCha8Rng::seed_from_u64(seed),
-            lie: plan.faults.contains(&Fault::Lie),
-            hangs: plan.faults.contains(&Fault::Stall),
-            ready: BTreeSet::new(),
-            down: BTreeMap::new(),
-            paused: BTreeMap::new(),
-            failing: BTreeSet::new(),
-            damaged: BTreeMap::new(),
+            disks_skip_syncs: plan.fault_kinds.contains(&Fault::Lie),
+            syncs_hang: plan.fault_kinds.contains(&Fault::Stall),
+            ready_nodes: BTreeSet::new(),
+            down_until: BTreeMap::new(),
+            paused_until: BTreeMap::new(),
+            failing_disks: BTreeSet::new(),
+            corrupted_offsets: BTreeMap::new(),
             recovering: None,
-            replaced: 0,
-            old_copy: None,
-            away: None,
-            interrupts: 0,
-            record: Record::default(),
+            replaced_disk_count: 0,
+            node_on_old_copy: None,
+            absence: None,
+            interrupt_count: 0,
+            observations: Observations::default(),
         })
     }
 
-    /// Whether the nodes record their runs. A node that has lost its data, or has compacted its log, cannot continue
-    /// its recording. So with a recording, no log is damaged or compacted.
-    const fn is_recorded(&self) -> bool {
+    /// Whether the nodes record their runs for replay. A node can't continue its recording after losing its data or
+    /// compacting its log, so recorded runs never corrupt or compact a log.
+    const fn is_recording(&self) -> bool {
         self.supervisor.cluster.record.is_some()
     }
 
+    /// Returns the cluster's current nodes, including any that are down.
     pub(super) fn nodes(&self) -> Vec<NodeId> {
         self.supervisor.cluster.members.keys().copied().collect()
     }
 
-    /// Whether all nodes run, vote, and are ready.
-    pub(super) fn is_whole(&self) -> bool {
-        self.ready.len() == self.nodes().len() && self.recovering.is_none()
+    /// Whether all nodes are running, ready and able to vote.
+    pub(super) fn are_all_nodes_ready(&self) -> bool {
+        self.ready_nodes.len() == self.nodes().len() && self.recovering.is_none()
     }
 
-    /// Starts a node. `faults` are the faults of its disk.
-    pub(super) fn start(&mut self, node: NodeId, faults: Option<String>) -> anyhow::Result<()> {
-        self.down.remove(&node);
-        self.ready.remove(&node);
-        self.failing.remove(&node);
-        // A first member keeps its first options, so it must find the later members by itself.
-        let has_joined = !self.first.contains(&node);
-        let peers = if has_joined { self.nodes() } else { self.first.clone() };
-        let peers = peers
+    /// Starts a node. `disk_faults` is a value for its `--disk-faults` option, and overrides the run's default.
+    pub(super) fn start_node(&mut self, node: NodeId, disk_faults: Option<String>) -> anyhow::Result<()> {
+        self.down_until.remove(&node);
+        self.ready_nodes.remove(&node);
+        self.failing_disks.remove(&node);
+
+        // An initial member always restarts with its original peer list, so it has to discover later members by itself.
+        let joined_later = !self.initial_members.contains(&node);
+        let peers = if joined_later { self.nodes() } else { self.initial_members.clone() };
+        let peer_list = peers
             .iter()
-            .map(|peer| format!("{}={}", peer.0, self.network.address(*peer)))
+            .map(|peer| format!("{}={}", peer.0, self.network.proxy_address(*peer)))
             .collect::<Vec<_>>()
             .join(",");
-        let listen = self.supervisor.cluster.members[&node].to_string();
-        let checkpoint_past = if self.is_recorded() { NEVER } else { "1" };
+        let listen_address = self.supervisor.cluster.members[&node].to_string();
+        let checkpoint_threshold = if self.is_recording() { NEVER_CHECKPOINT_MIB } else { "1" };
         let mut options =
-            ["--peers", &peers, "--listen", &listen, "--checkpoint-past", checkpoint_past].map(str::to_owned).to_vec();
-        options.extend(has_joined.then(|| "--join".into()));
-        if let Some(faults) = faults.or_else(|| self.lie.then(|| "lie:1".into())) {
-            self.failing.insert(node);
-            options.extend(["--disk-faults".into(), faults]);
-        } else if self.hangs {
-            options.extend(["--disk-faults".into(), format!("slow:{HANGS},seed:{}", self.rng.random::<u32>())]);
+            ["--peers", &peer_list, "--listen", &listen_address, "--checkpoint-past", checkpoint_threshold]
+                .map(str::to_owned)
+                .to_vec();
+        options.extend(joined_later.then(|| "--join".into()));
+
+        if let Some(disk_faults) = disk_faults.or_else(|| self.disks_skip_syncs.then(|| "lie:1".into())) {
+            self.failing_disks.insert(node);
+            options.extend(["--disk-faults".into(), disk_faults]);
+        } else if self.syncs_hang {
+            options.extend([
+                "--disk-faults".into(),
+                format!("slow:{SYNC_HANG_PROBABILITY},seed:{}", self.rng.random::<u32>()),
+            ]);
         }
+
         self.supervisor.start_with(node, &options).map(drop)
     }
 
-    /// Starts a new node that listens at `address`. Returns the address at which the other nodes reach it.
-    pub(super) fn add(&mut self, node: NodeId, address: SocketAddr) -> anyhow::Result<SocketAddr> {
+    /// Starts a new node that listens on `address`. Returns the address of its proxy, which the other nodes connect to.
+    pub(super) fn add_node(&mut self, node: NodeId, address: SocketAddr) -> anyhow::Result<SocketAddr> {
         self.supervisor.cluster.members.insert(node, address);
-        self.network.add(node, &self.supervisor.cluster.members)?;
-        self.start(node, None).map(|()| self.network.address(node))
+        self.network.add_proxy(node, &self.supervisor.cluster.members)?;
+        self.start_node(node, None).map(|()| self.network.proxy_address(node))
     }
 
-    /// Kills a removed node permanently.
-    pub(super) fn remove(&mut self, node: NodeId) {
-        self.hold(node);
+    /// Permanently kills a node that has been removed from the cluster.
+    pub(super) fn remove_node(&mut self, node: NodeId) {
+        self.kill_without_restart(node);
         self.supervisor.cluster.members.remove(&node);
         self.recovering.take_if(|(recovering, _)| *recovering == node);
-        self.record.damaged -= u64::from(self.damaged.remove(&node).is_some()); // it never opens its log again
-        self.removed.push(node);
+        // The node never opens its log again, so it can't be expected to reject a corrupted one.
+        if self.corrupted_offsets.remove(&node).is_some() {
+            self.observations.corrupted_logs -= 1;
+        }
+        self.removed_members.push(node);
     }
 
-    /// Kills a node, and does not start it again.
-    pub(super) fn hold(&mut self, node: NodeId) {
+    /// Kills a node without scheduling a restart.
+    pub(super) fn kill_without_restart(&mut self, node: NodeId) {
         self.kill(node, Instant::now());
-        self.down.remove(&node);
+        self.down_until.remove(&node);
     }
 
-    /// Whether the node joins or leaves in the current change of members.
-    fn is_in_goal(&self, node: NodeId) -> bool {
-        self.goal.iter().any(|goal| goal.leaves == Some(node) || goal.joins.iter().any(|(new, _)| *new == node))
+    /// Whether `node` is joining or leaving in the current membership change.
+    fn is_joining_or_leaving(&self, node: NodeId) -> bool {
+        self.goal
+            .iter()
+            .any(|goal| goal.leaves == Some(node) || goal.joins.iter().any(|(new_node, _)| *new_node == node))
     }
 
-    /// Returns whether the node could be paused.
+    /// Pauses a node until the given time. Returns whether that succeeded.
     fn pause(&mut self, node: NodeId, until: Instant) -> bool {
         let is_paused = self.supervisor.pause(node);
-        self.paused.extend(is_paused.then_some((node, until)));
+        if is_paused {
+            self.paused_until.insert(node, until);
+        }
         is_paused
     }
 
-    fn kill(&mut self, node: NodeId, until: Instant) {
-        self.measure(node);
+    /// Kills a node and schedules its restart.
+    fn kill(&mut self, node: NodeId, restart_at: Instant) {
+        self.sample_memory(node);
         self.supervisor.kill(node);
-        self.ready.remove(&node);
-        self.paused.remove(&node);
-        self.down.insert(node, until);
+        self.ready_nodes.remove(&node);
+        self.paused_until.remove(&node);
+        self.down_until.insert(node, restart_at);
     }
 
-    /// Injects a planned fault, and returns its description. Returns `None` if this fault is not possible now.
+    /// Injects a planned fault and returns its description, or `None` if the fault isn't possible at the moment.
     pub(super) fn inject(&mut self, fault: &PlannedFault, leader: Option<NodeId>) -> anyhow::Result<Option<String>> {
-        let PlannedFault { lasts, kind, about, what, .. } = fault;
-        let until = Instant::now() + *lasts;
-        let mut about = about.clone();
-        match what {
-            What::Network(directions, faults) => self.network.inject(until, directions.clone(), *faults),
-            What::KillAll => {
-                let away = self.away();
-                self.nodes().into_iter().filter(|node| Some(*node) != away).for_each(|node| self.kill(node, until));
+        let PlannedFault { duration, counter_name, description, action, .. } = fault;
+        let until = Instant::now() + *duration;
+        let mut description = description.clone();
+
+        match action {
+            Action::Network(directions, faults) => self.network.inject(until, directions.clone(), *faults),
+            Action::KillAll => {
+                let absent_node = self.absent_node();
+                for node in self.nodes() {
+                    if Some(node) != absent_node {
+                        self.kill(node, until);
+                    }
+                }
             }
-            What::PauseAll => self.nodes().into_iter().for_each(|node| _ = self.pause(node, until)),
-            What::OldCopy => unreachable!("`Run` injects an old copy itself, in several steps"),
-            What::Node(victim, node_fault) => {
-                let at =
-                    |place| self.ready.iter().copied().find(|node| self.network.place(*node) == place).unwrap_or(place);
-                let victim = victim.map(at).or(leader).or_else(|| self.ready.first().copied());
-                let Some(victim) = victim.filter(|victim| self.ready.contains(victim)) else { return Ok(None) };
-                if !self.inject_into(victim, *node_fault, *lasts, leader)? {
+            Action::PauseAll => {
+                for node in self.nodes() {
+                    self.pause(node, until);
+                }
+            }
+            Action::OldCopy => unreachable!("`Run` injects an old copy itself, in several steps"),
+            Action::Node(planned_victim, node_fault) => {
+                // The plan only names initial members, so find a ready node that shares that member's faults.
+                let resolve = |member| {
+                    self.ready_nodes
+                        .iter()
+                        .copied()
+                        .find(|node| self.network.representative(*node) == member)
+                        .unwrap_or(member)
+                };
+                let victim = planned_victim.map(resolve).or(leader).or_else(|| self.ready_nodes.first().copied());
+                let Some(victim) = victim.filter(|victim| self.ready_nodes.contains(victim)) else { return Ok(None) };
+                if !self.inject_node_fault(victim, *node_fault, *duration, leader)? {
                     return Ok(None);
                 }
-                let leads = if Some(victim) == leader { " (leader)" } else { "" };
-                about = if about.is_empty() { format!("{victim}{leads}") } else { format!("{victim}{leads}: {about}") };
+
+                let leader_suffix = if Some(victim) == leader { " (leader)" } else { "" };
+                description = if description.is_empty() {
+                    format!("{victim}{leader_suffix}")
+                } else {
+                    format!("{victim}{leader_suffix}: {description}")
+                };
             }
         }
-        *self.record.counts.entry(kind).or_default() += 1;
-        Ok(Some(format!("{:<16} {about:<40} for {} ms", label(kind), lasts.as_millis())))
+
+        *self.observations.counts.entry(counter_name).or_default() += 1;
+        Ok(Some(format!("{:<16} {description:<40} for {} ms", counter_label(counter_name), duration.as_millis())))
     }
 
-    /// Injects a fault into one node. Returns whether this was possible.
-    fn inject_into(
+    /// Injects a fault into one node. Returns whether that was possible.
+    fn inject_node_fault(
         &mut self,
         node: NodeId,
         fault: NodeFault,
-        lasts: Duration,
+        duration: Duration,
         leader: Option<NodeId>,
     ) -> anyhow::Result<bool> {
-        let until = Instant::now() + lasts;
+        let until = Instant::now() + duration;
         match fault {
             NodeFault::Kill => self.kill(node, until),
             NodeFault::Pause => return Ok(self.pause(node, until)),
             NodeFault::Stall => return Ok(self.stall(node, until)),
-            NodeFault::Away => return Ok(self.send_away(node, leader, lasts)),
+            NodeFault::Absence => return Ok(self.start_absence(node, leader, duration)),
             NodeFault::Wipe => return self.wipe(node, until),
-            NodeFault::Damage(part, pattern) => return self.damage(node, part, pattern, until),
-            NodeFault::FailingDisk(often) => {
+            NodeFault::CorruptLog { position, bit_mask } => return self.corrupt_log(node, position, bit_mask, until),
+            NodeFault::FailingDisk { failures_per_1000 } => {
                 self.kill(node, until);
-                let chance = f64::from(often) / 3_000.0;
+                // Split the failure rate evenly between the three kinds of disk error.
+                let probability = f64::from(failures_per_1000) / 3_000.0;
                 let seed: u32 = self.rng.random();
-                let faults = format!("fsync:{chance},full:{chance},short:{chance},slow:0.02,seed:{seed}");
-                self.start(node, Some(faults))?;
+                let disk_faults =
+                    format!("fsync:{probability},full:{probability},short:{probability},slow:0.02,seed:{seed}");
+                self.start_node(node, Some(disk_faults))?;
             }
         }
         Ok(true)
     }
 
-    /// Ends the faults whose time is over. Then waits for one event until `deadline`, and handles it.
-    pub(super) fn next_event(&mut self, deadline: Instant) -> anyhow::Result<()> {
+    /// Ends any faults that have expired, then waits until `deadline` for one process event and handles it.
+    pub(super) fn poll(&mut self, deadline: Instant) -> anyhow::Result<()> {
         let now = Instant::now();
-        let again: Vec<_> = self.down.extract_if(.., |_, until| *until <= now).collect();
-        for (node, _) in again {
-            self.start(node, None)?;
+        let due_for_restart: Vec<_> = self.down_until.extract_if(.., |_, until| *until <= now).collect();
+        for (node, _) in due_for_restart {
+            self.start_node(node, None)?;
         }
-        for (node, _) in self.paused.extract_if(.., |_, until| *until <= now) {
+        for (node, _) in self.paused_until.extract_if(.., |_, until| *until <= now) {
             self.supervisor.resume(node);
         }
-        self.network.end(now);
+        self.network.expire_faults(now);
         self.check_recovery();
+
         match self.supervisor.next_event(deadline)? {
             None | Some(Event::Printed { .. }) => {}
-            Some(Event::Interrupted) => self.interrupts += 1,
+            Some(Event::Interrupted) => self.interrupt_count += 1,
             Some(Event::Ready { node, .. }) => {
-                self.ready.insert(node);
-                if let Some(at) = self.damaged.remove(&node) {
-                    self.record.wrong.push(format!("{node} started although byte {at} of its log had been corrupted"));
+                self.ready_nodes.insert(node);
+                if let Some(offset) = self.corrupted_offsets.remove(&node) {
+                    self.observations
+                        .violations
+                        .push(format!("{node} started although byte {offset} of its log had been corrupted"));
                 }
             }
-            Some(Event::Ended { node, status }) => self.ended(node, status)?,
+            Some(Event::Ended { node, status }) => self.on_node_exit(node, status)?,
         }
         Ok(())
     }
 
-    /// Handles the end of a node that this program has not killed.
-    fn ended(&mut self, node: NodeId, status: ExitStatus) -> anyhow::Result<()> {
-        self.ready.remove(&node);
-        self.paused.remove(&node);
-        self.down.insert(node, Instant::now() + AGAIN);
-        let words = self.supervisor.cluster.last_words(node);
-        let failed = status.code() == Some(4);
+    /// Handles the exit of a node that the nemesis didn't kill. Records a violation unless the node had a valid reason.
+    fn on_node_exit(&mut self, node: NodeId, status: ExitStatus) -> anyhow::Result<()> {
+        self.ready_nodes.remove(&node);
+        self.paused_until.remove(&node);
+        self.down_until.insert(node, Instant::now() + RESTART_DELAY);
+
+        let last_message = self.supervisor.cluster.last_words(node);
+        let exited_with_error = status.code() == Some(ERROR_EXIT_CODE);
+        // A node that is leaving the cluster may shut down by itself, and isn't restarted.
         if status.success() && self.goal.as_ref().is_some_and(|goal| goal.leaves == Some(node)) {
-            self.down.remove(&node);
+            self.down_until.remove(&node);
             return Ok(());
         }
-        if failed && self.supervisor.cluster.cause(node) == Cause::PortTaken {
-            return Ok(()); // another program uses the port for a moment
+
+        if exited_with_error && self.supervisor.cluster.cause(node) == Cause::PortTaken {
+            return Ok(()); // another program is temporarily using the port
         }
-        if failed && self.failing.contains(&node) && words.contains("injected by --disk-faults") {
-            *self.record.counts.entry("ended by its disk").or_default() += 1;
+
+        if exited_with_error && self.failing_disks.contains(&node) && last_message.contains("injected by --disk-faults")
+        {
+            *self.observations.counts.entry("ended by its disk").or_default() += 1;
             return Ok(());
         }
-        if !self.refuses_data(node, status, &words)? {
-            self.record.wrong.push(format!("{node} exited unexpectedly ({status}): {words}"));
+
+        if !self.handle_exit_on_bad_data(node, status, &last_message)? {
+            self.observations.violations.push(format!("{node} exited unexpectedly ({status}): {last_message}"));
         }
         Ok(())
     }
 
-    fn logged(&self, node: NodeId) -> String {
+    /// Returns the diagnostic output that a node has logged so far.
+    fn read_output(&self, node: NodeId) -> String {
         fs::read_to_string(self.supervisor.cluster.log(node)).unwrap_or_default()
     }
 
-    /// Ends all faults, and starts all nodes that are down. Nodes with a failing disk are killed first, and start again
-    /// with a correct one. With `power`, all nodes are killed first, at the same time.
-    pub(super) fn heal(&mut self, power: bool) -> anyhow::Result<()> {
+    /// Ends all faults and restarts all nodes that are down. Nodes with a failing disk are killed and restarted with a
+    /// healthy one. If `kill_all` is set, every node is killed first, as in a power failure.
+    pub(super) fn heal(&mut self, kill_all: bool) -> anyhow::Result<()> {
         self.network.heal();
-        for node in std::mem::take(&mut self.paused).into_keys() {
+        for node in std::mem::take(&mut self.paused_until).into_keys() {
             self.supervisor.resume(node);
         }
-        (self.lie, self.away) = (false, None);
+        self.disks_skip_syncs = false;
+        self.absence = None;
+
         let now = Instant::now();
-        let killed: Vec<NodeId> =
-            self.nodes().into_iter().filter(|node| power || self.failing.contains(node)).collect();
-        killed.into_iter().for_each(|node| self.kill(node, now));
-        if power {
-            *self.record.counts.entry("kill all").or_default() += 1;
+        let victims: Vec<NodeId> =
+            self.nodes().into_iter().filter(|node| kill_all || self.failing_disks.contains(node)).collect();
+        for node in victims {
+            self.kill(node, now);
         }
-        self.down.values_mut().for_each(|again| *again = now);
-        self.next_event(now)
+        if kill_all {
+            *self.observations.counts.entry("kill all").or_default() += 1;
+        }
+
+        for restart_at in self.down_until.values_mut() {
+            *restart_at = now;
+        }
+        self.poll(now)
     }
 
-    /// A short description of all current faults.
-    pub(super) fn state(&self) -> String {
-        let mut words: Vec<String> = self.down.keys().map(|node| format!("{node} down")).collect();
-        words.extend(self.paused.keys().map(|node| format!("{node} paused")));
-        words.extend(self.recovering.map(|(node, _)| format!("{node} recovering its data")));
-        if 0 < self.network.faults() {
-            words.push(counted(self.network.faults(), "network fault"));
+    /// Summarises the current faults for the progress bar.
+    pub(super) fn describe_faults(&self) -> String {
+        let mut parts: Vec<String> = self.down_until.keys().map(|node| format!("{node} down")).collect();
+        parts.extend(self.paused_until.keys().map(|node| format!("{node} paused")));
+        parts.extend(self.recovering.map(|(node, _)| format!("{node} recovering its data")));
+        if self.network.active_fault_count() > 0 {
+            parts.push(counted(self.network.active_fault_count(), "network fault"));
         }
-        words.join(", ")
+        parts.join(", ")
     }
 
-    pub(super) fn measure_all(&mut self) {
-        self.nodes().into_iter().for_each(|node| self.measure(node));
-    }
-
-    fn measure(&mut self, node: NodeId) {
-        if let Some(bytes) = self.supervisor.pid(node).and_then(most_memory) {
-            let most = self.record.memory.entry(node).or_default();
-            *most = bytes.max(*most);
+    /// Updates the peak memory use of every running node.
+    pub(super) fn sample_all_memory(&mut self) {
+        for node in self.nodes() {
+            self.sample_memory(node);
         }
     }
 
-    /// Reads what only the logs contain: the numbers of elected leaders and received snapshots, and all panics.
-    pub(super) fn read_logs(&mut self) {
-        let (mut leaders, mut snapshots) = (0, 0);
-        for node in self.nodes().into_iter().chain(self.removed.clone()) {
-            let log = self.logged(node);
-            let elected = [r#""message":"leads""#, "now leads the cluster"]; // released versions log the first form
-            leaders += log.lines().filter(|line| elected.iter().any(|words| line.contains(words))).count();
-            // Before a process follows a leader, it installs the snapshot on its own disk.
-            let following = log.split(r#""message":"ready""#).filter_map(|process| process.split_once("follows"));
-            snapshots += following.map(|(_, log)| log.matches("has installed a snapshot").count()).sum::<usize>();
-            let panics = log.lines().filter(|line| line.contains("panicked at"));
-            self.record.wrong.extend(panics.map(|line| format!("{node}: {line}")));
+    fn sample_memory(&mut self, node: NodeId) {
+        if let Some(bytes) = self.supervisor.pid(node).and_then(peak_memory_bytes) {
+            let peak = self.observations.peak_memory.entry(node).or_default();
+            *peak = bytes.max(*peak);
         }
-        self.record.counts.insert("leaders", leaders as u64);
-        self.record.counts.insert("snapshots received", snapshots as u64);
-        let (lost, resets) = self.network.losses();
-        self.record.counts.insert("losses behind TCP", lost);
-        self.record.counts.insert("resets", resets);
+    }
+
+    /// Completes the observations at the end of a run. Elections, received snapshots and panics are only visible in the
+    /// nodes' diagnostic output, and the proxies count the network losses.
+    pub(super) fn collect_final_observations(&mut self) {
+        let mut election_count = 0;
+        let mut snapshot_count = 0;
+        for node in self.nodes().into_iter().chain(self.removed_members.clone()) {
+            let output = self.read_output(node);
+            let election_markers = [r#""message":"leads""#, "now leads the cluster"]; // released versions log the first
+            election_count +=
+                output.lines().filter(|line| election_markers.iter().any(|marker| line.contains(marker))).count();
+
+            // On startup, a node installs the snapshot from its own disk. For each incarnation of the node, count only
+            // the snapshots that it installed after it started following a leader.
+            let incarnations = output.split(r#""message":"ready""#);
+            for (_, output_as_follower) in incarnations.filter_map(|incarnation| incarnation.split_once("follows")) {
+                snapshot_count += output_as_follower.matches("has installed a snapshot").count();
+            }
+
+            let panics = output.lines().filter(|line| line.contains("panicked at"));
+            self.observations.violations.extend(panics.map(|line| format!("{node}: {line}")));
+        }
+
+        self.observations.counts.insert("leaders", election_count as u64);
+        self.observations.counts.insert("snapshots received", snapshot_count as u64);
+        let (dropped_chunks, resets) = self.network.loss_counts();
+        self.observations.counts.insert("losses behind TCP", dropped_chunks);
+        self.observations.counts.insert("resets", resets);
     }
 }
 
-/// The maximum memory that a process has used, in bytes, or `None` if the system has no `/proc`.
-fn most_memory(pid: u32) -> Option<u64> {
+/// Returns a process's peak resident memory in bytes, or `None` if the system has no `/proc`.
+fn peak_memory_bytes(pid: u32) -> Option<u64> {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
     let kilobytes: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
     Some(kilobytes << 10)
 }
 
-/// A size in MiB that a log never reaches, so it is never compacted. Recorded runs need this, because they do not show
-/// the contents of a checkpoint. Without a recording, logs are compacted at 1 MiB, so that nodes also do this while
-/// there are faults.
-const NEVER: &str = "1048576";
-/// The probability that a sync hangs for up to half a second, so that several timers are overdue after it.
-const HANGS: f64 = 0.001;
-/// The pause before a node that has ended is started again.
-const AGAIN: Duration = Duration::from_millis(300);
+/// The exit code of a node that stops because of an error.
+const ERROR_EXIT_CODE: i32 = 4;
+/// A checkpoint threshold that no log ever reaches, which disables compaction. Recorded runs need this, because a
+/// recording doesn't show the contents of a checkpoint. Other runs use 1 MiB, so that nodes compact their logs while
+/// faults are being injected.
+const NEVER_CHECKPOINT_MIB: &str = "1048576";
+/// The probability that a sync hangs for up to half a second, which leaves several timers overdue.
+const SYNC_HANG_PROBABILITY: f64 = 0.001;
+/// The delay before restarting a node that has exited by itself.
+const RESTART_DELAY: Duration = Duration::from_millis(300);

@@ -1,18 +1,20 @@
-//! The network between the nodes: one proxy for each node. The proxies inject network faults.
+//! Injects network faults by putting a TCP proxy in front of each node.
 //!
-//! The address of a node is that of its proxy, which reads the caller from the hello. Clients have no faults. A
-//! connection from n1 to n2 carries messages to n2, and only heartbeats back to n1. So a fault in the *direction* from
-//! n1 to n2 affects these messages, and also the heartbeats on the connection that n2 has opened to n1.
+//! Peers connect to a node's proxy, which identifies the caller from its first handshake message (`Hello`). The planned
+//! faults don't apply to clients. A connection from n1 to n2 carries messages to n2 and only heartbeats back to n1. A
+//! fault in the *direction* from n1 to n2 therefore affects those messages, and also the heartbeats on the connection
+//! that n2 has opened to n1.
 //!
-//! Faults are planned for the first members. A node that joins later has the faults of one of them: its *place*.
+//! Faults are planned in terms of the initial members. A node that joins later shares the faults of one of them, which
+//! is called its *representative*.
 //!
-//! TCP hides lost packets. So the proxies inject only faults that a program can see in spite of TCP:
+//! TCP hides packet loss, so the proxies only inject faults that a program can observe through TCP:
 //!
-//! - Bytes are late, or a connection is slow.
+//! - Bytes are delayed, or a connection's bandwidth is limited.
 //! - A direction is cut. Its bytes arrive when the cut ends, however old they are, unless one side has closed the
 //!   connection.
-//! - Bytes are missing, or a connection is reset in the middle of a frame. Then the connection ends, and all bytes on
-//!   their way are lost.
+//! - Bytes go missing, or a connection is reset in the middle of a frame. The connection then ends, and all bytes in
+//!   flight are lost.
 
 use std::{
     collections::BTreeMap,
@@ -39,198 +41,246 @@ use tokio::{
     time::{sleep, sleep_until},
 };
 
-/// The sender and the receiver of messages.
+/// One direction of the link between two nodes, as `(sender, receiver)`.
 pub type Direction = (NodeId, NodeId);
 
-/// The faults in one direction.
+/// The faults that affect one direction of a link. They apply to each *chunk*: the bytes returned by one socket read.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct LinkFaults {
-    /// Whether no bytes arrive.
+    /// Whether the direction is blocked, so that no bytes arrive.
     pub cut: bool,
-    /// The maximum delay. The delay of each chunk is random.
+    /// The maximum delay. Each chunk is delayed by a random time up to this limit.
     pub delay: Duration,
-    /// The maximum number of bytes per second, if there is a limit.
+    /// The bandwidth limit in bytes per second, if any.
     pub rate: Option<u64>,
-    /// The probability that a chunk is lost or resets the connection.
+    /// The probability that a chunk is dropped or causes a connection reset.
     pub loss: f64,
 }
 
 impl LinkFaults {
-    /// Combines the faults of two sets. If both have a fault, the worse value counts.
-    fn and(self, other: Self) -> Self {
+    /// Combines two sets of faults, taking the more severe value of each field.
+    fn combine(self, other: Self) -> Self {
         let rate = [self.rate, other.rate].into_iter().flatten().min();
-        let (delay, loss) = (self.delay.max(other.delay), self.loss.max(other.loss));
+        let delay = self.delay.max(other.delay);
+        let loss = self.loss.max(other.loss);
         Self { cut: self.cut || other.cut, delay, rate, loss }
     }
 }
 
-/// The proxies between all nodes, on their own thread. They end when this value is dropped.
+/// The proxies of all nodes. They run on a background thread, which stops when this value is dropped.
 pub struct Network {
-    proxies_at: BTreeMap<NodeId, SocketAddr>,
-    /// The first members.
-    places: Vec<NodeId>,
-    /// The faults between two places. There are none within one place.
-    directions: BTreeMap<Direction, watch::Sender<LinkFaults>>,
-    /// The current faults, and when each of them ends.
-    current: Vec<(Instant, Vec<Direction>, LinkFaults)>,
-    chance: Arc<Mutex<Chance>>,
+    proxy_addresses: BTreeMap<NodeId, SocketAddr>,
+    initial_members: Vec<NodeId>,
+    /// Publishes the combined faults for each direction between two representatives. It includes the direction from
+    /// each representative to itself, which has no planned faults.
+    link_faults: BTreeMap<Direction, watch::Sender<LinkFaults>>,
+    active_faults: Vec<ActiveFault>,
+    sampler: Arc<Mutex<FaultSampler>>,
     runtime: Handle,
-    /// The thread of the proxies ends when this is dropped.
-    _running: oneshot::Sender<()>,
+    /// Dropping this sender stops the proxies' thread.
+    _stop_on_drop: oneshot::Sender<()>,
 }
 
-/// Decides which chunks are lost and which connections are reset, and counts them.
-struct Chance {
+/// A network fault that has been injected and hasn't expired yet.
+struct ActiveFault {
+    until: Instant,
+    affected_directions: Vec<Direction>,
+    faults: LinkFaults,
+}
+
+/// Bytes that a proxy has read and not yet delivered.
+struct Chunk {
+    arrival_time: Instant,
+    bytes: Vec<u8>,
+    /// Whether the connection is reset after these bytes.
+    ends_connection: bool,
+}
+
+/// Randomly decides which chunks are dropped and which connections are reset, and counts both.
+struct FaultSampler {
     rng: ChaCha8Rng,
-    lost: u64,
+    dropped_chunks: u64,
     resets: u64,
 }
 
-/// A proxy for one caller: the node to which it connects, and the faults in both directions.
+/// Relays the connections from one caller to one node.
 #[derive(Clone)]
 struct Proxy {
+    /// The node's real address.
     target: SocketAddr,
-    there: watch::Receiver<LinkFaults>,
-    back: watch::Receiver<LinkFaults>,
-    chance: Arc<Mutex<Chance>>,
+    /// The faults from the caller to the node.
+    forward_faults: watch::Receiver<LinkFaults>,
+    /// The faults from the node to the caller.
+    reverse_faults: watch::Receiver<LinkFaults>,
+    sampler: Arc<Mutex<FaultSampler>>,
 }
 
 impl Network {
-    /// Starts the proxies between all of `members`, without faults.
+    /// Starts a proxy for each of `members`, initially without any faults.
     ///
     /// # Errors
     ///
-    /// If there are no free ports, or the thread cannot be started.
-    pub fn between(members: &BTreeMap<NodeId, SocketAddr>, seed: u64) -> anyhow::Result<Self> {
-        let nodes: Vec<NodeId> = members.keys().copied().collect();
-        let directions = directions(&nodes, |_, _| true).into_iter().chain(nodes.iter().map(|node| (*node, *node)));
-        let directions: BTreeMap<_, _> = directions.map(|pair| (pair, watch::Sender::default())).collect();
-        let chance = Arc::new(Mutex::new(Chance { rng: ChaCha8Rng::seed_from_u64(seed), lost: 0, resets: 0 }));
+    /// If there are no free ports or the thread can't be started.
+    pub fn start(members: &BTreeMap<NodeId, SocketAddr>, seed: u64) -> anyhow::Result<Self> {
+        let initial_members: Vec<NodeId> = members.keys().copied().collect();
+        let loopbacks = initial_members.iter().map(|node| (*node, *node));
+        let all_directions = directions_where(&initial_members, |_, _| true).into_iter().chain(loopbacks);
+        let link_faults = all_directions.map(|direction| (direction, watch::Sender::default())).collect();
+        let sampler = FaultSampler { rng: ChaCha8Rng::seed_from_u64(seed), dropped_chunks: 0, resets: 0 };
+
         let runtime = Builder::new_current_thread().enable_io().enable_time().build()?;
-        let (handle, (running, stopped)) = (runtime.handle().clone(), oneshot::channel());
-        thread::Builder::new().name("network".into()).spawn(move || drop(runtime.block_on(stopped)))?;
-        let (proxies_at, current) = (BTreeMap::new(), Vec::new());
-        let mut network =
-            Self { proxies_at, places: nodes, directions, current, chance, runtime: handle, _running: running };
-        members.keys().try_for_each(|node| network.add(*node, members))?;
+        let handle = runtime.handle().clone();
+        let (stop_sender, stop_receiver) = oneshot::channel();
+        thread::Builder::new().name("network".into()).spawn(move || drop(runtime.block_on(stop_receiver)))?;
+
+        let mut network = Self {
+            proxy_addresses: BTreeMap::new(),
+            initial_members,
+            link_faults,
+            active_faults: Vec::new(),
+            sampler: Arc::new(Mutex::new(sampler)),
+            runtime: handle,
+            _stop_on_drop: stop_sender,
+        };
+        for node in members.keys() {
+            network.add_proxy(*node, members)?;
+        }
         Ok(network)
     }
 
-    /// Starts the proxy of `node`, which is one of `members`.
+    /// Starts the proxy for `node`, which must be one of `members`.
     ///
     /// # Errors
     ///
     /// If there is no free port.
-    pub fn add(&mut self, node: NodeId, members: &BTreeMap<NodeId, SocketAddr>) -> anyhow::Result<()> {
-        let listener = listen_beside(|address| members.values().any(|member| *member == address));
+    pub fn add_proxy(&mut self, node: NodeId, members: &BTreeMap<NodeId, SocketAddr>) -> anyhow::Result<()> {
+        let listener = bind_unreserved_port(|address| members.values().any(|member| *member == address));
         let listener = listener.context("cannot find a free port for a proxy")?;
         listener.set_nonblocking(true)?;
-        self.proxies_at.insert(node, listener.local_addr()?);
-        let (target, to) = (members[&node], self.place(node));
-        let faults = |direction| self.directions[&direction].subscribe();
-        let proxy = |(there, back)| Proxy {
+        self.proxy_addresses.insert(node, listener.local_addr()?);
+
+        let target = members[&node];
+        let to = self.representative(node);
+        let subscribe = |direction| self.link_faults[&direction].subscribe();
+        let new_proxy = |(forward, reverse)| Proxy {
             target,
-            there: faults(there),
-            back: faults(back),
-            chance: Arc::clone(&self.chance),
+            forward_faults: subscribe(forward),
+            reverse_faults: subscribe(reverse),
+            sampler: Arc::clone(&self.sampler),
         };
-        let peers = (0..NodeId::LIMIT).map(NodeId).map(|peer| (Some(peer), self.place(peer)));
-        let callers = peers.chain([(None, to)]).map(|(caller, from)| (caller, proxy(((from, to), (to, from)))));
-        let _runtime = self.runtime.enter();
-        tokio::spawn(serve(TcpListener::from_std(listener)?, Arc::new(callers.collect())));
+        // Prepare a proxy for every possible peer, and one for clients under the key `None`.
+        let peers = (0..NodeId::LIMIT).map(NodeId).map(|peer| (Some(peer), self.representative(peer)));
+        let proxies = peers.chain([(None, to)]).map(|(caller, from)| (caller, new_proxy(((from, to), (to, from)))));
+
+        let _runtime_guard = self.runtime.enter();
+        tokio::spawn(accept_connections(TcpListener::from_std(listener)?, Arc::new(proxies.collect())));
         Ok(())
     }
 
-    /// The first member whose faults `node` has. With three first members, n4 and n7 have those of n1.
-    pub fn place(&self, node: NodeId) -> NodeId {
-        let shared = self.places[usize::from(node.0.saturating_sub(1)) % self.places.len()];
-        if self.places.contains(&node) { node } else { shared }
+    /// Returns the initial member whose faults `node` shares. An initial member represents itself. With three initial
+    /// members, n1 also represents n4 and n7.
+    pub fn representative(&self, node: NodeId) -> NodeId {
+        let round_robin_member =
+            self.initial_members[usize::from(node.0.saturating_sub(1)) % self.initial_members.len()];
+        if self.initial_members.contains(&node) { node } else { round_robin_member }
     }
 
-    /// The address at which other nodes reach `node`.
-    pub fn address(&self, node: NodeId) -> SocketAddr {
-        self.proxies_at[&node]
+    /// Returns the address of `node`'s proxy, which the other nodes connect to.
+    pub fn proxy_address(&self, node: NodeId) -> SocketAddr {
+        self.proxy_addresses[&node]
     }
 
-    /// Adds faults in these directions. [`end`](Self::end) ends them when it is called at the time `until` or later.
+    /// Applies `faults` to `directions`. They last until [`expire_faults`](Self::expire_faults) is called with a time
+    /// at or after `until`.
     pub fn inject(&mut self, until: Instant, directions: Vec<Direction>, faults: LinkFaults) {
-        self.current.push((until, directions, faults));
-        self.update();
+        self.active_faults.push(ActiveFault { until, affected_directions: directions, faults });
+        self.publish_faults();
     }
 
-    /// Ends all faults whose time is over.
-    pub fn end(&mut self, now: Instant) {
-        self.current.retain(|(until, ..)| now < *until);
-        self.update();
+    /// Ends all faults that have expired by `now`.
+    pub fn expire_faults(&mut self, now: Instant) {
+        self.active_faults.retain(|fault| now < fault.until);
+        self.publish_faults();
     }
 
     /// Ends all faults.
     pub fn heal(&mut self) {
-        self.current.clear();
-        self.update();
+        self.active_faults.clear();
+        self.publish_faults();
     }
 
-    /// The number of current faults.
-    pub const fn faults(&self) -> usize {
-        self.current.len()
+    /// Returns the number of active faults.
+    pub const fn active_fault_count(&self) -> usize {
+        self.active_faults.len()
     }
 
-    /// How many times bytes were lost, and how many connections were reset.
-    pub fn losses(&self) -> (u64, u64) {
-        let chance = lock(&self.chance);
-        (chance.lost, chance.resets)
+    /// Returns the number of dropped chunks and the number of connection resets, in that order.
+    pub fn loss_counts(&self) -> (u64, u64) {
+        let sampler = lock(&self.sampler);
+        (sampler.dropped_chunks, sampler.resets)
     }
 
-    fn update(&self) {
-        for (direction, sender) in &self.directions {
-            let here = self.current.iter().filter(|(_, directions, _)| directions.contains(direction));
-            let faults = here.fold(LinkFaults::default(), |all, (.., faults)| all.and(*faults));
-            sender.send_if_modified(|now| std::mem::replace(now, faults) != faults);
+    /// Recomputes the combined faults for each direction, and notifies the proxies of any change.
+    fn publish_faults(&self) {
+        for (direction, sender) in &self.link_faults {
+            let applicable_faults =
+                self.active_faults.iter().filter(|fault| fault.affected_directions.contains(direction));
+            let combined =
+                applicable_faults.fold(LinkFaults::default(), |combined, fault| combined.combine(fault.faults));
+            sender.send_if_modified(|published| std::mem::replace(published, combined) != combined);
         }
     }
 }
 
-/// The directions between different nodes that `meant` accepts.
-pub(super) fn directions(nodes: &[NodeId], meant: impl Fn(NodeId, NodeId) -> bool) -> Vec<Direction> {
-    let all = nodes.iter().flat_map(|&from| nodes.iter().map(move |&to| (from, to)));
-    all.filter(|&(from, to)| from != to && meant(from, to)).collect()
+/// Returns all directions between distinct `nodes` for which `predicate(from, to)` is true.
+pub(super) fn directions_where(nodes: &[NodeId], predicate: impl Fn(NodeId, NodeId) -> bool) -> Vec<Direction> {
+    let pairs = nodes.iter().flat_map(|&from| nodes.iter().map(move |&to| (from, to)));
+    pairs.filter(|&(from, to)| from != to && predicate(from, to)).collect()
 }
 
-/// Listens at a free port that is not `taken`. While a node does not run, the system can offer its port as free. If the
-/// proxy for this node listened there, it would connect to itself without end.
-fn listen_beside(mut taken: impl FnMut(SocketAddr) -> bool) -> io::Result<std::net::TcpListener> {
-    let mut refused = Vec::new(); // kept open, so that they are not offered again
+/// Listens on a free local port for which `is_reserved` returns false.
+///
+/// While a node is down, the operating system may offer its port as free. If that node's proxy listened there, it would
+/// connect to itself in an endless loop.
+fn bind_unreserved_port(mut is_reserved: impl FnMut(SocketAddr) -> bool) -> io::Result<std::net::TcpListener> {
+    let mut rejected_listeners = Vec::new(); // kept open so that their ports aren't offered again
     loop {
         let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-        if !taken(listener.local_addr()?) {
+        if !is_reserved(listener.local_addr()?) {
             return Ok(listener);
         }
-        refused.push(listener);
+        rejected_listeners.push(listener);
     }
 }
 
-/// Accepts the connections to one node. `proxies` has the faults for each peer, and for clients.
-async fn serve(listener: TcpListener, proxies: Arc<BTreeMap<Option<NodeId>, Proxy>>) {
+/// Accepts connections to one node and hands each to the proxy for its caller. The key `None` stands for clients.
+async fn accept_connections(listener: TcpListener, proxies: Arc<BTreeMap<Option<NodeId>, Proxy>>) {
     loop {
         let Ok((stream, _)) = listener.accept().await else {
-            sleep(Duration::from_millis(10)).await; // too many files are open: try again later
+            sleep(Duration::from_millis(10)).await; // too many open files, so retry later
             continue;
         };
+
         let proxies = Arc::clone(&proxies);
         tokio::spawn(async move {
-            let mut hello = [0; 1024]; // a caller writes it at once
+            let mut hello = [0; 1024]; // a caller sends the whole message in one write
             let length = stream.peek(&mut hello).await.unwrap_or(0);
-            if let Some(proxy) = caller(&hello[..length]).and_then(|caller| proxies.get(&caller)) {
-                proxy.clone().carry(stream).await;
+            if let Some(proxy) = parse_caller(&hello[..length]).and_then(|caller| proxies.get(&caller)) {
+                proxy.clone().relay_connection(stream).await;
             }
         });
     }
 }
 
-/// Reads the sender of a hello: a node, or `Some(None)` for a client. `hello.rs` of `paxos-node` has the format.
-fn caller(frame: &[u8]) -> Option<Option<NodeId>> {
-    let (name, rest) = frame.get(FRAME_HEADER + 2..)?.split_first_chunk()?;
-    match rest.get(usize::try_from(u64::from_le_bytes(*name)).ok()?..)?.get(1 + 32..)? {
+/// Identifies the sender of a `Hello` frame. Returns `Some(Some(node))` for a peer, `Some(None)` for a client or an
+/// operator, and `None` for an invalid frame. `hello.rs` in `paxos-node` describes the format.
+fn parse_caller(frame: &[u8]) -> Option<Option<NodeId>> {
+    // Skip the version (2 bytes), the length-prefixed cluster name, the key flag (1 byte) and the nonce (32 bytes).
+    let (name_length, rest) = frame.get(FRAME_HEADER + 2..)?.split_first_chunk()?;
+    let after_name = rest.get(usize::try_from(u64::from_le_bytes(*name_length)).ok()?..)?;
+
+    // The role is a little-endian `u32`: 0 for a peer (followed by its ID), 1 for a client and 2 for an operator.
+    match after_name.get(1 + 32..)? {
         [0, 0, 0, 0, node, ..] => Some(Some(NodeId(*node))),
         [1 | 2, 0, 0, 0, ..] => Some(None),
         _ => None,
@@ -238,105 +288,116 @@ fn caller(frame: &[u8]) -> Option<Option<NodeId>> {
 }
 
 impl Proxy {
-    /// Carries one connection, until one side or a fault ends it.
-    async fn carry(mut self, mut caller: TcpStream) {
-        // A connection can open only if both directions work.
-        if self.there.wait_for(|faults| !faults.cut).await.is_err()
-            || self.back.wait_for(|faults| !faults.cut).await.is_err()
+    /// Relays one connection until either side closes it or a fault resets it.
+    async fn relay_connection(mut self, mut caller: TcpStream) {
+        // A connection can only be established while both directions work.
+        if self.forward_faults.wait_for(|faults| !faults.cut).await.is_err()
+            || self.reverse_faults.wait_for(|faults| !faults.cut).await.is_err()
         {
             return;
         }
+
         let Ok(mut target) = TcpStream::connect(self.target).await else { return };
-        let _ = (caller.set_nodelay(true), target.set_nodelay(true)); // an error only makes the connection slower
-        let ((from_caller, to_caller), (from_target, to_target)) = (caller.split(), target.split());
+        let _ = (caller.set_nodelay(true), target.set_nodelay(true)); // a failure only makes the connection slower
+
+        let (from_caller, to_caller) = caller.split();
+        let (from_target, to_target) = target.split();
         tokio::select! {
-            _ = self.pump(self.there.clone(), from_caller, to_target) => {}
-            _ = self.pump(self.back.clone(), from_target, to_caller) => {}
+            _ = self.relay_direction(self.forward_faults.clone(), from_caller, to_target) => {}
+            _ = self.relay_direction(self.reverse_faults.clone(), from_target, to_caller) => {}
         }
     }
 
-    /// Carries the bytes of a connection in one direction. Chunks on their way are in a queue, each with the time at
-    /// which it arrives.
-    async fn pump(
+    /// Relays one direction of a connection. One future reads chunks and queues them with their arrival times, while
+    /// another delivers them.
+    async fn relay_direction(
         &self,
         faults: watch::Receiver<LinkFaults>,
         mut from: ReadHalf<'_>,
         to: WriteHalf<'_>,
     ) -> io::Result<()> {
-        let (sender, receiver) = mpsc::channel(ON_THE_WAY);
-        let read = async {
-            let mut buffer = vec![0; CHUNK];
+        let (sender, receiver) = mpsc::channel(MAX_CHUNKS_IN_FLIGHT);
+        let read_chunks = async {
+            let mut buffer = vec![0; MAX_CHUNK_BYTES];
             loop {
                 let length = from.read(&mut buffer).await?;
                 if length == 0 {
                     return Ok(());
                 }
-                let now = *faults.borrow();
-                let (arrives, Some(arriving)) = lock(&self.chance).fate(now, length) else { continue };
-                let ends = arriving < length;
-                if sender.send((arrives, buffer[..arriving].to_vec(), ends)).await.is_err() {
+
+                let current_faults = *faults.borrow();
+                let (arrival_time, surviving_length) = lock(&self.sampler).sample_delivery(current_faults, length);
+                let Some(surviving_length) = surviving_length else { continue };
+
+                let ends_connection = surviving_length < length;
+                let chunk = Chunk { arrival_time, bytes: buffer[..surviving_length].to_vec(), ends_connection };
+                if sender.send(chunk).await.is_err() {
                     return Ok(());
                 }
-                if ends {
-                    std::future::pending::<()>().await; // `deliver` ends the connection after all earlier bytes
+                if ends_connection {
+                    std::future::pending::<()>().await; // `deliver` ends the connection once the queue is drained
                 }
             }
         };
+
         tokio::select! {
-            ended = read => ended,
-            ended = deliver(receiver, faults.clone(), to) => ended,
+            result = read_chunks => result,
+            result = deliver(receiver, faults.clone(), to) => result,
         }
     }
 }
 
-impl Chance {
-    /// When a chunk arrives, and how many of its bytes. If some are missing, the connection is reset after them. `None`
-    /// if the whole chunk is lost.
-    fn fate(&mut self, faults: LinkFaults, length: usize) -> (Instant, Option<usize>) {
-        let arriving = if !self.rng.random_bool(faults.loss) {
+impl FaultSampler {
+    /// Decides what happens to a chunk of `length` bytes. Returns its arrival time and how many of its bytes arrive,
+    /// which is `None` if the whole chunk is dropped. If it is truncated, the connection is reset after the bytes that
+    /// arrive.
+    fn sample_delivery(&mut self, faults: LinkFaults, length: usize) -> (Instant, Option<usize>) {
+        let surviving_length = if !self.rng.random_bool(faults.loss) {
             Some(length)
         } else if self.rng.random() {
-            self.lost += 1;
+            self.dropped_chunks += 1;
             None
         } else {
             self.resets += 1;
             Some(self.rng.random_range(0..length))
         };
-        (Instant::now() + faults.delay.mul_f64(self.rng.random()), arriving)
+        (Instant::now() + faults.delay.mul_f64(self.rng.random()), surviving_length)
     }
 }
 
-fn lock(chance: &Mutex<Chance>) -> MutexGuard<'_, Chance> {
-    chance.lock().expect("no thread panics while it holds the lock")
+fn lock(sampler: &Mutex<FaultSampler>) -> MutexGuard<'_, FaultSampler> {
+    sampler.lock().expect("no thread panics while it holds the lock")
 }
 
-/// Delivers the chunks in their order, each one not before its time. Waits while the direction is cut.
+/// Writes the queued chunks in order, none before its arrival time. Waits while the direction is cut.
 async fn deliver(
-    mut queue: mpsc::Receiver<(Instant, Vec<u8>, bool)>,
+    mut queue: mpsc::Receiver<Chunk>,
     mut faults: watch::Receiver<LinkFaults>,
     mut to: WriteHalf<'_>,
 ) -> io::Result<()> {
-    while let Some((arrives, bytes, ends)) = queue.recv().await {
-        sleep_until(arrives.into()).await;
+    while let Some(Chunk { arrival_time, bytes, ends_connection }) = queue.recv().await {
+        sleep_until(arrival_time.into()).await;
         if faults.wait_for(|faults| !faults.cut).await.is_err() {
             break;
         }
+
         let rate = faults.borrow().rate;
         if let Some(rate) = rate {
             sleep(Duration::from_secs_f64(bytes.len() as f64 / rate as f64)).await;
         }
+
         to.write_all(&bytes).await?;
-        if ends {
+        if ends_connection {
             break;
         }
     }
     Ok(())
 }
 
-/// The maximum size of a chunk, in bytes.
-const CHUNK: usize = 16 << 10;
-/// The maximum number of chunks on their way.
-const ON_THE_WAY: usize = 256;
+/// The size of a proxy's read buffer, and therefore of the largest chunk.
+const MAX_CHUNK_BYTES: usize = 16 << 10;
+/// The capacity of the queue for one direction of a connection.
+const MAX_CHUNKS_IN_FLIGHT: usize = 256;
 
 #[cfg(test)]
 mod tests {
@@ -347,88 +408,110 @@ mod tests {
 
     use super::*;
 
-    const A: NodeId = NodeId(1);
-    const B: NodeId = NodeId(2);
+    const N1: NodeId = NodeId(1);
+    const N2: NodeId = NodeId(2);
 
-    /// A network, and a connection from n1 to n2 through it.
-    fn connected() -> (Network, TcpStream, TcpStream) {
-        let listeners = [A, B].map(|node| (node, TcpListener::bind("127.0.0.1:0").unwrap()));
-        let members = listeners.iter().map(|(node, at)| (*node, at.local_addr().unwrap())).collect();
-        let network = Network::between(&members, 1).unwrap();
-        let mut caller = TcpStream::connect(network.address(B)).unwrap();
-        let hello = [&[0; FRAME_HEADER + 2 + 8 + 1 + 32 + 4][..], &[3]].concat(); // n3 has the place of n1
+    /// Starts a network of two nodes and opens a connection in the direction from n1 to n2. Returns the network, the
+    /// caller's socket and the callee's socket.
+    fn connect_through_proxy() -> (Network, TcpStream, TcpStream) {
+        let listeners = [N1, N2].map(|node| (node, TcpListener::bind("127.0.0.1:0").unwrap()));
+        let members = listeners.iter().map(|(node, listener)| (*node, listener.local_addr().unwrap())).collect();
+        let network = Network::start(&members, 1).unwrap();
+
+        let mut caller = TcpStream::connect(network.proxy_address(N2)).unwrap();
+        // An all-zero `Hello` (see `parse_caller`) from n3, whose representative is n1.
+        let hello = [&[0; FRAME_HEADER + 2 + 8 + 1 + 32 + 4][..], &[3]].concat();
         caller.write_all(&hello).unwrap();
-        let (mut called, _) = listeners[1].1.accept().unwrap();
-        for end in [&caller, &called] {
-            end.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+
+        let [_, (_, n2_listener)] = &listeners;
+        let (mut callee, _) = n2_listener.accept().unwrap();
+        for stream in [&caller, &callee] {
+            stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
         }
-        hears(&mut called, &hello);
-        (network, caller, called)
+        assert_receives(&mut callee, &hello);
+
+        (network, caller, callee)
     }
 
-    fn hears(end: &mut TcpStream, expected: &[u8]) {
-        let mut heard = vec![0; expected.len()];
-        end.read_exact(&mut heard).unwrap();
-        assert_eq!(heard, expected);
+    fn assert_receives(stream: &mut TcpStream, expected: &[u8]) {
+        let mut received = vec![0; expected.len()];
+        stream.read_exact(&mut received).unwrap();
+        assert_eq!(received, expected);
     }
 
-    fn hears_nothing(end: &mut TcpStream) {
-        end.set_read_timeout(Some(Duration::from_millis(100))).unwrap();
-        let kind = end.read(&mut [0]).unwrap_err().kind();
+    fn assert_receives_nothing(stream: &mut TcpStream) {
+        stream.set_read_timeout(Some(Duration::from_millis(100))).unwrap();
+        let kind = stream.read(&mut [0]).unwrap_err().kind();
         assert!(matches!(kind, ErrorKind::WouldBlock | ErrorKind::TimedOut), "{kind:?}");
-        end.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+        stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
     }
 
     #[test]
-    fn no_proxy_takes_the_port_of_a_node_that_does_not_run_yet() {
-        let mut offered = Vec::new();
-        let listener = listen_beside(|address| {
-            offered.push(address);
-            offered.len() < 3
+    fn proxy_skips_ports_reserved_for_nodes() {
+        // Treat the first two ports that the system offers as reserved.
+        let mut offered_addresses = Vec::new();
+        let listener = bind_unreserved_port(|address| {
+            offered_addresses.push(address);
+            offered_addresses.len() < 3
         });
-        assert_eq!(listener.unwrap().local_addr().unwrap(), offered[2]);
-        assert!(offered[0] != offered[1] && !offered[..2].contains(&offered[2]), "{offered:?}");
+
+        assert_eq!(listener.unwrap().local_addr().unwrap(), offered_addresses[2]);
+        assert!(
+            offered_addresses[0] != offered_addresses[1] && !offered_addresses[..2].contains(&offered_addresses[2]),
+            "{offered_addresses:?}"
+        );
     }
 
     #[test]
-    fn a_cut_direction_holds_its_bytes_and_the_opposite_one_works() {
-        let (mut network, mut caller, mut called) = connected();
-        network.inject(Instant::now(), vec![(A, B)], LinkFaults { cut: true, ..LinkFaults::default() });
+    fn one_way_cut_holds_back_bytes_in_that_direction_only() {
+        let (mut network, mut caller, mut callee) = connect_through_proxy();
+        network.inject(Instant::now(), vec![(N1, N2)], LinkFaults { cut: true, ..LinkFaults::default() });
+
         caller.write_all(b"there").unwrap();
-        called.write_all(b"back").unwrap();
-        hears(&mut caller, b"back");
-        hears_nothing(&mut called);
+        callee.write_all(b"back").unwrap();
+        assert_receives(&mut caller, b"back");
+        assert_receives_nothing(&mut callee);
+
         network.heal();
-        hears(&mut called, b"there");
+        assert_receives(&mut callee, b"there");
     }
 
     #[test]
-    fn a_link_with_loss_changes_no_byte() {
-        let (mut network, mut caller, mut called) = connected();
-        network.inject(Instant::now(), vec![(A, B)], LinkFaults { loss: 0.5, ..LinkFaults::default() });
-        let writing = thread::spawn(move || while caller.write_all(&[7; 1_000]).is_ok() {});
-        let mut heard = Vec::new();
-        let _ = called.read_to_end(&mut heard); // a reset counts as the end
-        drop(called);
-        writing.join().unwrap();
-        assert!(heard.iter().all(|byte| *byte == 7));
-        assert_eq!(network.losses().1, 1, "the connection was reset");
+    fn lossy_link_never_alters_bytes() {
+        let (mut network, mut caller, mut callee) = connect_through_proxy();
+        network.inject(Instant::now(), vec![(N1, N2)], LinkFaults { loss: 0.5, ..LinkFaults::default() });
+
+        let writer = thread::spawn(move || while caller.write_all(&[7; 1_000]).is_ok() {});
+        let mut received = Vec::new();
+        let _ = callee.read_to_end(&mut received); // a reset also ends the stream
+        drop(callee);
+        writer.join().unwrap();
+
+        assert!(received.iter().all(|byte| *byte == 7));
+        let (_, reset_count) = network.loss_counts();
+        assert_eq!(reset_count, 1, "the connection was reset");
     }
 
     #[test]
-    fn the_worse_fault_counts_until_it_ends() {
-        let (mut network, mut caller, mut called) = connected();
-        let first = Instant::now();
-        let second = first + Duration::from_millis(1);
-        let slow = LinkFaults { delay: Duration::from_millis(1), ..LinkFaults::default() };
-        network.inject(first, vec![(B, A)], slow);
-        network.inject(second, vec![(B, A)], LinkFaults { cut: true, rate: Some(1_000), ..LinkFaults::default() });
-        assert!(network.directions[&(B, A)].borrow().cut);
-        network.end(first);
-        called.write_all(b"back").unwrap();
-        hears_nothing(&mut caller);
-        network.end(second);
-        hears(&mut caller, b"back");
-        assert_eq!(*network.directions[&(B, A)].borrow(), LinkFaults::default());
+    fn more_severe_fault_applies_until_it_expires() {
+        let (mut network, mut caller, mut callee) = connect_through_proxy();
+        let delay_expiry = Instant::now();
+        let cut_expiry = delay_expiry + Duration::from_millis(1);
+        let delay_fault = LinkFaults { delay: Duration::from_millis(1), ..LinkFaults::default() };
+        network.inject(delay_expiry, vec![(N2, N1)], delay_fault);
+        network.inject(
+            cut_expiry,
+            vec![(N2, N1)],
+            LinkFaults { cut: true, rate: Some(1_000), ..LinkFaults::default() },
+        );
+        assert!(network.link_faults[&(N2, N1)].borrow().cut);
+
+        network.expire_faults(delay_expiry);
+        callee.write_all(b"back").unwrap();
+        assert_receives_nothing(&mut caller);
+
+        network.expire_faults(cut_expiry);
+        assert_receives(&mut caller, b"back");
+        assert_eq!(*network.link_faults[&(N2, N1)].borrow(), LinkFaults::default());
     }
 }

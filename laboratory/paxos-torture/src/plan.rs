@@ -1,10 +1,11 @@
-//! The plan of all faults. A seed selects them before anything runs.
+//! Plans all the faults of a run from a seed, before any node starts.
 //!
-//! Each run uses only a random part of the allowed kinds of faults. If all of them happened in one run, some would hide
-//! the effects of others. For example, a cluster that is always partitioned makes so little progress that a crash has
-//! no effect. This method is called swarm testing (Groce et al., *Swarm Testing*, ISSTA 2012).
+//! Each run uses only a random subset of the allowed kinds of fault, because some faults hide the effects of others.
+//! For example, a cluster that is always partitioned makes so little progress that a crash has no effect. This
+//! technique is called swarm testing (Groce et al., *Swarm Testing*, ISSTA 2012).
 //!
-//! The same seed gives the same plan. The processes can still react differently, because they run on a real clock.
+//! The same seed always produces the same plan. The processes can still react differently, because they run in real
+//! time.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -13,238 +14,288 @@ use paxos_quick::{checks::counted, flags::torture::Fault};
 use rand::{RngExt, seq::SliceRandom};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 
-use crate::network::{Direction, LinkFaults, directions};
+use crate::network::{Direction, LinkFaults, directions_where};
 
+/// One fault in a [`Plan`], and when it happens.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct PlannedFault {
-    /// The time from the start of the clients to the beginning of the fault.
-    pub(super) at: Duration,
-    pub(super) lasts: Duration,
-    /// The name under which these faults are counted.
-    pub(super) kind: &'static str,
-    /// Describes the fault, for example its partition. It leaves out the node, which is known only when the fault
-    /// happens.
-    pub(super) about: String,
-    pub(super) what: What,
+    /// When the fault starts, measured from the start of fault injection.
+    pub(super) start_time: Duration,
+    pub(super) duration: Duration,
+    /// The name under which this kind of fault is counted in the results.
+    pub(super) counter_name: &'static str,
+    /// The fault's details, such as the shape of a partition. It omits the affected node, which is only known when the
+    /// fault is injected.
+    pub(super) description: String,
+    pub(super) action: Action,
 }
 
+/// What the nemesis (the fault injector) does to cause a fault.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum What {
-    /// Faults of the network in these directions.
+pub(super) enum Action {
+    /// Applies network faults to the given directions.
     Network(Vec<Direction>, LinkFaults),
     KillAll,
     PauseAll,
-    /// The leader starts with an old copy of its data. No other fault happens meanwhile.
+    /// Restarts the leader with an old copy of its data. No other faults are injected in the meantime.
     OldCopy,
-    /// A fault of this node. `None` stands for the node that is the leader when the fault begins. If no leader is
-    /// known, it is the first node that is ready.
+    /// Injects a fault into the given node. `None` means whichever node is the leader at the time or, if no leader is
+    /// known, the first node that is ready.
     Node(Option<NodeId>, NodeFault),
 }
 
-/// A fault of one node.
+/// A fault that affects a single node.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum NodeFault {
     Kill,
     Pause,
-    /// The node is paused and cut off.
+    /// The node is paused and cut off from its peers.
     Stall,
-    /// The node is down while the members change. The fault lasts from its return.
-    Away,
-    /// The node is killed, and loses its data directory.
+    /// The node is down while the membership changes, and is cut off from the leader when it returns. The fault's
+    /// duration is that of the cut.
+    Absence,
+    /// The node is killed and loses its data directory.
     Wipe,
-    /// The node restarts with a disk on which this many of 1000 syncs fail.
-    FailingDisk(u32),
-    /// The node is killed, and a byte in the first half of its log is changed. The parameters are the position of the
-    /// byte, as a fraction of this half, and the bits to flip.
-    Damage(f64, u8),
+    /// The node restarts with a disk on which some syncs fail.
+    FailingDisk {
+        failures_per_1000: u32,
+    },
+    /// The node is killed, and one byte in the first half of its log is corrupted. `position` is a fraction of that
+    /// half, and `bit_mask` selects the bits to flip.
+    CorruptLog {
+        position: f64,
+        bit_mask: u8,
+    },
 }
 
-/// All planned faults.
+/// The fault schedule of a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
-    /// The seed of the run.
+    /// The run's seed.
     pub seed: u64,
-    /// How long faults are injected.
-    pub time: Duration,
-    /// The kinds of faults that the seed has selected.
-    pub faults: BTreeSet<Fault>,
-    /// The faults in the order of their times.
-    pub(super) planned: Vec<PlannedFault>,
+    /// How long to inject faults for.
+    pub duration: Duration,
+    /// The kinds of fault that the seed selected.
+    pub fault_kinds: BTreeSet<Fault>,
+    /// The individual faults, ordered by start time.
+    pub(super) schedule: Vec<PlannedFault>,
 }
 
 impl Plan {
-    /// A plan for these nodes and this duration. The seed selects some of the kinds in `allowed`. With `by_name`, the
-    /// user has named these kinds, and the plan uses all of them.
-    pub fn new(seed: u64, nodes: NodeSet, time: Duration, allowed: &BTreeSet<Fault>, by_name: bool) -> Self {
-        let mut random = Random { rng: ChaCha8Rng::seed_from_u64(seed), nodes: nodes.iter().collect() };
-        let mut faults = allowed.clone();
-        // Changes of members have random numbers of their own, so they do not affect which other faults a seed selects.
-        let changes =
-            faults.take(&Fault::Members).filter(|_| by_name || ChaCha8Rng::seed_from_u64(!seed).random_ratio(2, 3));
-        if changes.is_none() && !by_name {
-            faults.remove(&Fault::Away);
+    /// Plans faults for `nodes` over `duration`, using a random subset of the `allowed` kinds. Set `use_all` if the
+    /// user listed these kinds explicitly, and the plan then uses all of them.
+    pub fn new(seed: u64, nodes: NodeSet, duration: Duration, allowed: &BTreeSet<Fault>, use_all: bool) -> Self {
+        let mut generator = FaultGenerator { rng: ChaCha8Rng::seed_from_u64(seed), nodes: nodes.iter().collect() };
+        let mut fault_kinds = allowed.clone();
+
+        // Membership changes use a separate random number generator, so they don't affect which other faults a seed
+        // selects. The `away` fault depends on them.
+        let membership_changes = fault_kinds
+            .take(&Fault::Members)
+            .filter(|_| use_all || ChaCha8Rng::seed_from_u64(!seed).random_ratio(2, 3));
+        if membership_changes.is_none() && !use_all {
+            fault_kinds.remove(&Fault::Away);
         }
-        let mut faults = if by_name { faults } else { random.some_of(&faults) };
-        let kinds: Vec<Fault> = faults.iter().copied().filter(|fault| *fault != Fault::Lie).collect();
-        faults.extend(changes.or(faults.contains(&Fault::Away).then_some(Fault::Members)));
-        let (mut planned, mut at, mut next_copy) = (Vec::new(), CALM, CALM);
-        while at < time && !kinds.is_empty() {
-            let kind = random.one(&kinds);
-            // An old copy needs a calm cluster. So it is rare, and leaves most of the time to the other faults.
-            if kind == Fault::Copy && 1 < kinds.len() && at < next_copy {
+        let mut fault_kinds = if use_all { fault_kinds } else { generator.pick_subset(&fault_kinds) };
+
+        // `lie` and `members` last for the whole run, so they don't appear in the schedule.
+        let scheduled_kinds: Vec<Fault> = fault_kinds.iter().copied().filter(|fault| *fault != Fault::Lie).collect();
+        fault_kinds.extend(membership_changes.or(fault_kinds.contains(&Fault::Away).then_some(Fault::Members)));
+
+        let mut schedule = Vec::new();
+        let mut start_time = INITIAL_DELAY;
+        let mut next_copy_time = INITIAL_DELAY;
+        while start_time < duration && !scheduled_kinds.is_empty() {
+            let kind = generator.pick_one(&scheduled_kinds);
+            // An old copy needs a cluster without other faults, so keep it rare to leave most of the time to those.
+            if kind == Fault::Copy && scheduled_kinds.len() > 1 && start_time < next_copy_time {
                 continue;
             }
-            let is_rare = matches!(kind, Fault::Stall | Fault::Away | Fault::Copy);
-            let lasts = random.time(if is_rare { LONGER_THAN_AN_ELECTION } else { 100 }..=2_500).min(time - at);
+
+            // Targeted faults set up a rare situation, and must last long enough for the other nodes to move on.
+            let is_targeted = matches!(kind, Fault::Stall | Fault::Away | Fault::Copy);
+            let min_ms = if is_targeted { MIN_TARGETED_FAULT_MS } else { 100 };
+            let fault_duration = generator.pick_duration(min_ms..=2_500).min(duration - start_time);
             if kind == Fault::Copy {
-                next_copy = at + BETWEEN_COPIES;
+                next_copy_time = start_time + MIN_OLD_COPY_INTERVAL;
             }
-            let (kind, about, what) = random.what(kind);
-            planned.push(PlannedFault { at, lasts, kind, about, what });
-            // A rare moment needs progress of the other nodes, which the next fault would often prevent.
-            at += random.time(50..=1_200) + if is_rare { lasts } else { Duration::ZERO };
+
+            let (counter_name, description, action) = generator.generate(kind);
+            schedule.push(PlannedFault { start_time, duration: fault_duration, counter_name, description, action });
+            // Let a targeted fault finish first, because the next fault would often keep the other nodes from making
+            // the progress that it needs.
+            start_time +=
+                generator.pick_duration(50..=1_200) + if is_targeted { fault_duration } else { Duration::ZERO };
         }
-        Self { seed, time, faults, planned }
+
+        Self { seed, duration, fault_kinds, schedule }
     }
 
-    /// Whether the plan has faults after which a node starts without its data, if its protocol allows this.
+    /// Whether the plan includes faults that restart a node without its data, provided that the protocol allows it.
     pub fn loses_disks(&self) -> bool {
-        self.faults.contains(&Fault::Disk) || self.faults.contains(&Fault::Wipe)
+        self.fault_kinds.contains(&Fault::Disk) || self.fault_kinds.contains(&Fault::Wipe)
     }
 }
 
-/// The random number generator, and the nodes from which it selects.
-struct Random {
+/// Generates random faults for a set of nodes.
+struct FaultGenerator {
     rng: ChaCha8Rng,
     nodes: Vec<NodeId>,
 }
 
-impl Random {
-    /// Selects each kind with a probability of two thirds, and at least one kind.
-    fn some_of(&mut self, allowed: &BTreeSet<Fault>) -> BTreeSet<Fault> {
-        let all: Vec<Fault> = allowed.iter().copied().collect();
-        let mut some: BTreeSet<Fault> = all.iter().copied().filter(|_| self.rng.random_ratio(2, 3)).collect();
-        if some.is_empty() && !all.is_empty() {
-            some.insert(self.one(&all));
+impl FaultGenerator {
+    /// Picks each allowed kind with a probability of two thirds, but always at least one.
+    fn pick_subset(&mut self, allowed: &BTreeSet<Fault>) -> BTreeSet<Fault> {
+        let candidates: Vec<Fault> = allowed.iter().copied().collect();
+        let mut subset: BTreeSet<Fault> = candidates.iter().copied().filter(|_| self.rng.random_ratio(2, 3)).collect();
+        if subset.is_empty() && !candidates.is_empty() {
+            subset.insert(self.pick_one(&candidates));
         }
-        some
+        subset
     }
 
-    fn one<T: Copy>(&mut self, of: &[T]) -> T {
-        of[self.rng.random_range(0..of.len())]
+    fn pick_one<T: Copy>(&mut self, candidates: &[T]) -> T {
+        candidates[self.rng.random_range(0..candidates.len())]
     }
 
-    fn time(&mut self, milliseconds: std::ops::RangeInclusive<u64>) -> Duration {
+    fn pick_duration(&mut self, milliseconds: std::ops::RangeInclusive<u64>) -> Duration {
         Duration::from_millis(self.rng.random_range(milliseconds))
     }
 
-    /// Selects a node, or the leader with `None`. The leader is more likely than the others, because its faults have
-    /// the largest effect.
-    fn victim(&mut self) -> Option<NodeId> {
-        if self.rng.random_ratio(1, 3) { None } else { Some(self.one(&self.nodes.clone())) }
+    /// Picks a node, or `None` for the leader. The leader is favoured, because its faults have the greatest effect.
+    fn pick_victim(&mut self) -> Option<NodeId> {
+        if self.rng.random_ratio(1, 3) { None } else { Some(self.pick_one(&self.nodes.clone())) }
     }
 
-    /// Selects a fault of this kind. Returns the name under which it is counted, its description, and the fault.
-    fn what(&mut self, fault: Fault) -> (&'static str, String, What) {
-        let none = LinkFaults::default();
-        let (kind, (directions, about), faults) = match fault {
+    /// Generates a fault of the given kind. Returns its counter name, its description and its action.
+    fn generate(&mut self, kind: Fault) -> (&'static str, String, Action) {
+        let healthy = LinkFaults::default();
+        // The arms for network faults fall through to the end, and all others return early.
+        let (counter_name, (directions, description), faults) = match kind {
             Fault::Delay if self.rng.random_ratio(1, 3) => {
-                let (directions, rate) = (self.directions(), self.rng.random_range(20_000..=200_000));
-                let about = format!("{} kB/s on {}", rate / 1_000, links(&directions));
-                ("narrow line", (directions, about), LinkFaults { rate: Some(rate), ..none })
+                let directions = self.pick_directions();
+                let rate = self.rng.random_range(20_000..=200_000);
+                let description = format!("{} kB/s on {}", rate / 1_000, describe_links(&directions));
+                ("narrow line", (directions, description), LinkFaults { rate: Some(rate), ..healthy })
             }
             Fault::Delay => {
-                // Most delays are shorter than an election, and a few are much longer.
-                let most = if self.rng.random_ratio(1, 5) { 1_500 } else { 150 };
-                let (directions, delay) = (self.directions(), self.time(5..=most));
-                let about = format!("up to {} ms on {}", delay.as_millis(), links(&directions));
-                ("delay", (directions, about), LinkFaults { delay, ..none })
+                // Most delays are shorter than an election, but a few are much longer.
+                let max_delay_ms = if self.rng.random_ratio(1, 5) { 1_500 } else { 150 };
+                let directions = self.pick_directions();
+                let delay = self.pick_duration(5..=max_delay_ms);
+                let description = format!("up to {} ms on {}", delay.as_millis(), describe_links(&directions));
+                ("delay", (directions, description), LinkFaults { delay, ..healthy })
             }
             Fault::Drop => {
-                let (directions, loss) = (self.directions(), self.rng.random_range(0.001..=0.05));
-                let about = format!("{:.1}% on {}", loss * 100.0, links(&directions));
-                ("loss and resets", (directions, about), LinkFaults { loss, ..none })
+                let directions = self.pick_directions();
+                let loss = self.rng.random_range(0.001..=0.05);
+                let description = format!("{:.1}% on {}", loss * 100.0, describe_links(&directions));
+                ("loss and resets", (directions, description), LinkFaults { loss, ..healthy })
             }
-            Fault::Cut => ("cut", self.cut(), LinkFaults { cut: true, ..none }),
-            Fault::OneWay => ("one way", self.one_way(), LinkFaults { cut: true, ..none }),
-            Fault::Kill if self.rng.random_ratio(1, 6) => return ("kill all", String::new(), What::KillAll),
-            Fault::Kill => return ("kill", String::new(), What::Node(self.victim(), NodeFault::Kill)),
-            Fault::Pause => return ("pause", String::new(), What::Node(self.victim(), NodeFault::Pause)),
+            Fault::Cut => ("cut", self.pick_partition(), LinkFaults { cut: true, ..healthy }),
+            Fault::OneWay => ("one way", self.pick_one_way_cut(), LinkFaults { cut: true, ..healthy }),
+            Fault::Kill if self.rng.random_ratio(1, 6) => return ("kill all", String::new(), Action::KillAll),
+            Fault::Kill => return ("kill", String::new(), Action::Node(self.pick_victim(), NodeFault::Kill)),
+            Fault::Pause => return ("pause", String::new(), Action::Node(self.pick_victim(), NodeFault::Pause)),
             Fault::Disk if self.rng.random_ratio(1, 3) => {
-                let (victim, part) = (self.victim(), self.rng.random_range(0.0..1.0));
-                let damage = NodeFault::Damage(part, self.rng.random_range(1..=255));
-                return ("damage at rest", String::new(), What::Node(victim, damage));
+                let victim = self.pick_victim();
+                let position = self.rng.random_range(0.0..1.0);
+                let corruption = NodeFault::CorruptLog { position, bit_mask: self.rng.random_range(1..=255) };
+                return ("damage at rest", String::new(), Action::Node(victim, corruption));
             }
             Fault::Disk => {
-                let (victim, often) = (self.victim(), self.rng.random_range(1..=50));
-                let about = format!("sync failure rate {often} in 1000");
-                return ("failing disk", about, What::Node(victim, NodeFault::FailingDisk(often)));
+                let victim = self.pick_victim();
+                let failures_per_1000 = self.rng.random_range(1..=50);
+                let description = format!("sync failure rate {failures_per_1000} in 1000");
+                return (
+                    "failing disk",
+                    description,
+                    Action::Node(victim, NodeFault::FailingDisk { failures_per_1000 }),
+                );
             }
-            Fault::Stall if self.rng.random_ratio(1, 4) => return ("pause all", String::new(), What::PauseAll),
-            Fault::Stall => return ("stall", String::new(), What::Node(None, NodeFault::Stall)),
+            Fault::Stall if self.rng.random_ratio(1, 4) => return ("pause all", String::new(), Action::PauseAll),
+            Fault::Stall => return ("stall", String::new(), Action::Node(None, NodeFault::Stall)),
             Fault::Away => {
-                let victim = Some(self.one(&self.nodes.clone()));
-                return ("away", String::new(), What::Node(victim, NodeFault::Away));
+                let victim = Some(self.pick_one(&self.nodes.clone()));
+                return ("away", String::new(), Action::Node(victim, NodeFault::Absence));
             }
-            Fault::Wipe => return ("wipe", String::new(), What::Node(self.victim(), NodeFault::Wipe)),
-            Fault::Copy => return ("old copy", String::new(), What::OldCopy),
+            Fault::Wipe => return ("wipe", String::new(), Action::Node(self.pick_victim(), NodeFault::Wipe)),
+            Fault::Copy => return ("old copy", String::new(), Action::OldCopy),
             Fault::Lie | Fault::Members => {
                 unreachable!("`lie` and `members` last for the whole run and are not planned")
             }
         };
-        (kind, about, What::Network(directions, faults))
+        (counter_name, description, Action::Network(directions, faults))
     }
 
-    /// All directions, or a random part of them.
-    fn directions(&mut self) -> Vec<Direction> {
-        let all = directions(&self.nodes, |_, _| true);
-        let share = if self.rng.random_ratio(1, 3) { 1.0 } else { self.rng.random_range(0.1..=0.7) };
-        all.into_iter().filter(|_| self.rng.random_bool(share)).collect()
+    /// Picks either all directions or a random subset of them.
+    fn pick_directions(&mut self) -> Vec<Direction> {
+        let all_directions = directions_where(&self.nodes, |_, _| true);
+        let fraction = if self.rng.random_ratio(1, 3) { 1.0 } else { self.rng.random_range(0.1..=0.7) };
+        all_directions.into_iter().filter(|_| self.rng.random_bool(fraction)).collect()
     }
 
-    /// Selects a partition. Returns the directions in which no message arrives, and its description.
-    fn cut(&mut self) -> (Vec<Direction>, String) {
+    /// Picks a partition. Returns the blocked directions and a description.
+    fn pick_partition(&mut self) -> (Vec<Direction>, String) {
         self.nodes.shuffle(&mut self.rng);
-        let order = self.nodes.clone();
-        let place = |node: NodeId| order.iter().position(|other| *other == node).expect("every node has a position");
+        let shuffled = self.nodes.clone();
+        let position =
+            |node: NodeId| shuffled.iter().position(|other| *other == node).expect("every node has a position");
+
         match self.rng.random_range(0..3) {
-            // Each node reaches only its neighbours. In this partition, some protocols elect one leader after the other
-            // without end (Ng et al., Omni-Paxos, EuroSys 2023).
-            0 => (directions(&order, |a, b| 1 < place(a).abs_diff(place(b))), format!("chain {}", listed(&order))),
-            1 => (directions(&order, |a, b| a == order[0] || b == order[0]), format!("{} is isolated", order[0])),
+            // A chain, in which each node reaches only its neighbours. It makes some protocols elect one leader after
+            // another forever (Ng et al., Omni-Paxos, EuroSys 2023).
+            0 => (
+                directions_where(&shuffled, |a, b| position(a).abs_diff(position(b)) > 1),
+                format!("chain {}", join_node_names(&shuffled)),
+            ),
+            1 => (
+                directions_where(&shuffled, |a, b| a == shuffled[0] || b == shuffled[0]),
+                format!("{} is isolated", shuffled[0]),
+            ),
             _ => {
-                let size = self.rng.random_range(1..order.len());
-                let apart = directions(&order, |a, b| (place(a) < size) != (place(b) < size));
-                (apart, format!("{} | {}", listed(&order[..size]), listed(&order[size..])))
+                let split_index = self.rng.random_range(1..shuffled.len());
+                let blocked =
+                    directions_where(&shuffled, |a, b| (position(a) < split_index) != (position(b) < split_index));
+                (
+                    blocked,
+                    format!(
+                        "{} | {}",
+                        join_node_names(&shuffled[..split_index]),
+                        join_node_names(&shuffled[split_index..])
+                    ),
+                )
             }
         }
     }
 
-    fn one_way(&mut self) -> (Vec<Direction>, String) {
-        let one = self.one(&self.nodes.clone());
-        let (apart, way) = if self.rng.random() {
-            (directions(&self.nodes, |from, _| from == one), "from")
+    /// Picks a node that can either only send or only receive. Returns the blocked directions and a description.
+    fn pick_one_way_cut(&mut self) -> (Vec<Direction>, String) {
+        let victim = self.pick_one(&self.nodes.clone());
+        let (blocked, preposition) = if self.rng.random() {
+            (directions_where(&self.nodes, |from, _| from == victim), "from")
         } else {
-            (directions(&self.nodes, |_, to| to == one), "to")
+            (directions_where(&self.nodes, |_, to| to == victim), "to")
         };
-        (apart, format!("messages {way} {one} are blocked"))
+        (blocked, format!("messages {preposition} {victim} are blocked"))
     }
 }
 
-fn links(directions: &[Direction]) -> String {
+fn describe_links(directions: &[Direction]) -> String {
     counted(directions.len(), "one-way link")
 }
 
-fn listed(nodes: &[NodeId]) -> String {
+fn join_node_names(nodes: &[NodeId]) -> String {
     nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(" ")
 }
 
-/// The time before the first fault.
-const CALM: Duration = Duration::from_millis(500);
-/// The shortest time between two old copies, if there are other faults too.
-const BETWEEN_COPIES: Duration = Duration::from_secs(15);
-/// In this many milliseconds, a lease ends, and the other nodes elect a leader that acknowledges a write.
-const LONGER_THAN_AN_ELECTION: u64 = 1_200;
+/// The delay before the first fault.
+const INITIAL_DELAY: Duration = Duration::from_millis(500);
+/// The minimum interval between two old-copy faults, if the plan also has other kinds.
+const MIN_OLD_COPY_INTERVAL: Duration = Duration::from_secs(15);
+/// The minimum duration of a targeted fault. It is long enough for a lease to expire and for the other nodes to elect a
+/// leader that acknowledges a write.
+const MIN_TARGETED_FAULT_MS: u64 = 1_200;
 
 #[cfg(test)]
 mod tests {
@@ -252,28 +303,31 @@ mod tests {
 
     use super::*;
 
-    fn plan(seed: u64, allowed: &[Fault], by_name: bool) -> Plan {
+    /// Plans one minute of faults for five nodes.
+    fn plan(seed: u64, allowed: &[Fault], use_all: bool) -> Plan {
         let allowed = allowed.iter().copied().collect();
-        Plan::new(seed, NodeSet::first(5), Duration::from_secs(60), &allowed, by_name)
+        Plan::new(seed, NodeSet::first(5), Duration::from_secs(60), &allowed, use_all)
     }
 
     #[test]
-    fn each_seed_gives_its_own_plan() {
-        let all = Fault::value_variants();
-        assert_eq!(plan(1, all, false), plan(1, all, false));
-        assert_ne!(plan(1, all, false).planned, plan(2, all, false).planned);
-        let sets: BTreeSet<_> = (0..50).map(|seed| plan(seed, all, false).faults).collect();
-        assert!(20 < sets.len(), "the runs leave out different kinds: {}", sets.len());
-        assert_eq!(plan(3, all, true).faults.len(), all.len(), "the plan uses all named kinds");
+    fn seed_determines_the_plan() {
+        let all_kinds = Fault::value_variants();
+        assert_eq!(plan(1, all_kinds, false), plan(1, all_kinds, false));
+        assert_ne!(plan(1, all_kinds, false).schedule, plan(2, all_kinds, false).schedule);
+
+        let distinct_subsets: BTreeSet<_> = (0..50).map(|seed| plan(seed, all_kinds, false).fault_kinds).collect();
+        assert!(distinct_subsets.len() > 20, "the runs leave out different kinds: {}", distinct_subsets.len());
+        assert_eq!(plan(3, all_kinds, true).fault_kinds.len(), all_kinds.len(), "the plan uses all named kinds");
     }
 
     #[test]
-    fn a_plan_has_all_allowed_kinds_and_no_others() {
-        let kinds = |fault: Fault| -> BTreeSet<&str> {
-            (0..20).flat_map(|seed| plan(seed, &[fault], false).planned).map(|fault| fault.kind).collect()
+    fn each_kind_schedules_exactly_its_own_faults() {
+        let counter_names = |kind: Fault| -> BTreeSet<&str> {
+            (0..20).flat_map(|seed| plan(seed, &[kind], false).schedule).map(|fault| fault.counter_name).collect()
         };
         let check =
-            |fault, expected: &[&str]| assert_eq!(kinds(fault), expected.iter().copied().collect(), "{fault:?}");
+            |kind, expected: &[&str]| assert_eq!(counter_names(kind), expected.iter().copied().collect(), "{kind:?}");
+
         check(Fault::Delay, &["delay", "narrow line"]);
         check(Fault::Drop, &["loss and resets"]);
         check(Fault::Cut, &["cut"]);
@@ -289,19 +343,23 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_away_only_if_the_members_change() {
-        assert_eq!(plan(1, &[Fault::Away], true).faults, [Fault::Members, Fault::Away].into());
-        let all = (0..50).map(|seed| plan(seed, Fault::value_variants(), false).faults);
-        let all: BTreeSet<_> = all.map(|faults| [Fault::Members, Fault::Away].map(|it| faults.contains(&it))).collect();
-        assert_eq!(all, [[false, false], [true, false], [true, true]].into());
+    fn away_fault_implies_membership_changes() {
+        assert_eq!(plan(1, &[Fault::Away], true).fault_kinds, [Fault::Members, Fault::Away].into());
+
+        // Over many seeds, every combination occurs except `away` without `members`.
+        let subsets = (0..50).map(|seed| plan(seed, Fault::value_variants(), false).fault_kinds);
+        let combinations: BTreeSet<_> =
+            subsets.map(|subset| [Fault::Members, Fault::Away].map(|member| subset.contains(&member))).collect();
+        assert_eq!(combinations, [[false, false], [true, false], [true, true]].into());
     }
 
     #[test]
-    fn faults_are_in_order_and_end_in_time() {
+    fn faults_are_sorted_and_end_within_the_run() {
         for seed in 0..50 {
-            let planned = plan(seed, Fault::value_variants(), false).planned;
-            assert!(planned.is_sorted_by_key(|fault| fault.at));
-            assert!(planned.iter().all(|fault| CALM <= fault.at && fault.at + fault.lasts <= Duration::from_secs(60)));
+            let schedule = plan(seed, Fault::value_variants(), false).schedule;
+            assert!(schedule.is_sorted_by_key(|fault| fault.start_time));
+            assert!(schedule.iter().all(|fault| fault.start_time >= INITIAL_DELAY
+                && fault.start_time + fault.duration <= Duration::from_secs(60)));
         }
     }
 }

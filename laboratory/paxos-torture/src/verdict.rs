@@ -1,4 +1,5 @@
-//! Checks a run: the client history, the final states of the nodes, and how the processes have ended.
+//! Decides whether a run passed by checking the client history, the nodes' final states and how their processes exited.
+//! It also formats the result as text or JSON.
 
 use std::{ops::Range, time::Duration};
 
@@ -10,182 +11,223 @@ use paxos_quick::{
 };
 use serde_json::{Value, json};
 
-use crate::{nemesis::Record, witness::DirectReads, words::label};
+use crate::{labels::counter_label, nemesis::Observations, witness::DirectReads};
 
-/// The facts about a run. Times are nanoseconds since the start of the history.
+/// Everything that is known about a finished run.
 pub struct Facts {
-    /// The results of the clients. The history also has the reads at the end.
-    pub seen: LoadResults,
-    /// The reads that were sent directly to each node. They are not in the history.
-    pub direct: DirectReads,
-    /// The number of keys that could not be read at the end.
-    pub unread: u64,
-    /// The state of all nodes at the end: its digest, and the first slot that is not applied. `None` if the nodes have
-    /// different states, or if one of them gave no answer.
-    pub state: Option<(u64, u64)>,
-    /// Whether there is a log. Only then must all nodes have the same state.
-    pub has_log: bool,
-    /// The time in which faults were injected.
-    pub faults: Range<u64>,
-    /// How long it took until a write was acknowledged, after all nodes were ready again. `None` if there was no such
-    /// write.
-    pub available: Option<Duration>,
-    /// The faults and the other events.
-    pub record: Record,
-    /// The result of the check of the recorded runs, if there are any.
-    pub replayed: Option<Result<String, String>>,
-    /// Whether the user has ended the faults early.
+    /// The clients' results. Their history includes the final reads.
+    pub load_results: LoadResults,
+    /// The results of the reads that were sent directly to each node. These aren't part of the history.
+    pub direct_reads: DirectReads,
+    /// The number of keys that couldn't be read at the end.
+    pub unreadable_keys: u64,
+    /// The final state that all nodes share, as `(digest, first unapplied slot)`. It is `None` if their states differ
+    /// or a node didn't respond.
+    pub common_state: Option<(u64, u64)>,
+    /// Whether the protocol guarantees that all nodes reach the same state.
+    pub must_converge: bool,
+    /// The period during which faults were injected, in nanoseconds since the start of the history.
+    pub fault_period: Range<u64>,
+    /// The time from all nodes being ready again until a write was acknowledged, or `None` if none was.
+    pub recovery_time: Option<Duration>,
+    /// The injected faults, the violations and the other events.
+    pub observations: Observations,
+    /// The result of replaying the nodes' recordings, as a summary or an error message. It is `None` if the run wasn't
+    /// recorded.
+    pub replay_result: Option<Result<String, String>>,
+    /// Whether the user stopped fault injection early.
     pub interrupted: bool,
-    /// The total time of the run.
-    pub took: Duration,
+    /// The total duration of the run.
+    pub elapsed: Duration,
 }
 
 /// The results of all checks.
-pub struct Verdict(Checks);
+pub struct Verdict {
+    checks: Checks,
+}
 
 impl Verdict {
-    /// Checks these facts. A node may use at most `most_memory` bytes of memory.
-    pub fn on(facts: &Facts, most_memory: u64) -> Self {
-        let Record { wrong, memory, damaged, refused, .. } = &facts.record;
+    /// Runs all checks on `facts`. `max_memory_bytes` is the limit for each node.
+    pub fn new(facts: &Facts, max_memory_bytes: u64) -> Self {
+        let Observations { violations, peak_memory, corrupted_logs, rejected_logs, .. } = &facts.observations;
         let mut checks = Checks::default();
-        checks.check_history(&facts.seen.history);
-        checks.reasons.extend(wrong.iter().cloned());
-        let appends = check_appends(&facts.seen.history);
-        let (checked, lost) = (appends.checked, appends.wrong.len());
-        let took = facts.available.map_or("none was".to_owned(), |took| format!("took {} ms", took.as_millis()));
+
+        checks.check_history(&facts.load_results.history);
+        checks.reasons.extend(violations.iter().cloned());
+
+        let appends = check_appends(&facts.load_results.history);
+        let checked_count = appends.checked;
+        let incorrect_count = appends.wrong.len();
         checks.add(
-            lost == 0,
-            format!("no acknowledged append was lost or applied twice ({checked} checked, {lost} wrong)"),
-        );
-        if let DirectReads { answered: answered @ 1.., stale } = &facts.direct {
-            checks.reasons.extend(stale.iter().take(MOST_REASONS / 4).cloned());
-            let text =
-                format!("no node served a stale value to a direct read ({answered} checked, {} stale)", stale.len());
-            checks.add(stale.is_empty(), text);
-        }
-        checks.add(facts.unread == 0, format!("every key could be read at the end ({} unreadable)", facts.unread));
-        let problems = counted(wrong.len(), "problem");
-        checks.add(
-            wrong.is_empty(),
-            format!("no node panicked, exited unexpectedly or otherwise misbehaved ({problems})"),
-        );
-        checks.add(
-            facts.available.is_some_and(|took| took <= AVAILABLE),
+            incorrect_count == 0,
             format!(
-                "a write was acknowledged within {} s once all nodes were running again ({took})",
-                AVAILABLE.as_secs()
+                "no acknowledged append was lost or applied twice ({checked_count} checked, {incorrect_count} wrong)"
             ),
         );
-        if facts.has_log {
-            let state = facts
-                .state
-                .map_or_else(String::new, |(digest, slot)| format!(" (digest {digest:016x} at slot {slot})"));
-            checks.add(facts.state.is_some(), format!("all nodes have the same state{state}"));
-        }
-        if 0 < *damaged {
+
+        if let DirectReads { served: served @ 1.., stale } = &facts.direct_reads {
+            // Leave room in the printed list for the other reasons.
+            checks.reasons.extend(stale.iter().take(MAX_PRINTED_REASONS / 4).cloned());
             let text =
-                format!("every corrupted log was rejected with its file name and offset ({refused} of {damaged})");
-            checks.add(refused == damaged, text);
+                format!("no node served a stale value to a direct read ({served} checked, {} stale)", stale.len());
+            checks.add(stale.is_empty(), text);
         }
-        if let Some(replayed) = &facts.replayed {
-            let all = "the nodes' recorded runs can be replayed, and all invariants hold";
-            checks.reasons.extend(replayed.as_ref().err().cloned());
-            let text = replayed.as_ref().map_or_else(|_| all.to_owned(), |told| format!("{all} ({told})"));
-            checks.add(replayed.is_ok(), text);
+
+        checks.add(
+            facts.unreadable_keys == 0,
+            format!("every key could be read at the end ({} unreadable)", facts.unreadable_keys),
+        );
+        let problems = counted(violations.len(), "problem");
+        checks.add(
+            violations.is_empty(),
+            format!("no node panicked, exited unexpectedly or otherwise misbehaved ({problems})"),
+        );
+
+        let recovery_text =
+            facts.recovery_time.map_or("none was".to_owned(), |time| format!("took {} ms", time.as_millis()));
+        checks.add(
+            facts.recovery_time.is_some_and(|time| time <= MAX_RECOVERY_DELAY),
+            format!(
+                "a write was acknowledged within {} s once all nodes were running again ({recovery_text})",
+                MAX_RECOVERY_DELAY.as_secs()
+            ),
+        );
+
+        if facts.must_converge {
+            let state_text = facts
+                .common_state
+                .map_or_else(String::new, |(digest, slot)| format!(" (digest {digest:016x} at slot {slot})"));
+            checks.add(facts.common_state.is_some(), format!("all nodes have the same state{state_text}"));
         }
-        // Without /proc, the used memory is unknown, so this check is left out.
-        if let Some(most) = memory.values().max() {
-            let (limit, used) = (most_memory >> 20, most >> 20);
-            let text = format!("no node used more than {limit} MiB of memory (peak: {used} MiB)");
-            checks.add(*most <= most_memory, text);
+
+        if *corrupted_logs > 0 {
+            let text = format!(
+                "every corrupted log was rejected with its file name and offset ({rejected_logs} of {corrupted_logs})"
+            );
+            checks.add(rejected_logs == corrupted_logs, text);
         }
-        Self(checks)
+
+        if let Some(replay_result) = &facts.replay_result {
+            let check_name = "the nodes' recorded runs can be replayed, and all invariants hold";
+            checks.reasons.extend(replay_result.as_ref().err().cloned());
+            let text = replay_result
+                .as_ref()
+                .map_or_else(|_| check_name.to_owned(), |summary| format!("{check_name} ({summary})"));
+            checks.add(replay_result.is_ok(), text);
+        }
+
+        // Without `/proc`, memory use is unknown and this check is skipped.
+        if let Some(peak_bytes) = peak_memory.values().max() {
+            let limit_mib = max_memory_bytes >> 20;
+            let peak_mib = peak_bytes >> 20;
+            let text = format!("no node used more than {limit_mib} MiB of memory (peak: {peak_mib} MiB)");
+            checks.add(*peak_bytes <= max_memory_bytes, text);
+        }
+
+        Self { checks }
     }
 
-    /// The exit code: 0 if all checks have passed, 1 if one has failed, or 3 if the history was too hard to check.
-    pub fn code(&self) -> u8 {
-        self.0.exit_code()
+    /// Returns the exit code: 0 if all checks passed, 1 if any failed, or 3 if the history was too hard to check.
+    pub fn exit_code(&self) -> u8 {
+        self.checks.exit_code()
     }
 
-    /// The verdict as lines of text.
+    /// Formats the verdict and the run's statistics as lines of text.
     pub fn lines(&self, facts: &Facts) -> Vec<String> {
-        let meaning = match self.code() {
+        let meaning = match self.exit_code() {
             0 => "all checks passed",
             UNDECIDED => "the client history was too hard to check",
             _ => "at least one check failed",
         };
-        let mut lines = vec![format!("Verdict: {} ({meaning})", self.0.verdict())];
-        lines.extend(self.0.lines());
-        lines.extend(self.0.reasons.iter().take(MOST_REASONS).map(|why| format!("       {why}")));
-        let mut counts: Vec<String> =
-            facts.record.counts.iter().map(|(what, times)| format!("{} ({times})", label(what))).collect();
+        let mut lines = vec![format!("Verdict: {} ({meaning})", self.checks.verdict())];
+        lines.extend(self.checks.lines());
+        lines.extend(self.checks.reasons.iter().take(MAX_PRINTED_REASONS).map(|reason| format!("       {reason}")));
+
+        let mut counts: Vec<String> = facts
+            .observations
+            .counts
+            .iter()
+            .map(|(counter_name, count)| format!("{} ({count})", counter_label(counter_name)))
+            .collect();
         counts.sort_unstable();
         lines.push(format!("  Faults and events: {}", counts.join(", ")));
-        let LoadResults { acknowledged_writes: acknowledged, completed: answered, unknown, failed, history, .. } =
-            &facts.seen;
-        let (without, longest) = without_writes(history, &facts.faults);
-        let faulty = Duration::from_nanos(facts.faults.end - facts.faults.start);
-        let reads = answered - acknowledged;
+
+        let LoadResults { acknowledged_writes, completed, unknown, failed, history, .. } = &facts.load_results;
+        let (total_gap, longest_gap) = measure_write_gaps(history, &facts.fault_period);
+        let fault_duration = Duration::from_nanos(facts.fault_period.end - facts.fault_period.start);
+        let reads = completed - acknowledged_writes;
         lines.push(format!(
             "  {} acknowledged, {} served, {} with an unknown outcome, {failed} not executed",
-            counted(acknowledged, "write"),
+            counted(acknowledged_writes, "write"),
             counted(reads, "read"),
             counted(unknown, "operation")
         ));
         lines.push(format!(
             "  During {:.1} s of faults, no write was acknowledged for a total of {:.1} s (counting gaps of 0.5 s or \
              more; longest: {:.1} s)",
-            faulty.as_secs_f64(),
-            without.as_secs_f64(),
-            longest.as_secs_f64()
+            fault_duration.as_secs_f64(),
+            total_gap.as_secs_f64(),
+            longest_gap.as_secs_f64()
         ));
-        let interrupted = if facts.interrupted { " Interrupted: fault injection stopped early." } else { "" };
-        lines.push(format!("  Total time: {:.1} s.{interrupted}", facts.took.as_secs_f64()));
+
+        let interruption_note = if facts.interrupted { " Interrupted: fault injection stopped early." } else { "" };
+        lines.push(format!("  Total time: {:.1} s.{interruption_note}", facts.elapsed.as_secs_f64()));
         lines
     }
 
-    /// The verdict and the facts as one JSON object.
+    /// Returns the verdict and the run's statistics as a JSON object.
     pub fn to_json(&self, facts: &Facts) -> Value {
-        let LoadResults { acknowledged_writes: acknowledged, completed: answered, unknown, failed, history, .. } =
-            &facts.seen;
-        let (without, longest) = without_writes(history, &facts.faults);
-        let memory = facts.record.memory.iter().map(|(node, bytes)| (node.to_string(), json!(bytes)));
+        let LoadResults { acknowledged_writes, completed, unknown, failed, history, .. } = &facts.load_results;
+        let (total_gap, longest_gap) = measure_write_gaps(history, &facts.fault_period);
+        let peak_memory = facts.observations.peak_memory.iter().map(|(node, bytes)| (node.to_string(), json!(bytes)));
+
         json!({
-            "verdict": self.0.verdict(), "checks": self.0.to_json(), "why": self.0.reasons, "counts": facts.record.counts,
-            "events": facts.record.events, "acknowledged_writes": acknowledged, "answered": answered,
-            "unknown": unknown, "not_done": failed,
-            "without_writes_seconds": without.as_secs_f64(), "longest_without_writes_seconds": longest.as_secs_f64(),
-            "available_after_seconds": facts.available.map(|took| took.as_secs_f64()),
-            "memory_bytes": memory.collect::<serde_json::Map<_, _>>(),
-            "digest": facts.state.map(|(digest, _)| format!("{digest:016x}")), "applied": facts.state.map(|(_, slot)| slot),
-            "interrupted": facts.interrupted, "seconds": facts.took.as_secs_f64(),
+            "verdict": self.checks.verdict(),
+            "checks": self.checks.to_json(),
+            "why": self.checks.reasons,
+            "counts": facts.observations.counts,
+            "events": facts.observations.events,
+            "acknowledged_writes": acknowledged_writes,
+            "answered": completed,
+            "unknown": unknown,
+            "not_done": failed,
+            "without_writes_seconds": total_gap.as_secs_f64(),
+            "longest_without_writes_seconds": longest_gap.as_secs_f64(),
+            "available_after_seconds": facts.recovery_time.map(|time| time.as_secs_f64()),
+            "memory_bytes": peak_memory.collect::<serde_json::Map<_, _>>(),
+            "digest": facts.common_state.map(|(digest, _)| format!("{digest:016x}")),
+            "applied": facts.common_state.map(|(_, slot)| slot),
+            "interrupted": facts.interrupted,
+            "seconds": facts.elapsed.as_secs_f64(),
         })
     }
 }
 
-/// The total time in `faults` without an acknowledged write, and the longest gap. Gaps shorter than [`NOTICED`] do not
-/// count.
-fn without_writes(history: &[Call], faults: &Range<u64>) -> (Duration, Duration) {
+/// Measures the gaps between acknowledged writes during `fault_period`, ignoring those shorter than
+/// [`MIN_NOTICEABLE_GAP_NANOS`]. Returns their total length and the length of the longest.
+fn measure_write_gaps(history: &[Call], fault_period: &Range<u64>) -> (Duration, Duration) {
     let is_write = |call: &&Call| !matches!(call.action, Action::Get { .. });
-    let returned = history.iter().filter(is_write).filter_map(|call| match call.end {
-        End::Returned(at) => Some(at),
+    let acknowledgement_times = history.iter().filter(is_write).filter_map(|call| match call.end {
+        End::Returned(time) => Some(time),
         End::Failed(_) | End::Unknown => None,
     });
-    let mut times: Vec<u64> = returned.filter(|at| faults.contains(at)).collect();
-    times.extend([faults.start, faults.end]);
+
+    let mut times: Vec<u64> = acknowledgement_times.filter(|time| fault_period.contains(time)).collect();
+    times.extend([fault_period.start, fault_period.end]);
     times.sort_unstable();
-    let gaps = times.windows(2).map(|pair| pair[1] - pair[0]).filter(|gap| NOTICED <= *gap);
+
+    let gaps = times.windows(2).map(|pair| pair[1] - pair[0]).filter(|gap| *gap >= MIN_NOTICEABLE_GAP_NANOS);
     let (sum, longest) = gaps.fold((0, 0), |(sum, longest), gap| (sum + gap, gap.max(longest)));
     (Duration::from_nanos(sum), Duration::from_nanos(longest))
 }
 
-/// If all nodes run, the cluster must accept a write within this time. An election and a retry take a second, and more
-/// on a busy machine.
-const AVAILABLE: Duration = Duration::from_secs(10);
-/// The shortest gap that a user notices, in nanoseconds.
-const NOTICED: u64 = 500_000_000;
-/// The maximum number of reasons that are printed.
-const MOST_REASONS: usize = 12;
+/// How soon the cluster must acknowledge a write once all nodes are running. An election and a retry take a second, or
+/// longer on a busy machine.
+const MAX_RECOVERY_DELAY: Duration = Duration::from_secs(10);
+/// The shortest gap between writes that a user would notice.
+const MIN_NOTICEABLE_GAP_NANOS: u64 = 500_000_000;
+/// The maximum number of failure reasons to print.
+const MAX_PRINTED_REASONS: usize = 12;
 
 #[cfg(test)]
 mod tests {
@@ -204,69 +246,89 @@ mod tests {
         Call { client: 2, key: "k".into(), action, invoke, end: End::Returned(invoke + 1) }
     }
 
-    /// Changes a run in which all checks pass. Then exactly the checks with these words in their texts must fail.
+    /// Applies `change` to the facts of a run that passes, and asserts that exactly the checks whose descriptions
+    /// contain `expected_failures` fail.
     #[track_caller]
-    fn check(change: impl FnOnce(&mut Facts), failed: &[&str]) {
+    fn assert_failures_after(change: impl FnOnce(&mut Facts), expected_failures: &[&str]) {
         let history = vec![append("1;", 1, End::Returned(2)), append("2;", 3, End::Returned(4)), get("1;2;", 10)];
         let mut facts = Facts {
-            seen: LoadResults { history, acknowledged_writes: 2, completed: 3, ..LoadResults::default() },
-            direct: DirectReads::default(),
-            unread: 0,
-            state: Some((7, 2)),
-            has_log: true,
-            faults: 0..9,
-            available: Some(Duration::from_millis(300)),
-            record: Record { memory: [(NodeId(1), 9 << 20)].into(), damaged: 1, refused: 1, ..Record::default() },
-            replayed: None,
+            load_results: LoadResults { history, acknowledged_writes: 2, completed: 3, ..LoadResults::default() },
+            direct_reads: DirectReads::default(),
+            unreadable_keys: 0,
+            common_state: Some((7, 2)),
+            must_converge: true,
+            fault_period: 0..9,
+            recovery_time: Some(Duration::from_millis(300)),
+            observations: Observations {
+                peak_memory: [(NodeId(1), 9 << 20)].into(),
+                corrupted_logs: 1,
+                rejected_logs: 1,
+                ..Observations::default()
+            },
+            replay_result: None,
             interrupted: false,
-            took: Duration::from_secs(1),
+            elapsed: Duration::from_secs(1),
         };
+
         change(&mut facts);
-        let verdict = Verdict::on(&facts, 10 << 20);
-        let meaning = if failed.is_empty() { "all checks passed" } else { "at least one check failed" };
+        let verdict = Verdict::new(&facts, 10 << 20);
+
+        let meaning = if expected_failures.is_empty() { "all checks passed" } else { "at least one check failed" };
         assert_eq!(
             verdict.lines(&facts)[0],
             format!("Verdict: {} ({meaning})", verdict.to_json(&facts)["verdict"].as_str().unwrap())
         );
-        verdict.0.assert_failures(failed);
+        verdict.checks.assert_failures(expected_failures);
     }
 
     #[test]
     fn every_check_can_fail() {
-        check(|_| {}, &[]);
-        check(|facts| facts.direct.note(NodeId(1), 2, 2), &[]);
-        check(|facts| facts.direct.note(NodeId(1), 2, 1), &["a direct read"]);
-        check(|facts| facts.unread = 1, &["every key could be read"]);
-        check(|facts| facts.state = None, &["the same state"]);
-        check(|facts| facts.record.wrong.push("n1: panicked".into()), &["no node panicked"]);
-        check(|facts| facts.record.refused = 0, &["every corrupted log was rejected"]);
-        check(|facts| facts.available = None, &["acknowledged within 10 s"]);
-        check(|facts| facts.available = Some(Duration::from_secs(11)), &["acknowledged within 10 s"]);
-        check(|facts| facts.record.memory.extend([(NodeId(2), 11 << 20)]), &["MiB of memory"]);
-        check(|facts| facts.replayed = Some(Ok("1 choice".into())), &[]);
-        check(|facts| facts.replayed = Some(Err("amnesia".into())), &["can be replayed"]);
-        let both = ["history is linearizable", "lost or applied twice"];
-        check(|facts| facts.seen.history[2] = get("1;", 10), &both);
-        check(|facts| facts.seen.history[2] = get("1;2;2;", 10), &both);
-        check(|facts| facts.seen.history.insert(2, get("1;", 6)), &both[..1]);
-        // Two calls of one client overlap, so the history is invalid.
-        check(|facts| facts.seen.history.push(get("1;2;", 10)), &both[..1]);
+        assert_failures_after(|_| {}, &[]);
+        assert_failures_after(|facts| facts.direct_reads.record_read(NodeId(1), 2, 2), &[]);
+        assert_failures_after(|facts| facts.direct_reads.record_read(NodeId(1), 2, 1), &["a direct read"]);
+        assert_failures_after(|facts| facts.unreadable_keys = 1, &["every key could be read"]);
+        assert_failures_after(|facts| facts.common_state = None, &["the same state"]);
+        assert_failures_after(|facts| facts.observations.violations.push("n1: panicked".into()), &["no node panicked"]);
+        assert_failures_after(|facts| facts.observations.rejected_logs = 0, &["every corrupted log was rejected"]);
+        assert_failures_after(|facts| facts.recovery_time = None, &["acknowledged within 10 s"]);
+        assert_failures_after(
+            |facts| facts.recovery_time = Some(Duration::from_secs(11)),
+            &["acknowledged within 10 s"],
+        );
+        assert_failures_after(
+            |facts| facts.observations.peak_memory.extend([(NodeId(2), 11 << 20)]),
+            &["MiB of memory"],
+        );
+        assert_failures_after(|facts| facts.replay_result = Some(Ok("1 choice".into())), &[]);
+        assert_failures_after(|facts| facts.replay_result = Some(Err("amnesia".into())), &["can be replayed"]);
+
+        // A lost or duplicated append fails both history checks, but a stale read only fails the first.
+        let history_checks = ["history is linearizable", "lost or applied twice"];
+        assert_failures_after(|facts| facts.load_results.history[2] = get("1;", 10), &history_checks);
+        assert_failures_after(|facts| facts.load_results.history[2] = get("1;2;2;", 10), &history_checks);
+        assert_failures_after(|facts| facts.load_results.history.insert(2, get("1;", 6)), &history_checks[..1]);
+        // Two calls from the same client overlap, which makes the history invalid.
+        assert_failures_after(|facts| facts.load_results.history.push(get("1;2;", 10)), &history_checks[..1]);
     }
 
     #[test]
-    fn unknown_facts_are_not_checked() {
-        check(|facts| facts.record.memory.clear(), &[]);
-        check(|facts| (facts.record.damaged, facts.record.refused) = (0, 0), &[]);
+    fn checks_without_data_are_skipped() {
+        assert_failures_after(|facts| facts.observations.peak_memory.clear(), &[]);
+        assert_failures_after(
+            |facts| (facts.observations.corrupted_logs, facts.observations.rejected_logs) = (0, 0),
+            &[],
+        );
     }
 
     #[test]
     fn only_noticeable_gaps_between_writes_count() {
         let second = 1_000_000_000;
         let history = [append("1;", 1, End::Returned(second)), append("2;", 1, End::Returned(second + second / 4))];
-        let check = |faults, sum, longest| {
-            let (found, most) = without_writes(&history, &faults);
-            assert_eq!((found.as_millis(), most.as_millis()), (sum, longest));
+        let check = |fault_period, expected_total_ms, expected_longest_ms| {
+            let (total_gap, longest_gap) = measure_write_gaps(&history, &fault_period);
+            assert_eq!((total_gap.as_millis(), longest_gap.as_millis()), (expected_total_ms, expected_longest_ms));
         };
+
         check(0..2 * second, 1_750, 1_000);
         check(second..second + second / 2, 0, 0);
         check(3 * second..5 * second, 2_000, 2_000);

@@ -1,8 +1,10 @@
-//! Two clients besides those of the history.
+//! Two extra clients whose operations aren't part of the checked history.
 //!
-//! The *witness* looks for stale reads. Other clients leave a leader that does not answer, so they rarely read from a
-//! former leader. The witness writes a key, and then sends a read to every node, also to one that is paused or cut off.
-//! Each answer must contain the write. The *ballast* writes large values, so that the nodes make snapshots.
+//! The *witness* looks for stale reads. Ordinary clients move away from a leader that doesn't respond, so they rarely
+//! read from a deposed one. The witness writes a key and then sends a read to every node, even one that is paused or
+//! cut off. Every response must reflect the write.
+//!
+//! The *ballast* client writes large values to make the nodes take snapshots.
 
 use std::{
     collections::BTreeMap,
@@ -25,108 +27,132 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-/// Both clients, on their own thread. They end when this value is dropped.
+/// Runs the witness and the ballast client on a background thread, until this value is dropped.
 pub(super) struct Witness {
+    /// Tells the witness which nodes to read from.
     config: watch::Sender<Config>,
     reads: Arc<Mutex<DirectReads>>,
-    _running: oneshot::Sender<()>,
+    /// Dropping this sender stops the thread.
+    _stop_on_drop: oneshot::Sender<()>,
 }
 
-/// The reads that were sent directly to each node.
+/// The results of the reads that the witness sent directly to each node.
 #[derive(Clone, Debug, Default)]
 pub struct DirectReads {
-    /// How many of them a node has answered with a value.
-    pub answered: u64,
-    /// A description of each answer that lacks an acknowledged write.
+    /// The number of reads that a node served.
+    pub served: u64,
+    /// A description of each response that was missing an acknowledged write.
     pub stale: Vec<String>,
 }
 
-type Link = Connection<Ask, Reply>;
+type NodeConnection = Connection<Ask, Reply>;
 
 impl Witness {
+    /// Starts the thread. The witness only runs if the protocol has a leader.
     pub(super) fn start(config: Config, has_leader: bool, has_ballast: bool) -> io::Result<Self> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
-        let ((config, nodes), (running, stopped)) = (watch::channel(config), oneshot::channel());
+        let (config_sender, config_receiver) = watch::channel(config);
+        let (stop_sender, stop_receiver) = oneshot::channel();
         let reads = Arc::default();
-        let (found, first) = (Arc::clone(&reads), nodes.borrow().clone());
+        let shared_reads = Arc::clone(&reads);
+        let initial_config = config_receiver.borrow().clone();
+
         thread::Builder::new().name("witness".into()).spawn(move || {
             runtime.block_on(async {
                 select! {
-                    () = write_and_read(nodes, found), if has_leader => {}
-                    () = write_ballast(first), if has_ballast => {}
-                    _ = stopped => {}
+                    () = probe_for_stale_reads(config_receiver, shared_reads), if has_leader => {}
+                    () = write_ballast(initial_config), if has_ballast => {}
+                    _ = stop_receiver => {}
                 }
             });
         })?;
-        Ok(Self { config, reads, _running: running })
+
+        Ok(Self { config: config_sender, reads, _stop_on_drop: stop_sender })
     }
 
-    /// Reads from these nodes from now on.
-    pub(super) fn watch(&self, config: Config) {
+    /// Changes the set of nodes that the witness reads from.
+    pub(super) fn set_config(&self, config: Config) {
         self.config.send_replace(config);
     }
 
-    pub(super) fn end(self) -> DirectReads {
+    /// Stops both clients and returns the results of the direct reads.
+    pub(super) fn finish(self) -> DirectReads {
         lock(&self.reads).clone()
     }
 }
 
-/// Each write appends a byte. So a value can only become longer, also by a write whose outcome is unknown.
-async fn write_and_read(config: watch::Receiver<Config>, reads: Arc<Mutex<DirectReads>>) {
+/// Repeatedly appends one byte to a key and then reads that key from every node.
+///
+/// A value can only grow, even through a write whose outcome is unknown. A read is therefore stale if it returns a
+/// shorter value than the append reported.
+async fn probe_for_stale_reads(config: watch::Receiver<Config>, reads: Arc<Mutex<DirectReads>>) {
     let client = Client::new(config.borrow().clone());
-    let mut links: BTreeMap<NodeId, watch::Receiver<Option<Link>>> = BTreeMap::new();
+    let mut connections: BTreeMap<NodeId, watch::Receiver<Option<NodeConnection>>> = BTreeMap::new();
+
     for round in 0_u64.. {
-        sleep(BETWEEN_WRITES).await;
+        sleep(WRITE_INTERVAL).await;
         let key = Bytes::from(format!("witness-{}", round / WRITES_PER_KEY));
-        let Ok(length) = client.append(key.clone(), ".").await else { continue };
+        let Ok(written_len) = client.append(key.clone(), ".").await else { continue };
+
         let config = config.borrow().clone();
-        links.retain(|node, _| config.nodes.contains_key(node));
+        connections.retain(|node, _| config.nodes.contains_key(node));
         for &node in config.nodes.keys() {
-            let link = links.entry(node).or_insert_with(|| keep_connected(config.clone(), node));
-            let Some(answer) = link.borrow().as_ref().map(|link| link.ask(&Ask::Read(Query::Get { key: key.clone() })))
+            let connection = connections.entry(node).or_insert_with(|| keep_connected(config.clone(), node));
+            let Some(pending_reply) = connection
+                .borrow()
+                .as_ref()
+                .map(|connection| connection.ask(&Ask::Read(Query::Get { key: key.clone() })))
             else {
                 continue;
             };
+
             let reads = Arc::clone(&reads);
             tokio::spawn(async move {
-                if let Ok(Ok(Reply::Found(Found::Value(value)))) = timeout(READ_TIMEOUT, answer).await {
-                    lock(&reads).note(node, length, value.map_or(0, |value| value.len() as u64));
+                if let Ok(Ok(Reply::Found(Found::Value(value)))) = timeout(READ_TIMEOUT, pending_reply).await {
+                    lock(&reads).record_read(node, written_len, value.map_or(0, |value| value.len() as u64));
                 }
             });
         }
     }
 }
 
-/// Connects to a node again and again, until the receiver is dropped. A paused node must not delay the other reads.
-fn keep_connected(config: Config, node: NodeId) -> watch::Receiver<Option<Link>> {
-    let (link, receiver) = watch::channel(None);
+/// Keeps a connection to `node` open, reconnecting as needed until the returned receiver is dropped. It connects in a
+/// separate task, so that a paused node doesn't delay the reads from the others.
+fn keep_connected(config: Config, node: NodeId) -> watch::Receiver<Option<NodeConnection>> {
+    let (sender, receiver) = watch::channel(None);
     tokio::spawn(async move {
-        while !link.is_closed() {
-            if link.borrow().as_ref().is_none_or(Link::is_over) {
-                let (address, deadline) = (config.nodes[&node], Instant::now() + READ_TIMEOUT);
-                link.send_replace(Link::connect(address, &config.cluster, config.key.as_ref(), deadline).await.ok());
+        while !sender.is_closed() {
+            if sender.borrow().as_ref().is_none_or(NodeConnection::is_over) {
+                let address = config.nodes[&node];
+                let deadline = Instant::now() + READ_TIMEOUT;
+                sender.send_replace(
+                    NodeConnection::connect(address, &config.cluster, config.key.as_ref(), deadline).await.ok(),
+                );
             }
-            sleep(BETWEEN_ATTEMPTS).await;
+            sleep(RECONNECT_INTERVAL).await;
         }
     });
     receiver
 }
 
+/// Keeps overwriting one key with a large value, to make the log grow.
 async fn write_ballast(config: Config) {
-    let (client, value) = (Client::new(config), Bytes::from(vec![0; BALLAST]));
+    let client = Client::new(config);
+    let value = Bytes::from(vec![0; BALLAST_BYTES]);
     loop {
-        let _ = client.put("ballast", value.clone()).await; // the next write replaces one that has failed
-        sleep(BETWEEN_WRITES).await;
+        let _ = client.put("ballast", value.clone()).await; // if this write fails, the next one replaces it
+        sleep(WRITE_INTERVAL).await;
     }
 }
 
 impl DirectReads {
-    /// `node` has answered with `found` bytes, after a write was acknowledged with `written` bytes.
-    pub(super) fn note(&mut self, node: NodeId, written: u64, found: u64) {
-        self.answered += 1;
-        if found < written {
+    /// Records that `node` returned a value of `read_len` bytes after an append had been acknowledged at a length of
+    /// `written_len`.
+    pub(super) fn record_read(&mut self, node: NodeId, written_len: u64, read_len: u64) {
+        self.served += 1;
+        if read_len < written_len {
             self.stale.push(format!(
-                "{node} served a stale value of length {found} after an append had reached length {written}"
+                "{node} served a stale value of length {read_len} after an append had reached length {written_len}"
             ));
         }
     }
@@ -136,13 +162,13 @@ fn lock(reads: &Mutex<DirectReads>) -> MutexGuard<'_, DirectReads> {
     reads.lock().expect("no thread panics while it holds the lock")
 }
 
-/// The pause after each write. It is much shorter than a lease.
-const BETWEEN_WRITES: Duration = Duration::from_millis(20);
-/// The pause between two attempts to connect.
-const BETWEEN_ATTEMPTS: Duration = Duration::from_millis(100);
-/// How long a read waits. It is longer than every pause of a node.
+/// The delay between writes, which is much shorter than a lease.
+const WRITE_INTERVAL: Duration = Duration::from_millis(20);
+/// How often to check a connection, and reopen it if it has closed.
+const RECONNECT_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a read waits for its response. This is longer than any pause of a node.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
-/// After this many writes, the witness uses a new key, so that its values stay short.
+/// The number of writes after which the witness moves to a new key, to keep its values short.
 const WRITES_PER_KEY: u64 = 1_000;
-/// The size of a large value, in bytes. A node makes a snapshot after 8 MiB, which then take a few seconds.
-const BALLAST: usize = 128 << 10;
+/// The size of each ballast value. A node takes a snapshot after 8 MiB, which these writes reach in a few seconds.
+const BALLAST_BYTES: usize = 128 << 10;

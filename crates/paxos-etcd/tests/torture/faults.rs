@@ -88,8 +88,8 @@ impl Cluster {
     pub(crate) fn start(run: &Rc<Run>, directory: &Path, seed: u64, combination: Combination) -> Self {
         let Combination { protocol, quorums, .. } = combination;
         let mut local_cluster = LocalCluster::create_for(Some(MACHINE), directory, protocol, quorums, 3, None).unwrap();
-        local_cluster.options = combination.options();
-        let network = Network::between(&local_cluster.members, seed).unwrap();
+        local_cluster.options = combination.node_options();
+        let network = Network::start(&local_cluster.members, seed).unwrap();
         let mut supervisor = Supervisor::new(local_cluster, Events::new()).unwrap();
         supervisor.program = env!("CARGO_BIN_EXE_paxos-etcd").into();
 
@@ -272,7 +272,7 @@ impl Cluster {
     /// occasional slow sync from `--disk-faults` leaves several of its timers overdue.
     fn start_node(&mut self, node: NodeId) {
         let peers: Vec<_> =
-            NODES.with(node).iter().map(|peer| format!("{}={}", peer.0, self.network.address(peer))).collect();
+            NODES.with(node).iter().map(|peer| format!("{}={}", peer.0, self.network.proxy_address(peer))).collect();
         let peers = peers.join(",");
         let listen = self.supervisor.cluster.members[&node];
         let client_address = self.run.client_addresses.get(&node).copied();

@@ -10,7 +10,7 @@ use std::{
 use anyhow::bail;
 use paxos_judge::{Action, Call, End, Generator, Kind};
 use paxos_quick::flags::maelstrom::Maelstrom;
-use paxos_torture::maelstrom::{ABSENT, Line, MISMATCH, TIMEOUT, UNAVAILABLE};
+use paxos_torture::maelstrom::{KEY_DOES_NOT_EXIST, Line, PRECONDITION_FAILED, TIMEOUT, UNAVAILABLE};
 use rand::RngExt as _;
 use serde_json::{Value, json};
 
@@ -167,13 +167,19 @@ impl Run {
                 *result = Some(body["value"].as_str().map_or_else(|| body["value"].to_string(), str::to_owned));
                 End::Returned(at)
             }
-            ("error", Some(ABSENT), Action::Get { .. }) | ("write_ok", _, Action::Put { .. }) => End::Returned(at),
+            ("error", Some(KEY_DOES_NOT_EXIST), Action::Get { .. }) | ("write_ok", _, Action::Put { .. }) => {
+                End::Returned(at)
+            }
             ("cas_ok", _, Action::CompareAndSwap { swapped, .. }) => {
                 *swapped = true;
                 End::Returned(at)
             }
-            ("error", Some(code @ (ABSENT | MISMATCH)), Action::CompareAndSwap { before, .. }) => {
-                before.existed = Some(code == MISMATCH);
+            (
+                "error",
+                Some(code @ (KEY_DOES_NOT_EXIST | PRECONDITION_FAILED)),
+                Action::CompareAndSwap { before, .. },
+            ) => {
+                before.existed = Some(code == PRECONDITION_FAILED);
                 End::Returned(at)
             }
             ("error", Some(UNAVAILABLE), _) => End::Failed(at),

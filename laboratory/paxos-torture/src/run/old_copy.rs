@@ -1,4 +1,5 @@
-//! All faults end, and the leader starts with an old copy of its data. It must stop, and then gets its real data back.
+//! The `copy` fault. It ends all other faults and restarts the leader with an old copy of its data (see `copy.rs`). The
+//! node must detect this and exit, after which it gets its real data back.
 
 use std::time::Duration;
 
@@ -9,50 +10,67 @@ use super::Run;
 use crate::copy::OldCopy;
 
 impl Run {
-    /// If the cluster is not calm enough, no node gets the copy, and the verdict counts this.
-    pub(super) fn start_old_copy(&mut self, load: &Load) -> anyhow::Result<()> {
-        if let Err(why) = self.try_old_copy(load)? {
-            self.say("old copy skipped", &why);
-            *self.nemesis.record.counts.entry("old copy left out").or_default() += 1;
+    /// Injects the old-copy fault. If the cluster isn't stable enough, the fault is skipped, and the results count the
+    /// skip.
+    pub(super) fn inject_old_copy(&mut self, load: &Load) -> anyhow::Result<()> {
+        if let Err(reason) = self.try_inject_old_copy(load)? {
+            self.log_event("old copy skipped", &reason);
+            *self.nemesis.observations.counts.entry("old copy left out").or_default() += 1;
         }
         Ok(())
     }
 
-    fn try_old_copy(&mut self, load: &Load) -> anyhow::Result<Result<(), String>> {
+    /// Runs all the steps of the fault. The inner error gives the reason for skipping it, whereas the outer error
+    /// aborts the run.
+    fn try_inject_old_copy(&mut self, load: &Load) -> anyhow::Result<Result<(), String>> {
+        // End the other faults without killing all nodes, and wait for the cluster to settle.
         self.nemesis.heal(false)?;
-        let victim = |run: &Self| {
-            let is_calm = run.nemesis.is_whole() && run.nemesis.goal.is_none();
-            is_calm.then(|| OldCopy::victim(&run.nemesis.supervisor.cluster)).flatten()
+        let settled_leader = |run: &Self| {
+            let is_settled = run.nemesis.are_all_nodes_ready() && run.nemesis.goal.is_none();
+            if is_settled { OldCopy::find_victim(&run.nemesis.supervisor.cluster) } else { None }
         };
-        let calm = self.wait_for(CALM, "the cluster to settle", |run| victim(run).is_some())?;
-        let Some(node) = calm.and_then(|()| victim(self)) else {
+        let settled =
+            self.wait_with_timeout(PREPARATION_TIMEOUT, "the cluster to settle", |run| settled_leader(run).is_some())?;
+        let Some(node) = settled.and_then(|()| settled_leader(self)) else {
             return Ok(Err("the cluster did not settle in time".into()));
         };
-        let copy = match OldCopy::of(&self.nemesis.supervisor, node) {
+
+        let copy = match OldCopy::create(&self.nemesis.supervisor, node) {
             Ok(copy) => copy,
             Err(error) => return Ok(Err(format!("cannot copy {node}'s data: {error}"))),
         };
-        // The second round makes sure that the peers have had time for a write that began after the copy.
+
+        // Let the copy become outdated. The second round ensures that the peers have had time to see a write that
+        // started after the copy was made.
         for _ in 0..2 {
-            let old = load.now() + OldCopy::AGE.as_nanos() as u64;
-            let has_written = self.wait_for(CALM, "more writes", |_| old < load.last_write_time())?.is_some();
-            if !has_written || victim(self) != Some(node) {
+            let outdated_at = load.now() + OldCopy::MIN_AGE.as_nanos() as u64;
+            let has_written = self
+                .wait_with_timeout(PREPARATION_TIMEOUT, "more writes", |_| load.last_write_time() > outdated_at)?
+                .is_some();
+            if !has_written || settled_leader(self) != Some(node) {
                 return Ok(Err(format!("{node} did not keep acknowledging writes as the leader of a settled cluster")));
             }
         }
-        self.say("old copy", &format!("{node} (leader)"));
-        self.nemesis.hold(node);
+
+        // Restart the node with the copy, and expect it to exit.
+        self.log_event("old copy", &format!("{node} (leader)"));
+        self.nemesis.kill_without_restart(node);
         copy.swap().with_context(|| format!("cannot replace {node}'s data with the old copy"))?;
         self.nemesis.start_with_old_copy(node)?;
-        if self.wait("the node with the old copy to stop", |run| run.nemesis.old_copy.is_none())?.is_none() {
-            self.nemesis.old_copy = None;
-            self.nemesis.record.wrong.push(format!("{node} kept running on an old copy of its data"));
+        if self
+            .wait_until("the node with the old copy to stop", |run| run.nemesis.node_on_old_copy.is_none())?
+            .is_none()
+        {
+            self.nemesis.node_on_old_copy = None;
+            self.nemesis.observations.violations.push(format!("{node} kept running on an old copy of its data"));
         }
-        self.nemesis.hold(node);
+
+        // Give the node its real data back.
+        self.nemesis.kill_without_restart(node);
         copy.swap().with_context(|| format!("cannot restore {node}'s real data"))?;
-        self.nemesis.start(node, None).map(Ok)
+        self.nemesis.start_node(node, None).map(Ok)
     }
 }
 
-/// How long to wait for each condition of the copy.
-const CALM: Duration = Duration::from_secs(3);
+/// How long to wait for the cluster to settle, and for each round of writes.
+const PREPARATION_TIMEOUT: Duration = Duration::from_secs(3);

@@ -35,15 +35,15 @@ impl Cluster {
             let address = self.free_address();
             let members = &mut self.supervisor.cluster.members;
             members.insert(node, address);
-            self.network.add(node, members).unwrap();
+            self.network.add_proxy(node, members).unwrap();
             self.start_node(node);
-            let joins = Some((node, self.network.address(node).to_string()));
+            let joins = Some((node, self.network.proxy_address(node).to_string()));
             self.change_members(Goal { joins, rule: Some(Protocol::Multi.quorums()), ..Goal::default() }).await;
         }
 
         let leader = leader(&inspect(&self.supervisor.cluster.config(), Instant::now() + OPERATOR_TIMEOUT));
         // A node that joined later shares its network faults with one of the initial members.
-        let leader_position = leader.map(|leader| self.network.place(leader));
+        let leader_position = leader.map(|leader| self.network.representative(leader));
         let directions = leader_position
             .into_iter()
             .flat_map(|position| [(absent_node, position), (position, absent_node)])
@@ -73,15 +73,15 @@ impl Cluster {
 
     /// Restarts the leader from an old copy of its data. The node must stop, and is then restarted with its real data.
     pub(super) async fn start_old_copy(&mut self) {
-        let find_victim = |cluster: &Self| OldCopy::victim(&cluster.supervisor.cluster);
+        let find_victim = |cluster: &Self| OldCopy::find_victim(&cluster.supervisor.cluster);
         self.wait_until("all nodes to be connected", |cluster| find_victim(cluster).is_some()).await;
         let Some(node) = find_victim(self) else { return };
-        let Ok(copy) = OldCopy::of(&self.supervisor, node) else { return };
+        let Ok(copy) = OldCopy::create(&self.supervisor, node) else { return };
 
         // Let the leader make more writes, so that the copy becomes outdated.
         let target = self.run.count("writes") + 30;
         self.wait_until("writes after a copy", |cluster| cluster.run.count("writes") >= target).await;
-        self.wait_for(OldCopy::AGE).await;
+        self.wait_for(OldCopy::MIN_AGE).await;
         if find_victim(self) != Some(node) {
             return;
         }

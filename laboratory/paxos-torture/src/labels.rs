@@ -1,11 +1,11 @@
-//! The labels under which a run prints its faults and events.
+//! Maps the counter names of faults and events to the labels that a run prints.
 
-/// The label for a kind of fault or event.
+/// Returns the human-readable label for a counter.
 ///
-/// The names of the kinds are also keys in the JSON output. They therefore stay the same, and any change of wording is
-/// applied here.
-pub(crate) fn label(kind: &str) -> &str {
-    match kind {
+/// Counter names are also keys in the JSON output, so they must not change. To reword the text output, edit the label
+/// here.
+pub(crate) fn counter_label(counter_name: &str) -> &str {
+    match counter_name {
         "narrow line" => "bandwidth limit",
         "one way" => "one-way cut",
         "damage at rest" => "corrupted log",
