@@ -45,7 +45,7 @@ pub(crate) enum SleepStatus {
     /// The choice may lead to a new state, so the search must try it.
     Awake,
     /// The choice leads to a known state unless it writes a record, which would have to be synced before the other
-    /// choice. See [`Commute`].
+    /// choice. See [`Commute::IfNothingIsWritten`].
     AsleepUnlessItWrites,
     /// The choice leads to a known state, so the search skips it.
     Asleep,

@@ -71,28 +71,28 @@ impl<V: Value> Wrong<V> {
         match event {
             Event::Start | Event::Request(Request::Learn) => {}
             Event::Timeout(Timer::Retry) if self.stage == Stage::Idle => {}
-            Event::Timeout(Timer::Retry) => self.open(out),
+            Event::Timeout(Timer::Retry) => self.open_ballot(out),
             Event::Request(Request::Propose(value)) => match &self.learned {
                 Some(learned) => out.emit(Output::Learned(learned.clone())),
                 None if self.own_value.is_some() => {}
                 None => {
                     self.own_value = Some(value);
-                    self.open(out);
+                    self.open_ballot(out);
                 }
             },
             Event::Receive { from, message } => match message {
-                Message::Prepare { ballot } => self.prepare(from, ballot, out),
-                Message::Accept { ballot, value } => self.accept(from, Vote { ballot, value }, out),
-                Message::Promise { ballot, accepted } => self.promise(from, ballot, accepted, out),
-                Message::Refused { ballot, promised, .. } => self.refused(ballot, promised, out),
-                Message::Accepted { ballot, value } => self.vote(from, &Vote { ballot, value }, out),
+                Message::Prepare { ballot } => self.handle_prepare(from, ballot, out),
+                Message::Accept { ballot, value } => self.handle_accept(from, Vote { ballot, value }, out),
+                Message::Promise { ballot, accepted } => self.handle_promise(from, ballot, accepted, out),
+                Message::Refused { ballot, promised, .. } => self.handle_refusal(ballot, promised, out),
+                Message::Accepted { ballot, value } => self.count_vote(from, &Vote { ballot, value }, out),
                 Message::Learn { value } => self.learn(value, out),
             },
         }
     }
 
     /// Phase 1a: the proposer opens a new ballot.
-    fn open(&mut self, out: &mut Effects<V>) {
+    fn open_ballot(&mut self, out: &mut Effects<V>) {
         let highest_seen = self.opened.max(self.outbid);
         let Some(ballot) = rules::next_ballot(self.bug, highest_seen, self.id) else { return };
 
@@ -108,7 +108,7 @@ impl<V: Value> Wrong<V> {
     }
 
     /// The proposer counts a promise that reports the vote `accepted`, and starts phase 2 once a quorum has promised.
-    fn promise(&mut self, from: NodeId, promised: Ballot, accepted: Option<Vote<V>>, out: &mut Effects<V>) {
+    fn handle_promise(&mut self, from: NodeId, promised: Ballot, accepted: Option<Vote<V>>, out: &mut Effects<V>) {
         let (Some(ballot), Some(own_value)) = (self.opened, &self.own_value) else { return };
         let Stage::Electing(promised_by, reports) = &mut self.stage else { return };
         let updated_promised_by = rules::count_reply(self.bug, Phase::Elect, *promised_by, from);
@@ -126,7 +126,7 @@ impl<V: Value> Wrong<V> {
     }
 
     /// The proposer handles a refusal from an acceptor that has promised the higher ballot `promised`.
-    fn refused(&mut self, ballot: Ballot, promised: Ballot, out: &mut Effects<V>) {
+    fn handle_refusal(&mut self, ballot: Ballot, promised: Ballot, out: &mut Effects<V>) {
         let is_current = self.stage != Stage::Idle && self.opened == Some(ballot);
         if is_current && Some(promised) > self.opened.max(self.outbid) {
             self.outbid = Some(promised);
@@ -134,14 +134,14 @@ impl<V: Value> Wrong<V> {
                 RefusalReaction::Continue => {}
                 RefusalReaction::ForgetBallot => self.outbid = None,
                 RefusalReaction::GiveUp => self.stage = Stage::Proposing(NodeSet::EMPTY),
-                RefusalReaction::RetryImmediately => return self.open(out),
+                RefusalReaction::RetryImmediately => return self.open_ballot(out),
             }
             out.set_timer(Timer::Retry);
         }
     }
 
     /// Phase 1b: the acceptor handles a request for a promise.
-    fn prepare(&mut self, from: NodeId, ballot: Ballot, out: &mut Effects<V>) {
+    fn handle_prepare(&mut self, from: NodeId, ballot: Ballot, out: &mut Effects<V>) {
         let floor = rules::prepare_floor(self.bug, self.promises);
         if let Some(promised) = floor.filter(|floor| ballot < *floor) {
             return out.send(NodeSet::only(from), Message::Refused { ballot, promised, phase: Phase::Elect });
@@ -158,7 +158,7 @@ impl<V: Value> Wrong<V> {
     }
 
     /// Phase 2b: the acceptor handles a request for a vote.
-    fn accept(&mut self, from: NodeId, vote: Vote<V>, out: &mut Effects<V>) {
+    fn handle_accept(&mut self, from: NodeId, vote: Vote<V>, out: &mut Effects<V>) {
         let ballot = vote.ballot;
         if let Some(promised) = rules::accept_floor(self.bug, self.promises).filter(|floor| ballot < *floor) {
             return out.send(NodeSet::only(from), Message::Refused { ballot, promised, phase: Phase::Decide });
@@ -185,8 +185,8 @@ impl<V: Value> Wrong<V> {
         }
     }
 
-    /// The learner counts a vote.
-    fn vote(&mut self, from: NodeId, vote: &Vote<V>, out: &mut Effects<V>) {
+    /// The learner counts a vote, and learns the value once it has enough votes.
+    fn count_vote(&mut self, from: NodeId, vote: &Vote<V>, out: &mut Effects<V>) {
         if self.learned.is_some() {
             return;
         }

@@ -169,7 +169,7 @@ impl WrongDisk {
                 self.node = None;
                 self.file_system.power_cut();
             }
-            DiskEvent::Damage(place) => self.file_system.damage(place),
+            DiskEvent::Damage(position) => self.file_system.damage(position),
             DiskEvent::Restart => self.restart(report),
         }
 

@@ -137,8 +137,7 @@ fn book_matches_the_kill_matrix() {
     for layer in Layer::ALL {
         let name = if layer == Layer::Unit { "unit test" } else { layer.name() };
         let row = table.iter().find(|row| row[1] == name).unwrap_or_else(|| panic!("no row is about {layer}"));
-        let leading_number =
-            |cell: &str| cell.split([':', ' ']).next().and_then(|leading_number| leading_number.parse::<usize>().ok());
+        let leading_number = |cell: &str| cell.split([':', ' ']).next().and_then(|word| word.parse::<usize>().ok());
 
         let killed = Mutant::all().filter(|mutant| mutant.must_be_killed_by(layer)).count();
         let blind = Mutant::all().filter(|mutant| layer.blind_to(*mutant).is_some()).count();

@@ -253,7 +253,8 @@ fn claims_about_reads_detect_stale_reads() {
 fn reads_and_writes_reveal_a_lost_change() {
     for next_operation in ["get", "append c", "put a", "delete"] {
         let script = format!(
-            "protocol cas\nnodes 3\ndisk at-once\nloopback at-once\nmutant C3\n\nrequest n1 x put a\ndeliver n1 n2 Prepare\n\
+            "protocol cas\nnodes 3\ndisk at-once\nloopback at-once\nmutant C3\n\n\
+             request n1 x put a\ndeliver n1 n2 Prepare\n\
              deliver n2 n1 Promise\ndeliver n1 n2 Accept\ndeliver n2 n1 Accepted\nrequest n2 x append b\nstabilize\n\
              request n1 x {next_operation}\nstabilize\n"
         );

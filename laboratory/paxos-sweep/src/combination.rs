@@ -12,8 +12,8 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::Feature;
 
-/// The parameters of one run, some fixed by the user and the rest picked by the seed. It is displayed as `kv with 3
-/// nodes and 2 spare nodes; features: leases,members; faults: lost,away`.
+/// The parameters of one run, some fixed by the user and the rest picked by the seed. It is displayed as
+/// `kv with 3 nodes and 2 spare nodes; features: leases,members; faults: lost,away`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Combination {
     /// The seed for all the run's random choices.

@@ -1,4 +1,4 @@
-//! The mutants that only a sweep detects. Each reintroduces a bug in the host or in the interaction between two
+//! The mutants that only a sweep detects. Each introduces a bug in the host or in the interaction between two
 //! features, by removing the rule that prevents it.
 //!
 //! These bugs need clocks, a driver or an old copy of a disk to show up, so they aren't in the kill matrix of

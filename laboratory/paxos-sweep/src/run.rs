@@ -55,8 +55,9 @@ impl Combination {
             conditions.lasting = conditions.lasting.min(u64::try_from(limit.as_nanos()).unwrap_or(u64::MAX));
         }
 
-        // Leases require clock rates that differ by less than a quarter. Timers don't fire late either, because a real
-        // node never overlooks a deadline. It can only be late in reading its clock, which is simulated as a pause.
+        // Leases require clock rates that differ by less than a quarter, so halve the drift. Also disable late timers,
+        // because a real node never overlooks a deadline. It can only be late in reading its clock, which is simulated
+        // as a pause.
         if self.has_feature(Feature::Leases) {
             conditions.drift = conditions.drift.div_ceil(2);
             conditions.timers_late = 0;

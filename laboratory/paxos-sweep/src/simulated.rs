@@ -255,17 +255,8 @@ impl LoadResults for CoordinationLoad {
 
 impl LoadResults for KvLoad {
     fn tally(&self) -> Vec<(&'static str, u64)> {
-        let Tally {
-            completed: answered,
-            rejected: refused,
-            unknown,
-            retries: asked_again,
-            duplicates: twice,
-            expired,
-            undecided,
-            ..
-        } = Self::tally(self);
-        let counts = [answered, refused, unknown, asked_again, twice, expired, undecided];
+        let Tally { completed, rejected, unknown, retries, duplicates, expired, undecided, .. } = Self::tally(self);
+        let counts = [completed, rejected, unknown, retries, duplicates, expired, undecided];
         OPERATION_COUNTERS.into_iter().zip(counts).chain([(VOTER_CHANGES_COUNTER, self.changes())]).collect()
     }
 

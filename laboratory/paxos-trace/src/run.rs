@@ -33,9 +33,9 @@ pub struct Input {
 }
 
 /// The kind of a recorded event, with its data. Messages and requests aren't parsed yet, because their types depend on
-/// the protocol. `recorder.rs` in `paxos-run` has a table that describes each kind.
+/// the protocol. The table in `paxos-run/src/recorder.rs` describes each kind.
 #[derive(Clone, Debug, PartialEq)]
-#[expect(missing_docs, reason = "they are the rows of the table in `record`, and their fields its columns")]
+#[expect(missing_docs, reason = "the table in `paxos-run/src/recorder.rs` describes the variants and their fields")]
 pub enum InputKind {
     Start { records: u64 },
     Receive { from: NodeId, message: Json },

@@ -32,7 +32,8 @@ impl Visitor<char> for HistoryCheck {
     type Output = Option<(u64, String)>;
 
     fn any<P: Subject>(self, make: impl Make<P>) -> Self::Output {
-        first_failing_seed(self.1, |seed| record_history(seed, self.0.random_world(make)))
+        let Self(scenario, seeds) = self;
+        first_failing_seed(seeds, |seed| record_history(seed, scenario.random_world(make)))
     }
 }
 

@@ -83,7 +83,7 @@ impl History {
         let end = match reply {
             Reply::Done(_) | Reply::Found(_) => End::Returned(self.time),
             // The node reports that the command hasn't been executed and never will be. This response is final only for
-            // a command that was sent once, because the others may also have been sent to other nodes.
+            // a command that was sent once, because a retried command may still be executed through another node.
             Reply::NotLeader { .. } | Reply::Busy if operation >= FIRST_SINGLE_ATTEMPT_ID => End::Failed(self.time),
             Reply::NotLeader { .. }
             | Reply::Busy

@@ -37,7 +37,7 @@ const fn old_vote(value: char) -> Option<Vote<Entry<char>>> {
     Some(Vote { ballot: Ballot { round: 0, node: NodeId(3) }, value: Entry::Command(value) })
 }
 
-fn is_follows(output: &Output<char>) -> bool {
+fn reports_following(output: &Output<char>) -> bool {
     matches!(output, Output::Follows { .. })
 }
 
@@ -103,12 +103,12 @@ pub(super) fn overlapping_read_checks<P: SameInterfaceAs<Replica<char>>>(
 }
 
 fn election_checks<P: SameInterfaceAs<Replica<char>>>(new_node: &impl Fn() -> Harness<P>) -> Vec<Check> {
-    let is_leads = |output: &Output<char>| matches!(output, Output::Leads { .. });
+    let reports_leading = |output: &Output<char>| matches!(output, Output::Leads { .. });
 
     let mut candidate = new_node();
     candidate.request(Request::Campaign);
-    let requests_promises =
-        !candidate.has_output(is_leads) && candidate.has_sent(|message| matches!(message, Message::Prepare { .. }));
+    let requests_promises = !candidate.has_output(reports_leading)
+        && candidate.has_sent(|message| matches!(message, Message::Prepare { .. }));
 
     // This candidate opens a second ballot before the promise for the first one arrives.
     let mut retrying_candidate = new_node();
@@ -126,13 +126,16 @@ fn election_checks<P: SameInterfaceAs<Replica<char>>>(new_node: &impl Fn() -> Ha
 
     vec![
         // No node has replied to the leader since its election.
-        ("a_leader_without_a_quorum_stops", new_node().elected(None).fire(Timer::Election).has_output(is_follows)),
+        (
+            "a_leader_without_a_quorum_stops",
+            new_node().elected(None).fire(Timer::Election).has_output(reports_following),
+        ),
         ("a_node_with_a_leader_supports_no_candidate", !supports_rival),
         ("a_candidate_needs_promises_to_lead", requests_promises),
-        ("a_late_promise_of_an_older_ballot_does_not_count", !retrying_candidate.has_output(is_leads)),
-        ("half_an_answer_does_not_count", !partly_promised.has_output(is_leads)),
+        ("a_late_promise_of_an_older_ballot_does_not_count", !retrying_candidate.has_output(reports_leading)),
+        ("half_an_answer_does_not_count", !partly_promised.has_output(reports_leading)),
         ("a_new_leader_finishes_what_was_begun", reproposes_old_value),
-        ("a_refused_leader_stops", new_node().elected(None).receive(2, refusal).has_output(is_follows)),
+        ("a_refused_leader_stops", new_node().elected(None).receive(2, refusal).has_output(reports_following)),
     ]
 }
 
@@ -160,7 +163,7 @@ fn learning_checks<P: SameInterfaceAs<Replica<char>>>(new_node: &impl Fn() -> Ha
         ("the_reported_value_is_the_chosen_one", old_leader.chosen_value(0) == Some(Entry::Command('c'))),
         (
             "a_leader_that_has_been_overtaken_stops",
-            old_leader.has_output(is_follows) && !old_leader.has_sent(is_heartbeat),
+            old_leader.has_output(reports_following) && !old_leader.has_sent(is_heartbeat),
         ),
         ("a_mark_is_believed_of_its_own_ballot", voter.chosen_value(0).is_none()),
     ]

@@ -20,8 +20,8 @@ pub(super) struct Promises {
     pub(super) promised: Option<Ballot>,
 }
 
-/// The lowest ballot for which the acceptor accepts a `Prepare`. Correct: its highest promise, where a vote also counts
-/// as a promise.
+/// The lowest ballot that the acceptor may promise. Correct: its highest promise, where a vote also counts as a
+/// promise.
 pub(super) const fn prepare_floor(bug: Option<Mutant>, acceptor: Promises) -> Option<Ballot> {
     match bug {
         Some(Mutant::M2) => acceptor.prepared, // a vote does not raise the promise

@@ -106,8 +106,9 @@ impl Canvas {
         let width = self.width();
         let height = self.next_y + ROW_HEIGHT + ROW_HEIGHT / 2;
         let mut svg = format!(
-            "<svg xmlns=\"http://www.w3.org/2000/svg\" class=\"run\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} \
-             {height}\" role=\"img\">\n<style>\n{STYLE_SHEET}</style>\n<rect class=\"paper\" width=\"100%\" height=\"100%\"/>\n"
+            "<svg xmlns=\"http://www.w3.org/2000/svg\" class=\"run\" width=\"{width}\" height=\"{height}\" \
+             viewBox=\"0 0 {width} {height}\" role=\"img\">\n<style>\n{STYLE_SHEET}</style>\n\
+             <rect class=\"paper\" width=\"100%\" height=\"100%\"/>\n"
         );
 
         // Add the colour legend at the bottom and the node names at the top.
