@@ -1,7 +1,7 @@
-//! `cargo xtask archive`: packs the program `paxos` for this system, so that users need not compile it.
+//! `cargo xtask archive`: packages the `paxos` binary for this platform, so that users don't have to compile it.
 //!
-//! The archive and its checksum are in `target/archive`. The command then unpacks the archive outside the checkout, and
-//! tries the program there.
+//! The command writes the archive and its checksum to `target/archive`. It then unpacks the archive outside the
+//! checkout and runs a smoke test on the binary.
 
 mod licences;
 
@@ -16,33 +16,38 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use sha2::{Digest as _, Sha256};
 
-use crate::{ci::cargo, execute, files, output};
+use crate::{capture_stdout, ci::cargo, execute, files};
 
-/// With a `tag` of git, the program must have this version.
+/// Builds, packages and tests the binary. If a git `tag` is given, it must match the binary's version.
 pub(crate) fn run(root: &Path, tag: Option<&str>) -> Result<()> {
-    let package = output(cargo().args(["pkgid", "--package", "paxos-cli"]).current_dir(root))?;
-    let version = package.trim().rsplit(['#', '@']).next().unwrap_or_default();
+    let package_id = capture_stdout(cargo().args(["pkgid", "--package", "paxos-cli"]).current_dir(root))?;
+    let version = package_id.trim().rsplit(['#', '@']).next().unwrap_or_default();
     if let Some(tag) = tag {
         check_tag(tag, version)?;
     }
-    let system = output(Command::new("rustc").args(["--print", "host-tuple"]))?;
-    let name = format!("paxos-{version}-{}", system.trim());
+
+    let host_tuple = capture_stdout(Command::new("rustc").args(["--print", "host-tuple"]))?;
+    let archive_name = format!("paxos-{version}-{}", host_tuple.trim());
 
     let mut build = cargo();
     build.args(["build", "--release", "--locked", "--package", "paxos-cli", "--target-dir", "target"]);
-    // Otherwise the program would need a library of Visual C++, which not every Windows has.
+    // Link the C runtime statically, because not every Windows installation has the Visual C++ library.
     build.env("CARGO_TARGET_X86_64_PC_WINDOWS_MSVC_RUSTFLAGS", "-C target-feature=+crt-static");
     execute(build.current_dir(root))?;
 
-    let archive = pack(root, &name)?;
-    let outside = tempfile::tempdir()?;
-    // GNU tar would take the drive in a path of Windows for a host, so it gets the archive on stdin.
-    execute(Command::new("tar").args(["-xzf", "-"]).stdin(fs::File::open(&archive)?).current_dir(&outside))?;
-    try_program(&outside.path().join(&name), tag.is_some()).context("the packaged program failed its test")?;
+    let archive = write_archive(root, &archive_name)?;
+
+    let unpack_dir = tempfile::tempdir()?;
+    // Pass the archive on stdin, because GNU tar would mistake the drive letter in a Windows path for a host name.
+    execute(Command::new("tar").args(["-xzf", "-"]).stdin(fs::File::open(&archive)?).current_dir(&unpack_dir))?;
+    smoke_test(&unpack_dir.path().join(&archive_name), tag.is_some())
+        .context("the packaged program failed its test")?;
+
     println!("Created and tested {}.", archive.display());
     Ok(())
 }
 
+/// Checks that `version` is a release version and that `tag` matches it.
 fn check_tag(tag: &str, version: &str) -> Result<()> {
     ensure!(
         !version.ends_with("-dev"),
@@ -52,75 +57,91 @@ fn check_tag(tag: &str, version: &str) -> Result<()> {
     Ok(())
 }
 
-/// Writes the archive and its checksum. Returns the path of the archive.
-fn pack(root: &Path, name: &str) -> Result<PathBuf> {
-    let content = tempfile::tempdir()?;
-    let folder = content.path().join(name);
-    fs::create_dir(&folder)?;
-    let program = format!("paxos{EXE_SUFFIX}");
-    fs::copy(root.join("target/release").join(&program), folder.join(&program))
-        .context("cannot copy the `paxos` binary")?;
-    for file in files::read(root)?.iter().filter(|file| TEXTS.iter().any(|start| file.path.starts_with(start))) {
-        let copy = folder.join(&file.path);
-        fs::create_dir_all(copy.parent().unwrap_or(&folder))?;
-        fs::copy(root.join(&file.path), copy).with_context(|| format!("cannot copy {}", file.path))?;
-    }
-    fs::write(folder.join("LICENSES-OF-DEPENDENCIES.txt"), licences::of_dependencies(root)?)?;
-    let file = format!("{name}.tar.gz");
-    // Without the variable, the tar of macOS adds a file with the attributes of each file.
-    execute(Command::new("tar").args(["-czf", &file, name]).env("COPYFILE_DISABLE", "1").current_dir(&content))?;
+/// Writes the archive and its checksum to `target/archive`, and returns the archive's path.
+fn write_archive(root: &Path, name: &str) -> Result<PathBuf> {
+    let staging_dir = tempfile::tempdir()?;
+    let package_dir = staging_dir.path().join(name);
+    fs::create_dir(&package_dir)?;
 
-    let (bytes, out) = (fs::read(content.path().join(&file))?, root.join("target/archive"));
-    if out.exists() {
-        fs::remove_dir_all(&out)?; // a release takes all files of this folder
+    let binary_name = format!("paxos{EXE_SUFFIX}");
+    fs::copy(root.join("target/release").join(&binary_name), package_dir.join(&binary_name))
+        .context("cannot copy the `paxos` binary")?;
+
+    for file in files::read_all(root)?
+        .iter()
+        .filter(|file| DOCUMENT_PREFIXES.iter().any(|prefix| file.path.starts_with(prefix)))
+    {
+        let destination = package_dir.join(&file.path);
+        fs::create_dir_all(destination.parent().unwrap_or(&package_dir))?;
+        fs::copy(root.join(&file.path), destination).with_context(|| format!("cannot copy {}", file.path))?;
     }
-    fs::create_dir_all(&out)?;
+    fs::write(package_dir.join("LICENSES-OF-DEPENDENCIES.txt"), licences::collect(root)?)?;
+
+    let file_name = format!("{name}.tar.gz");
+    // Without `COPYFILE_DISABLE`, tar on macOS adds an extra file with the attributes of each file.
+    execute(
+        Command::new("tar").args(["-czf", &file_name, name]).env("COPYFILE_DISABLE", "1").current_dir(&staging_dir),
+    )?;
+
+    let bytes = fs::read(staging_dir.path().join(&file_name))?;
+    let output_dir = root.join("target/archive");
+    if output_dir.exists() {
+        fs::remove_dir_all(&output_dir)?; // a release uploads every file in this directory
+    }
+    fs::create_dir_all(&output_dir)?;
+
     // `sha256sum --check` reads this format.
-    fs::write(out.join(format!("{file}.sha256")), format!("{:x}  {file}\n", Sha256::digest(&bytes)))?;
-    fs::write(out.join(&file), bytes)?;
-    Ok(out.join(file))
+    fs::write(output_dir.join(format!("{file_name}.sha256")), format!("{:x}  {file_name}\n", Sha256::digest(&bytes)))?;
+    fs::write(output_dir.join(&file_name), bytes)?;
+    Ok(output_dir.join(file_name))
 }
 
-/// Runs the demo and a coordination service in the unpacked `folder`. The program finds no cargo there.
-fn try_program(folder: &Path, is_release: bool) -> Result<()> {
+/// Runs the demo and backs up a one-node coordination service, using the binary that was unpacked into `dir`. The
+/// binary has no access to cargo.
+fn smoke_test(dir: &Path, is_release: bool) -> Result<()> {
     let paxos = |arguments: &str| {
         println!("$ paxos {arguments}");
-        let mut paxos = Command::new(folder.join(format!("paxos{EXE_SUFFIX}")));
-        paxos.args(arguments.split(' ')).current_dir(folder).env("PATH", "").env_remove("CARGO");
-        paxos.env_remove("CARGO_PKG_NAME");
-        paxos
+        let mut command = Command::new(dir.join(format!("paxos{EXE_SUFFIX}")));
+        command.args(arguments.split(' ')).current_dir(dir).env("PATH", "").env_remove("CARGO");
+        command.env_remove("CARGO_PKG_NAME");
+        command
     };
-    let version = output(&mut paxos("--version"))?;
+
+    let version = capture_stdout(&mut paxos("--version"))?;
     print!("{version}");
     ensure!(
         !is_release || version.contains('(') && !version.contains("-dirty"),
         "`paxos --version` reports uncommitted changes or no commit at all\n\
          help: build a release from a clean git checkout"
     );
-    ensure!(succeeds(paxos("demo").spawn()?)?, "`paxos demo` failed or timed out");
 
-    let mut cluster = paxos(&format!("etcd --nodes 1 --port {} --stop-with-stdin", free_port()?));
-    let mut cluster = cluster.stdin(Stdio::piped()).spawn()?;
-    // A backup needs the files of the cluster, and a leader.
-    let is_saved = soon(|| Ok(cluster.try_wait()?.is_some() || succeeds(paxos("etcd backup saved").spawn()?)?));
-    drop(cluster.stdin.take());
+    ensure!(wait_for_success(paxos("demo").spawn()?)?, "`paxos demo` failed or timed out");
+
+    let mut cluster_command = paxos(&format!("etcd --nodes 1 --port {} --stop-with-stdin", find_free_port()?));
+    let mut cluster = cluster_command.stdin(Stdio::piped()).spawn()?;
+
+    // Retry the backup, which fails until the cluster has created its files and elected a leader. Give up if the
+    // cluster exits.
+    let backup_finished =
+        poll_until(|| Ok(cluster.try_wait()?.is_some() || wait_for_success(paxos("etcd backup saved").spawn()?)?));
+    drop(cluster.stdin.take()); // stops the cluster
     ensure!(
-        succeeds(cluster)? && is_saved? && folder.join("saved").exists(),
+        wait_for_success(cluster)? && backup_finished? && dir.join("saved").exists(),
         "`paxos etcd` or `paxos etcd backup` failed or timed out"
     );
     Ok(())
 }
 
-/// Waits for the end of a program. It is killed if it hangs.
-fn succeeds(mut program: Child) -> Result<bool> {
-    if !soon(|| Ok(program.try_wait()?.is_some()))? {
-        program.kill()?;
+/// Waits for a child process to exit and returns whether it succeeded. Kills the process if it hangs.
+fn wait_for_success(mut child: Child) -> Result<bool> {
+    if !poll_until(|| Ok(child.try_wait()?.is_some()))? {
+        child.kill()?;
     }
-    Ok(program.wait()?.success())
+    Ok(child.wait()?.success())
 }
 
-/// Whether the condition becomes true within two minutes.
-fn soon(mut condition: impl FnMut() -> Result<bool>) -> Result<bool> {
+/// Polls `condition` once a second, and returns whether it became true within two minutes.
+fn poll_until(mut condition: impl FnMut() -> Result<bool>) -> Result<bool> {
     let start = Instant::now();
     while start.elapsed() < Duration::from_mins(2) {
         thread::sleep(Duration::from_secs(1));
@@ -131,22 +152,22 @@ fn soon(mut condition: impl FnMut() -> Result<bool>) -> Result<bool> {
     Ok(false)
 }
 
-/// A free port that `--port` accepts. Some systems give out higher ones.
-fn free_port() -> Result<u16> {
+/// Finds a free port in a fixed range, because some systems assign ports that are too high for `--port`.
+fn find_free_port() -> Result<u16> {
     (24_000..25_000)
         .find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok())
         .context("cannot find a free port between 24000 and 24999")
 }
 
-/// The beginnings of the paths that the archive has beside the program. `docs` has the manual and the essay.
-const TEXTS: [&str; 4] = ["README.md", "CHANGELOG.md", "LICENSE-", "docs/"];
+/// The path prefixes of the documents that are packaged with the binary. `docs` contains the manual and the essay.
+const DOCUMENT_PREFIXES: [&str; 4] = ["README.md", "CHANGELOG.md", "LICENSE-", "docs/"];
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_tag_must_name_the_version_of_a_release() {
+    fn a_tag_must_match_a_release_version() {
         assert!(check_tag("v0.6.0", "0.6.0").is_ok());
         assert!(check_tag("v0.6.1", "0.6.0").is_err());
         assert!(check_tag("v0.6.0-dev", "0.6.0-dev").is_err());

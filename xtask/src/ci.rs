@@ -1,11 +1,12 @@
-//! `cargo xtask ci`: runs everything that must pass before a change is merged. `--long` adds the checks that seldom
-//! find anything.
+//! `cargo xtask ci`: runs every check that must pass before a change is merged. `--long` adds the checks that rarely
+//! find a problem.
 //!
-//! Each step is a command, and is printed in the form in which a user can type it. The run goes on after a failure, and
-//! ends with a command for each one. Only a broken build stops it, because the later steps would report nothing new.
+//! Each step is one command, printed as a user would type it. The run continues after a failure, and its summary gives
+//! a command to reproduce each one. Only a broken build aborts the run, because the later steps would report nothing
+//! new.
 //!
-//! Many tests wait for a cluster, or use only one core. So the steps without a deadline run beside the tests, with the
-//! lowest priority.
+//! Many tests wait for a cluster or use only one core. To use the idle cores, the steps that have no deadline run
+//! alongside the tests at the lowest priority.
 
 mod failed_tests;
 mod step;
@@ -22,32 +23,36 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
-use self::step::{Ended, Lane, Step, shared_variables};
+use self::step::{RunMode, Step, StepResult, shared_variables};
 
-/// Which checks a run has.
+/// The set of checks to run: the default one, or the larger one that `--long` selects.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Length {
+pub(crate) enum Suite {
     Short,
     Long,
 }
 
-pub(crate) fn run(root: &Path, length: Length) -> Result<()> {
-    shared_variables().for_each(|(name, value)| println!("=== export {name}={value}"));
+pub(crate) fn run(root: &Path, suite: Suite) -> Result<()> {
+    for (name, value) in shared_variables() {
+        println!("=== export {name}={value}");
+    }
+
     let start = Instant::now();
-    let ended = run_stages(root, length, STAGES);
-    print!("{}", summary(&ended, start.elapsed()));
-    ensure!(ended.iter().all(|it| it.failures.is_empty()), "some checks failed; see the summary above");
+    let results = run_stages(root, suite, STAGES);
+
+    print!("{}", format_summary(&results, start.elapsed()));
+    ensure!(results.iter().all(|result| result.failures.is_empty()), "some checks failed; see the summary above");
     Ok(())
 }
 
-/// The cargo that started this program, so that the steps use the same toolchain.
+/// Returns a command for the cargo that started xtask, so that the steps use the same toolchain.
 pub(crate) fn cargo() -> Command {
-    without_package(Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into())))
+    without_package_variables(Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into())))
 }
 
-/// Removes the variables that describe the package of this program. Otherwise cargo would build ring again, and all
-/// crates that use it, whenever a user also starts cargo directly.
-fn without_package(mut command: Command) -> Command {
+/// Removes the environment variables that cargo sets to describe the xtask package. Otherwise, cargo would rebuild ring
+/// and every crate that depends on it whenever a user also runs cargo directly.
+fn without_package_variables(mut command: Command) -> Command {
     let names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     for name in names.filter(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {
         command.env_remove(name);
@@ -55,73 +60,78 @@ fn without_package(mut command: Command) -> Command {
     command
 }
 
-/// Two lists of steps that run at the same time.
+/// Two lists of steps that run concurrently. The steps within each list run in order.
 struct Stage {
-    front: &'static [Step],
-    others: &'static [Step],
-    /// The lane of the others.
-    lane: Lane,
+    foreground: &'static [Step],
+    background: &'static [Step],
+    background_mode: RunMode,
 }
 
-fn run_stages(root: &Path, length: Length, stages: &[Stage]) -> Vec<Ended> {
-    let is_broken = AtomicBool::new(false);
-    let run_all = |steps: &[Step], lane| {
-        let mut all = Vec::new();
-        for step in steps.iter().filter(|step| step.is_in(length)).take_while(|_| !is_broken.load(Relaxed)) {
-            let ended = step.run(root, lane);
-            is_broken.fetch_or(ends_the_run(&ended), Relaxed);
-            all.push(ended);
+/// Runs the stages in order and returns the result of each step that ran. No more steps start after an essential step
+/// has failed.
+fn run_stages(root: &Path, suite: Suite, stages: &[Stage]) -> Vec<StepResult> {
+    let is_aborted = AtomicBool::new(false);
+    let run_steps = |steps: &[Step], mode| {
+        let mut results = Vec::new();
+        for step in steps.iter().filter(|step| step.is_in(suite)).take_while(|_| !is_aborted.load(Relaxed)) {
+            let result = step.run(root, mode);
+            is_aborted.fetch_or(aborts_run(&result), Relaxed);
+            results.push(result);
         }
-        all
+        results
     };
-    let mut all = Vec::new();
+
+    let mut results = Vec::new();
     for stage in stages {
         thread::scope(|scope| {
-            let others = scope.spawn(|| run_all(stage.others, stage.lane));
-            all.extend(run_all(stage.front, Lane::Front));
-            all.extend(others.join().expect("running a step should not panic"));
+            let background_thread = scope.spawn(|| run_steps(stage.background, stage.background_mode));
+            results.extend(run_steps(stage.foreground, RunMode::Foreground));
+            results.extend(background_thread.join().expect("running a step should not panic"));
         });
     }
-    all
+    results
 }
 
-fn ends_the_run(ended: &Ended) -> bool {
-    ended.step.is_essential && !ended.failures.is_empty()
+fn aborts_run(result: &StepResult) -> bool {
+    result.step.is_essential && !result.failures.is_empty()
 }
 
-/// The cost of each step, and the list of failures.
-fn summary(ended: &[Ended], time: Duration) -> String {
-    let row = |time: Duration, processor: Option<Duration>, what: &str| {
-        let processor = processor.map_or("?".to_owned(), |time| time.as_secs().to_string());
-        format!("{:>8}  {processor:>11}  {what}\n", time.as_secs())
+/// Formats a table of the time that each step took, followed by the commands that reproduce the failures.
+fn format_summary(results: &[StepResult], total_time: Duration) -> String {
+    let format_row = |elapsed: Duration, cpu_time: Option<Duration>, label: &str| {
+        let cpu_seconds = cpu_time.map_or("?".to_owned(), |time| time.as_secs().to_string());
+        format!("{:>8}  {cpu_seconds:>11}  {label}\n", elapsed.as_secs())
     };
-    let mut text = String::from("\n seconds  CPU seconds  step\n");
-    for Ended { step, time, processor, failures } in ended {
-        text += &row(*time, *processor, &format!("{}{step}", if failures.is_empty() { "" } else { "FAILED: " }));
-    }
-    text += &row(time, ended.iter().map(|it| it.processor).sum(), "total");
 
-    let failed = ended.iter().filter(|it| !it.failures.is_empty()).count();
-    if failed == 0 {
-        return text + &format!("\n=== all {} steps passed\n", ended.len());
+    let mut text = String::from("\n seconds  CPU seconds  step\n");
+    for StepResult { step, elapsed, cpu_time, failures } in results {
+        text +=
+            &format_row(*elapsed, *cpu_time, &format!("{}{step}", if failures.is_empty() { "" } else { "FAILED: " }));
     }
-    text += &format!("\n=== {failed} of {} steps failed. To rerun only what failed, use:\n", ended.len());
-    text.extend(ended.iter().flat_map(|it| &it.failures).map(|command| format!("{command}\n")));
-    if ended.iter().any(ends_the_run) {
+    text += &format_row(total_time, results.iter().map(|result| result.cpu_time).sum(), "total");
+
+    let failed_steps = results.iter().filter(|result| !result.failures.is_empty()).count();
+    if failed_steps == 0 {
+        return text + &format!("\n=== all {} steps passed\n", results.len());
+    }
+
+    text += &format!("\n=== {failed_steps} of {} steps failed. To rerun only what failed, use:\n", results.len());
+    text.extend(results.iter().flat_map(|result| &result.failures).map(|command| format!("{command}\n")));
+    if results.iter().any(aborts_run) {
         text += "The build failed, so the remaining steps were skipped.\n";
     }
     text
 }
 
 const STAGES: &[Stage] = &[
-    Stage { front: FIRST, others: &[], lane: Lane::Beside },
-    Stage { front: TESTS, others: BESIDE, lane: Lane::Idle },
-    Stage { front: ALONE, others: &[], lane: Lane::Beside },
-    Stage { front: LAST, others: OUTSIDE, lane: Lane::Beside },
+    Stage { foreground: LINT_STEPS, background: &[], background_mode: RunMode::Background },
+    Stage { foreground: TEST_STEPS, background: LOW_PRIORITY_STEPS, background_mode: RunMode::LowPriority },
+    Stage { foreground: TIMING_SENSITIVE_STEPS, background: &[], background_mode: RunMode::Background },
+    Stage { foreground: PAGE_STEPS, background: EXTERNAL_PROGRAM_STEPS, background_mode: RunMode::Background },
 ];
 
-/// The quick steps.
-const FIRST: &[Step] = &[
+/// The formatting and lint checks, which run first because they are fast.
+const LINT_STEPS: &[Step] = &[
     Step::new("cargo fmt --all --check"),
     Step::new("cargo fmt --manifest-path laboratory/rivals/Cargo.toml --check"),
     Step::new("cargo fmt --manifest-path examples/seats/Cargo.toml --check"),
@@ -132,20 +142,20 @@ const FIRST: &[Step] = &[
     Step::new("cargo clippy --workspace --all-targets --all-features --keep-going -- -D warnings"),
 ];
 
-const TESTS: &[Step] = &[
+const TEST_STEPS: &[Step] = &[
     // The README's test command.
     Step::new("cargo test"),
     Step::new("cargo test --workspace --no-run").essential(),
-    Step::new("cargo test --workspace").only(Length::Short),
-    // With PAXOS_FULL, the tests run all seeds, claims and scenarios. Without it, they run only a part of them.
-    Step::long("cargo test --workspace").with("PAXOS_FULL", "1"),
+    Step::new("cargo test --workspace").only_in(Suite::Short),
+    // With `PAXOS_FULL`, the tests run all seeds, scenarios and claims (model checker searches) instead of a subset.
+    Step::long("cargo test --workspace").with_env("PAXOS_FULL", "1"),
     Step::long("cargo test --workspace")
-        .selecting("--test fair --test log --test port --test proof --test settings -- --ignored"),
+        .select_tests("--test fair --test log --test port --test proof --test settings -- --ignored"),
 ];
 
-/// The steps that run beside [`TESTS`]. None of them has a deadline, so they can wait for a core.
-const BESIDE: &[Step] = &[
-    Step::new("cargo doc --workspace --no-deps --all-features --keep-going").with("RUSTDOCFLAGS", "-D warnings"),
+/// The steps that run alongside [`TEST_STEPS`]. None of them has a deadline, so they can wait for a free core.
+const LOW_PRIORITY_STEPS: &[Step] = &[
+    Step::new("cargo doc --workspace --no-deps --all-features --keep-going").with_env("RUSTDOCFLAGS", "-D warnings"),
     Step::new("cargo xtask book"),
     Step::new(
         "cargo clippy --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-targets --all-features --keep-going -- -D warnings",
@@ -153,22 +163,26 @@ const BESIDE: &[Step] = &[
     Step::new(
         "cargo clippy --manifest-path examples/seats/Cargo.toml --target-dir target --all-targets --keep-going -- -D warnings",
     ),
-    Step::long(RIVALS).selecting("--no-run"),
-    Step::long(RIVALS).selecting("--test=*"),
-    Step::long("cargo test --workspace --features paxos-check/stateright").selecting("--test second_opinion"),
-    Step::long("cargo test --workspace").selecting("--test generated -- --ignored"),
+    Step::long(RIVALS_TEST_COMMAND).select_tests("--no-run"),
+    Step::long(RIVALS_TEST_COMMAND).select_tests("--test=*"),
+    Step::long("cargo test --workspace --features paxos-check/stateright").select_tests("--test second_opinion"),
+    Step::long("cargo test --workspace").select_tests("--test generated -- --ignored"),
     Step::long("cargo xtask systems"),
     Step::long("cargo xtask released"),
 ];
 
 /// These tests have short deadlines, so they run alone.
-const ALONE: &[Step] = &[Step::long(RIVALS).selecting("--lib")];
+const TIMING_SENSITIVE_STEPS: &[Step] = &[Step::long(RIVALS_TEST_COMMAND).select_tests("--lib")];
 
-/// The steps that use what [`BESIDE`] has built.
-const LAST: &[Step] =
-    &[Step::new("cargo xtask page").only(Length::Short), Step::long("cargo xtask page").with("PAXOS_FULL", "1")];
+/// The checks of the `paxos play` page, which reuse what [`LOW_PRIORITY_STEPS`] have built.
+const PAGE_STEPS: &[Step] =
+    &[Step::new("cargo xtask page").only_in(Suite::Short), Step::long("cargo xtask page").with_env("PAXOS_FULL", "1")];
 
-/// Imports the crates into programs outside this folder. This mostly uses one core, so it runs beside [`LAST`].
-const OUTSIDE: &[Step] = &[Step::long("cargo test --package xtask").selecting("--test outside -- --ignored")];
+/// Builds programs outside this workspace that import its crates. This mostly uses one core, so it runs alongside
+/// [`PAGE_STEPS`].
+const EXTERNAL_PROGRAM_STEPS: &[Step] =
+    &[Step::long("cargo test --package xtask").select_tests("--test outside -- --ignored")];
 
-const RIVALS: &str = "cargo test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features";
+/// Tests `laboratory/rivals`, the separate workspace that benchmarks other libraries.
+const RIVALS_TEST_COMMAND: &str =
+    "cargo test --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-features";

@@ -1,4 +1,4 @@
-//! Finds a compiler for other targets than this machine, and installs it if necessary.
+//! Finds a Rust compiler that can cross-compile for other targets, and installs one if necessary.
 
 use std::{
     path::{Path, PathBuf},
@@ -7,44 +7,50 @@ use std::{
 
 use anyhow::{Context as _, Result};
 
-use crate::{execute, output, with_help};
+use crate::{capture_stdout, execute, with_help};
 
-/// A compiler with the standard libraries of `targets`. They come from rustup, or else from conda-forge into `folder`.
-pub(crate) fn with_targets(targets: &[&str], folder: &Path) -> Result<PathBuf> {
-    let compilers = [PathBuf::from("rustc"), folder.join("bin/rustc")];
-    let find = || compilers.iter().find(|rustc| targets.iter().all(|target| has_target(rustc, target))).cloned();
-    let from_rustup =
-        || execute(Command::new("rustup").args(["target", "add"]).args(targets)).ok().and_then(|()| find());
-    if let Some(rustc) = find().or_else(from_rustup) {
+/// Returns the path of a `rustc` that has the standard libraries for `targets`. Missing targets are added with rustup.
+/// If that fails, a separate toolchain from conda-forge is installed into `install_dir`.
+pub(crate) fn find_or_install(targets: &[&str], install_dir: &Path) -> Result<PathBuf> {
+    let candidates = [PathBuf::from("rustc"), install_dir.join("bin/rustc")];
+    let find_compiler =
+        || candidates.iter().find(|rustc| targets.iter().all(|target| has_target(rustc, target))).cloned();
+    let add_with_rustup =
+        || execute(Command::new("rustup").args(["target", "add"]).args(targets)).ok().and_then(|()| find_compiler());
+    if let Some(rustc) = find_compiler().or_else(add_with_rustup) {
         return Ok(rustc);
     }
+
     println!(
-        "Could not add the targets with rustup. Installing Rust {CONDA_VERSION} from conda-forge into {} instead.",
-        folder.display()
+        "Could not add the targets with rustup. Installing Rust {CONDA_RUST_VERSION} from conda-forge into {} instead.",
+        install_dir.display()
     );
     let help = format!("run `rustup target add {}`, or install micromamba if it is missing", targets.join(" "));
-    from_conda_forge(targets, folder)
-        .and_then(|()| find().context("it is still missing after micromamba has finished"))
+    install_from_conda_forge(targets, install_dir)
+        .and_then(|()| find_compiler().context("it is still missing after micromamba has finished"))
         .with_context(|| format!("cannot install Rust's standard library for {}", targets.join(" and ")))
         .map_err(|error| with_help(&error, &help))
 }
 
+/// Whether the standard library for `target` is installed for this compiler.
 fn has_target(rustc: &Path, target: &str) -> bool {
-    let answer = Command::new(rustc).args(["--print", "target-libdir", "--target", target]).output();
-    answer.is_ok_and(|answer| Path::new(String::from_utf8_lossy(&answer.stdout).trim()).exists())
+    let output = Command::new(rustc).args(["--print", "target-libdir", "--target", target]).output();
+    output.is_ok_and(|output| Path::new(String::from_utf8_lossy(&output.stdout).trim()).exists())
 }
 
-/// A standard library works only with its own compiler, so this installs both. Build scripts need the library of this
-/// machine.
-fn from_conda_forge(targets: &[&str], folder: &Path) -> Result<()> {
-    let host = output(Command::new("rustc").args(["--print", "host-tuple"]))?;
+/// Installs a compiler and the standard libraries for `targets`, because a standard library works only with the
+/// compiler that built it. The host's library is included for build scripts.
+fn install_from_conda_forge(targets: &[&str], install_dir: &Path) -> Result<()> {
+    let host = capture_stdout(Command::new("rustc").args(["--print", "host-tuple"]))?;
     let targets = targets.iter().copied().chain([host.trim()]);
-    let libraries = targets.map(|target| format!("rust-std-{target}={CONDA_VERSION}"));
-    let mut create = Command::new("micromamba");
-    // The dependencies would be a second C compiler.
-    create.args(["create", "--yes", "--quiet", "--no-deps", "--override-channels", "--channel", "conda-forge"]);
-    execute(create.arg("--prefix").arg(folder).arg(format!("rust={CONDA_VERSION}")).args(libraries))
+    let libraries = targets.map(|target| format!("rust-std-{target}={CONDA_RUST_VERSION}"));
+
+    let mut micromamba = Command::new("micromamba");
+    // Skip the dependencies, which would install a second C compiler.
+    micromamba.args(["create", "--yes", "--quiet", "--no-deps", "--override-channels", "--channel", "conda-forge"]);
+    execute(micromamba.arg("--prefix").arg(install_dir).arg(format!("rust={CONDA_RUST_VERSION}")).args(libraries))
 }
 
-/// It must be at least the `rust-version` of the workspace. It is fixed, because a new compiler can have new warnings.
-const CONDA_VERSION: &str = "1.96.0";
+/// The Rust version to install from conda-forge, which must be at least the workspace's `rust-version`. It is pinned
+/// because a newer compiler may add warnings.
+const CONDA_RUST_VERSION: &str = "1.96.0";

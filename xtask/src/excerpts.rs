@@ -1,6 +1,7 @@
-//! `cargo xtask excerpts`: copies code, scripts and output from their files into the pages of the book.
+//! `cargo xtask excerpts`: copies code, scripts and output from their source files into the book's pages.
 //!
-//! A git host shows a page as it is stored, so the page itself must contain these texts. An author writes two lines:
+//! A git host shows a page exactly as it is stored, so the page itself must contain the quoted text. To quote a file,
+//! an author writes two marker lines:
 //!
 //! ```text
 //! <!-- excerpt: crates/paxos-basic/src/replica.rs:routing -->
@@ -22,9 +23,9 @@ use anyhow::{Context as _, Result, bail, ensure};
 use crate::files::{self, TextFile, find};
 
 pub(crate) fn run(root: &Path) -> Result<()> {
-    let files = files::read(root)?;
+    let files = files::read_all(root)?;
     let mut errors = Vec::new();
-    for page in files.iter().filter(|file| file.is_page()) {
+    for page in files.iter().filter(|file| file.is_book_page()) {
         match refresh(&page.text, &files) {
             Ok(text) if text == page.text => {}
             Ok(text) => {
@@ -34,49 +35,53 @@ pub(crate) fn run(root: &Path) -> Result<()> {
             Err(error) => errors.push(format!("{}: {error:#}", page.path)),
         }
     }
+
     ensure!(errors.is_empty(), "cannot refresh the excerpts in these pages:\n{}", errors.join("\n"));
     Ok(())
 }
 
-/// The page with the current text of all its excerpts.
+/// Returns `page` with every excerpt updated from its source file.
 pub(crate) fn refresh(page: &str, files: &[TextFile]) -> Result<String> {
     ensure!(
         !["{{#include", "{{#rustdoc_include", "{{#playground"].iter().any(|include| page.contains(include)),
         "mdbook includes are not allowed, because git hosts don't render them. Use the lines \
-         `{BEGIN}PATH:ANCHOR -->` and `{END}` instead"
+         `{START_MARKER}PATH:ANCHOR -->` and `{END_MARKER}` instead"
     );
-    // Without this check, a misspelt first line would turn an excerpt into a copy that is never compared.
+
+    // Without this check, a misspelt start marker would turn an excerpt into a copy that is never updated.
     ensure!(
-        page.matches(END).count() <= page.matches(BEGIN).count(),
-        "a line `{END}` has no matching `{BEGIN}PATH:ANCHOR -->` line"
+        page.matches(END_MARKER).count() <= page.matches(START_MARKER).count(),
+        "a line `{END_MARKER}` has no matching `{START_MARKER}PATH:ANCHOR -->` line"
     );
-    let mut parts = page.split(BEGIN);
-    let mut text = parts.next().unwrap_or_default().to_owned();
+
+    let mut parts = page.split(START_MARKER);
+    let mut refreshed = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         let source = part.lines().next().and_then(|line| line.strip_suffix(" -->"));
         let source = source.context("the first line of an excerpt must end with ` -->`")?;
-        let (_, rest) =
-            part.split_once(END).with_context(|| format!("`{END}` is missing after the excerpt of {source}"))?;
-        text += &format!("{BEGIN}{source} -->\n\n{}\n\n{END}{rest}", excerpt(source, files)?);
+        let (_, rest) = part
+            .split_once(END_MARKER)
+            .with_context(|| format!("`{END_MARKER}` is missing after the excerpt of {source}"))?;
+        refreshed += &format!("{START_MARKER}{source} -->\n\n{}\n\n{END_MARKER}{rest}", render_excerpt(source, files)?);
     }
-    Ok(text)
+    Ok(refreshed)
 }
 
-/// The text that the author of a page has written.
+/// Returns `page` without its excerpts, leaving only the text that its author wrote.
 pub(crate) fn without_excerpts(page: &str) -> String {
-    page.split(BEGIN).map(|part| part.split_once(END).map_or(part, |(_, rest)| rest)).collect()
+    page.split(START_MARKER).map(|part| part.split_once(END_MARKER).map_or(part, |(_, rest)| rest)).collect()
 }
 
 /// The Markdown for `PATH`, `PATH:ANCHOR` or `PATH without effects`.
-fn excerpt(source: &str, files: &[TextFile]) -> Result<String> {
-    let hides_effects = source.ends_with(WITHOUT_EFFECTS);
-    let source = source.trim_end_matches(WITHOUT_EFFECTS);
+fn render_excerpt(source: &str, files: &[TextFile]) -> Result<String> {
+    let hide_effects = source.ends_with(WITHOUT_EFFECTS_SUFFIX);
+    let source = source.trim_end_matches(WITHOUT_EFFECTS_SUFFIX);
     let (path, anchor) = source.split_once(':').map_or((source, None), |(path, anchor)| (path, Some(anchor)));
     let file = find(files, path)
         .with_context(|| format!("cannot find {path}. An excerpt's path is relative to the workspace root"))?;
 
-    let mut passage = passage(file, anchor)?;
-    if hides_effects {
+    let mut passage = extract_passage(file, anchor)?;
+    if hide_effects {
         ensure!(path.ends_with(".script"), "{path} is not a script, so it has no effects to leave out");
         let commands: Vec<&str> = passage.lines().filter(|line| !line.starts_with("    ")).collect();
         passage = commands.join("\n");
@@ -92,24 +97,27 @@ fn excerpt(source: &str, files: &[TextFile]) -> Result<String> {
     Ok(format!("```{language}\n{passage}\n```\n\n{link}"))
 }
 
-/// The lines of an anchor or of the whole file, without the comments that mark other anchors.
-fn passage(file: &TextFile, anchor: Option<&str>) -> Result<String> {
+/// Returns the lines within `anchor`, or the whole file if it is `None`. Lines that mark any anchor are left out.
+fn extract_passage(file: &TextFile, anchor: Option<&str>) -> Result<String> {
     let mut lines: Vec<&str> = file.text.lines().collect();
     if let Some(anchor) = anchor {
-        match MARKS.map(|mark| lines.iter().position(|line| anchor_after(mark, line) == Some(anchor))) {
-            [Some(first), Some(last)] if first < last => lines = lines[first..last].to_vec(),
+        match ANCHOR_MARKERS.map(|marker| lines.iter().position(|line| anchor_name(marker, line) == Some(anchor))) {
+            [Some(start), Some(end)] if start < end => lines = lines[start..end].to_vec(),
             _ => bail!("cannot find `ANCHOR: {anchor}` followed by `ANCHOR_END: {anchor}` in {}", file.path),
         }
     }
-    lines.retain(|line| !MARKS.iter().any(|mark| line.contains(mark)));
+
+    lines.retain(|line| !ANCHOR_MARKERS.iter().any(|marker| line.contains(marker)));
     Ok(lines.join("\n"))
 }
 
-fn anchor_after<'a>(mark: &str, line: &'a str) -> Option<&'a str> {
-    line.split_once(mark)?.1.split_whitespace().next()
+/// Returns the anchor name that follows `marker`, if `line` contains that marker.
+fn anchor_name<'a>(marker: &str, line: &'a str) -> Option<&'a str> {
+    let (_, rest) = line.split_once(marker)?;
+    rest.split_whitespace().next()
 }
 
-const BEGIN: &str = "<!-- excerpt: ";
-const END: &str = "<!-- end of excerpt -->";
-const WITHOUT_EFFECTS: &str = " without effects";
-const MARKS: [&str; 2] = ["ANCHOR:", "ANCHOR_END:"];
+const START_MARKER: &str = "<!-- excerpt: ";
+const END_MARKER: &str = "<!-- end of excerpt -->";
+const WITHOUT_EFFECTS_SUFFIX: &str = " without effects";
+const ANCHOR_MARKERS: [&str; 2] = ["ANCHOR:", "ANCHOR_END:"];

@@ -1,4 +1,4 @@
-//! The text files of the workspace.
+//! Reads the workspace's text files into memory, for the commands that check or copy them.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -6,9 +6,10 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result};
 
+/// A file's path and contents. An image is represented with empty text.
 #[derive(Debug)]
 pub(crate) struct TextFile {
-    /// The path from the root of the workspace, with `/` on every platform.
+    /// The path relative to the workspace root, with `/` as the separator on every platform.
     pub(crate) path: String,
     pub(crate) text: String,
 }
@@ -19,7 +20,7 @@ impl TextFile {
     }
 
     /// Whether the file is a page of the book.
-    pub(crate) fn is_page(&self) -> bool {
+    pub(crate) fn is_book_page(&self) -> bool {
         self.path.starts_with("docs/src/") && self.path.ends_with(".md")
     }
 
@@ -27,9 +28,9 @@ impl TextFile {
         self.path.rsplit('/').next().unwrap_or_default()
     }
 
-    /// Whether the file contains only tests: it is below a `tests/` folder, or it is the `tests.rs` beside a module.
+    /// Whether the file contains only tests, because it is in a `tests/` directory or is a module's `tests.rs`.
     pub(crate) fn is_test(&self) -> bool {
-        self.name() == "tests.rs" || self.path.split('/').any(|folder| folder == "tests")
+        self.name() == "tests.rs" || self.path.split('/').any(|component| component == "tests")
     }
 }
 
@@ -37,37 +38,40 @@ pub(crate) fn find<'a>(files: &'a [TextFile], path: &str) -> Option<&'a TextFile
     files.iter().find(|file| file.path == path)
 }
 
-pub(crate) fn read(root: &Path) -> Result<Vec<TextFile>> {
+/// Reads all the text files under `root`.
+pub(crate) fn read_all(root: &Path) -> Result<Vec<TextFile>> {
     let mut files = Vec::new();
-    read_folder(root, root, &mut files)?;
+    read_recursively(root, root, &mut files)?;
     Ok(files)
 }
 
-/// Reads the text files in `folder` and below. It skips hidden folders and generated files: the book, and every folder
-/// that cargo marks with `CACHEDIR.TAG`.
-fn read_folder(root: &Path, folder: &Path, files: &mut Vec<TextFile>) -> Result<()> {
-    let cannot_read = || format!("cannot read {}", folder.display());
-    let mut entries = fs::read_dir(folder).with_context(cannot_read)?.collect::<Result<Vec<_>, _>>()?;
+/// Appends the text files in `dir` and its subdirectories to `files`. Skips hidden directories and build output: the
+/// built book, `target` and every directory that cargo marks with `CACHEDIR.TAG`.
+fn read_recursively(root: &Path, dir: &Path, files: &mut Vec<TextFile>) -> Result<()> {
+    let error_context = || format!("cannot read {}", dir.display());
+    let mut entries = fs::read_dir(dir).with_context(error_context)?.collect::<Result<Vec<_>, _>>()?;
     entries.sort_by_key(fs::DirEntry::file_name);
+
     for entry in entries {
         let path = entry.path();
         let name = entry.file_name();
         if entry.file_type()?.is_dir() {
-            let hidden = name.to_string_lossy().starts_with('.');
-            let built = name == "target" || path.join("CACHEDIR.TAG").exists() || relative(root, &path) == "docs/book";
-            if !hidden && !built {
-                read_folder(root, &path, files)?;
+            let is_hidden = name.to_string_lossy().starts_with('.');
+            let is_build_output =
+                name == "target" || path.join("CACHEDIR.TAG").exists() || relative_path(root, &path) == "docs/book";
+            if !is_hidden && !is_build_output {
+                read_recursively(root, &path, files)?;
             }
             continue;
         }
+
         match fs::read_to_string(&path) {
-            Ok(text) => files.push(TextFile { path: relative(root, &path), text }),
-            // A page can link to a picture.
-            Err(_) if path.extension().is_some_and(|it| it == "png" || it == "gif") => {
-                files.push(TextFile { path: relative(root, &path), text: String::new() });
+            Ok(text) => files.push(TextFile { path: relative_path(root, &path), text }),
+            // Images are included without their contents, because pages can link to them.
+            Err(_) if path.extension().is_some_and(|extension| extension == "png" || extension == "gif") => {
+                files.push(TextFile { path: relative_path(root, &path), text: String::new() });
             }
-            // Other files are skipped if they are not text. The lock file of an editor is skipped too: it can
-            // disappear, or it can be a link to a file that does not exist.
+            // Skip other binary files. Also skip editors' lock files, which may disappear or be dangling links.
             Err(error) if matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::NotFound) => {}
             Err(error) => return Err(error).with_context(|| format!("cannot read {}", path.display())),
         }
@@ -75,7 +79,8 @@ fn read_folder(root: &Path, folder: &Path, files: &mut Vec<TextFile>) -> Result<
     Ok(())
 }
 
-pub(crate) fn relative(root: &Path, path: &Path) -> String {
+/// Returns `path` relative to `root`, with `/` as the separator on every platform.
+pub(crate) fn relative_path(root: &Path, path: &Path) -> String {
     let path = path.strip_prefix(root).unwrap_or(path);
     path.components().map(|part| part.as_os_str().to_string_lossy()).collect::<Vec<_>>().join("/")
 }

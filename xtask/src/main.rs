@@ -17,12 +17,12 @@ mod tidy;
 
 mod archive;
 mod book;
+mod bundle;
 mod ci;
 mod compiler;
 mod excerpts;
 mod files;
 mod markdown;
-mod one_file;
 mod page;
 mod prove;
 mod released;
@@ -41,15 +41,15 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let outcome = match arguments.as_slice() {
+    let result = match arguments.as_slice() {
         ["tidy"] => tidy::run(root()),
         ["excerpts"] => excerpts::run(root()),
         ["book"] => book::run(root()),
         ["page"] => page::run(root()),
         ["prove", options @ ..] => return prove::run(root(), options),
         ["systems"] => systems::run(root()),
-        ["ci"] => ci::run(root(), ci::Length::Short),
-        ["ci", "--long"] => ci::run(root(), ci::Length::Long),
+        ["ci"] => ci::run(root(), ci::Suite::Short),
+        ["ci", "--long"] => ci::run(root(), ci::Suite::Long),
         ["archive"] => archive::run(root(), None),
         ["archive", "--tag", tag] => archive::run(root(), Some(tag)),
         ["released"] => released::run(root(), released::RELEASE, None),
@@ -67,7 +67,8 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    match outcome {
+
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("error: {error:#}");
@@ -76,15 +77,15 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs a program to its end. It is an error if the program fails.
+/// Runs a command to completion, and returns an error if it fails.
 fn execute(command: &mut Command) -> Result<()> {
     let status = command.status().with_context(|| format!("cannot start {}", command.get_program().display()))?;
     ensure!(status.success(), "command failed ({status}): {command:?}");
     Ok(())
 }
 
-/// The result of several checks that have all run: an error that names each failure.
-fn all_of(results: impl IntoIterator<Item = Result<()>>) -> Result<()> {
+/// Combines the results of several checks into one error that lists every failure. Succeeds if they all passed.
+fn combine_results(results: impl IntoIterator<Item = Result<()>>) -> Result<()> {
     let errors: Vec<_> = results.into_iter().filter_map(Result::err).map(|error| format!("{error:#}")).collect();
     ensure!(errors.is_empty(), "{}", errors.join("\nerror: "));
     Ok(())
@@ -95,20 +96,20 @@ fn with_help(error: &anyhow::Error, help: &str) -> anyhow::Error {
     anyhow!("{error:#}\nhelp: {help}")
 }
 
-/// A number with the matching form of its noun, such as "1 library" or "2 libraries".
-fn counted(count: usize, singular: &str, plural: &str) -> String {
+/// Formats a count with the matching form of its noun, such as "1 library" or "2 libraries".
+fn format_count(count: usize, singular: &str, plural: &str) -> String {
     format!("{count} {}", if count == 1 { singular } else { plural })
 }
 
-/// Runs a command that must succeed, and returns its stdout.
-fn output(command: &mut Command) -> Result<String> {
+/// Runs a command and returns its stdout, or an error if it fails.
+fn capture_stdout(command: &mut Command) -> Result<String> {
     let program = command.get_program().display().to_string();
-    let ended = command.stderr(Stdio::inherit()).output().with_context(|| format!("cannot start {program}"))?;
-    ensure!(ended.status.success(), "{program} failed ({}); see its output above", ended.status);
-    Ok(String::from_utf8(ended.stdout)?)
+    let finished = command.stderr(Stdio::inherit()).output().with_context(|| format!("cannot start {program}"))?;
+    ensure!(finished.status.success(), "{program} failed ({}); see its output above", finished.status);
+    Ok(String::from_utf8(finished.stdout)?)
 }
 
-/// The root of the workspace. Every command works on the whole workspace, whatever the current directory is.
+/// Returns the workspace root. Every command works on the whole workspace, regardless of the current directory.
 fn root() -> &'static Path {
     static ROOT: LazyLock<PathBuf> =
         LazyLock::new(|| workspace::root().expect("xtask should be run inside the workspace"));

@@ -1,34 +1,36 @@
-//! Finds the prose, the links and the headings of a page. It knows only the Markdown that this project writes.
+//! Extracts the prose, links and headings from a Markdown page. Only the syntax that this project uses is supported.
 
-/// The lines outside fenced blocks.
-pub(crate) fn prose(page: &str) -> impl Iterator<Item = &str> {
-    let mut in_block = false;
+/// Returns the lines outside fenced code blocks.
+pub(crate) fn prose_lines(page: &str) -> impl Iterator<Item = &str> {
+    let mut in_code_block = false;
     page.lines().filter(move |line| {
         let is_fence = line.trim_start().starts_with("```");
-        in_block ^= is_fence;
-        !in_block && !is_fence
+        in_code_block ^= is_fence;
+        !in_code_block && !is_fence
     })
 }
 
-/// The file and the heading of every `[text](file#heading)` within the workspace. Each of the two can be empty.
+/// Returns the file and heading of every `[text](file#heading)` link, except links to URLs. Either part may be empty.
 pub(crate) fn links(page: &str) -> impl Iterator<Item = (&str, &str)> {
-    let targets =
-        prose(page).flat_map(|line| line.split("](").skip(1)).filter_map(|rest| Some(rest.split_once(')')?.0));
+    let link_tails = prose_lines(page).flat_map(|line| line.split("](").skip(1));
+    let targets = link_tails.filter_map(|tail| tail.split_once(')')).map(|(target, _)| target);
     targets.filter(|target| !target.contains("://")).map(|target| target.split_once('#').unwrap_or((target, "")))
 }
 
-/// The headings, as links name them on a git host and in mdbook: `## The mark: how far` is `the-mark-how-far`.
-pub(crate) fn headings(page: &str) -> impl Iterator<Item = String> {
-    prose(page).filter(|line| line.starts_with('#')).map(|line| {
-        let words = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
-        words.chars().filter(|c| c.is_alphanumeric() || matches!(c, '-' | '_')).collect()
+/// Returns the ID by which a git host and mdbook link to each heading. For example, `## The mark: how far` has the ID
+/// `the-mark-how-far`.
+pub(crate) fn heading_ids(page: &str) -> impl Iterator<Item = String> {
+    prose_lines(page).filter(|line| line.starts_with('#')).map(|line| {
+        let hyphenated = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+        hyphenated.chars().filter(|c| c.is_alphanumeric() || matches!(c, '-' | '_')).collect()
     })
 }
 
-/// The path of `target` from the root of the workspace. `target` is relative to the file `from`.
+/// Resolves `target`, a link in the file `from`, to a path relative to the workspace root.
 pub(crate) fn resolve(from: &str, target: &str) -> String {
     let mut parts: Vec<&str> = from.split('/').collect();
     parts.pop();
+
     for part in target.split('/') {
         match part {
             "." | "" => {}

@@ -1,54 +1,64 @@
-//! `cargo xtask page`: checks the page of `paxos play`: its types, its style, and its behaviour in a browser. It also
-//! opens the essay there, and the book as a site below a path.
+//! `cargo xtask page`: type-checks and lints the `paxos play` page, and tests it in a browser. The browser tests also
+//! cover the essay "Invent Paxos", and the book when it is served from a subdirectory of a site.
 //!
-//! The page is plain JavaScript, so it needs no build. The tools that check it are installed into `target/tools`. Node
-//! and Chromium must be on the `PATH`.
+//! The page is plain JavaScript and has no build step. This command installs TypeScript and ESLint into `target/tools`.
+//! Node and Chromium must be on the `PATH`.
 
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::{all_of, book, ci::cargo, execute};
+use crate::{book, ci::cargo, combine_results, execute};
 
 pub(crate) fn run(root: &Path) -> Result<()> {
     for (program, package) in [("node", "nodejs"), ("npm", "npm"), ("chromium", "chromium")] {
-        let found = Command::new(program).arg("--version").output().is_ok_and(|output| output.status.success());
-        ensure!(found, "cannot run {program}\nhelp: install it, for example with `apt-get install {package}`");
+        let is_installed = Command::new(program).arg("--version").output().is_ok_and(|output| output.status.success());
+        ensure!(is_installed, "cannot run {program}\nhelp: install it, for example with `apt-get install {package}`");
     }
-    let tools = root.join("target/tools/page");
-    std::fs::create_dir_all(&tools).context("cannot create target/tools/page")?;
-    let mut npm = Command::new("npm");
-    execute(npm.args(["install", "--silent", "--no-audit", "--no-fund", TYPESCRIPT, ESLINT, "--prefix"]).arg(&tools))?;
 
-    let page = root.join("laboratory/paxos-play");
-    let tool = |name: &str| Command::new(tools.join("node_modules/.bin").join(name));
-    let types = execute(tool("tsc").args(["--project", "tsconfig.json"]).current_dir(&page));
+    let tools_dir = root.join("target/tools/page");
+    std::fs::create_dir_all(&tools_dir).context("cannot create target/tools/page")?;
+    let mut npm = Command::new("npm");
+    execute(
+        npm.args(["install", "--silent", "--no-audit", "--no-fund", TYPESCRIPT_PACKAGE, ESLINT_PACKAGE, "--prefix"])
+            .arg(&tools_dir),
+    )?;
+
+    let play_dir = root.join("laboratory/paxos-play");
+    let tool = |name: &str| Command::new(tools_dir.join("node_modules/.bin").join(name));
+    let type_check_result = execute(tool("tsc").args(["--project", "tsconfig.json"]).current_dir(&play_dir));
+
     let sources =
         ["laboratory/paxos-play/page", "laboratory/paxos-play/tests", "laboratory/paxos-figures/essay", "docs/theme"];
     let config = ["--config", "laboratory/paxos-play/eslint.config.mjs"];
-    let style = execute(tool("eslint").args(config).args(sources).current_dir(root));
-    let book = book::build(root);
-    let behaviour = test_in_browser(root, &page, book.as_ref().ok().and_then(Option::as_deref));
-    all_of([types, style, book.map(drop), behaviour])
+    let lint_result = execute(tool("eslint").args(config).args(sources).current_dir(root));
+
+    let book_result = book::build(root);
+    let bundled_page = book_result.as_ref().ok().and_then(Option::as_deref);
+    let browser_result = test_in_browser(root, &play_dir, bundled_page);
+    combine_results([type_check_result, lint_result, book_result.map(drop), browser_result])
 }
 
-/// Runs the tests in the folder `page`. `file` is the page as one file, if the book has it.
-fn test_in_browser(root: &Path, page: &Path, file: Option<&Path>) -> Result<()> {
-    // This builds the program with the features of `cargo test --workspace`, and so it reuses that build.
+/// Runs the browser tests in `play_dir`. `bundled_page` is the book's single-file version of the page, if it was built.
+fn test_in_browser(root: &Path, play_dir: &Path, bundled_page: Option<&Path>) -> Result<()> {
+    // Build `paxos-play` with the same features as `cargo test --workspace`, to reuse that build.
     execute(cargo().args(["test", "--workspace", "--no-run", "--test", "board"]).current_dir(root))?;
-    // The tests use the program and the file that were just built.
-    let mut tests = Command::new("node");
-    tests
-        .args(["--test", "tests/page.mjs", "tests/essay.mjs"])
+
+    // Point the tests at the binary and the bundled page that were just built.
+    let mut node = Command::new("node");
+    node.args(["--test", "tests/page.mjs", "tests/essay.mjs"])
         .env("PLAY", root.join("target/debug/paxos-play"))
-        .current_dir(page);
-    match file {
-        Some(file) => _ = tests.env("PAGE", file).arg("tests/site.mjs"),
+        .current_dir(play_dir);
+    match bundled_page {
+        Some(path) => {
+            node.env("PAGE", path).arg("tests/site.mjs");
+        }
         None => println!("Skipping the tests of the book and its `paxos play` page, because that page was not built."),
     }
-    execute(&mut tests).context("the browser tests failed (see their output above)")
+
+    execute(&mut node).context("the browser tests failed (see their output above)")
 }
 
-const TYPESCRIPT: &str = "typescript@5.9.3";
-const ESLINT: &str = "eslint@9.39.1";
+const TYPESCRIPT_PACKAGE: &str = "typescript@5.9.3";
+const ESLINT_PACKAGE: &str = "eslint@9.39.1";

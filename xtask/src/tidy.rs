@@ -1,10 +1,9 @@
-//! `cargo xtask tidy`: checks the rules of `ARCHITECTURE.md` that no compiler checks. It is also one of the tests.
+//! `cargo xtask tidy`: checks the rules in `ARCHITECTURE.md` that the compiler can't enforce. It also runs as a test.
 //!
-//! Every check is a function from plain data (the crates and the text of the files) to a list of failures. So a unit
-//! test can pass a made-up workspace to a check and show that the check can fail. Only [`workspace`] reads the disk and
-//! calls cargo and git, once per run.
+//! Each check is a function from plain data (the crates and the files' contents) to a list of failures, so a unit test
+//! can show that it fails on a fake workspace. Only [`workspace`] reads the disk and calls cargo and git, once per run.
 
-mod circles;
+mod cycles;
 mod default_members;
 mod direction;
 mod purity;
@@ -17,7 +16,7 @@ mod figures;
 mod leftovers;
 mod length;
 mod published;
-mod skipped;
+mod skipped_tests;
 mod version;
 mod width;
 
@@ -33,7 +32,7 @@ use std::path::Path;
 use anyhow::{Result, ensure};
 
 use self::workspace::Workspace;
-use crate::counted;
+use crate::format_count;
 
 pub(crate) fn run(root: &Path) -> Result<()> {
     let workspace = Workspace::read(root)?;
@@ -43,62 +42,62 @@ pub(crate) fn run(root: &Path) -> Result<()> {
         println!("{lines:>6}  {path}");
     }
 
-    let failures = check(&workspace);
+    let failures = run_checks(&workspace);
     for failure in &failures {
         println!("\n{failure}");
     }
-    ensure!(failures.is_empty(), "tidy found {}, listed above", counted(failures.len(), "problem", "problems"));
+    ensure!(failures.is_empty(), "tidy found {}, listed above", format_count(failures.len(), "problem", "problems"));
     println!("No problems found in {} crates and {} files.", workspace.crates.len(), workspace.files.len());
     Ok(())
 }
 
-fn check(Workspace { crates, files, earlier_tags }: &Workspace) -> Vec<Failure> {
+fn run_checks(Workspace { crates, files, earlier_tags }: &Workspace) -> Vec<Failure> {
     [
         direction::check(crates),
-        direction::stale_rows(crates),
-        circles::check(crates, files),
-        default_members::arrows(crates),
-        default_members::defaults(crates),
-        purity::dependencies(crates),
-        purity::built_without_std(files),
-        purity::lints(crates, files),
+        direction::check_stale_rows(crates),
+        cycles::check(crates, files),
+        default_members::check_dependencies(crates),
+        default_members::check_members(crates),
+        purity::check_dependencies(crates),
+        purity::check_re_exports(files),
+        purity::check_lints(crates, files),
         architecture::check(crates, files),
-        architecture::readme("crates", files),
-        architecture::readme("laboratory", files),
+        architecture::check_readme("crates", files),
+        architecture::check_readme("laboratory", files),
         assertions::check(crates, files),
-        book_links::excerpts(files),
-        book_links::links(files),
-        book_links::next(files),
+        book_links::check_excerpts(files),
+        book_links::check_links(files),
+        book_links::check_next_links(files),
         byte_format::check(files),
         figures::check(files),
         leftovers::check(files),
-        leftovers::short_spelling(files),
+        leftovers::check_script_spelling(files),
         length::check(files),
         published::check(crates, files),
-        skipped::early_returns(files),
-        skipped::long_tests(files),
+        skipped_tests::check_early_returns(files),
+        skipped_tests::check_long_tests(files),
         version::check(crates, files, earlier_tags),
         width::check(files),
     ]
     .concat()
 }
 
-/// A broken rule: where it is broken, what is wrong and how to fix it.
+/// A violation of a rule: where it is, what is wrong and how to fix it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Failure {
-    file: String,
+    location: String,
     problem: String,
-    repair: String,
+    help: String,
 }
 
 impl Failure {
-    fn new(file: impl Into<String>, problem: impl Into<String>, repair: impl Into<String>) -> Self {
-        Self { file: file.into(), problem: problem.into(), repair: repair.into() }
+    fn new(location: impl Into<String>, problem: impl Into<String>, help: impl Into<String>) -> Self {
+        Self { location: location.into(), problem: problem.into(), help: help.into() }
     }
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}\nhelp: {}", self.file, self.problem, self.repair)
+        write!(f, "{}: {}\nhelp: {}", self.location, self.problem, self.help)
     }
 }

@@ -1,4 +1,4 @@
-//! Compiles the engine of the page to WebAssembly.
+//! Compiles `paxos-page`, the engine behind the `paxos play` page, to WebAssembly so that it can run inside the book.
 
 use std::path::{Path, PathBuf};
 
@@ -6,21 +6,22 @@ use anyhow::{Context as _, Result};
 
 use crate::{ci::cargo, compiler, execute};
 
-/// A compiler for WebAssembly.
-pub(crate) fn compiler(root: &Path) -> Result<PathBuf> {
-    compiler::with_targets(&[TARGET], &root.join("target/tools/wasm"))
+/// Returns a `rustc` that can compile to WebAssembly, installing one if necessary.
+pub(crate) fn find_or_install_compiler(root: &Path) -> Result<PathBuf> {
+    compiler::find_or_install(&[TARGET], &root.join("target/tools/wasm"))
 }
 
-/// Compiles the crate `paxos-page` with `rustc`. Returns the path of the WebAssembly.
+/// Compiles `paxos-page` with `rustc` and returns the path of the `.wasm` file.
 pub(crate) fn build(root: &Path, rustc: &Path) -> Result<PathBuf> {
     let mut build = cargo();
     build.args(["rustc", "--package", "paxos-page", "--profile", "page", "--target", TARGET]).env("RUSTC", rustc);
-    // The page uses no random numbers.
+    // The page doesn't use random numbers, so getrandom needs no backend.
     build.args(["--target-dir", "target/wasm"]).env("RUSTFLAGS", "--cfg getrandom_backend=\"unsupported\"");
-    // Otherwise the linker leaves five bytes for the number of each called function.
+    // Without this option, the linker pads the function index in every call to five bytes.
     build.args(["--", "-C", "link-arg=--compress-relocations"]);
-    let failed = "cannot compile paxos-page to WebAssembly (see the errors above)";
-    execute(build.current_dir(root)).context(failed)?;
+
+    let error_message = "cannot compile paxos-page to WebAssembly (see the errors above)";
+    execute(build.current_dir(root)).context(error_message)?;
     Ok(root.join("target/wasm").join(TARGET).join("page/paxos_page.wasm"))
 }
 

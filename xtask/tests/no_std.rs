@@ -1,57 +1,63 @@
-//! The pure crates must build without the standard library, so that they cannot use a clock, the network or a disk.
+//! Tests that the pure crates (the protocols' state machines) build without the standard library, which keeps them from
+//! using a clock, the network or a disk.
 //!
-//! A build for a target without std would show the same, but such a target must be installed first. The crate
-//! `xtask/no-std` shows it without such a target. This crate defines a panic handler. A program has exactly one, and
-//! std defines one too. So if any dependency links std, rustc stops with E0152, duplicate lang item.
+//! Building for a target without std would show the same, but that target would have to be installed first. Instead,
+//! these tests build `xtask/no-std`, which defines a panic handler. A program can have only one, and std defines its
+//! own, so if any dependency links std, rustc fails with E0152, duplicate lang item.
 
 use std::process::{Command, Output};
 use std::sync::LazyLock;
 
-/// Whether `PAXOS_FULL` is set, as in the long checks. Then the pure crates are also built with serde, whose derive
-/// macros take most of the time.
-fn is_full() -> bool {
+/// Whether `PAXOS_FULL` is set, as in `cargo xtask ci --long`. Only then are the pure crates also built with serde,
+/// whose derive macros take most of the build time.
+fn is_full_run() -> bool {
     std::env::var_os("PAXOS_FULL").is_some()
 }
 
 #[test]
 fn pure_crates_build_without_std() {
-    for features in if is_full() { &["", "serde"][..] } else { &[""] } {
-        let output = check(features);
+    for features in if is_full_run() { &["", "serde"][..] } else { &[""] } {
+        let output = cargo_check(features);
         assert!(output.status.success(), "with features [{features}]:\n{}", String::from_utf8_lossy(&output.stderr));
     }
 }
 
-/// The build must fail if the crate itself uses std, and also if an indirect dependency uses it. The second case is
+/// The build must fail both when the crate itself uses std and when an indirect dependency does. The second case is
 /// tested only with `PAXOS_FULL`.
 #[test]
-fn a_crate_with_std_does_not_build() {
-    for features in if is_full() { &["with-std", "with-std-below"][..] } else { &["with-std"] } {
-        let output = check(features);
+fn linking_std_fails_the_build() {
+    for features in if is_full_run() { &["with-std", "with-std-below"][..] } else { &["with-std"] } {
+        let output = cargo_check(features);
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(!output.status.success(), "the build with the `{features}` feature should fail, because it links std");
         assert!(errors.contains("error[E0152]") && errors.contains("panic_impl"), "with {features}:\n{errors}");
     }
 }
 
-fn check(features: &str) -> Output {
-    let check = ["check", "--manifest-path", MANIFEST, "--features", features, "--target-dir", TARGET];
-    Command::new(env!("CARGO")).args(check).args(NETWORK.iter()).output().expect("cargo starts")
+/// Runs `cargo check` on `xtask/no-std` with the given features.
+fn cargo_check(features: &str) -> Output {
+    let arguments = ["check", "--manifest-path", MANIFEST_PATH, "--features", features, "--target-dir", TARGET_DIR];
+    Command::new(env!("CARGO")).args(arguments).args(NETWORK_OPTIONS.iter()).output().expect("cargo starts")
 }
 
-/// The options for cargo's network access. The crate needs only packages that were already downloaded for the
-/// workspace. So cargo uses the network only if these packages have been deleted. `cargo fetch` also writes the lock
-/// file of the crate once, before the tests read it in parallel.
-static NETWORK: LazyLock<Vec<&str>> = LazyLock::new(|| {
-    let fetched = |network: &[&str]| {
-        let output = Command::new(env!("CARGO")).args(["fetch", "--manifest-path", MANIFEST]).args(network).output();
+/// Cargo's network options: `--offline` if possible.
+///
+/// The crate needs only packages that were already downloaded for the workspace, so cargo uses the network only if they
+/// have been deleted. Running `cargo fetch` here also writes the crate's lock file once, before the tests read it in
+/// parallel.
+static NETWORK_OPTIONS: LazyLock<Vec<&str>> = LazyLock::new(|| {
+    let try_fetch = |options: &[&str]| {
+        let output =
+            Command::new(env!("CARGO")).args(["fetch", "--manifest-path", MANIFEST_PATH]).args(options).output();
         output.expect("cargo starts").status.success()
     };
-    if fetched(&["--offline"]) {
+
+    if try_fetch(&["--offline"]) {
         return vec!["--offline"];
     }
-    fetched(&[]);
+    try_fetch(&[]);
     vec![]
 });
 
-const MANIFEST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/no-std/Cargo.toml");
-const TARGET: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/no-std");
+const MANIFEST_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/no-std/Cargo.toml");
+const TARGET_DIR: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/no-std");

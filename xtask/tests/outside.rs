@@ -1,12 +1,12 @@
-//! Programs outside this checkout, as engineers write them who import one role, the client or a whole node.
+//! Tests that a user's program outside this checkout can import one role, the client or a complete node.
 //!
-//! Each program is checked with this repository as a git dependency, and runs with the packages that would be
-//! published. Its dependencies are the lines that the README and the book show, and so is its code. The test also runs
-//! the first example of every published crate, with the lines in front of the example, and a copy of every example
-//! that readers are invited to copy, with the dependencies in its opening comment.
+//! The programs' code and dependencies come from the README and the book. The long test type-checks programs with this
+//! repository as a git dependency, and runs them against the packages that would be published. It also runs the first
+//! example of every published crate, with the dependencies shown before that example, and a copy of every example that
+//! readers are invited to copy, with the dependencies from its opening comment.
 //!
-//! That long test uses the last commit, not the files of the work tree. Cargo must already have downloaded the packages
-//! of other projects that the workspace needs. It downloads those of the web service and the copied examples itself.
+//! The long test uses the last commit and ignores changes in the working tree. Cargo must already have downloaded the
+//! workspace's third-party dependencies. It downloads those of the web service and the copied examples during the test.
 
 use std::{
     collections::BTreeSet,
@@ -23,54 +23,63 @@ use serde_json::Value;
 
 #[test]
 #[ignore = "long"]
-fn others_can_import_these_crates() {
-    let place = tempfile::tempdir().unwrap();
-    // Cargo keeps a copy of each repository that it has used. With the same address in each run, it keeps only one.
+fn external_programs_can_import_the_crates() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    // Cargo caches every git repository that it has used. Cloning to the same path in each run keeps that to one copy.
     let repository = Path::new(env!("CARGO_TARGET_TMPDIR")).join("repository");
     if repository.exists() {
         fs::remove_dir_all(&repository).unwrap();
     }
-    run(Command::new("git").args(["clone", "--quiet", ROOT]).arg(&repository));
+    run(Command::new("git").args(["clone", "--quiet", WORKSPACE_ROOT]).arg(&repository));
+
+    // Use the clone as a git dependency.
     let commit = run(Command::new("git").arg("-C").arg(&repository).args(["rev-parse", "HEAD"]));
-    let git = format!("git = \"file://{}\", rev = \"{}\"", repository.display(), commit.trim());
-    let from_git = Outside { folder: place.path().join("git"), repository: &repository, source: git, options: &[] };
+    let git_source = format!("git = \"file://{}\", rev = \"{}\"", repository.display(), commit.trim());
+    let from_git = ExternalPrograms {
+        dir: temp_dir.path().join("git"),
+        repository: &repository,
+        dependency_source: git_source,
+        cargo_options: &[],
+    };
     from_git.create_programs();
     for name in ["role", "front", "client"] {
         run(&mut from_git.cargo(name, "check"));
     }
     run(from_git.cargo("seats", "clippy").args(["--all-targets", "--", "-D", "warnings"]));
-    for example in examples_to_copy(&repository) {
+    for example in copyable_examples(&repository) {
         from_git.run_copy(&example);
     }
 
-    let folder = place.path().join("published");
-    let crates = publish(&repository, &folder);
-    let source = format!("version = {VERSION:?}");
-    let published = Outside { folder, repository: &repository, source, options: &["--offline"] };
+    // Use the packages that would be published.
+    let dir = temp_dir.path().join("published");
+    let published_crates = publish_locally(&repository, &dir);
+    let dependency_source = format!("version = {VERSION:?}");
+    let published = ExternalPrograms { dir, repository: &repository, dependency_source, cargo_options: &["--offline"] };
     published.create_programs();
     published.run_programs();
-    for name in crates {
+    for name in published_crates {
         published.run_first_example(&name);
     }
 }
 
-/// Only the long test finds a wrong version or a missing feature, but a missing crate can be found without a build.
+/// Detects a missing crate without building anything. Only the long test detects a wrong version or a missing feature.
 #[test]
-fn each_example_to_copy_lists_the_crates_that_it_uses() {
-    let manifest = fs::read_to_string(Path::new(ROOT).join("Cargo.toml")).unwrap();
-    let mut known = dependency_names(manifest.split_once("[workspace.dependencies]").unwrap().1);
-    known.insert("examples"); // a copy can't import the examples' own library
+fn each_copyable_example_lists_the_crates_that_it_uses() {
+    let manifest = fs::read_to_string(Path::new(WORKSPACE_ROOT).join("Cargo.toml")).unwrap();
+    let (_, workspace_dependencies) = manifest.split_once("[workspace.dependencies]").unwrap();
+    let mut known_crates = dependency_names(workspace_dependencies);
+    known_crates.insert("examples"); // a copy can't import the examples' own library
 
-    for example in examples_to_copy(Path::new(ROOT)) {
-        let listed = dependency_names(example.dependencies.strip_prefix("[dependencies]").unwrap());
+    for example in copyable_examples(Path::new(WORKSPACE_ROOT)) {
+        let listed_crates = dependency_names(example.dependencies.strip_prefix("[dependencies]").unwrap());
         let is_used = |krate: &&str| example.files.iter().any(|(_, source)| uses_crate(source, krate));
-        let missing: Vec<_> = known.difference(&listed).copied().filter(is_used).collect();
+        let missing_crates: Vec<_> = known_crates.difference(&listed_crates).copied().filter(is_used).collect();
         assert!(
-            missing.is_empty(),
+            missing_crates.is_empty(),
             "the `{}` example uses crates that it doesn't list\n\
              help: add {} to the `[dependencies]` block in its opening comment",
             example.name,
-            missing.join(", ")
+            missing_crates.join(", ")
         );
     }
 }
@@ -79,13 +88,13 @@ fn each_example_to_copy_lists_the_crates_that_it_uses() {
 struct Example {
     name: String,
     dependencies: String,
-    /// The path in the new package and the content of each source file.
+    /// Each source file's path in the new package, and its contents.
     files: Vec<(&'static str, String)>,
 }
 
-/// The starting points in `examples/README.md` and the two nodes that are built from roles. Standalone packages are
-/// left out, because readers copy their manifests too.
-fn examples_to_copy(repository: &Path) -> Vec<Example> {
+/// Returns the examples that readers are invited to copy: the starting points in `examples/README.md` and the two nodes
+/// that are built from roles. Standalone packages are left out, because readers copy their manifests too.
+fn copyable_examples(repository: &Path) -> Vec<Example> {
     let read = |path: &str| fs::read_to_string(repository.join("examples").join(path));
     let readme = read("README.md").unwrap();
     let (_, section) = readme.split_once("## Starting points for your own program").unwrap();
@@ -95,30 +104,31 @@ fn examples_to_copy(repository: &Path) -> Vec<Example> {
     names.retain(|name| !read(&format!("{name}/Cargo.toml")).is_ok_and(|manifest| manifest.contains("[workspace]")));
     names.extend(["basic_from_roles", "multi_from_roles"]);
 
-    let copy = |name: &str| {
+    let load_example = |name: &str| {
         let paths = [format!("{name}.rs"), format!("{name}/main.rs"), format!("{name}/src/main.rs")];
         let source = paths.iter().find_map(|path| read(path).ok()).expect(name);
         let comment = opening_comment(&source);
-        let (_, dependencies) = blocks(&comment)
-            .find(|(kind, code)| *kind == "toml" && code.starts_with("[dependencies]"))
+        let (_, dependencies) = code_blocks(&comment)
+            .find(|(language, code)| *language == "toml" && code.starts_with("[dependencies]"))
             .unwrap_or_else(|| panic!("the opening comment of {name} needs a `[dependencies]` block"));
 
-        // This follows the instructions in the opening comment of `roles_apart`.
-        let main = source.replace("\nuse examples::Network;", "\nmod network; use network::Network;");
-        let network = (main != source).then(|| ("src/network.rs", read("src/network.rs").unwrap()));
-        let files = [("src/main.rs", main)].into_iter().chain(network).collect();
+        // Follow the instructions in the opening comment of `roles_apart`, which needs a copy of `network.rs`.
+        let main_source = source.replace("\nuse examples::Network;", "\nmod network; use network::Network;");
+        let network_file = (main_source != source).then(|| ("src/network.rs", read("src/network.rs").unwrap()));
+        let files = [("src/main.rs", main_source)].into_iter().chain(network_file).collect();
         Example { name: name.to_owned(), dependencies: dependencies.to_owned(), files }
     };
-    names.into_iter().map(copy).collect()
+    names.into_iter().map(load_example).collect()
 }
 
-/// The keys of a manifest's table, given the text after its heading.
+/// Returns the keys of a manifest's table, given the text after its heading.
 fn dependency_names(table: &str) -> BTreeSet<&str> {
     let lines = table.lines().take_while(|line| !line.starts_with('[')).filter(|line| !line.starts_with('#'));
-    lines.filter_map(|line| Some(line.split_once(" = ")?.0)).collect()
+    lines.filter_map(|line| line.split_once(" = ")).map(|(name, _)| name).collect()
 }
 
-/// Whether a path starts with the crate's name, outside comments and the tests at the end of the file.
+/// Whether any path in `source` starts with the crate's name. Comments and the tests at the end of the file are
+/// ignored.
 fn uses_crate(source: &str, krate: &str) -> bool {
     let prefix = format!("{}::", krate.replace('-', "_"));
     let lines = source.lines().take_while(|line| *line != "#[cfg(test)]");
@@ -127,74 +137,97 @@ fn uses_crate(source: &str, krate: &str) -> bool {
     paths.any(|path| path.starts_with(&prefix))
 }
 
-/// Makes the packages that would be published, and lets cargo find them for all programs in `folder`. Returns their
-/// names.
-fn publish(repository: &Path, folder: &Path) -> Vec<String> {
-    let cargo = || cargo(repository);
+/// Simulates publishing: packages every publishable crate, unpacks it into `dir`, and patches crates.io so that the
+/// programs in `dir` use these copies. Returns the crates' names.
+fn publish_locally(repository: &Path, dir: &Path) -> Vec<String> {
+    let cargo = || cargo_in(repository);
     let metadata = run(cargo().args(["metadata", "--no-deps", "--offline", "--format-version", "1"]));
     let metadata: Value = serde_json::from_str(&metadata).unwrap();
-    let all = metadata["packages"].as_array().unwrap().iter();
-    let published = all.filter(|krate| krate["publish"].is_null());
-    let names: Vec<String> = published.map(|krate| krate["name"].as_str().unwrap().to_owned()).collect();
-    let selected = names.iter().flat_map(|name| ["--package", name]);
-    run(cargo().args(["package", "--no-verify", "--offline", "--target-dir"]).arg(folder).args(selected));
+    let packages = metadata["packages"].as_array().unwrap().iter();
+    let publishable = packages.filter(|krate| krate["publish"].is_null());
+    let names: Vec<String> = publishable.map(|krate| krate["name"].as_str().unwrap().to_owned()).collect();
+
+    let package_options = names.iter().flat_map(|name| ["--package", name]);
+    run(cargo().args(["package", "--no-verify", "--offline", "--target-dir"]).arg(dir).args(package_options));
 
     let mut patches = "[patch.crates-io]\n".to_owned();
     for name in &names {
-        run(Command::new("tar").current_dir(folder).arg("-xzf").arg(format!("package/{name}-{VERSION}.crate")));
-        writeln!(patches, "{name} = {{ path = {:?} }}", folder.join(format!("{name}-{VERSION}"))).unwrap();
+        run(Command::new("tar").current_dir(dir).arg("-xzf").arg(format!("package/{name}-{VERSION}.crate")));
+        writeln!(patches, "{name} = {{ path = {:?} }}", dir.join(format!("{name}-{VERSION}"))).unwrap();
     }
-    write(&folder.join(".cargo/config.toml"), &patches);
+    write_file(&dir.join(".cargo/config.toml"), &patches);
     names
 }
 
-/// A folder with programs that take the crates of this workspace from one source.
-struct Outside<'a> {
-    folder: PathBuf,
+/// A directory of external programs that all get this workspace's crates from the same source.
+struct ExternalPrograms<'a> {
+    dir: PathBuf,
     repository: &'a Path,
-    /// How the lines of the dependencies name the source.
-    source: String,
-    /// The options for cargo.
-    options: &'a [&'a str],
+    /// The part of a dependency line that specifies the source: either a git URL and revision, or a version.
+    dependency_source: String,
+    cargo_options: &'a [&'a str],
 }
 
-impl Outside<'_> {
+impl ExternalPrograms<'_> {
+    /// Creates a package for each program that the documentation shows.
     fn create_programs(&self) {
         let read = |path: &str| fs::read_to_string(self.repository.join(path)).unwrap();
-        let (readme, page) = (read("crates/README.md"), read("docs/src/own-state-machine.md"));
+        let readme = read("crates/README.md");
+        let state_machine_page = read("docs/src/own-state-machine.md");
 
-        // One role.
-        let role = read("examples/import_one_role/src/main.rs");
-        self.create("role", block(&readme, "paxos-acceptor ="), &[("src/main.rs", &role)]);
+        // A program that imports one role.
+        let role_source = read("examples/import_one_role/src/main.rs");
+        self.create_package("role", block_containing(&readme, "paxos-acceptor ="), &[("src/main.rs", &role_source)]);
 
         // The program on the front page.
-        let front = read("README.md");
-        self.create("front", block(&front, "paxos-acceptor ="), &[("src/main.rs", block(&front, "fn main"))]);
+        let front_page = read("README.md");
+        self.create_package(
+            "front",
+            block_containing(&front_page, "paxos-acceptor ="),
+            &[("src/main.rs", block_containing(&front_page, "fn main"))],
+        );
 
-        // A state machine on whole nodes, with the test that runs a cluster.
-        let (dependencies, _) = block(&page, "paxos-server =").split_once("[dev-dependencies]").unwrap();
+        // A custom state machine on complete nodes, with a test that runs a cluster.
+        let (dependencies, _) =
+            block_containing(&state_machine_page, "paxos-server =").split_once("[dev-dependencies]").unwrap();
         let dependencies = format!("{dependencies}[dev-dependencies]\ntempfile = \"3\"\n");
-        let (bank, test) = (read("examples/bank/src/main.rs"), read("examples/bank/tests/cluster.rs"));
-        self.create("bank", &dependencies, &[("src/main.rs", &bank), ("tests/cluster.rs", &test)]);
+        let bank_source = read("examples/bank/src/main.rs");
+        let cluster_test = read("examples/bank/tests/cluster.rs");
+        self.create_package(
+            "bank",
+            &dependencies,
+            &[("src/main.rs", &bank_source), ("tests/cluster.rs", &cluster_test)],
+        );
 
-        // A node inside a program that has no flags.
-        let main = "#![allow(dead_code)]\nmod jobs;\n#[tokio::main(flavor = \"current_thread\")]\nasync fn main() {}\n";
-        let (page, jobs) = (read("docs/src/embedding.md"), read("crates/paxos-server/tests/embedded/jobs.rs"));
-        self.create("jobs", block(&page, "paxos-server ="), &[("src/main.rs", main), ("src/jobs.rs", &jobs)]);
+        // A node embedded in a program that has no command-line flags.
+        let main_source =
+            "#![allow(dead_code)]\nmod jobs;\n#[tokio::main(flavor = \"current_thread\")]\nasync fn main() {}\n";
+        let embedding_page = read("docs/src/embedding.md");
+        let jobs_source = read("crates/paxos-server/tests/embedded/jobs.rs");
+        self.create_package(
+            "jobs",
+            block_containing(&embedding_page, "paxos-server ="),
+            &[("src/main.rs", main_source), ("src/jobs.rs", &jobs_source)],
+        );
 
-        // A web service with a node inside, and the test of its life.
-        let manifest = read("examples/seats/Cargo.toml").replace("path = \"../../crates/paxos-server\"", &self.source);
-        self.create("seats", &manifest[manifest.find("[dependencies]").unwrap()..], &[]);
+        // A web service with an embedded node, and the test of its lifecycle.
+        let manifest =
+            read("examples/seats/Cargo.toml").replace("path = \"../../crates/paxos-server\"", &self.dependency_source);
+        self.create_package("seats", &manifest[manifest.find("[dependencies]").unwrap()..], &[]);
         for file in ["src/main.rs", "src/service.rs", "src/v1.rs", "src/v2.rs", "src/bin/seats-v1.rs", "tests/life.rs"]
         {
-            write(&self.folder.join("seats").join(file), &read(&format!("examples/seats/{file}")));
+            write_file(&self.dir.join("seats").join(file), &read(&format!("examples/seats/{file}")));
         }
 
         // The store's client, and a node for it to talk to: the first example of `paxos-server`.
-        let client = block(&readme, "async fn main");
-        self.create("client", block(&readme, "paxos-kv ="), &[("src/main.rs", client)]);
-        let server = documentation(&self.repository.join("crates/paxos-server"));
-        self.create("store", block(&server, "paxos-server ="), &[("src/main.rs", block(&server, "fn main"))]);
+        let client_source = block_containing(&readme, "async fn main");
+        self.create_package("client", block_containing(&readme, "paxos-kv ="), &[("src/main.rs", client_source)]);
+        let server_docs = crate_docs(&self.repository.join("crates/paxos-server"));
+        self.create_package(
+            "store",
+            block_containing(&server_docs, "paxos-server ="),
+            &[("src/main.rs", block_containing(&server_docs, "fn main"))],
+        );
     }
 
     fn run_programs(&self) {
@@ -203,59 +236,66 @@ impl Outside<'_> {
         run(self.cargo("bank", "test").args(["--test", "cluster"]));
         run(&mut self.cargo("jobs", "build"));
         run(self.cargo("seats", "test").args(["--test", "life"]));
+
         run(&mut self.cargo("store", "build"));
-        let _node = start_store(&self.folder.join("client/paxos-cluster"));
+        let _node = start_store(&self.dir.join("client/paxos-cluster"));
         run(&mut self.cargo("client", "run"));
     }
 
     /// Compiles and runs the first example of a crate, as rustdoc does.
     fn run_first_example(&self, krate: &str) {
-        let text = documentation(&self.folder.join(format!("{krate}-{VERSION}")));
-        let (kind, code) = blocks(&text).find(|(kind, _)| ["", "no_run"].contains(kind)).expect(krate);
+        let docs = crate_docs(&self.dir.join(format!("{krate}-{VERSION}")));
+        let (language, code) = code_blocks(&docs).find(|(language, _)| ["", "no_run"].contains(language)).expect(krate);
+
         let name = format!("example-of-{krate}");
-        let example = format!("```{kind}\n{code}\n```\n");
+        let example = format!("```{language}\n{code}\n```\n");
         let files = [("src/lib.rs", "#![doc = include_str!(\"example.md\")]"), ("src/example.md", &example)];
-        self.create(&name, block(&text, "[dependencies]"), &files);
+        self.create_package(&name, block_containing(&docs, "[dependencies]"), &files);
         run(self.cargo(&name, "test").arg("--doc"));
     }
 
-    /// Runs the copy of an example. One that needs arguments is only type-checked.
+    /// Creates and runs a copy of `example`. An example that needs arguments is only type-checked.
     fn run_copy(&self, example: &Example) {
         let name = format!("copy-of-{}", example.name);
         let files: Vec<_> = example.files.iter().map(|(path, text)| (*path, text.as_str())).collect();
-        self.create(&name, &example.dependencies, &files);
-        let has_arguments = example.dependencies.contains("\nclap = ");
-        run(&mut self.cargo(&name, if has_arguments { "check" } else { "run" }));
+        self.create_package(&name, &example.dependencies, &files);
+        let needs_arguments = example.dependencies.contains("\nclap = ");
+        run(&mut self.cargo(&name, if needs_arguments { "check" } else { "run" }));
     }
 
-    /// Creates a package with these dependencies, which are written as in the documentation.
-    fn create(&self, name: &str, dependencies: &str, files: &[(&str, &str)]) {
-        let dependencies = dependencies.replace("git = \"URL\", rev = \"COMMIT\"", &self.source);
+    /// Creates a package from `files` and `dependencies`. The documentation's placeholders for the git URL and commit
+    /// are replaced with the real source.
+    fn create_package(&self, name: &str, dependencies: &str, files: &[(&str, &str)]) {
+        let dependencies = dependencies.replace("git = \"URL\", rev = \"COMMIT\"", &self.dependency_source);
         let manifest = format!("[package]\nname = {name:?}\nedition = \"2024\"\n\n{dependencies}\n");
-        let folder = self.folder.join(name);
-        write(&folder.join("Cargo.toml"), &manifest);
-        // The versions of other packages are those of the workspace, so they are compiled only once.
-        fs::copy(self.repository.join("Cargo.lock"), folder.join("Cargo.lock")).unwrap();
+        let package_dir = self.dir.join(name);
+        write_file(&package_dir.join("Cargo.toml"), &manifest);
+
+        // Use the workspace's versions of third-party packages, so that they are compiled only once.
+        fs::copy(self.repository.join("Cargo.lock"), package_dir.join("Cargo.lock")).unwrap();
         for (path, text) in files {
-            write(&folder.join(path), text);
+            write_file(&package_dir.join(path), text);
         }
     }
 
-    fn cargo(&self, name: &str, command: &str) -> Command {
-        let mut cargo = cargo(&self.folder.join(name));
-        cargo.arg(command).args(self.options).args(["--target-dir", TARGET]);
+    /// Returns a command that runs cargo's `subcommand` in the package called `name`.
+    fn cargo(&self, name: &str, subcommand: &str) -> Command {
+        let mut cargo = cargo_in(&self.dir.join(name));
+        cargo.arg(subcommand).args(self.cargo_options).args(["--target-dir", TARGET_DIR]);
         cargo
     }
 }
 
-/// Starts the program `store` as a cluster of one node, and waits until it accepts connections.
-fn start_store(cluster: &Path) -> Guard {
+/// Starts the `store` program as a one-node cluster and waits until it accepts connections.
+fn start_store(cluster_dir: &Path) -> Guard {
     let address = reserve_address();
-    let description = cluster.join("cluster.toml");
-    write(&description, &format!("[peers]\n1 = \"{address}\"\n"));
-    let mut command = Command::new(Path::new(TARGET).join("debug/store"));
-    command.args(["--new-cluster", "--id", "1", "--config"]).arg(description).arg("--data").arg(cluster.join("n1"));
+    let config_path = cluster_dir.join("cluster.toml");
+    write_file(&config_path, &format!("[peers]\n1 = \"{address}\"\n"));
+
+    let mut command = Command::new(Path::new(TARGET_DIR).join("debug/store"));
+    command.args(["--new-cluster", "--id", "1", "--config"]).arg(config_path).arg("--data").arg(cluster_dir.join("n1"));
     let mut node = Guard::spawn(&mut command);
+
     poll(|| {
         assert_eq!(node.status(), None, "the node exited before it accepted a connection");
         TcpStream::connect(address)
@@ -263,9 +303,9 @@ fn start_store(cluster: &Path) -> Guard {
     node
 }
 
-/// The documentation of a crate, which is the beginning of its `lib.rs`.
-fn documentation(krate: &Path) -> String {
-    opening_comment(&fs::read_to_string(krate.join("src/lib.rs")).unwrap())
+/// Returns a crate's documentation, which is the opening comment of its `lib.rs`.
+fn crate_docs(crate_dir: &Path) -> String {
+    opening_comment(&fs::read_to_string(crate_dir.join("src/lib.rs")).unwrap())
 }
 
 fn opening_comment(source: &str) -> String {
@@ -273,39 +313,43 @@ fn opening_comment(source: &str) -> String {
     lines.map(|line| format!("{}\n", line.strip_prefix(' ').unwrap_or(line))).collect()
 }
 
-/// The blocks of code in a text. Each has its kind, such as `toml`, and its content.
-fn blocks(text: &str) -> impl Iterator<Item = (&str, &str)> {
+/// Returns the language, such as `toml`, and the contents of each fenced code block in `text`.
+fn code_blocks(text: &str) -> impl Iterator<Item = (&str, &str)> {
     text.split("\n```").skip(1).step_by(2).filter_map(|block| block.split_once('\n'))
 }
 
-/// The content of the first block of code that contains these words.
-fn block<'a>(text: &'a str, words: &str) -> &'a str {
-    blocks(text).find(|(_, code)| code.contains(words)).unwrap_or_else(|| panic!("no block contains {words}")).1
+/// Returns the contents of the first code block that contains `needle`.
+fn block_containing<'a>(text: &'a str, needle: &str) -> &'a str {
+    let (_, code) = code_blocks(text)
+        .find(|(_, code)| code.contains(needle))
+        .unwrap_or_else(|| panic!("no block contains {needle}"));
+    code
 }
 
-fn write(path: &Path, text: &str) {
+fn write_file(path: &Path, text: &str) {
     fs::create_dir_all(path.parent().unwrap()).unwrap();
     fs::write(path, text).unwrap();
 }
 
-fn cargo(folder: &Path) -> Command {
+fn cargo_in(dir: &Path) -> Command {
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    // The profile of this workspace, so that the packages of other projects are already compiled.
+    // Match this workspace's profile, to reuse the third-party packages that it has already compiled.
     let profile = [("DEBUG", "false"), ("LTO", "off"), ("DEBUG_ASSERTIONS", "false"), ("OVERFLOW_CHECKS", "true")];
-    cargo.current_dir(folder).envs(profile.map(|(name, value)| (format!("CARGO_PROFILE_DEV_{name}"), value)));
+    cargo.current_dir(dir).envs(profile.map(|(name, value)| (format!("CARGO_PROFILE_DEV_{name}"), value)));
     cargo.env("CARGO_PROFILE_DEV_BUILD_OVERRIDE_CODEGEN_UNITS", "16");
     cargo
 }
 
-/// Runs a command, and returns its output.
+/// Runs a command, asserts that it succeeds and returns its stdout.
 fn run(command: &mut Command) -> String {
     let output = command.output().unwrap();
-    let (text, errors) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success(), "{command:?}\n{text}{errors}");
-    text.into_owned()
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{command:?}\n{stdout}{stderr}");
+    stdout.into_owned()
 }
 
-/// The version of all crates of this workspace.
+/// The version that the workspace's published crates share.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
-const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
-const TARGET: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/..");
+const WORKSPACE_ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+const TARGET_DIR: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/..");

@@ -1,4 +1,5 @@
-//! This crate builds only if none of the pure crates links the standard library.
+//! A test crate that builds only if none of the pure crates (the protocols' state machines, which do no I/O) links the
+//! standard library.
 //!
 //! A program must have exactly one panic handler. This crate defines one and std defines another, so if any dependency
 //! links std, rustc fails with E0152, duplicate lang item `panic_impl`. The check therefore works without a special

@@ -1,49 +1,58 @@
-//! Finds the failed tests in the output of `cargo test`. This output never decides whether a step has passed.
+//! Extracts the failed tests from the output of `cargo test`, so that the CI summary can show how to rerun them.
+//! Whether a step passed depends only on its exit status, never on this output.
 
-/// For each test program that has failed, the options of `cargo test` that select it and its failed tests. `filter` has
-/// the options with which the programs have run, such as `--ignored`.
-pub(super) fn failed_tests(output: &str, filter: &str) -> Vec<String> {
-    let (mut selections, mut names, mut list) = (Vec::new(), Vec::new(), Vec::new());
+/// Returns, for each test binary that failed, the `cargo test` options that rerun its failed tests. `harness_options`
+/// are the options that the binaries were run with, such as `--ignored`.
+pub(super) fn rerun_options(output: &str, harness_options: &str) -> Vec<String> {
+    let mut selections = Vec::new();
+    let mut failed_names = Vec::new();
+    let mut indented_lines = Vec::new();
+
     for line in output.lines() {
-        // The names stand in a list directly above a result. The doc tests of a crate can have two results.
+        // The failed tests are listed, indented, just above the result line. A crate's doc tests can have two result
+        // lines.
         if let Some(name) = line.strip_prefix("    ") {
-            list.push(name);
+            indented_lines.push(name);
         } else if line.starts_with("test result: FAILED") {
-            names.append(&mut list);
+            failed_names.append(&mut indented_lines);
         } else if !line.is_empty() {
-            list.clear();
+            indented_lines.clear();
         }
-        if let Some(target) = target_in(line) {
-            let selection = selection(target, filter, &names);
+
+        if let Some(target) = parse_failed_target(line) {
+            let selection = format_selection(target, harness_options, &failed_names);
             if !selections.contains(&selection) {
                 selections.push(selection);
             }
-            names.clear();
+            failed_names.clear();
         }
     }
     selections
 }
 
-/// The target in cargo's advice after a failed program, such as `--test board`, without the package.
-fn target_in(line: &str) -> Option<&str> {
-    let (_, advice) = line.split_once("test failed, to rerun pass `")?;
-    let (options, _) = advice.split_once('`')?;
+/// Extracts the target, such as `--test board`, from the hint that cargo prints after a test binary fails. The package
+/// option is dropped.
+fn parse_failed_target(line: &str) -> Option<&str> {
+    let (_, hint) = line.split_once("test failed, to rerun pass `")?;
+    let (options, _) = hint.split_once('`')?;
     match options.strip_prefix("-p ") {
         Some(rest) => rest.split_once(' ').map(|(_, target)| target),
         None => Some(options),
     }
 }
 
-/// A program that has crashed names no test, so all of its tests run again.
-fn selection(target: &str, filter: &str, names: &[&str]) -> String {
-    let mut options: Vec<&str> = filter.split_whitespace().collect();
+/// Formats the options that select `failed_names` in `target`. A binary that crashed lists no failed tests, so all of
+/// its tests are rerun.
+fn format_selection(target: &str, harness_options: &str, failed_names: &[&str]) -> String {
+    let mut options: Vec<&str> = harness_options.split_whitespace().collect();
     if target == "--doc" {
-        // Such a name is `FILE - ITEM (line N)`, and rustdoc would split it at its spaces.
-        options.extend(names.iter().filter_map(|name| name.split(' ').next()));
+        // A doc test is named `FILE - ITEM (line N)`. rustdoc would split that at the spaces, so pass only the file.
+        options.extend(failed_names.iter().filter_map(|name| name.split(' ').next()));
         options.dedup();
-    } else if !names.is_empty() {
+    } else if !failed_names.is_empty() {
         options.push("--exact");
-        options.extend(names);
+        options.extend(failed_names);
     }
+
     if options.is_empty() { target.to_owned() } else { format!("{target} -- {}", options.join(" ")) }
 }

@@ -1,4 +1,4 @@
-//! One command of `cargo xtask ci`, and how it is run.
+//! Defines a step of `cargo xtask ci`, and runs it while capturing its output and measuring its time.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -8,179 +8,193 @@ use std::{env, fmt, fs, io, thread};
 use anyhow::{Context as _, Result};
 use tempfile::NamedTempFile;
 
-use super::{Length, cargo, failed_tests::failed_tests, without_package};
+use super::{Suite, cargo, failed_tests::rerun_options, without_package_variables};
 
+/// A command that CI runs, and the conditions for running it.
 #[derive(Clone, Copy)]
 pub(super) struct Step {
-    /// The program and its arguments. No argument contains a space.
+    /// The program and its arguments, separated by spaces. An argument can't contain a space.
     command: &'static str,
-    /// The options of `cargo test` that select test programs and their tests. They do not change how a crate is
-    /// compiled.
-    tests: &'static str,
-    /// A variable of the environment, and its value.
-    variable: Option<(&'static str, &'static str)>,
-    /// The only kind of run that has this step.
-    only: Option<Length>,
-    /// Whether the run ends if this step fails.
+    /// The `cargo test` options that select test binaries and their tests. They don't affect how crates are compiled.
+    test_selection: &'static str,
+    /// The name and value of an environment variable to set.
+    env_var: Option<(&'static str, &'static str)>,
+    /// The only suite that includes this step, or `None` if both do.
+    suite: Option<Suite>,
+    /// Whether a failure of this step aborts the run.
     pub(super) is_essential: bool,
 }
 
+/// How a step shares the terminal and the CPU with concurrent steps.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Lane {
+pub(super) enum RunMode {
     /// The step prints its output as it runs.
-    Front,
-    /// The output is shown only after a failure, so that it does not mix with that of the step in front.
-    Beside,
-    /// The same, and the step gets a core only if no other step needs it.
-    Idle,
+    Foreground,
+    /// The output is shown only after a failure, to keep it from mixing with the foreground step's output.
+    Background,
+    /// Like `Background`, but the step gets a core only if no other step needs it.
+    LowPriority,
 }
 
-/// A step that has run.
-pub(super) struct Ended {
+/// The outcome of running a step.
+pub(super) struct StepResult {
     pub(super) step: Step,
-    pub(super) time: Duration,
-    /// The processor time of the command and of its children. Unlike `time`, it hardly depends on other steps. Only
-    /// Unix reports it.
-    pub(super) processor: Option<Duration>,
-    /// For each failure, the command that repeats it.
+    pub(super) elapsed: Duration,
+    /// The CPU time of the command and its child processes, which only Unix reports. Unlike `elapsed`, it is barely
+    /// affected by concurrent steps.
+    pub(super) cpu_time: Option<Duration>,
+    /// A command that reproduces each failure. Empty if the step passed.
     pub(super) failures: Vec<String>,
 }
 
 impl Step {
-    /// A step of each run.
+    /// Creates a step that is part of both suites.
     pub(super) const fn new(command: &'static str) -> Self {
-        Self { command, tests: "", variable: None, only: None, is_essential: false }
+        Self { command, test_selection: "", env_var: None, suite: None, is_essential: false }
     }
 
-    /// A step of `--long`.
+    /// Creates a step that runs only with `--long`.
     pub(super) const fn long(command: &'static str) -> Self {
-        Self::new(command).only(Length::Long)
+        Self::new(command).only_in(Suite::Long)
     }
 
-    pub(super) const fn only(self, length: Length) -> Self {
-        Self { only: Some(length), ..self }
+    pub(super) const fn only_in(self, suite: Suite) -> Self {
+        Self { suite: Some(suite), ..self }
     }
 
-    pub(super) const fn with(self, name: &'static str, value: &'static str) -> Self {
-        Self { variable: Some((name, value)), ..self }
+    pub(super) const fn with_env(self, name: &'static str, value: &'static str) -> Self {
+        Self { env_var: Some((name, value)), ..self }
     }
 
-    pub(super) const fn selecting(self, tests: &'static str) -> Self {
-        Self { tests, ..self }
+    pub(super) const fn select_tests(self, test_selection: &'static str) -> Self {
+        Self { test_selection, ..self }
     }
 
     pub(super) const fn essential(self) -> Self {
         Self { is_essential: true, ..self }
     }
 
-    pub(super) fn is_in(&self, length: Length) -> bool {
-        self.only.is_none_or(|only| only == length)
+    pub(super) fn is_in(&self, suite: Suite) -> bool {
+        self.suite.is_none_or(|step_suite| step_suite == suite)
     }
 
-    pub(super) fn run(self, root: &Path, lane: Lane) -> Ended {
+    /// Runs the step and prints its outcome. A command that can't be started counts as a failure.
+    pub(super) fn run(self, root: &Path, mode: RunMode) -> StepResult {
         println!("\n=== {self}");
         let start = Instant::now();
-        let (has_passed, output, processor) = self.execute(root, lane).unwrap_or_else(|error| {
+        let (passed, output, cpu_time) = self.execute(root, mode).unwrap_or_else(|error| {
             println!("error: {error:#}");
             (false, String::new(), None)
         });
-        let time = start.elapsed();
-        if !has_passed && lane != Lane::Front {
+        let elapsed = start.elapsed();
+
+        if !passed && mode != RunMode::Foreground {
             println!("\n=== output of {self}\n{output}");
         }
-        println!("=== {} after {time:.1?}: {self}", if has_passed { "passed" } else { "FAILED" });
-        let failures = if has_passed { Vec::new() } else { self.repetitions(&output) };
-        Ended { step: self, time, processor, failures }
+        println!("=== {} after {elapsed:.1?}: {self}", if passed { "passed" } else { "FAILED" });
+
+        let failures = if passed { Vec::new() } else { self.rerun_commands(&output) };
+        StepResult { step: self, elapsed, cpu_time, failures }
     }
 
-    /// Returns whether the command has passed, its output, and its processor time.
-    fn execute(&self, root: &Path, lane: Lane) -> Result<(bool, String, Option<Duration>)> {
-        // A pipe would stay open for as long as a process lives that a failed test has left behind.
-        let (log, times) = (NamedTempFile::new()?, NamedTempFile::new()?);
-        let mut words = self.words();
-        let program = words.next().expect("a step should name a program");
+    /// Runs the command and returns whether it passed, its output and its CPU time.
+    fn execute(&self, root: &Path, mode: RunMode) -> Result<(bool, String, Option<Duration>)> {
+        // Capture the output in a file. A pipe would stay open for as long as any process left behind by a failed test.
+        let log_file = NamedTempFile::new()?;
+        let times_file = NamedTempFile::new()?;
+
+        let mut command_line = self.command_line();
+        let program = command_line.next().expect("a step should name a program");
         let mut command = if program == "cargo" { cargo() } else { Command::new(program) };
         if cfg!(unix) {
-            command = measured(&command, times.path(), lane);
+            command = wrap_in_timing_shell(&command, times_file.path(), mode);
         }
-        command.args(words).envs(shared_variables()).envs(self.variable).current_dir(root);
-        command.stdin(Stdio::null()).stdout(log.as_file().try_clone()?).stderr(log.as_file().try_clone()?);
+        command.args(command_line).envs(shared_variables()).envs(self.env_var).current_dir(root);
+        command.stdin(Stdio::null()).stdout(log_file.as_file().try_clone()?).stderr(log_file.as_file().try_clone()?);
 
         let mut child = command.spawn().with_context(|| format!("cannot start {program}"))?;
-        let mut unprinted = log.reopen()?;
+        let mut log_reader = log_file.reopen()?;
         let status = loop {
             let status = child.try_wait()?;
-            if lane == Lane::Front {
-                io::copy(&mut unprinted, &mut io::stdout())?;
+            if mode == RunMode::Foreground {
+                io::copy(&mut log_reader, &mut io::stdout())?;
             }
             match status {
                 Some(status) => break status,
                 None => thread::sleep(Duration::from_millis(50)),
             }
         };
-        let output = String::from_utf8_lossy(&fs::read(&log)?).into_owned();
-        Ok((status.success(), output, time_of_children(&fs::read_to_string(times)?)))
+
+        let output = String::from_utf8_lossy(&fs::read(&log_file)?).into_owned();
+        Ok((status.success(), output, parse_child_cpu_time(&fs::read_to_string(times_file)?)))
     }
 
-    /// A command for each test program that has failed in `output`, or else the command of this step.
+    /// Returns a command to rerun each test binary that failed in `output`, or the step's own command if there is none.
     ///
-    /// They select the same packages as this step, and have the same variables. Otherwise, cargo would compile the
-    /// crates again.
-    fn repetitions(&self, output: &str) -> Vec<String> {
-        let shared: String = shared_variables().map(|(name, value)| format!("{name}={value} ")).collect();
-        let filter = self.tests.split_once("-- ").map_or("", |(_, filter)| filter);
-        let of_tests = failed_tests(output, filter).into_iter().filter(|_| self.is_test());
-        let mut commands: Vec<_> = of_tests.map(|tests| format!("{shared}{} {tests}", self.selecting(""))).collect();
+    /// The commands select the same packages and set the same variables as the step, so that cargo doesn't recompile
+    /// the crates.
+    fn rerun_commands(&self, output: &str) -> Vec<String> {
+        let env_prefix: String = shared_variables().map(|(name, value)| format!("{name}={value} ")).collect();
+        let harness_options = self.test_selection.split_once("-- ").map_or("", |(_, harness_options)| harness_options);
+        let selections = rerun_options(output, harness_options).into_iter().filter(|_| self.runs_tests());
+
+        let mut commands: Vec<_> =
+            selections.map(|selection| format!("{env_prefix}{} {selection}", self.select_tests(""))).collect();
         if commands.is_empty() {
-            commands.push(format!("{shared}{self}"));
+            commands.push(format!("{env_prefix}{self}"));
         }
         commands
     }
 
-    fn is_test(&self) -> bool {
+    fn runs_tests(&self) -> bool {
         self.command.split(' ').take(2).eq(["cargo", "test"]) && !self.command.contains("--no-run")
     }
 
-    fn words(&self) -> impl Iterator<Item = &'static str> {
-        let go_on = self.is_test().then_some("--no-fail-fast");
-        self.command.split(' ').chain(go_on).chain(self.tests.split_whitespace())
+    /// Returns the program and all of its arguments. Test steps get `--no-fail-fast`, so that one run finds every
+    /// failure.
+    fn command_line(&self) -> impl Iterator<Item = &'static str> {
+        let no_fail_fast = self.runs_tests().then_some("--no-fail-fast");
+        self.command.split(' ').chain(no_fail_fast).chain(self.test_selection.split_whitespace())
     }
 }
 
-/// The variables of all steps. With `PAXOS_TOOLS=required`, a missing tool fails a step. `.ci/run` sets the other one.
+/// Returns the environment variables that every step gets. `PAXOS_TOOLS=required` makes a missing tool fail the step,
+/// and `CARGO_INCREMENTAL` is passed on from `.ci/run`.
 pub(super) fn shared_variables() -> impl Iterator<Item = (&'static str, String)> {
     let incremental = env::var("CARGO_INCREMENTAL").ok().map(|value| ("CARGO_INCREMENTAL", value));
     incremental.into_iter().chain([("PAXOS_TOOLS", "required".to_owned())])
 }
 
-/// The program of `command` inside a shell, which afterwards writes the output of its command `times` into a file.
-fn measured(command: &Command, file: &Path, lane: Lane) -> Command {
-    let mut shell = without_package(Command::new("sh"));
-    shell.args(["-c", r#""$@"; code=$?; times > "$0"; exit $code"#]).arg(file);
-    if lane == Lane::Idle {
+/// Wraps the program of `command` in a shell that measures its CPU time. After the program exits, the shell writes the
+/// output of its `times` built-in to `times_file`.
+fn wrap_in_timing_shell(command: &Command, times_file: &Path, mode: RunMode) -> Command {
+    let mut shell = without_package_variables(Command::new("sh"));
+    shell.args(["-c", r#""$@"; code=$?; times > "$0"; exit $code"#]).arg(times_file);
+    if mode == RunMode::LowPriority {
         shell.args(["nice", "-n", "19"]);
     }
     shell.arg(command.get_program());
     shell
 }
 
-/// The second line of `times` has the time of the children in user mode and in the kernel, such as `1m2.5s 0m0.1s`.
-fn time_of_children(times: &str) -> Option<Duration> {
-    let read = |time: &str| {
-        let (minutes, seconds) = time.strip_suffix('s')?.split_once('m')?;
+/// Parses the CPU time of a shell's children from the output of `times`. The second line gives their user and system
+/// time, such as `1m2.5s 0m0.1s`.
+fn parse_child_cpu_time(times_output: &str) -> Option<Duration> {
+    let parse_duration = |text: &str| {
+        let (minutes, seconds) = text.strip_suffix('s')?.split_once('m')?;
         let seconds: f64 = seconds.replace(',', ".").parse().ok()?;
         Some(Duration::from_mins(minutes.parse().ok()?) + Duration::from_secs_f64(seconds))
     };
-    times.lines().nth(1)?.split_whitespace().map(read).sum()
+    times_output.lines().nth(1)?.split_whitespace().map(parse_duration).sum()
 }
 
-/// The command as a user types it.
+/// Formats the command as a user would type it.
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some((name, value)) = self.variable {
+        if let Some((name, value)) = self.env_var {
             write!(f, "{name}=\"{value}\" ")?;
         }
-        f.write_str(&self.words().collect::<Vec<_>>().join(" "))
+        f.write_str(&self.command_line().collect::<Vec<_>>().join(" "))
     }
 }
 
@@ -189,23 +203,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_step_reads_as_it_is_typed() {
-        let step = Step::new("cargo doc --open").with("FLAGS", "-D all");
+    fn a_step_is_displayed_as_a_shell_command() {
+        let step = Step::new("cargo doc --open").with_env("FLAGS", "-D all");
         assert_eq!(step.to_string(), "FLAGS=\"-D all\" cargo doc --open");
-        assert_eq!(Step::new("cargo test").selecting("--lib").to_string(), "cargo test --no-fail-fast --lib");
+        assert_eq!(Step::new("cargo test").select_tests("--lib").to_string(), "cargo test --no-fail-fast --lib");
     }
 
     #[test]
-    fn a_step_in_the_background_fails_with_its_output() {
-        let step = Step::new("cargo check").with("CARGO_TERM_COLOR", "pink");
-        let (has_passed, output, processor) = step.execute(Path::new("."), Lane::Idle).unwrap();
-        assert!(!has_passed && output.contains("pink`"), "{output}");
-        assert_eq!(processor.is_some(), cfg!(unix));
+    fn a_failed_background_step_returns_its_output() {
+        // `pink` is an invalid setting, so cargo fails at once and quotes it.
+        let step = Step::new("cargo check").with_env("CARGO_TERM_COLOR", "pink");
+        let (passed, output, cpu_time) = step.execute(Path::new("."), RunMode::LowPriority).unwrap();
+        assert!(!passed && output.contains("pink`"), "{output}");
+        assert_eq!(cpu_time.is_some(), cfg!(unix));
     }
 
     #[test]
-    fn the_processor_time_is_that_of_the_children_in_both_modes() {
-        assert_eq!(time_of_children("0m9.0s 0m9.0s\n2m1.50s 0m0,5s\n"), Some(Duration::from_secs(122)));
-        assert_eq!(time_of_children(""), None);
+    fn cpu_time_is_the_sum_of_child_user_and_system_time() {
+        assert_eq!(parse_child_cpu_time("0m9.0s 0m9.0s\n2m1.50s 0m0,5s\n"), Some(Duration::from_secs(122)));
+        assert_eq!(parse_child_cpu_time(""), None);
     }
 }

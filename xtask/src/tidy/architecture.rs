@@ -1,43 +1,55 @@
-//! Readers use tables to find the crate that they need. So each crate must be in them.
+//! Checks that every crate appears in the overviews that readers use to find their way around the workspace.
 //!
-//! `crates/README.md` and `laboratory/README.md` have a row for each folder beside them. `ARCHITECTURE.md` names all
-//! crates outside the laboratory.
+//! `crates/README.md` and `laboratory/README.md` must have a table row for each crate in their directory.
+//! `ARCHITECTURE.md` must mention every crate outside the laboratory.
 
 use std::collections::BTreeSet;
 
 use super::Failure;
-use super::words::names;
+use super::words::contains_word;
 use super::workspace::{Crate, TextFile, find};
 
+/// Checks that `ARCHITECTURE.md` mentions every crate outside the laboratory.
 pub(crate) fn check(crates: &[Crate], files: &[TextFile]) -> Vec<Failure> {
-    let map = find(files, MAP).map_or("", |file| file.text.as_str());
+    let architecture = find(files, ARCHITECTURE_PATH).map_or("", |file| file.text.as_str());
     crates
         .iter()
-        .filter(|krate| !krate.folder.starts_with("laboratory/") && !names(map, &krate.name))
+        .filter(|krate| !krate.dir.starts_with("laboratory/") && !contains_word(architecture, &krate.name))
         .map(|krate| {
             let problem = format!("every crate outside laboratory/ must be mentioned, but {} is not", krate.name);
-            Failure::new(MAP, problem, format!("add {} ({}) and say what it is for", krate.name, krate.folder))
+            Failure::new(
+                ARCHITECTURE_PATH,
+                problem,
+                format!("add {} ({}) and say what it is for", krate.name, krate.dir),
+            )
         })
         .collect()
 }
 
-/// Checks that the tables of the README in `folder` have all its crates, and no row for another crate. The crates need
-/// not be members of the workspace.
-pub(crate) fn readme(folder: &str, files: &[TextFile]) -> Vec<Failure> {
-    let readme = format!("{folder}/README.md");
-    let rows = find(files, &readme).map_or("", |file| &file.text).lines().filter(|line| line.starts_with("| `"));
-    let listed: BTreeSet<&str> = rows.filter_map(|row| row.split('`').nth(1)).collect();
-    let manifests = files.iter().filter_map(|file| file.path.strip_suffix("/Cargo.toml")?.split_once('/'));
-    let present: BTreeSet<&str> = manifests.filter(|(parent, _)| *parent == folder).map(|(_, name)| name).collect();
-    let missing = present.difference(&listed).map(|name| {
-        let problem = format!("the tables must list every crate in {folder}/, but {name} is missing");
-        Failure::new(&readme, problem, format!("add a row for {name}, with its name in backticks in the first column"))
+/// Checks that the tables in the README of `dir` list exactly the crates in that directory, including those that aren't
+/// workspace members.
+pub(crate) fn check_readme(dir: &str, files: &[TextFile]) -> Vec<Failure> {
+    let readme_path = format!("{dir}/README.md");
+    let rows = find(files, &readme_path).map_or("", |file| &file.text).lines().filter(|line| line.starts_with("| `"));
+    let listed_crates: BTreeSet<&str> = rows.filter_map(|row| row.split('`').nth(1)).collect();
+
+    let crate_dirs = files.iter().filter_map(|file| file.path.strip_suffix("/Cargo.toml")?.split_once('/'));
+    let existing_crates: BTreeSet<&str> =
+        crate_dirs.filter(|(parent, _)| *parent == dir).map(|(_, name)| name).collect();
+
+    let missing = existing_crates.difference(&listed_crates).map(|name| {
+        let problem = format!("the tables must list every crate in {dir}/, but {name} is missing");
+        Failure::new(
+            &readme_path,
+            problem,
+            format!("add a row for {name}, with its name in backticks in the first column"),
+        )
     });
-    let stale = listed.difference(&present).map(|name| {
-        let problem = format!("a table lists {name}, but there is no crate in {folder}/{name}");
-        Failure::new(&readme, problem, "remove the row or correct the name")
+    let stale = listed_crates.difference(&existing_crates).map(|name| {
+        let problem = format!("a table lists {name}, but there is no crate in {dir}/{name}");
+        Failure::new(&readme_path, problem, "remove the row or correct the name")
     });
     missing.chain(stale).collect()
 }
 
-const MAP: &str = "ARCHITECTURE.md";
+const ARCHITECTURE_PATH: &str = "ARCHITECTURE.md";

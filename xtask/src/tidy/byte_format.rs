@@ -1,22 +1,28 @@
-//! Only `paxos-codec` may name bincode, so that a new byte format for records changes only one crate.
+//! Checks that only `paxos-codec` mentions bincode, so that changing the byte format of records affects just one crate.
 
 use super::Failure;
 use super::workspace::TextFile;
 
-/// Two other places must contain the name: the table of versions in the workspace's `Cargo.toml`, and this rule itself.
-/// One example also shows how to use bincode directly. It shares no files or connections with the real nodes.
+/// Reports the Rust files and manifests that mention bincode.
+///
+/// The workspace's `Cargo.toml` is exempt because it lists the dependency's version, and xtask because it contains this
+/// rule. One example may also use bincode directly, since it shares no files or connections with real nodes.
 pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
-    let exempt = |path: &str| {
+    let is_exempt = |path: &str| {
         ["Cargo.toml", "examples/Cargo.toml", "examples/basic_over_tcp.rs"].contains(&path)
             || path.starts_with("crates/paxos-codec/")
             || path.starts_with("xtask/")
     };
+
     files
         .iter()
-        .filter(|file| (file.is_rust() || file.name() == "Cargo.toml") && !exempt(&file.path))
+        .filter(|file| (file.is_rust() || file.name() == "Cargo.toml") && !is_exempt(&file.path))
         .filter(|file| file.text.contains("bincode"))
-        .map(|file| Failure::new(&file.path, PROBLEM, "use paxos-codec instead, and don't name bincode in comments"))
+        .map(|file| {
+            Failure::new(&file.path, PROBLEM_MESSAGE, "use paxos-codec instead, and don't name bincode in comments")
+        })
         .collect()
 }
 
-const PROBLEM: &str = "only paxos-codec may mention bincode, so that changing the byte format affects just one crate";
+const PROBLEM_MESSAGE: &str =
+    "only paxos-codec may mention bincode, so that changing the byte format affects just one crate";

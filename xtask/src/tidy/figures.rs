@@ -1,9 +1,11 @@
-//! Each figure in the README and the book needs a source, so that it cannot become wrong unnoticed.
+//! Checks that every figure (a number in the text) in the README and the book has a source, so that it can't go out of
+//! date unnoticed.
 //!
-//! A figure is a number above 20, with a fraction, or with a unit. Its digits must be in one of these places:
+//! A number counts as a figure if it is above 20 or has a decimal point or a unit. It must appear in one of these
+//! places:
 //!
-//! - a `console` block, an excerpt or a plot of its page, which tests compare with the program;
-//! - a generated page or the page of measurements, to which its paragraph links;
+//! - a `console` block, an excerpt or a plot on the same page, which tests compare with the program's output;
+//! - a generated page or the page of measurements, if the figure's paragraph links to it;
 //! - `docs/given.txt`, if it is not a result.
 
 use std::collections::BTreeSet;
@@ -13,77 +15,110 @@ use super::workspace::{TextFile, find};
 use crate::excerpts::without_excerpts;
 use crate::markdown::{links, resolve};
 
+/// Reports figures that have no source, and exemptions that are no longer needed.
 pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
-    let list = find(files, GIVEN).map_or("", |file| &file.text);
+    let exemption_list = find(files, EXEMPTIONS_PATH).map_or("", |file| &file.text);
     let mut failures = Vec::new();
-    for page in files.iter().filter(|file| (file.is_page() || file.path == "README.md") && !is_source(file)) {
-        let given = list.lines().filter_map(|line| line.strip_prefix(page.name())?.split('#').next());
-        let given: BTreeSet<String> = given.flat_map(str::split_whitespace).map(String::from).collect();
-        let found = without_source(page, files);
-        for figure in found.difference(&given) {
+    for page in files.iter().filter(|file| (file.is_book_page() || file.path == "README.md") && !is_results_page(file))
+    {
+        // Each line of the list has a page's file name, its exempt figures and an optional `#` comment.
+        let exemption_lines =
+            exemption_list.lines().filter_map(|line| line.strip_prefix(page.name())?.split('#').next());
+        let exempt_figures: BTreeSet<String> =
+            exemption_lines.flat_map(str::split_whitespace).map(String::from).collect();
+        let unsourced_figures = find_unsourced_figures(page, files);
+
+        for figure in unsourced_figures.difference(&exempt_figures) {
             let problem = format!("the number {figure} has no source, so nobody would notice if it became wrong");
-            let repair = format!(
+            let help = format!(
                 "show it in a `console` block, an excerpt or a plot on this page, or link from its paragraph to a \
-                 page of results that contains it. If it is not a result, list it in {GIVEN}"
+                 page of results that contains it. If it is not a result, list it in {EXEMPTIONS_PATH}"
             );
-            failures.push(Failure::new(&page.path, problem, repair));
+            failures.push(Failure::new(&page.path, problem, help));
         }
-        for figure in given.difference(&found) {
+
+        for figure in exempt_figures.difference(&unsourced_figures) {
             let name = page.name();
             let problem = format!("the number {figure} is listed for {name}, but that page doesn't need the exemption");
-            failures.push(Failure::new(GIVEN, problem, format!("remove {figure} from the line for {name}")));
+            failures.push(Failure::new(EXEMPTIONS_PATH, problem, format!("remove {figure} from the line for {name}")));
         }
     }
     failures
 }
 
-fn without_source(page: &TextFile, files: &[TextFile]) -> BTreeSet<String> {
-    let linked = |text: &str, is_wanted: fn(&TextFile) -> bool| -> BTreeSet<&str> {
+/// Returns the figures on `page` that no checked block, plot or linked page contains.
+fn find_unsourced_figures(page: &TextFile, files: &[TextFile]) -> BTreeSet<String> {
+    // Returns the words in the files that `text` links to, considering only the files that pass `include`.
+    let words_in_linked_files = |text: &str, include: fn(&TextFile) -> bool| -> BTreeSet<&str> {
         let targets = links(text).filter_map(|(target, _)| find(files, &resolve(&page.path, target)));
-        // In a plot, only the text between the tags counts.
-        let texts = targets.filter(|file| is_wanted(file)).flat_map(|file| file.text.split('<'));
-        texts.flat_map(|text| words(text.split_once('>').map_or(text, |(_, rest)| rest))).collect()
+        // In an SVG plot, only the text between the tags counts.
+        let fragments = targets.filter(|file| include(file)).flat_map(|file| file.text.split('<'));
+        fragments
+            .flat_map(|fragment| split_words(fragment.split_once('>').map_or(fragment, |(_, rest)| rest)))
+            .collect()
     };
-    let written = without_excerpts(&page.text);
-    let blocks = page.text.split("```").skip(1).step_by(2);
-    let checked = blocks.filter(|block| block.starts_with("console") || !written.contains(block));
-    let known: BTreeSet<&str> =
-        checked.flat_map(words).chain(linked(&written, |it| it.path.ends_with(".svg"))).collect();
 
-    let unchecked = written.split("```").enumerate().filter(|(index, part)| index % 2 == 0 || part.starts_with("text"));
-    let mut found = BTreeSet::new();
-    for paragraph in unchecked.flat_map(|(_, part)| part.split("\n\n")) {
-        let (sources, paragraph) = (linked(paragraph, is_source), paragraph.replace('%', " percent"));
-        let figures = paragraph.split('`').step_by(2).flat_map(figures);
-        found.extend(figures.filter(|it| !known.contains(it) && !sources.contains(it)).map(String::from));
+    // Console blocks, excerpts and plots are sources for the whole page. Splitting at the fences yields prose and code
+    // blocks alternately.
+    let authored_text = without_excerpts(&page.text);
+    let code_blocks = page.text.split("```").skip(1).step_by(2);
+    let checked_blocks = code_blocks.filter(|block| block.starts_with("console") || !authored_text.contains(block));
+    let page_sources: BTreeSet<&str> = checked_blocks
+        .flat_map(split_words)
+        .chain(words_in_linked_files(&authored_text, |file| file.path.ends_with(".svg")))
+        .collect();
+
+    // Look for figures in the prose and in handwritten `text` blocks.
+    let unchecked_parts =
+        authored_text.split("```").enumerate().filter(|(index, part)| index % 2 == 0 || part.starts_with("text"));
+    let mut unsourced = BTreeSet::new();
+    for paragraph in unchecked_parts.flat_map(|(_, part)| part.split("\n\n")) {
+        let paragraph_sources = words_in_linked_files(paragraph, is_results_page);
+        let paragraph = paragraph.replace('%', " percent");
+        // Skip inline code, which is every second part between backticks.
+        let figures = paragraph.split('`').step_by(2).flat_map(find_figures);
+        unsourced.extend(
+            figures
+                .filter(|figure| !page_sources.contains(figure) && !paragraph_sources.contains(figure))
+                .map(String::from),
+        );
     }
-    found
+    unsourced
 }
 
-fn figures(text: &str) -> Vec<&str> {
-    let words: Vec<&str> = [""].into_iter().chain(words(text)).chain([""]).collect();
-    let is_in = |list: &str, word: &str| list.split(' ').any(|it| it.eq_ignore_ascii_case(word));
+/// Returns the numbers in `text` that count as figures. Years and identifiers, such as section numbers, don't count
+/// unless a unit follows.
+fn find_figures(text: &str) -> Vec<&str> {
+    // Pad the list so that every word has two neighbours.
+    let words: Vec<&str> = [""].into_iter().chain(split_words(text)).chain([""]).collect();
+    let is_listed = |list: &str, word: &str| list.split(' ').any(|entry| entry.eq_ignore_ascii_case(word));
+
     let is_figure = |[before, word, after]: &&[&str; 3]| {
         let Ok(number) = word.replace(',', "").parse::<f64>() else { return false };
         let is_year = word.len() == 4 && (1970.0..2040.0).contains(&number);
-        is_in(UNITS, after) || (20.0 < number || word.contains('.')) && !is_year && !is_in(NAMES, before)
+        let is_large_or_decimal = number > 20.0 || word.contains('.');
+        is_listed(UNITS, after) || is_large_or_decimal && !is_year && !is_listed(IDENTIFIER_PREFIXES, before)
     };
+
     words.array_windows().filter(is_figure).map(|[_, word, _]| *word).collect()
 }
 
-fn words(text: &str) -> impl Iterator<Item = &str> {
+/// Splits `text` into words, keeping numbers such as `1,234` and `2.5` in one piece.
+fn split_words(text: &str) -> impl Iterator<Item = &str> {
     let words = text.split(|c: char| !c.is_alphanumeric() && !".,§".contains(c));
     words.map(|word| word.trim_matches(['.', ','])).filter(|word| !word.is_empty())
 }
 
-fn is_source(page: &TextFile) -> bool {
-    GENERATED.contains(&page.name()) || page.name() == "what-it-costs.md"
+/// Whether `page` is a generated page or the page of measurements, and therefore a source for other pages.
+fn is_results_page(page: &TextFile) -> bool {
+    GENERATED_PAGES.contains(&page.name()) || page.name() == "what-it-costs.md"
 }
 
-const GIVEN: &str = "docs/given.txt";
+/// The file that lists each page's figures that aren't results, such as settings and limits.
+const EXEMPTIONS_PATH: &str = "docs/given.txt";
 const UNITS: &str = "ns µs ms s seconds minutes percent times million states choices runs seeds";
-/// The pages that tests write.
-pub(super) const GENERATED: [&str; 4] = ["mistakes.md", "claims.md", "expected.md", "settings.md"];
+/// The pages that are generated by tests.
+pub(super) const GENERATED_PAGES: [&str; 4] = ["mistakes.md", "claims.md", "expected.md", "settings.md"];
 
-/// After these words, a number is a name.
-const NAMES: &str = "§ section sections figure etcd tls kubernetes apache port sha";
+/// A number that follows one of these words is an identifier, such as a section, version or port number.
+const IDENTIFIER_PREFIXES: &str = "§ section sections figure etcd tls kubernetes apache port sha";

@@ -1,35 +1,38 @@
-//! No unfinished code may be checked in. `ARCHITECTURE.md` lists what is left out on purpose.
+//! Checks for leftovers that must not be committed: unfinished code, debugging code and a misleading spelling in
+//! scripts. Deliberate omissions are listed in `ARCHITECTURE.md` instead.
 
 use super::Failure;
-use super::words::{code_and_comment, names};
+use super::words::{contains_word, split_code_and_comment};
 use super::workspace::TextFile;
 
-/// The check also looks for the macros in comments, because a doc test is a comment. It skips xtask, which must contain
-/// these words.
+/// Reports macros and comments that mark unfinished or debugging code. The macros are also rejected in comments, which
+/// may be doc tests. xtask is exempt, because it has to contain these words.
 pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for file in files.iter().filter(|file| file.is_rust() && !file.path.starts_with("xtask/")) {
         for (index, line) in file.text.lines().enumerate() {
-            let (_, comment) = code_and_comment(line);
-            let macros = MACROS.iter().filter(|word| names(line, word));
-            let notes = NOTES.iter().filter(|word| names(comment, word));
-            for word in macros.chain(notes) {
+            let (_, comment) = split_code_and_comment(line);
+            let macros = FORBIDDEN_MACROS.iter().filter(|word| contains_word(line, word));
+            let markers = FORBIDDEN_MARKERS.iter().filter(|word| contains_word(comment, word));
+
+            for word in macros.chain(markers) {
                 let problem = format!("`{word}` marks unfinished or debugging code, which must not be committed");
-                let repair = format!("finish the code if necessary, and remove `{word}`");
-                failures.push(Failure::new(format!("{}:{}", file.path, index + 1), problem, repair));
+                let help = format!("finish the code if necessary, and remove `{word}`");
+                failures.push(Failure::new(format!("{}:{}", file.path, index + 1), problem, help));
             }
         }
     }
     failures
 }
 
-/// A golden script also passes with the short spelling `chosen s0`, which misleads readers. So no script here may have
-/// it.
-pub(crate) fn short_spelling(files: &[TextFile]) -> Vec<Failure> {
-    let short = files.iter().filter(|file| file.path.ends_with(".script") && file.text.contains(", chosen s"));
+/// Checks that no script uses `chosen s0` as an abbreviation of `chosen below s0`. The golden tests accept both
+/// spellings, but the short one misleads readers.
+pub(crate) fn check_script_spelling(files: &[TextFile]) -> Vec<Failure> {
+    let offending_scripts =
+        files.iter().filter(|file| file.path.ends_with(".script") && file.text.contains(", chosen s"));
     let problem = "scripts must not use the short spelling `chosen sN`, which wrongly suggests that slot sN is chosen";
-    short.map(|file| Failure::new(&file.path, problem, "write `chosen below sN` instead")).collect()
+    offending_scripts.map(|file| Failure::new(&file.path, problem, "write `chosen below sN` instead")).collect()
 }
 
-const MACROS: &[&str] = &["todo!", "dbg!", "unimplemented!"];
-const NOTES: &[&str] = &["TODO", "FIXME", "XXX"];
+const FORBIDDEN_MACROS: &[&str] = &["todo!", "dbg!", "unimplemented!"];
+const FORBIDDEN_MARKERS: &[&str] = &["TODO", "FIXME", "XXX"];

@@ -15,7 +15,7 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
     failures
 }
 
-/// The longest source files and their lines, longest first.
+/// Returns the line counts and paths of the `count` longest source files, longest first.
 pub(crate) fn longest(files: &[TextFile], count: usize) -> Vec<(usize, &str)> {
     let sources = files.iter().filter(|file| file.is_rust() && !file.is_test());
     let length = |text| lines_without_tests(text).filter(|line| is_code(line)).count();
@@ -36,10 +36,10 @@ fn is_code(line: &str) -> bool {
 pub(crate) fn lines_without_tests(text: &str) -> impl Iterator<Item = &str> {
     let mut lines = text.lines().peekable();
     std::iter::from_fn(move || {
-        let inline_module = |next: &&str| next.contains("mod ") && next.ends_with('{');
+        let starts_inline_module = |line: &&str| line.contains("mod ") && line.ends_with('{');
         while lines.peek() == Some(&"#[cfg(test)]") {
             let attribute = lines.next();
-            if !lines.peek().is_some_and(inline_module) {
+            if !lines.peek().is_some_and(starts_inline_module) {
                 return attribute;
             }
             lines.by_ref().find(|line| *line == "}");
@@ -48,4 +48,5 @@ pub(crate) fn lines_without_tests(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
+/// The maximum number of lines of code in a source file.
 const LIMIT: usize = 400;

@@ -1,68 +1,72 @@
-//! The pure crates are state machines without a clock, random numbers, input or output, so that every tool can run
+//! Checks that the pure crates remain state machines without a clock, random numbers or I/O, so that every tool can run
 //! them.
 //!
-//! The compiler proves most of this. `xtask/no-std` builds `paxos-protocols` without the standard library, which fails
-//! if a pure crate uses it: see `xtask/tests/no_std.rs`. The standard library is also the only source of hash maps. The
-//! iteration order of a hash map differs from run to run, so the same state and event could have different effects. The
-//! checks in this file make sure that `paxos-protocols` contains every pure crate, and that no pure crate depends on
-//! another package. They also check the lints of all crates.
+//! The compiler does most of the work: `xtask/no-std` builds `paxos-protocols` without the standard library, which
+//! fails if any pure crate uses it (see `xtask/tests/no_std.rs`). That also rules out hash maps, whose iteration order
+//! varies between runs and could make the same state and event produce different effects.
+//!
+//! This module checks that `paxos-protocols` includes every pure crate and that no pure crate has external
+//! dependencies. It also checks the lint settings of all crates.
 
 use super::Failure;
 use super::direction::{ALL_PURE, is_pure};
 use super::workspace::{Crate, TextFile, find};
 
-/// A pure crate may depend only on crates of this workspace, and optionally on `serde`. So a program that imports a
-/// role compiles no other packages.
-pub(crate) fn dependencies(crates: &[Crate]) -> Vec<Failure> {
+/// Checks that pure crates depend only on workspace crates and, optionally, on `serde`. A program that imports a role
+/// then compiles no third-party packages.
+pub(crate) fn check_dependencies(crates: &[Crate]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for krate in crates.iter().filter(|krate| is_pure(&krate.name)) {
-        for dependency in krate.dependencies.iter().filter(|used| !used.in_workspace && !used.for_tests) {
-            let repair = match (dependency.name.as_str(), dependency.optional) {
+        for dependency in krate.dependencies.iter().filter(|dependency| !dependency.in_workspace && !dependency.is_dev)
+        {
+            let help = match (dependency.name.as_str(), dependency.optional) {
                 ("serde", true) => continue,
                 ("serde", false) => "add `optional = true` to the serde dependency".to_owned(),
                 (name, _) => format!("remove {name}, or make it a dev-dependency if only tests use it"),
             };
             let problem = "a pure crate's only external dependency may be serde, which must be optional";
-            failures.push(Failure::new(krate.manifest(), problem, repair));
+            failures.push(Failure::new(krate.manifest_path(), problem, help));
         }
     }
     failures
 }
 
-/// `xtask/no-std` builds the crate `paxos-protocols` without std. So it must export every other pure crate.
-pub(crate) fn built_without_std(files: &[TextFile]) -> Vec<Failure> {
-    const PROOF: &str = "crates/paxos-protocols/src/lib.rs";
-    let text = find(files, PROOF).map_or("", |file| file.text.as_str());
+/// Checks that `paxos-protocols` re-exports every other pure crate, so that `xtask/no-std` builds them all.
+pub(crate) fn check_re_exports(files: &[TextFile]) -> Vec<Failure> {
+    const PROTOCOLS_LIB: &str = "crates/paxos-protocols/src/lib.rs";
+    let text = find(files, PROTOCOLS_LIB).map_or("", |file| file.text.as_str());
     let problem = "paxos-protocols must re-export every other pure crate, so that the no_std test covers them all";
-    exports()
-        .filter(|line| !text.lines().any(|found| found == line))
-        .map(|line| Failure::new(PROOF, problem, format!("add `{line}`")))
+    required_re_exports()
+        .filter(|re_export| !text.lines().any(|line| line == re_export))
+        .map(|re_export| Failure::new(PROTOCOLS_LIB, problem, format!("add `{re_export}`")))
         .collect()
 }
 
-/// The lines with which `paxos-protocols` exports all other pure crates.
-pub(super) fn exports() -> impl Iterator<Item = String> {
+/// Returns the `pub use` lines that `paxos-protocols` must contain, one for each other pure crate.
+pub(super) fn required_re_exports() -> impl Iterator<Item = String> {
     ALL_PURE.split_whitespace().map(|name| format!("pub use paxos_{name} as {name};"))
 }
 
-/// The workspace must forbid unsafe code, and every crate must use the lints of the workspace.
-pub(crate) fn lints(crates: &[Crate], files: &[TextFile]) -> Vec<Failure> {
-    let says = |path: &str, table: &str, entry: &str| {
+/// Checks that the workspace forbids unsafe code and that every crate inherits the workspace's lints.
+pub(crate) fn check_lints(crates: &[Crate], files: &[TextFile]) -> Vec<Failure> {
+    let table_has_entry = |path: &str, table: &str, entry: &str| {
         find(files, path).is_some_and(|file| {
             let mut lines = file.text.lines().skip_while(|line| line.trim() != table).skip(1);
             lines.by_ref().take_while(|line| !line.starts_with('[')).any(|line| line.trim() == entry)
         })
     };
+
     let mut failures = Vec::new();
-    if !says("Cargo.toml", "[workspace.lints.rust]", "unsafe_code = \"forbid\"") {
-        let repair = "set `unsafe_code = \"forbid\"` in [workspace.lints.rust]";
-        failures.push(Failure::new("Cargo.toml", "the workspace must forbid unsafe code", repair));
+    if !table_has_entry("Cargo.toml", "[workspace.lints.rust]", "unsafe_code = \"forbid\"") {
+        let help = "set `unsafe_code = \"forbid\"` in [workspace.lints.rust]";
+        failures.push(Failure::new("Cargo.toml", "the workspace must forbid unsafe code", help));
     }
-    // The attribute that exports a function to the page counts as unsafe, so `paxos-page` has its own lints.
+
+    // `paxos-page` has its own lints, because the attribute that exports a function to JavaScript counts as unsafe.
     for krate in crates.iter().filter(|krate| krate.name != "paxos-page") {
-        if !says(&krate.manifest(), "[lints]", "workspace = true") {
-            let repair = "add a `[lints]` table with `workspace = true`";
-            failures.push(Failure::new(krate.manifest(), "every crate must inherit the workspace's lints", repair));
+        if !table_has_entry(&krate.manifest_path(), "[lints]", "workspace = true") {
+            let help = "add a `[lints]` table with `workspace = true`";
+            failures.push(Failure::new(krate.manifest_path(), "every crate must inherit the workspace's lints", help));
         }
     }
     failures

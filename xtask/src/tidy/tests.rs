@@ -1,14 +1,14 @@
-//! Shows on made-up workspaces that each check can fail, and what it accepts.
+//! Runs each tidy check on small fake workspaces, to show what it accepts and what it rejects.
 
-use super::workspace::made_up::{a_crate, file};
+use super::workspace::fixtures::{fake_crate, file};
 use super::workspace::{Crate, Dependency};
 use super::*;
 
-/// There must be one failure for each of these texts, which contains it.
+/// Asserts that there is exactly one failure for each of `expected_texts`, in order, and that it contains that text.
 #[track_caller]
-fn expect(failures: Vec<Failure>, texts: &[&str]) {
-    let fit = failures.iter().zip(texts).all(|(failure, text)| failure.to_string().contains(text));
-    assert!(fit && failures.len() == texts.len(), "{failures:?} instead of {texts:?}");
+fn expect(failures: Vec<Failure>, expected_texts: &[&str]) {
+    let all_match = failures.iter().zip(expected_texts).all(|(failure, text)| failure.to_string().contains(text));
+    assert!(all_match && failures.len() == expected_texts.len(), "{failures:?} instead of {expected_texts:?}");
 }
 
 #[test]
@@ -19,50 +19,58 @@ fn a_failure_shows_the_location_the_rule_and_the_fix() {
 }
 
 #[test]
-fn a_crate_that_is_missing_in_architecture_md_fails() {
-    let check = |text| architecture::check(&[a_crate("paxos", &[])], &[file("ARCHITECTURE.md", text)]);
+fn a_crate_missing_from_architecture_md_fails() {
+    let check = |text| architecture::check(&[fake_crate("paxos", &[])], &[file("ARCHITECTURE.md", text)]);
     expect(check("paxos-sim and `paxos`"), &[]);
     expect(check("paxos-sim, multipaxos, paxos_basic"), &["add paxos (crates/paxos)"]);
 }
 
 #[test]
-fn the_map_of_a_folder_has_a_row_for_each_of_its_crates() {
+fn a_readme_must_list_exactly_the_crates_in_its_directory() {
     let check = |text| {
         let manifests = ["crates/kv/Cargo.toml", "laboratory/labs/Cargo.toml"].map(|path| file(path, ""));
         let files: Vec<_> = manifests.into_iter().chain([file("laboratory/README.md", text)]).collect();
-        architecture::readme("laboratory", &files)
+        architecture::check_readme("laboratory", &files)
     };
+
     expect(check("| crate | what it is |\n| `labs` | the labs |"), &[]);
     expect(check("| `kv` | uses `labs` |"), &["add a row for labs", "there is no crate in laboratory/kv"]);
 }
 
 #[test]
-fn unreleased_changes_do_not_carry_the_version_of_a_release() {
-    let program = |name, version: &str| Crate { version: version.to_owned(), ..a_crate(name, &[]) };
-    let check = |versions: [&str; 2], changes| {
-        let changelog = format!("# Changelog\n\n## Unreleased\n{changes}\n## 0.10.0 (date)\n\n## 0.4.0-dev (c, d)\n");
-        let crates = [program("paxos-cli", versions[0]), program("paxos-etcd", versions[1]), a_crate("paxos-kv", &[])];
+fn unreleased_changes_need_a_higher_development_version() {
+    let program = |name, version: &str| Crate { version: version.to_owned(), ..fake_crate(name, &[]) };
+    let check = |versions: [&str; 2], unreleased_changes| {
+        let changelog =
+            format!("# Changelog\n\n## Unreleased\n{unreleased_changes}\n## 0.10.0 (date)\n\n## 0.4.0-dev (c, d)\n");
+        let crates =
+            [program("paxos-cli", versions[0]), program("paxos-etcd", versions[1]), fake_crate("paxos-kv", &[])];
         version::check(&crates, &[file("CHANGELOG.md", &changelog)], &["v0.9.0".to_owned()])
     };
-    for (version, changes) in [("0.11.0-dev", "- A change"), ("0.10.1-dev", ""), ("0.10.0", "")] {
-        expect(check([version; 2], changes), &[]);
+
+    for (version, unreleased_changes) in [("0.11.0-dev", "- A change"), ("0.10.1-dev", ""), ("0.10.0", "")] {
+        expect(check([version; 2], unreleased_changes), &[]);
     }
     for version in ["0.4.0-dev", "0.9.0-dev", "0.10.0-dev", "0.10.0", "0.11.0"] {
         expect(check([version; 2], "- A change"), &["unreleased changes need a version that is higher"]);
     }
+
+    // A tag on an earlier commit, or a commit in the changelog's heading, shows that 0.10.0 has already been released.
     for (heading, tag) in [("\n## 0.10.0 (date)", "v0.10.0"), ("\n## 0.10.0 (commit, date)", "")] {
-        let (crates, files) = ([program("paxos-cli", "0.10.0")], [file("CHANGELOG.md", heading)]);
+        let crates = [program("paxos-cli", "0.10.0")];
+        let files = [file("CHANGELOG.md", heading)];
         expect(
             version::check(&crates, &files, &[tag.to_owned()]),
             &["unreleased changes need a version that is higher"],
         );
     }
+
     expect(check(["0.11.0-dev", "0.10.0"], ""), &["paxos-etcd/Cargo.toml: paxos-etcd must have the same version"]);
 }
 
 #[test]
-fn a_published_crate_has_categories_and_shows_all_features() {
-    let check = |text| published::check(&[a_crate("kv", &[])], &[file("crates/kv/Cargo.toml", text)]);
+fn a_published_crate_must_list_categories_and_document_all_features() {
+    let check = |text| published::check(&[fake_crate("kv", &[])], &[file("crates/kv/Cargo.toml", text)]);
     expect(check("[package]\npublish = false"), &[]);
     expect(check("categories = [\"no-std\"]\n[package.metadata.docs.rs]\nall-features = true"), &[]);
     expect(check("[package]"), &["categories", "docs.rs"]);
@@ -72,16 +80,22 @@ fn a_published_crate_has_categories_and_shows_all_features() {
 fn a_missing_chapter_fails() {
     let summary = file("docs/src/SUMMARY.md", "# Summary\n[](lab.md) [](a/log.md) []()\n# Manual\n[](./other.md)");
     let book = [summary, file("docs/src/lab.md", ""), file("docs/src/a/log.md", "")];
-    expect(book_links::links(&book), &["links to ./other.md"]);
+    expect(book_links::check_links(&book), &["links to ./other.md"]);
 }
 
 #[test]
-fn only_the_path_leads_to_its_next_page() {
-    let parts = "# Summary\n# Learning Paxos: 1\n[](a.md)\n# Learning Paxos: 2\n[](b.md)\n# Manual\n[](c.md)";
-    let summary = || file("docs/src/SUMMARY.md", parts);
-    let check = |a, c| {
-        book_links::next(&[summary(), file("docs/src/a.md", a), file("docs/src/b.md", ""), file("docs/src/c.md", c)])
+fn only_tutorial_pages_link_to_a_next_page() {
+    let summary_text = "# Summary\n# Learning Paxos: 1\n[](a.md)\n# Learning Paxos: 2\n[](b.md)\n# Manual\n[](c.md)";
+    let summary = || file("docs/src/SUMMARY.md", summary_text);
+    let check = |page_a, page_c| {
+        book_links::check_next_links(&[
+            summary(),
+            file("docs/src/a.md", page_a),
+            file("docs/src/b.md", ""),
+            file("docs/src/c.md", page_c),
+        ])
     };
+
     expect(check("**Next:** [](b.md)", ""), &[]);
     expect(check("", ""), &["so that it links to b.md"]);
     expect(check("**Next:** [](c.md)", "**Next:** [](a.md)"), &["so that it links to b.md", "c.md: only pages in"]);
@@ -90,7 +104,8 @@ fn only_the_path_leads_to_its_next_page() {
 #[test]
 fn a_figure_without_a_source_fails() {
     let claims = || file("docs/src/claims.md", "| 1,234 |");
-    let check = |page, given| figures::check(&[file("docs/src/a.md", page), claims(), file("docs/given.txt", given)]);
+    let check =
+        |page, exemptions| figures::check(&[file("docs/src/a.md", page), claims(), file("docs/given.txt", exemptions)]);
     expect(check("3 nodes, b1.1, `--seed 99`, section 2.3 of 2001, [1,234 states](claims.md)", ""), &[]);
     expect(check("[](claims.md)\n\n1,234 states, 2.5, 5% and 7 ms.", ""), &["1,234 has", "2.5 has", "5 has", "7 has"]);
     expect(check("7 ms\n```console\n$ a\n7 ms\n```\n```text\n8 ms\n```", ""), &["8 has no source"]);
@@ -99,13 +114,14 @@ fn a_figure_without_a_source_fails() {
 
 #[test]
 fn a_link_to_a_missing_file_or_heading_fails() {
-    let other = || file("docs/src/b.md", "## The `mark`: no-ops\n```sh\n# comment\n```\n");
-    let check = |path, text| book_links::links(&[file(path, text), other()]);
+    let linked_page = || file("docs/src/b.md", "## The `mark`: no-ops\n```sh\n# comment\n```\n");
+    let check = |path, text| book_links::check_links(&[file(path, text), linked_page()]);
     expect(check("docs/src/a.md", "# A\n[](#a) [](b.md#the-mark-no-ops) [](https://a.b)\n```\na[0](b)\n```"), &[]);
     expect(check("docs/src/a.md", "[](play.html) [](b.md#comment) [](../src)"), &["play.html", "#comment", "../src"]);
     expect(check("README.md", "[](docs/src) [](docs/book)"), &["docs/book"]);
 }
 
+/// Wraps `text` in the markers for an excerpt of `source`.
 fn excerpt(source: &str, text: &str) -> String {
     format!("<!-- excerpt: {source} -->\n\n{text}\n\n<!-- end of excerpt -->\n")
 }
@@ -113,12 +129,16 @@ fn excerpt(source: &str, text: &str) -> String {
 #[test]
 fn an_excerpt_fails_if_it_is_outdated_or_cannot_be_refreshed() {
     let code = "a\n// ANCHOR: vote\nb\n// ANCHOR: open\nc\n// ANCHOR_END: vote\nd\n";
-    let check = |page: &str| book_links::excerpts(&[file("docs/src/all.md", page), file("a.rs", code)]);
-    let shown = |code| format!("```rust,ignore\n{code}\n```\n\n<sub>From [a.rs](../../a.rs)</sub>");
+    let check = |page: &str| book_links::check_excerpts(&[file("docs/src/all.md", page), file("a.rs", code)]);
+    let rendered = |code| format!("```rust,ignore\n{code}\n```\n\n<sub>From [a.rs](../../a.rs)</sub>");
     let page =
-        ["Before\n", &excerpt("a.rs:vote", &shown("b\nc")), &excerpt("a.rs", &shown("a\nb\nc\nd")), "After"].concat();
+        ["Before\n", &excerpt("a.rs:vote", &rendered("b\nc")), &excerpt("a.rs", &rendered("a\nb\nc\nd")), "After"]
+            .concat();
+
     expect(check(&page), &[]);
-    for (right, wrong, failure) in [
+
+    // Each case breaks the page with a single replacement.
+    for (original, replacement, expected_failure) in [
         ("b\nc", "b", "no longer matches its source file\nhelp: run `cargo xtask excerpts`"),
         ("a.rs", "gone.rs", "cannot find gone.rs"),
         (":vote", ":open", "`ANCHOR_END: open`"),
@@ -128,86 +148,103 @@ fn an_excerpt_fails_if_it_is_outdated_or_cannot_be_refreshed() {
         ("end of", "", "after the excerpt of a.rs:vote"),
         ("After", "{{#include ../../a.rs}}", "git hosts don't render them"),
     ] {
-        expect(check(&page.replacen(right, wrong, 1)), &[failure]);
+        expect(check(&page.replacen(original, replacement, 1)), &[expected_failure]);
     }
 }
 
 #[test]
 fn only_a_script_can_be_shown_without_its_effects() {
     let script = "# A comment.\nsync n1\n    disk     n1 syncs\ncrash n1\n";
-    let check = |path: &str, shown: &str| {
-        let shown = format!("```text\n{shown}```\n\n<sub>From [{path}](../../{path})</sub>");
-        let page = excerpt(&format!("{path} without effects"), &shown);
-        book_links::excerpts(&[file("docs/src/all.md", &page), file(path, script)])
+    let check = |path: &str, passage: &str| {
+        let rendered = format!("```text\n{passage}```\n\n<sub>From [{path}](../../{path})</sub>");
+        let page = excerpt(&format!("{path} without effects"), &rendered);
+        book_links::check_excerpts(&[file("docs/src/all.md", &page), file(path, script)])
     };
+
     expect(check("a.script", "# A comment.\nsync n1\ncrash n1\n"), &[]);
     expect(check("a.script", script), &["no longer matches its source file"]);
     expect(check("a.txt", script), &["a.txt is not a script"]);
 }
 
 #[test]
-fn an_assertion_that_no_test_runs_fails() {
+fn a_debug_assertion_that_tests_would_skip_fails() {
     let check = |code, table| {
         let manifest = format!("\n[{table}]\nsim = {{ opt-level = 1, debug-assertions = true }}\n");
-        assertions::check(&[a_crate("sim", &[])], &[file("Cargo.toml", &manifest), file("crates/sim/src/lib.rs", code)])
+        assertions::check(
+            &[fake_crate("sim", &[])],
+            &[file("Cargo.toml", &manifest), file("crates/sim/src/lib.rs", code)],
+        )
     };
+
     expect(check("debug_assert_eq!(1, 1);", "profile.dev.package"), &[]);
     expect(check("assert!(true);", "profile.quick.package"), &[]);
     expect(check("debug_assert!(true);", "profile.quick.package"), &["`sim = { debug-assertions = true }`"]);
 }
 
 #[test]
-fn only_the_codec_names_bincode() {
+fn only_the_codec_may_mention_bincode() {
     let paths = ["crates/paxos-codec/src/lib.rs", "Cargo.toml", "Cargo.lock", "wal/Cargo.toml", "node/src/lib.rs"];
     expect(byte_format::check(&paths.map(|path| file(path, "bincode"))), &paths[3..]);
 }
 
 #[test]
-fn a_circle_fails_and_names_its_files() {
+fn an_import_cycle_fails_and_lists_its_files() {
     let check = |modules: &[(&str, &str)]| {
         let files = modules.iter().map(|(path, text)| file(&format!("crates/sim/src/{path}.rs"), text));
-        circles::check(&[a_crate("sim", &[])], &files.collect::<Vec<_>>())
+        cycles::check(&[fake_crate("sim", &[])], &files.collect::<Vec<_>>())
     };
+
     for modules in [
         &[("a", "use crate::b::B;"), ("b", "fn b() -> crate::a::A {}")][..],
         &[("a", "use super::b::{self, B};"), ("b", "use std::fmt;\nuse crate::{\n    a::A,\n};")],
         &[("lib", "pub use a::{A, x::X as Y};"), ("a", "use crate::b;"), ("a/x", ""), ("b", "use crate::Y;")],
         &[("a", "use crate::c;"), ("b", "use crate::a::x;"), ("a/x", ""), ("c/y", "use crate::b;"), ("c", "")],
     ] {
-        ["src/a.rs", "src/b.rs"].iter().for_each(|name| expect(check(modules), &[name]));
+        for file_name in ["src/a.rs", "src/b.rs"] {
+            expect(check(modules), &[file_name]);
+        }
     }
+
+    // A chain of imports is allowed.
     expect(check(&[("a", "use crate::b::B;"), ("b", "use crate::c::C;"), ("c", "")]), &[]);
-    // A parent and its children are one module.
+
+    // A parent and its children count as one module.
     expect(check(&[("lib", "pub use a::A;"), ("a", "use crate::B;\nuse self::x::X;"), ("a/x", "use super::A;")]), &[]);
-    // Comments and tests may name every module.
-    let tested = "// crate::a\n#[cfg(test)]\nmod tests {\n    use crate::a;\n}";
-    expect(check(&[("a", "use crate::b;"), ("b", tested), ("b/tests", "use crate::a;")]), &[]);
+
+    // Comments and tests may refer to any module.
+    let comment_and_test = "// crate::a\n#[cfg(test)]\nmod tests {\n    use crate::a;\n}";
+    expect(check(&[("a", "use crate::b;"), ("b", comment_and_test), ("b/tests", "use crate::a;")]), &[]);
 }
 
 #[test]
-fn few_crates_are_built_by_default_and_users_do_not_need_the_laboratory() {
-    let mutants = |is_default| Crate { folder: "laboratory/mutants".into(), is_default, ..a_crate("mutants", &[]) };
-    for for_tests in [false, true] {
-        let mut crates = [a_crate("paxos-kv", &["mutants"]), a_crate("paxos-cli", &["mutants"]), mutants(false)];
-        crates[0].dependencies[0].for_tests = for_tests;
+fn laboratory_dependencies_and_incorrect_default_members_fail() {
+    let mutants = |is_default| Crate {
+        dir: "laboratory/mutants".into(),
+        is_default_member: is_default,
+        ..fake_crate("mutants", &[])
+    };
+    for is_dev in [false, true] {
+        let mut crates = [fake_crate("paxos-kv", &["mutants"]), fake_crate("paxos-cli", &["mutants"]), mutants(false)];
+        crates[0].dependencies[0].is_dev = is_dev;
         expect(
-            default_members::arrows(&crates),
+            default_members::check_dependencies(&crates),
             &["paxos-kv is a user-facing crate, so it must not depend on mutants"],
         );
     }
-    let log = |is_default| Crate { is_default, ..a_crate("paxos-multi", &[]) };
-    expect(default_members::defaults(&[log(true), mutants(false)]), &[]);
-    expect(default_members::defaults(&[log(false), mutants(true)]), &["add it to", "remove it from"]);
+
+    let multi_paxos = |is_default| Crate { is_default_member: is_default, ..fake_crate("paxos-multi", &[]) };
+    expect(default_members::check_members(&[multi_paxos(true), mutants(false)]), &[]);
+    expect(default_members::check_members(&[multi_paxos(false), mutants(true)]), &["add it to", "remove it from"]);
 }
 
 #[test]
 fn a_script_with_the_short_spelling_fails() {
     let files = [file("short.script", "a, chosen s0"), file("long.script", "a, chosen below s0")];
-    expect(leftovers::short_spelling(&files), &["short.script"]);
+    expect(leftovers::check_script_spelling(&files), &["short.script"]);
 }
 
 #[test]
-fn each_leftover_fails_once_and_names_its_line() {
+fn each_leftover_is_reported_once_with_its_line_number() {
     let check = |path, line| leftovers::check(&[file(path, &format!("fn a() {{\n{line}\n}}\n"))]);
     for line in ["todo!()", "let a = dbg!(b);", "/// unimplemented!(\"b\")", "a(); // TODO: b", "/* XXX // a */"] {
         expect(check("lib.rs", line), &["lib.rs:2: "]);
@@ -218,7 +255,8 @@ fn each_leftover_fails_once_and_names_its_line() {
 
 #[test]
 fn a_test_that_returns_early_fails() {
-    let check = |body| skipped::early_returns(&[file("a.rs", &format!("#[test]\nfn a() {{\n{body}\n}}\n"))]);
+    let check =
+        |body| skipped_tests::check_early_returns(&[file("a.rs", &format!("#[test]\nfn a() {{\n{body}\n}}\n"))]);
     expect(check("    if is_short() {\n        return;\n    }"), &["a.rs:4: "]);
     expect(check("    let Ok(b) = var(\"B\") else { return };"), &["a.rs:3: "]);
     expect(check("    if b\n    {\n        c();\n    } else if d {\n        return;\n    }"), &["a.rs:7: "]);
@@ -228,11 +266,11 @@ fn a_test_that_returns_early_fails() {
 }
 
 #[test]
-fn a_long_test_that_no_step_runs_fails() {
-    let long = |path| file(path, "#[test]\n#[ignore = \"long\"]\nfn a() {}");
-    let steps = file("xtask/src/ci.rs", "--test one -- --ignored\n--test two ");
-    let files = [steps, long("a/tests/one/b.rs"), long("a/tests/two.rs"), long("a/src/one.rs")];
-    expect(skipped::long_tests(&files), &["a/tests/two.rs", "a/src/one.rs"]);
+fn a_long_test_that_ci_never_runs_fails() {
+    let long_test = |path| file(path, "#[test]\n#[ignore = \"long\"]\nfn a() {}");
+    let ci_steps = file("xtask/src/ci.rs", "--test one -- --ignored\n--test two ");
+    let files = [ci_steps, long_test("a/tests/one/b.rs"), long_test("a/tests/two.rs"), long_test("a/src/one.rs")];
+    expect(skipped_tests::check_long_tests(&files), &["a/tests/two.rs", "a/src/one.rs"]);
 }
 
 #[test]
@@ -249,45 +287,46 @@ fn a_file_fails_one_line_above_its_limit_and_tests_comments_and_blank_lines_do_n
 
 #[test]
 fn comments_and_prose_are_wrapped_but_tables_code_and_generated_pages_are_not() {
-    let words = |columns: usize| format!("{} x", "é".repeat(columns - 2));
+    // `é` takes two bytes, which shows that the check counts characters.
+    let line_of_width = |columns: usize| format!("{} x", "é".repeat(columns - 2));
     let check = |path, text: String| width::check(&[file(path, &text)]);
-    expect(check("a.md", words(120)), &[]);
-    expect(check("a.md", words(121)), &["at 120 columns"]);
-    expect(check("a.rs", format!("    /// {}", words(112))), &[]);
-    expect(check("a.rs", format!("    /// {}", words(113))), &["at 120 columns"]);
-    let long = words(130);
-    expect(check("a.md", format!("| {long}\n```\n{long}\n```\n{long} https://a.b")), &[]);
-    expect(check("a.md", format!("```\n```\n{long}")), &["at 120 columns"]);
-    expect(check("a.rs", format!("//! ```\n//! {long}\n//! ```\nlet a = \"{long}\";")), &[]);
-    expect(["docs/src/claims.md", "docs/src/invent-paxos.md"].map(|path| check(path, long.clone())).concat(), &[]);
+
+    expect(check("a.md", line_of_width(120)), &[]);
+    expect(check("a.md", line_of_width(121)), &["at 120 columns"]);
+    expect(check("a.rs", format!("    /// {}", line_of_width(112))), &[]);
+    expect(check("a.rs", format!("    /// {}", line_of_width(113))), &["at 120 columns"]);
+
+    let long_line = line_of_width(130);
+    expect(check("a.md", format!("| {long_line}\n```\n{long_line}\n```\n{long_line} https://a.b")), &[]);
+    expect(check("a.md", format!("```\n```\n{long_line}")), &["at 120 columns"]);
+    expect(check("a.rs", format!("//! ```\n//! {long_line}\n//! ```\nlet a = \"{long_line}\";")), &[]);
+    expect(["docs/src/claims.md", "docs/src/invent-paxos.md"].map(|path| check(path, long_line.clone())).concat(), &[]);
 }
 
 #[test]
-fn a_pure_crate_is_built_without_std_and_has_no_dependency_but_optional_serde() {
-    let with = |name, dependency: &str, optional| {
-        let mut krate = a_crate(name, &["paxos-process"]);
-        krate.dependencies.push(Dependency {
-            name: dependency.into(),
-            in_workspace: false,
-            optional,
-            for_tests: false,
-        });
-        purity::dependencies(&[krate])
+fn a_pure_crate_must_be_re_exported_and_depend_only_on_optional_serde() {
+    let check = |name, dependency: &str, optional| {
+        let mut krate = fake_crate(name, &["paxos-process"]);
+        krate.dependencies.push(Dependency { name: dependency.into(), in_workspace: false, optional, is_dev: false });
+        purity::check_dependencies(&[krate])
     };
-    expect(with("paxos-messages", "serde", true), &[]);
-    expect(with("paxos-messages", "serde", false), &["add `optional = true`"]);
-    expect(with("paxos-messages", "rand", true), &["remove rand"]);
-    expect(with("paxos-node", "tokio", false), &[]);
-    let others = purity::exports().skip(1).collect::<Vec<_>>().join("\n");
-    expect(purity::built_without_std(&[file("crates/paxos-protocols/src/lib.rs", &others)]), &["paxos_process"]);
+
+    expect(check("paxos-messages", "serde", true), &[]);
+    expect(check("paxos-messages", "serde", false), &["add `optional = true`"]);
+    expect(check("paxos-messages", "rand", true), &["remove rand"]);
+    expect(check("paxos-node", "tokio", false), &[]);
+
+    let all_but_first = purity::required_re_exports().skip(1).collect::<Vec<_>>().join("\n");
+    expect(purity::check_re_exports(&[file("crates/paxos-protocols/src/lib.rs", &all_but_first)]), &["paxos_process"]);
 }
 
 #[test]
-fn a_crate_without_the_lints_of_the_workspace_fails() {
-    let check = |level, manifest| {
-        let root = file("Cargo.toml", &format!("[workspace.lints.rust]\nunsafe_code = \"{level}\"\n"));
-        purity::lints(&[a_crate("sim", &[])], &[root, file("crates/sim/Cargo.toml", manifest)])
+fn a_crate_without_the_workspace_lints_fails() {
+    let check = |lint_level, manifest| {
+        let root_manifest = file("Cargo.toml", &format!("[workspace.lints.rust]\nunsafe_code = \"{lint_level}\"\n"));
+        purity::check_lints(&[fake_crate("sim", &[])], &[root_manifest, file("crates/sim/Cargo.toml", manifest)])
     };
+
     expect(check("forbid", "[lints]\nworkspace = true\n"), &[]);
     expect(check("forbid", "[package]\nname = \"sim\"\n"), &["must inherit the workspace's lints"]);
     expect(check("forbid", "[lints]\n[dependencies]\nworkspace = true\n"), &["must inherit the workspace's lints"]);

@@ -1,59 +1,63 @@
-//! Comments and Markdown are wrapped at the same width as the code. rustfmt doesn't enforce that for comments, so this
-//! check does. Tables, headings, code blocks, URLs, generated pages and the essay's sources are exempt.
+//! Checks that comments and Markdown are wrapped at the same width as the code, which rustfmt doesn't enforce. Tables,
+//! headings, code blocks, URLs, generated pages and the essay's sources are exempt.
 
 use super::Failure;
-use super::figures::GENERATED;
+use super::figures::GENERATED_PAGES;
 use super::workspace::TextFile;
 use crate::excerpts::without_excerpts;
 
 pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for file in files {
-        for line in long_lines(file) {
-            let start: String = line.trim_start().chars().take(40).collect();
-            let problem = format!("comments and Markdown must be wrapped at {LIMIT} columns");
-            failures.push(Failure::new(&file.path, problem, format!("wrap the line \"{start}…\"")));
+        for line in find_long_lines(file) {
+            let preview: String = line.trim_start().chars().take(40).collect();
+            let problem = format!("comments and Markdown must be wrapped at {MAX_COLUMNS} columns");
+            failures.push(Failure::new(&file.path, problem, format!("wrap the line \"{preview}…\"")));
         }
     }
     failures
 }
 
-fn long_lines(file: &TextFile) -> Vec<String> {
-    let is_markdown = file.path.ends_with(".md") && !GENERATED.contains(&file.name()) && !EXEMPT.contains(&file.name());
+/// Returns the lines of prose in `file` that are too wide and could be wrapped.
+fn find_long_lines(file: &TextFile) -> Vec<String> {
+    let is_markdown =
+        file.path.ends_with(".md") && !GENERATED_PAGES.contains(&file.name()) && !EXEMPT_FILES.contains(&file.name());
     if !is_markdown && !file.is_rust() {
         return Vec::new();
     }
-    let written = if is_markdown { without_excerpts(&file.text) } else { file.text.clone() };
-    let mut long = Vec::new();
-    let mut in_code = false;
-    for line in written.lines() {
-        let text = if is_markdown { Some(line) } else { comment(line) };
+
+    let authored_text = if is_markdown { without_excerpts(&file.text) } else { file.text.clone() };
+    let mut long_lines = Vec::new();
+    let mut in_code_block = false;
+    for line in authored_text.lines() {
+        let text = if is_markdown { Some(line) } else { comment_text(line) };
         let Some(text) = text.map(str::trim_start) else {
-            in_code = false;
+            in_code_block = false;
             continue;
         };
+
         if text.starts_with("```") {
-            in_code = !in_code;
-        } else if !in_code && LIMIT < line.chars().count() && can_be_wrapped(text) {
-            long.push(line.to_owned());
+            in_code_block = !in_code_block;
+        } else if !in_code_block && line.chars().count() > MAX_COLUMNS && can_be_wrapped(text) {
+            long_lines.push(line.to_owned());
         }
     }
-    long
+    long_lines
 }
 
-/// The text of a line that holds only a comment.
-fn comment(line: &str) -> Option<&str> {
+/// Returns the comment's text if `line` contains only a comment.
+fn comment_text(line: &str) -> Option<&str> {
     Some(line.trim_start().strip_prefix("//")?.trim_start_matches(['/', '!']))
 }
 
 fn can_be_wrapped(text: &str) -> bool {
     // A table row, a heading, HTML or an image has to stay on one line.
-    let is_one_line = text.starts_with(['|', '#', '<']) || text.starts_with("![");
-    // `paxos-problems` writes these lines into the page of exercises.
+    let must_stay_on_one_line = text.starts_with(['|', '#', '<']) || text.starts_with("![");
+    // `paxos-problems` generates these lines for the exercises page.
     let is_generated = text.starts_with("**Problem ");
-    !is_one_line && !is_generated && !text.contains("://") && text.contains(' ')
+    !must_stay_on_one_line && !is_generated && !text.contains("://") && text.contains(' ')
 }
 
-const LIMIT: usize = 120;
-/// The essay's sources, and the labs' hints, which are printed as they are and wrapped by the terminal.
-const EXEMPT: [&str; 3] = ["invent-paxos.md", "invent.zh.md", "hints.md"];
+const MAX_COLUMNS: usize = 120;
+/// The essay's sources, and the labs' hints, which are printed verbatim and wrapped by the terminal.
+const EXEMPT_FILES: [&str; 3] = ["invent-paxos.md", "invent.zh.md", "hints.md"];

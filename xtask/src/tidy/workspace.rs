@@ -1,4 +1,4 @@
-//! The input of the checks: the crates as cargo reports them, and the text of every file.
+//! Gathers the input for the tidy checks: the crates that cargo reports, the contents of every file and the git tags.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -7,14 +7,14 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
-use crate::files::{self, relative};
+use crate::files::{self, relative_path};
 pub(crate) use crate::files::{TextFile, find};
 
 #[derive(Debug)]
 pub(crate) struct Workspace {
     pub(crate) crates: Vec<Crate>,
     pub(crate) files: Vec<TextFile>,
-    /// The tags of git that do not have the current commit. Empty if the sources are no checkout.
+    /// The git tags that don't contain the current commit. Empty outside a git checkout.
     pub(crate) earlier_tags: Vec<String>,
 }
 
@@ -22,10 +22,10 @@ pub(crate) struct Workspace {
 pub(crate) struct Crate {
     pub(crate) name: String,
     pub(crate) version: String,
-    /// The path from the root of the workspace, with `/` on every platform.
-    pub(crate) folder: String,
-    /// Whether plain `cargo build` and `cargo test` include this crate.
-    pub(crate) is_default: bool,
+    /// The crate's directory relative to the workspace root, with `/` as the separator on every platform.
+    pub(crate) dir: String,
+    /// Whether a plain `cargo build` or `cargo test` includes this crate.
+    pub(crate) is_default_member: bool,
     pub(crate) dependencies: Vec<Dependency>,
 }
 
@@ -34,22 +34,22 @@ pub(crate) struct Dependency {
     pub(crate) name: String,
     pub(crate) in_workspace: bool,
     pub(crate) optional: bool,
-    /// Whether this is a dev-dependency, which only tests, examples and benches use.
-    pub(crate) for_tests: bool,
+    /// Whether this is a dev-dependency, which only tests, examples and benchmarks use.
+    pub(crate) is_dev: bool,
 }
 
 impl Workspace {
     pub(crate) fn read(root: &Path) -> Result<Self> {
-        let tags = Command::new("git").args(["tag", "--no-contains", "HEAD"]).current_dir(root).output();
-        let tags = tags.map(|tags| tags.stdout).unwrap_or_default();
-        let earlier_tags = String::from_utf8_lossy(&tags).lines().map(str::to_owned).collect();
-        Ok(Self { crates: read_crates(root)?, files: files::read(root)?, earlier_tags })
+        let git_output = Command::new("git").args(["tag", "--no-contains", "HEAD"]).current_dir(root).output();
+        let git_stdout = git_output.map(|output| output.stdout).unwrap_or_default();
+        let earlier_tags = String::from_utf8_lossy(&git_stdout).lines().map(str::to_owned).collect();
+        Ok(Self { crates: read_crates(root)?, files: files::read_all(root)?, earlier_tags })
     }
 }
 
 impl Crate {
-    pub(crate) fn manifest(&self) -> String {
-        format!("{}/Cargo.toml", self.folder)
+    pub(crate) fn manifest_path(&self) -> String {
+        format!("{}/Cargo.toml", self.dir)
     }
 }
 
@@ -59,61 +59,67 @@ fn read_crates(root: &Path) -> Result<Vec<Crate>> {
         .current_dir(root)
         .output()
         .context("cannot start cargo")?;
-    let said = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     ensure!(
         output.status.success(),
         "cannot list the workspace's crates: `cargo metadata` failed\n{}",
-        said.trim_end()
+        stderr.trim_end()
     );
+
     let metadata: Value =
         serde_json::from_slice(&output.stdout).context("cannot parse the output of `cargo metadata`")?;
-    let packages = list(&metadata["packages"]);
-    let names: BTreeSet<&str> = packages.iter().map(|package| text(&package["name"])).collect();
-    let default = list(&metadata["workspace_default_members"]);
-    Ok(packages.iter().map(|package| read_crate(root, package, &names, default.contains(&package["id"]))).collect())
+    let packages = array_or_empty(&metadata["packages"]);
+    let names: BTreeSet<&str> = packages.iter().map(|package| str_or_empty(&package["name"])).collect();
+    let default_members = array_or_empty(&metadata["workspace_default_members"]);
+    Ok(packages
+        .iter()
+        .map(|package| parse_crate(root, package, &names, default_members.contains(&package["id"])))
+        .collect())
 }
 
-fn read_crate(root: &Path, package: &Value, workspace: &BTreeSet<&str>, is_default: bool) -> Crate {
-    let folder = Path::new(text(&package["manifest_path"])).parent().expect("a manifest should be in a directory");
-    let dependencies = list(&package["dependencies"]).iter().map(|dependency| Dependency {
-        name: text(&dependency["name"]).to_owned(),
-        in_workspace: !dependency["path"].is_null() && workspace.contains(text(&dependency["name"])),
+/// Converts a package from `cargo metadata`. `member_names` contains the names of all the workspace's crates.
+fn parse_crate(root: &Path, package: &Value, member_names: &BTreeSet<&str>, is_default_member: bool) -> Crate {
+    let dir = Path::new(str_or_empty(&package["manifest_path"])).parent().expect("a manifest should be in a directory");
+    let dependencies = array_or_empty(&package["dependencies"]).iter().map(|dependency| Dependency {
+        name: str_or_empty(&dependency["name"]).to_owned(),
+        in_workspace: !dependency["path"].is_null() && member_names.contains(str_or_empty(&dependency["name"])),
         optional: dependency["optional"] == true,
-        for_tests: dependency["kind"] == "dev",
+        is_dev: dependency["kind"] == "dev",
     });
+
     Crate {
-        name: text(&package["name"]).to_owned(),
-        version: text(&package["version"]).to_owned(),
-        folder: relative(root, folder),
-        is_default,
+        name: str_or_empty(&package["name"]).to_owned(),
+        version: str_or_empty(&package["version"]).to_owned(),
+        dir: relative_path(root, dir),
+        is_default_member,
         dependencies: dependencies.collect(),
     }
 }
 
-fn list(value: &Value) -> &[Value] {
+fn array_or_empty(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-fn text(value: &Value) -> &str {
+fn str_or_empty(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// Made-up workspaces for the tests of the checks.
+/// Builds fake crates and files for testing the checks.
 #[cfg(test)]
-pub(crate) mod made_up {
+pub(crate) mod fixtures {
     use super::*;
 
-    /// A crate that depends on the named crates of the workspace.
-    pub(crate) fn a_crate(name: &str, dependencies: &[&str]) -> Crate {
+    /// Returns a crate in `crates/` that depends on the given workspace crates.
+    pub(crate) fn fake_crate(name: &str, dependencies: &[&str]) -> Crate {
         let dependencies = dependencies
             .iter()
-            .map(|name| Dependency { name: (*name).to_owned(), in_workspace: true, optional: false, for_tests: false })
+            .map(|name| Dependency { name: (*name).to_owned(), in_workspace: true, optional: false, is_dev: false })
             .collect();
         Crate {
             name: name.to_owned(),
             version: "0.1.0".to_owned(),
-            folder: format!("crates/{name}"),
-            is_default: true,
+            dir: format!("crates/{name}"),
+            is_default_member: true,
             dependencies,
         }
     }

@@ -1,0 +1,161 @@
+//! Bundles the `paxos play` page into a single HTML file, which works both from a web server and from disk.
+//!
+//! The page consists of JavaScript modules, a style sheet and the engine (`paxos-page`, compiled to WebAssembly). The
+//! engine is compressed and embedded as text. Each module becomes a function that returns the module's exports.
+
+use std::fs;
+use std::iter::successors;
+use std::num::NonZeroU64;
+use std::path::Path;
+
+use anyhow::{Context as _, Result};
+use zopfli::{Format, Options};
+
+/// Returns the bundled HTML. `page_dir` contains the page's source files, and `wasm_path` is the compiled engine.
+pub(crate) fn build(page_dir: &Path, wasm_path: &Path) -> Result<String> {
+    let read = |name: &str| fs::read_to_string(page_dir.join(name)).with_context(|| format!("cannot read {name}"));
+    let mut modules = Vec::new();
+    collect_modules("main.js", &read, &mut modules)?;
+    let module_functions: Vec<String> = modules.iter().map(|(name, text)| wrap_in_function(name, text)).collect();
+
+    let wasm = fs::read(wasm_path).with_context(|| format!("cannot read {}", wasm_path.display()))?;
+    let sorted_wasm =
+        sort_functions(&wasm).with_context(|| format!("cannot parse the code section of {}", wasm_path.display()))?;
+    let encoded_wasm = encode_base85(&gzip(&sorted_wasm)?);
+
+    // Escape `</`, which could otherwise close the `<script>` element.
+    let scripts = module_functions.concat().replace("</", "<\\/");
+    let head = format!(
+        "<meta http-equiv=\"Content-Security-Policy\" content=\"{CONTENT_SECURITY_POLICY}\">\n<style>\n{}</style>",
+        read("style.css")?
+    );
+    let body = format!(
+        "<script type=\"text/plain\" id=\"program\">{encoded_wasm}</script>\n\
+         <script type=\"module\">\nconst modules = {{}};\n{scripts}</script>\n</body>"
+    );
+
+    let html = read("index.html")?;
+    let html = html.replace("<link rel=\"stylesheet\" href=\"style.css\">", &head);
+    Ok(html.replace("<script type=\"module\" src=\"main.js\"></script>\n", "").replace("</body>", &body))
+}
+
+/// Splits a WebAssembly module into chunks at its function boundaries and sorts them, so that it compresses better.
+/// Each generic function has a similar copy for every protocol, but gzip finds repetitions only within 32 kB. Sorting
+/// brings the copies together and makes the file a third smaller.
+///
+/// Each chunk is prefixed with its original offset and its length, as two little-endian `u32`s. `program.js` uses them
+/// to restore the module.
+fn sort_functions(wasm: &[u8]) -> Option<Vec<u8>> {
+    // Returns the LEB128 number at `offset` and the offset after it. Each byte holds seven bits, least significant
+    // first, and only the last byte is below 128.
+    let read_leb128 = |offset: usize| {
+        let encoded = wasm.get(offset..)?.split_inclusive(|byte| *byte < 128).next()?;
+        let value = encoded.iter().rfold(0, |value, byte| value << 7 | usize::from(byte & 127));
+        Some((value, offset + encoded.len()))
+    };
+    let skip_length_prefixed = |offset| read_leb128(offset).map(|(length, start)| start + length);
+
+    // A section has a one-byte ID, a length and its contents. The code section contains the number of functions,
+    // followed by the functions, each prefixed with its length.
+    let code_section = successors(Some(WASM_HEADER_BYTES), |offset| skip_length_prefixed(offset + 1))
+        .find(|offset| wasm.get(*offset) == Some(&CODE_SECTION_ID))?;
+    let (_, contents_start) = read_leb128(code_section + 1)?;
+    let (function_count, first_function) = read_leb128(contents_start)?;
+    let function_boundaries =
+        successors(Some(first_function), |offset| skip_length_prefixed(*offset)).take(function_count + 1);
+    let boundaries: Vec<usize> = [0].into_iter().chain(function_boundaries).chain([wasm.len()]).collect();
+
+    let mut chunks = Vec::new();
+    for &[start, end] in boundaries.array_windows() {
+        chunks.push((start, wasm.get(start..end)?));
+    }
+    chunks.sort_by_key(|(_, chunk)| chunk.get(2..)); // skip the length prefix, in which similar functions differ
+
+    let encode_u32 = |value: usize| (value as u32).to_le_bytes();
+    let prefixed_chunks =
+        chunks.into_iter().flat_map(|(offset, chunk)| [&encode_u32(offset), &encode_u32(chunk.len()), chunk].concat());
+    Some(prefixed_chunks.collect())
+}
+
+fn gzip(bytes: &[u8]) -> Result<Vec<u8>> {
+    let options = Options { iteration_count: NonZeroU64::MIN, ..Options::default() };
+    let mut compressed = Vec::new();
+    zopfli::compress(options, Format::Gzip, bytes, &mut compressed)?;
+    Ok(compressed)
+}
+
+/// Encodes every four bytes as five base-85 digits, like Ascii85, which is 6% shorter than base64. The digits start at
+/// `(`, and `~` replaces `<` so that the text can't close its HTML element. `program.js` decodes it.
+fn encode_base85(bytes: &[u8]) -> String {
+    let digits = bytes.chunks(4).flat_map(|chunk| {
+        // A short final chunk is padded with zeros, and produces only one digit more than it has bytes.
+        let number = (0..4).fold(0, |number, index| number << 8 | u32::from(chunk.get(index).copied().unwrap_or(0)));
+        (0..5).rev().map(move |place| number / 85_u32.pow(place) % 85).take(chunk.len() + 1)
+    });
+    digits.map(|digit| char::from(b'(' + digit as u8)).collect::<String>().replace('<', "~")
+}
+
+/// Appends the name and source of the module `name` to `modules`, after all the modules that it imports. Does nothing
+/// if the module is already there.
+fn collect_modules(
+    name: &str,
+    read: &impl Fn(&str) -> Result<String>,
+    modules: &mut Vec<(String, String)>,
+) -> Result<()> {
+    if modules.iter().any(|(collected_name, _)| collected_name == name) {
+        return Ok(());
+    }
+
+    let text = read(name)?;
+    for (_, imported_module) in text.lines().filter_map(parse_import) {
+        collect_modules(imported_module, read, modules)?;
+    }
+    modules.push((name.to_owned(), text));
+    Ok(())
+}
+
+/// Parses an `import` line into the imported names and the module that they come from.
+fn parse_import(line: &str) -> Option<(&str, &str)> {
+    line.strip_prefix("import ")?.strip_suffix("\";")?.split_once(" from \"./")
+}
+
+/// Rewrites a module as an immediately invoked function, and stores the exports that it returns in the script's
+/// `modules` object.
+fn wrap_in_function(name: &str, text: &str) -> String {
+    let mut exported_names = Vec::new();
+    let lines = text.lines().map(|line| {
+        if let Some((names, module)) = parse_import(line) {
+            return format!("const {names} = modules[\"{module}\"];\n");
+        }
+        let Some(item) = line.strip_prefix("export ") else { return format!("{line}\n") };
+        // The exported name is the first word that isn't a keyword.
+        let words = item.split([' ', '(']).filter(|word| !["async", "function", "class", "const"].contains(word));
+        exported_names.extend(words.take(1).map(str::to_owned));
+        format!("{item}\n")
+    });
+
+    let body: String = lines.collect();
+    format!("modules[\"{name}\"] = await (async () => {{\n{body}return {{ {} }};\n}})();\n", exported_names.join(", "))
+}
+
+/// The length of a module's header (WebAssembly specification, §5.5).
+const WASM_HEADER_BYTES: usize = 8;
+/// The ID of the section that contains the function bodies (§5.5).
+const CODE_SECTION_ID: u8 = 10;
+
+/// Forbids the page from making any network request, even to its own server.
+const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'unsafe-inline' 'wasm-unsafe-eval' blob:; \
+    worker-src blob:; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_module_becomes_a_function() {
+        let text = "import { el } from \"./dom.js\";\nexport const one = 1;\nexport function two() {}\n";
+        let expected = "modules[\"a.js\"] = await (async () => {\nconst { el } = modules[\"dom.js\"];\nconst one = 1;\n\
+                        function two() {}\nreturn { one, two };\n})();\n";
+        assert_eq!(wrap_in_function("a.js", text), expected);
+    }
+}
