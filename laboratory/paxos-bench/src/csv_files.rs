@@ -1,5 +1,5 @@
 //! Exports a comparison's measurements as CSV files, from which readers can draw their own figures. A field is empty if
-//! nothing was measured or if the run is void.
+//! nothing was measured or if the run is *void*, that is, if it failed a correctness check.
 //!
 //! | file | one line per | specific columns |
 //! |---|---|---|

@@ -25,7 +25,7 @@ use crate::{Cell, Experiment, Measured, Pulse, csv_files, scenario::EXTRA_FIGURE
 /// | `figures/NAME.svg` | each figure |
 /// | `manifest.json` | the program's version, the machine's speed before and after the runs, and all settings |
 /// | `points.csv` | one line per point, with statistics over all its runs and their confidence intervals |
-/// | `runs.csv` | one line per metric of each run. The `counts` column is false if the run is void |
+/// | `runs.csv` | one line per metric of each run. The `counts` column is false if the run failed a correctness check |
 /// | `regions.csv` | the client latency in each region, for each run |
 /// | `nodes.csv` | each node's messages by phase, disk syncs and CPU time, for each run |
 /// | `timeline.csv` | the number of responses in each tenth of a second of each run |

@@ -144,8 +144,8 @@ pub enum Storage {
 pub struct Verdict {
     /// Whether the client history is linearizable, including the final reads after all nodes have crashed.
     pub linearizable: Option<bool>,
-    /// Whether the invariants hold, so that no slot has two chosen values, and all membership changes have completed.
-    /// Only the simulator checks this.
+    /// Whether all membership changes have completed and the invariants hold, which means that no slot has two chosen
+    /// values. Only the simulator checks this.
     pub agreement: Option<bool>,
     /// Whether the clients got their responses after all nodes had crashed and restarted. This is also `Some(false)` if
     /// the clients couldn't open their sessions at the start.

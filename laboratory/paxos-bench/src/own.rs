@@ -201,7 +201,7 @@ impl Observed for ErasedLog {
 #[derive(Clone)]
 pub(crate) struct OwnLogStore {
     store: Service<ErasedLog>,
-    /// Whether this node or one of its clones has received `Event::StartFn`. The simulator starts each node before the
+    /// Whether this node or one of its clones has received `Event::Start`. The simulator starts each node before the
     /// run, when nothing is observed and nothing may be written. The node ignores that first start, and the run
     /// restarts it.
     was_started: Arc<AtomicBool>,
@@ -248,7 +248,7 @@ impl Wrapper for OwnLogStore {
     }
 }
 
-/// Only a search compares nodes, and an [`OwnLog`] is never searched.
+/// Only a search of the state space compares nodes, and such a search never runs an [`OwnLog`].
 impl PartialEq for OwnLogStore {
     fn eq(&self, other: &Self) -> bool {
         self.store.replica().records == other.store.replica().records

@@ -107,7 +107,8 @@ impl Question {
     fn fit(&self, mut changed: Setting, Cell { setting: original, contender, .. }: &Cell) -> Setting {
         let explicit = ExplicitSettings { protocol: Some(contender.protocol), ..self.explicit_settings() };
 
-        // A scenario's faults target either its leader or a follower, so they move with the leader. They come last.
+        // A scenario's faults target either its leader or a follower, so they move with the leader. They are at the end
+        // of the list, after any that the user added.
         let scenario_faults = if explicit.faults { 0 } else { original.faults.len() };
         for (_, fault) in changed.faults.iter_mut().rev().take(scenario_faults) {
             fault.swap_nodes(original.leader, changed.leader);

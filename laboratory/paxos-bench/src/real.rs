@@ -343,7 +343,9 @@ impl Runner for RealRunner<'_> {
         let client_cpu_time =
             self.client_cpu_time().zip(self.baseline_client_cpu_time).map(|(after, before)| after - before);
         let response_counts = std::mem::take(&mut self.response_counts);
-        let baseline_reader = self.baseline_work.take(); // it is too late for a measurement that hasn't started yet
+
+        // Take the reader before polling, so that a late `StartMeasurement` can't become the baseline.
+        let baseline_reader = self.baseline_work.take();
 
         // On a busy machine, the first read may still be running. Wait for it, or it could see more work than the
         // second.

@@ -78,8 +78,8 @@ impl Measured {
         }
     }
 
-    /// Returns the text that tables show for [`why`](Self::why). They don't call a point void if it was only
-    /// interrupted.
+    /// Returns the text that tables show for [`why`](Self::why). Unlike `why`, it doesn't call a point void if the
+    /// command was merely interrupted.
     pub(crate) fn display_reason(&self) -> String {
         if self.is_unmeasured() { "not measured: no run was completed".into() } else { self.why() }
     }

@@ -87,25 +87,25 @@ macro_rules! metrics {
 
 metrics! {
     Offered, "offered", "1/s", "offered_per_s", "Operations that were due per second.";
-    Answered, "answered", "1/s", "answered_per_s", "Operations that were answered per second.";
+    Answered, "answered", "1/s", "answered_per_s", "The throughput: responses received per second.";
     InTime, "in-time", "%", "in_time_percent",
-        "The share of the operations that were answered before the end of the measurement.";
+        "The percentage of operations that completed before the end of the measurement.";
     Unanswered, "unanswered", "", "unanswered",
-        "Operations without an answer, including those that no client began.";
-    Messages, "messages", "1/op", "messages_per_operation", "Messages between nodes for each operation.";
-    Bytes, "bytes", "B/op", "sent_bytes_per_operation", "Bytes between nodes for each operation.";
-    Syncs, "syncs", "1/op", "syncs_per_operation", "Syncs of all disks for each operation.";
-    Written, "written", "B/op", "written_bytes_per_operation", "Bytes written to all disks for each operation.";
-    Busiest, "busiest", "%", "busiest_percent", "The share of the busiest node in all bytes between nodes.";
+        "The number of operations without a response, including those that never started.";
+    Messages, "messages", "1/op", "messages_per_operation", "Messages between nodes per operation.";
+    Bytes, "bytes", "B/op", "sent_bytes_per_operation", "Bytes sent between nodes per operation.";
+    Syncs, "syncs", "1/op", "syncs_per_operation", "Disk syncs on all nodes per operation.";
+    Written, "written", "B/op", "written_bytes_per_operation", "Bytes written to all disks per operation.";
+    Busiest, "busiest", "%", "busiest_percent", "The busiest node's share of all bytes sent between nodes.";
     Processor, "processor", "us/op", "processor_us_per_operation",
-        "Processor time of all nodes for each operation, or NaN if it is unknown.";
+        "The CPU time of all nodes per operation, or NaN if it is unknown.";
     Fast, "fast", "%", "fast_percent",
         "The share of slots that were chosen in a fast ballot, or NaN if it is unknown.";
-    Gap, "gap", "ms", "gap_ms", "The longest time in which clients waited, and none got an answer.";
+    Gap, "gap", "ms", "gap_ms", "The longest time in which no waiting client received a response.";
     Leaderless, "leaderless", "ms", "leaderless_ms", "The longest time without a leader, or NaN if it is unknown.";
     Conflicts, "conflicts", "%", "conflicts_percent",
-        "The share of operations that were in progress together with another one on their key, unless both are reads.";
-    MostAsked, "most-asked", "%", "most_asked_percent", "The largest share of one node in the answers to clients.";
+        "The share of operations that overlapped with another on the same key. Two reads don't conflict.";
+    MostAsked, "most-asked", "%", "most_asked_percent", "The largest share of responses that came from one node.";
 }
 
 impl Run {

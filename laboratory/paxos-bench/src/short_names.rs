@@ -13,7 +13,8 @@ pub const SHORT_NAMES: [(&str, &str, &str); 14] = [
     (
         "rate",
         "5000",
-        "operations per second, issued at random times. Without it, each client sends its next request as soon as it gets a reply",
+        "operations per second, issued at random times. Without it, each client sends its next request as soon as it \
+         gets a reply",
     ),
     ("reads", "50", "percentage of reads"),
     ("read", "leased", "how clients read: confirmed, leased, logged or stale"),
@@ -21,8 +22,9 @@ pub const SHORT_NAMES: [(&str, &str, &str); 14] = [
     (
         "network",
         "10ms",
-        "delay of every message, including client messages. Alternatively `regions`, for up to five distant regions, or \
-         a round-trip time file as for `bench place`, optionally with some of its locations: rtt.csv:Oslo+Rome+Lima",
+        "delay of every message, including client messages. Alternatively `regions`, for up to five distant regions, \
+         or a round-trip time file as for `bench place`, optionally with some of its locations: \
+         rtt.csv:Oslo+Rome+Lima",
     ),
     ("loss", "5", "percentage of messages between nodes that are lost. 1-2:5 affects only the link between n1 and n2"),
     ("delay", "1-2:20ms", "extra delay in each direction between n1 and n2. 20ms on its own applies between all nodes"),

@@ -20,13 +20,21 @@ pub(crate) struct VoteTally {
     has_owners: bool,
     /// The votes in each slot, or `None` once a value has been chosen there.
     slots: BTreeMap<Slot, Option<SlotVotes>>,
-    /// The number of slots chosen in a fast ballot, and the total number of chosen slots.
-    pub(crate) chosen_counts: (u64, u64),
+    /// The number of slots chosen in a fast ballot.
+    pub(crate) fast_slots: u64,
+    /// The number of slots chosen in any ballot.
+    pub(crate) chosen_slots: u64,
 }
 
 impl VoteTally {
     pub(crate) const fn new(quorums: Quorums, has_owners: bool) -> Self {
-        Self { members: Configuration::first(quorums, 1), has_owners, slots: BTreeMap::new(), chosen_counts: (0, 0) }
+        Self {
+            members: Configuration::first(quorums, 1),
+            has_owners,
+            slots: BTreeMap::new(),
+            fast_slots: 0,
+            chosen_slots: 0,
+        }
     }
 
     /// Counts any votes that `fact` reports for `node`. Returns the session and sequence number of each command that
@@ -41,8 +49,8 @@ impl VoteTally {
             Fact::Learned { slot, value } if self.has_owners => {
                 let Some(Some(votes)) = self.slots.insert(*slot, None) else { return Vec::new() };
                 let is_fast = votes.keys().all(|vote| vote.ballot == Ballot::FAST);
-                self.chosen_counts.0 += u64::from(is_fast);
-                self.chosen_counts.1 += 1;
+                self.fast_slots += u64::from(is_fast);
+                self.chosen_slots += 1;
                 command_ids(value)
             }
             _ => Vec::new(),
@@ -61,8 +69,8 @@ impl VoteTally {
             return Vec::new();
         }
 
-        self.chosen_counts.0 += u64::from(is_fast);
-        self.chosen_counts.1 += 1;
+        self.fast_slots += u64::from(is_fast);
+        self.chosen_slots += 1;
         self.slots.insert(slot, None);
         if let Entry::Command(batch) = &vote.value
             && let Some(next_members) = batch.change().and_then(|change| self.members.after(slot, &change))

@@ -2,7 +2,7 @@
 //!
 //! These runs show how much time the protocol, the store and the connections take on their own. A crash stops a node's
 //! threads and discards its state, but the records that it has written are still there when it restarts. This models a
-//! process crash, and doesn't model a power failure.
+//! process crash rather than a power failure.
 
 use std::{
     convert::Infallible,

@@ -8,10 +8,10 @@ use crate::{Cell, MILLISECOND, Measured, Results, Setting, mean_of, statistics::
 
 /// Returns a client's theoretical latency in milliseconds, which consists of two round trips: from the client to the
 /// node that serves it, and from that node to the farthest member of its nearest quorum. Returns `None` for protocols
-/// in which commands can collide.
-fn theoretical_latency(cell: &Cell, client: usize) -> Option<f64> {
+/// in which commands can collide. `region_index` is the client's region, as an index into [`Setting::clients`].
+fn theoretical_latency(cell: &Cell, region_index: usize) -> Option<f64> {
     let Setting { network, nodes, clients, leader, .. } = &cell.setting;
-    let client_region = *clients.get(client)?;
+    let client_region = *clients.get(region_index)?;
     let coordinator = match cell.contender.name {
         "cas" | "epaxos" => (0..nodes.len()).min_by_key(|node| network.way(client_region, nodes[*node]))?,
         _ if cell.contender.protocol.has_leader() => usize::from(*leader) - 1,
@@ -51,7 +51,7 @@ pub(super) fn epaxos_curves(results: &Results) -> Vec<Curve> {
 
     let region_count = cell.setting.clients.len();
     let fast_path_latency =
-        (0..region_count).filter_map(|client| theoretical_latency(cell, client)).sum::<f64>() / region_count as f64;
+        (0..region_count).filter_map(|index| theoretical_latency(cell, index)).sum::<f64>() / region_count as f64;
     let points = results.places().into_iter().map(|(x, _)| Point::exact(x, fast_path_latency)).collect();
     committed.chain([Curve { name: "theoretical fast path".into(), hue: 9, line: Line::Theory, points }]).collect()
 }
@@ -60,10 +60,10 @@ pub(super) fn epaxos_curves(results: &Results) -> Vec<Curve> {
 pub(super) fn latency_bars(y: Axis, results: &Results) -> Bars {
     let Setting { network, clients, .. } = &results.points[0].cell.setting;
     let to_series = |point: &Measured| {
-        let bar_for_region = |client: usize| {
-            point.runs.first().filter(|run| run.places.get(client).is_some_and(|times| !times.is_empty()))?;
-            let estimate = point.estimate(&mean_of(|run| &run.places[client]))?;
-            Some(estimate.to_bar(theoretical_latency(&point.cell, client)))
+        let bar_for_region = |index: usize| {
+            point.runs.first().filter(|run| run.places.get(index).is_some_and(|times| !times.is_empty()))?;
+            let estimate = point.estimate(&mean_of(|run| &run.places[index]))?;
+            Some(estimate.to_bar(theoretical_latency(&point.cell, index)))
         };
         Series {
             name: point.cell.series.clone(),

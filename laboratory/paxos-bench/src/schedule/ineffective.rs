@@ -36,6 +36,7 @@ impl Cell {
         let mut by_time: Vec<usize> = (0..setting.faults.len()).collect();
         by_time.sort_by_key(|index| setting.faults[*index].0);
 
+        // Impaired links make the leader unpredictable. In a leaderless protocol, `crash-leader` always hits n1.
         let leader = if has_leader { setting.links.is_empty().then_some(setting.leader) } else { Some(1) };
         let mut state = PredictedState { leader, members: setting.initial_members(), ..PredictedState::default() };
         state.heal(setting);

@@ -195,7 +195,7 @@ impl Header {
 }
 
 /// Splits a line into normalised words. Drops comments and filler words, splits a link such as `1-2` into its nodes,
-/// and joins units to their numbers and two-word fault names such as `power off`.
+/// attaches each unit to its number, and hyphenates two-word fault names such as `power off`.
 fn split_words(line: &str) -> Vec<String> {
     let line = line.split('#').next().unwrap_or_default();
 

@@ -51,7 +51,8 @@ impl Monitor {
     /// Resets the counters at the start of the measurement.
     pub(super) fn reset(&mut self, now: Time) {
         self.leaderless_period = (0, now);
-        self.votes.chosen_counts = (0, 0);
+        self.votes.fast_slots = 0;
+        self.votes.chosen_slots = 0;
         self.traffic.fill(Traffic::zeroed());
     }
 

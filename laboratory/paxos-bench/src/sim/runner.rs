@@ -53,7 +53,8 @@ pub(crate) fn simulate<P: StoreNode>(
         membership_changes: VecDeque::new(),
         powered_off: NodeSet::EMPTY,
         unprocessed_responses: Vec::new(),
-        client_cpu: (0, 0),
+        client_cpu_free_at: 0,
+        client_cpu_time: 0,
     };
 
     if let Kind::Own { .. } = contender.kind {
@@ -92,8 +93,10 @@ struct Simulation<'a, P: StoreNode, M: Fn(NodeId) -> P> {
     powered_off: NodeSet,
     /// The responses that are waiting for the clients' CPU.
     unprocessed_responses: Vec<(NodeId, u64, Reply)>,
-    /// When the clients' CPU becomes free, and how long it has been busy since the measurement started.
-    client_cpu: (Time, Time),
+    /// When the clients' CPU finishes its current work.
+    client_cpu_free_at: Time,
+    /// How long the clients' CPU has been busy since the measurement started.
+    client_cpu_time: Time,
 }
 
 impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
@@ -122,7 +125,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
             }
             SimEvent::ResponseArrives(node, token, reply) => {
                 if self.unprocessed_responses.is_empty() {
-                    self.agenda.enter(self.now().max(self.client_cpu.0), SimEvent::ProcessResponses);
+                    self.agenda.enter(self.now().max(self.client_cpu_free_at), SimEvent::ProcessResponses);
                 }
                 self.unprocessed_responses.push((node, token, reply));
             }
@@ -134,7 +137,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
             SimEvent::Common(StepEvent::Wake(alarm)) => self.with_clients(|clients| clients.on_alarm(alarm)),
             SimEvent::Common(StepEvent::Fault(fault)) => self.apply_fault(fault),
             SimEvent::Common(StepEvent::StartMeasurement) => {
-                self.client_cpu.1 = 0;
+                self.client_cpu_time = 0;
                 self.engine.load.reset(self.engine.now());
                 self.engine.take_work();
             }
@@ -146,7 +149,8 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
     fn process_responses(&mut self) {
         let cost = self.unprocessed_responses.len() as Time * self.setting.costs.client;
         let (started_at, finished_at) = self.engine.compute(self.now(), cost);
-        self.client_cpu = (finished_at, self.client_cpu.1 + finished_at - started_at);
+        self.client_cpu_free_at = finished_at;
+        self.client_cpu_time += finished_at - started_at;
 
         for (node, token, reply) in take(&mut self.unprocessed_responses) {
             self.agenda.enter(finished_at, SimEvent::ResponseProcessed(node, token, reply));
@@ -321,8 +325,8 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
         let monitor = &mut self.engine.load;
         Ok(Did {
             traffic: monitor.traffic.iter().zip(work).map(merge_counters).collect(),
-            asking: Some(self.client_cpu.1),
-            fast: Some(monitor.votes.chosen_counts),
+            asking: Some(self.client_cpu_time),
+            fast: Some((monitor.votes.fast_slots, monitor.votes.chosen_slots)),
             leaderless: self.contender.protocol.has_leader().then(|| monitor.longest_leaderless_period(now)),
             returns: monitor.catch_up.finish(now),
         })
