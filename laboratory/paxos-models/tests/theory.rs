@@ -180,7 +180,8 @@ fn multi_paxos_and_raft_cost_the_same() {
 
 /// A thrifty leader sends its proposal only to as many nodes as it needs: a majority, or two nodes if two are enough to
 /// choose a value. The first command shows the leader which nodes reply, so the test measures the second. The other
-/// nodes learn the value later, at a cost of one message each, which `tests/theory.rs` in `paxos-bench` checks.
+/// nodes learn the value later, at a cost of one message each (see `nodes_that_were_not_asked_get_the_value_later` in
+/// `paxos-bench`).
 #[test]
 fn a_thrifty_leader_pays_only_for_a_quorum() {
     let thrifty = |id, quorums| multi_paxos(id, quorums).thrifty(true);

@@ -98,7 +98,7 @@ impl Adapter {
         self.node.as_ref().and_then(|node| node.timer_name(timer)).unwrap_or_default()
     }
 
-    /// Forces an election. The protocol comparison picks the first leader, but a student's node campaigns only after a
+    /// Forces an election, so that `paxos-bench` can pick the first leader. A student's node campaigns only after a
     /// timeout, so this fires its longest timer early, which is always safe. The node may be counting many short
     /// timeouts, so the timer fires repeatedly until a message is sent.
     fn campaign(&mut self, out: &mut EffectsOf<Self>) {

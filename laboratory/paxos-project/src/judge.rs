@@ -209,6 +209,7 @@ impl Judge {
     /// elections than another.
     fn simplest_failure(&self, plans: Vec<Plan>) -> Option<Plan> {
         let work_limit = self.watchdog.work.load(Relaxed) + MAX_SHRINK_EVENTS;
+        // Each step or message fault counts as much as 20 events.
         let complexity = |plan: &Plan| {
             let outcome = self.run_plan(plan, Trace::disabled());
             outcome.work + 20 * (plan.steps.len() + outcome.message_faults.len()) as u64

@@ -64,7 +64,8 @@ impl Stage {
     /// All stages, in order.
     pub const ALL: [Self; 5] = [Self::Agree, Self::FailOver, Self::BadNetwork, Self::Restart, Self::Economy];
 
-    /// Returns the number of timed runs in this stage. It stops earlier if they use up [`bounds::EVENTS`].
+    /// Returns the number of regular runs in this stage, not counting the extra ones in stages 3 and 4. The grader
+    /// executes fewer if they use up [`bounds::EVENTS`].
     #[must_use]
     pub const fn runs(self) -> u64 {
         match self {

@@ -370,8 +370,8 @@ fn distinct<K: Ord>(positions: impl IntoIterator<Item = usize>, key: impl Fn(usi
 /// Abbreviates nodes, slots and ballots to the book's notation: `n1`, `s0` and `b1.2`.
 fn abbreviate(text: &str) -> String {
     let mut text = text.to_owned();
-    // Each form has the text before and after a number, the letter that replaces the former, and a separator for a
-    // ballot's second number.
+    // Each form is `(prefix, suffix, letter, separator)`. A number between the prefix and the suffix is rewritten as
+    // the letter followed by that number. Only a ballot has a separator, which precedes its second number.
     let forms = [("NodeId(", ")", "n", ""), ("Slot(", ")", "s", ""), ("Ballot { round: ", ", node: n", "b", ".")];
 
     for (prefix, suffix, letter, separator) in forms {

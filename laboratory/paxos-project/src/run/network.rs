@@ -33,6 +33,7 @@ impl TimedRun<'_> {
 
         let link = self.links.entry((from, to)).or_default();
         link.sent_count += 1;
+        // The last two digits of the ID are the sender and the recipient. The rest is the message's number on its link.
         let message_id = link.sent_count * 100 + u64::from(from.0 * 10 + to.0);
         let random_for = |purpose: u64| random(&[self.plan.seed, message_id, purpose]);
         let delay = if self.plan.stage == Stage::Economy { FAR } else { 1 + random_for(3) % DELAY };

@@ -95,7 +95,8 @@ impl Visit<'_> for Mutator<'_> {
         self.function = signature.ident.to_string();
     }
 
-    /// Adds a mutant that skips the statement, unless it is a declaration, a `return` or a block's final expression.
+    /// Adds a mutant that skips the statement, if it is an expression followed by a semicolon and isn't a `return`.
+    /// Declarations can't be skipped, because later code uses their names.
     fn visit_stmt(&mut self, statement: &Stmt) {
         match statement {
             Stmt::Expr(Expr::Return(_), _) => visit::visit_stmt(self, statement),

@@ -1,9 +1,9 @@
 //! Evaluates the grader on bugs that it wasn't designed for, using generated mutants of the two nodes in `tests/nodes`.
 //!
 //! `cargo test -p paxos-project --test generated -- --ignored --nocapture` grades them all and prints the rates. Each
-//! mutant must either fail a stage or be listed in `harmless_mutants.txt` with a reason. The mutants are split into two
-//! halves by name. Tune the search only on the first half, so that the second remains an independent measure. Set
-//! `HALF=1` or `HALF=2` to run one half.
+//! mutant must either fail a stage or be listed in `harmless.txt` with a reason. The mutants are split into two halves
+//! by name. Tune the search only on the first half, so that the second remains an independent measure. Set `HALF=1` or
+//! `HALF=2` to run one half.
 
 #![allow(unreachable_pub, reason = "a test has no interface")]
 
@@ -83,7 +83,8 @@ fn known_bugs_fail_the_same_stage_with_ten_seeds() {
     }
 }
 
-/// Counts only the mutants listed as harmless. The first test shows that all the others fail.
+/// Derives the rate from `harmless.txt` without grading anything. `every_mutant_fails_or_is_listed_as_harmless` shows
+/// that the unlisted mutants fail.
 #[test]
 fn teaching_page_states_the_detection_rate_of_the_second_half() {
     let second_half: Vec<Mutant> = all_mutants().into_iter().filter(|mutant| mutant.half() == 2).collect();

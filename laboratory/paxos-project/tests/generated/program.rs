@@ -54,9 +54,9 @@ fn force(first: usize, condition: bool) -> bool {
 }
 
 /// Compares two values using a table of results for less, equal and greater. The switches from `first` on each replace
-/// the `right` table with one of the `wrong` ones.
-fn compare<T: PartialOrd>(first: usize, right: [bool; 3], wrong: &[[bool; 3]], one: &T, other: &T) -> bool {
-    let table = wrong.get(SWITCH.load(Relaxed).wrapping_sub(first)).unwrap_or(&right);
+/// the `original` table with one of the `mutated` ones.
+fn compare<T: PartialOrd>(first: usize, original: [bool; 3], mutated: &[[bool; 3]], one: &T, other: &T) -> bool {
+    let table = mutated.get(SWITCH.load(Relaxed).wrapping_sub(first)).unwrap_or(&original);
     table[(one.partial_cmp(other).unwrap_or(Ordering::Less) as isize + 1) as usize]
 }
 

@@ -150,7 +150,7 @@ impl<const MODE: char> Node for Misbehaving<MODE> {
         }
     }
 
-    fn leads(&self) -> bool {
+    fn is_leader(&self) -> bool {
         false
     }
 }
@@ -183,7 +183,7 @@ impl<M: Data + Default + Send + 'static> Node for Sender<M> {
         }
     }
 
-    fn leads(&self) -> bool {
+    fn is_leader(&self) -> bool {
         false
     }
 }
