@@ -1,4 +1,8 @@
-//! `paxos check`: searches all runs within given limits.
+//! `paxos check`: runs the model checker, which explores every possible run of a protocol within the given bounds.
+//!
+//! This file translates the flags into bounds for the single-decree protocols and the logs, and `epaxos.rs` does the
+//! same for EPaxos. `exhaustive.rs` runs the search and prints the verdict. `known_results.rs` contains the predefined
+//! searches.
 
 use std::process::ExitCode;
 
@@ -16,51 +20,69 @@ use serde_json::json;
 use paxos_play::{mutants::mutant, worlds::visit};
 
 mod epaxos;
-
 mod exhaustive;
+mod known_results;
 
-mod known;
+use exhaustive::ExhaustiveSearch;
+use known_results::{check_claims, check_lamport, check_members};
 
-use exhaustive::Searching;
-use known::{claims, lamport, members};
-
+/// Runs the search that the subcommand selects.
 pub(crate) fn run(check: &Check) -> anyhow::Result<ExitCode> {
     match &check.what {
-        CheckCommand::Basic(basic) => decision(basic, "basic"),
-        CheckCommand::Fast(fast) => decision(fast, "fast"),
-        CheckCommand::Multi(flags) => log(flags, "multi"),
-        CheckCommand::Small(flags) => log(flags, "small"),
-        CheckCommand::Raft(flags) => log(flags, "raft"),
+        CheckCommand::Basic(basic) => check_single_decree(basic, "basic"),
+        CheckCommand::Fast(fast) => check_single_decree(fast, "fast"),
+        CheckCommand::Multi(flags) => check_log(flags, "multi"),
+        CheckCommand::Small(flags) => check_log(flags, "small"),
+        CheckCommand::Raft(flags) => check_log(flags, "raft"),
         CheckCommand::Epaxos(flags) => epaxos::run(flags),
-        CheckCommand::Lamport(flags) => Ok(lamport(flags)),
-        CheckCommand::Members(flags) => Ok(members(flags)),
-        CheckCommand::Claims(flags) => claims(flags),
+        CheckCommand::Lamport(flags) => Ok(check_lamport(flags)),
+        CheckCommand::Members(flags) => Ok(check_members(flags)),
+        CheckCommand::Claims(flags) => check_claims(flags),
     }
 }
 
-fn decision(flags: &Basic, name: &'static str) -> anyhow::Result<ExitCode> {
-    let setting = flags.setting(name).map_err(anyhow::Error::msg)?;
+/// Checks Basic Paxos or Fast Paxos, with proposers that compete for different values.
+fn check_single_decree(flags: &Basic, protocol: &'static str) -> anyhow::Result<ExitCode> {
+    let setting = flags.setting(protocol).map_err(anyhow::Error::msg)?;
     let bounds = Bounds { fires: flags.retries.into(), ..competing_proposals(flags.proposers) };
-    let about = json!({
+
+    let json_fields = json!({
         "acceptors": flags.acceptors, "proposers": flags.proposers, "retries": flags.retries,
         "mutant": flags.mutant.map(names::Mutant::name),
     });
-    let (search, mutant) = (&flags.search, mutant(flags.mutant));
-    visit(name, mutant, &Options::default(), Searching { search, name, mutant, about, setting, bounds, from: None })
+
+    let search_options = &flags.search;
+    let mutant = mutant(flags.mutant);
+    visit(
+        protocol,
+        mutant,
+        &Options::default(),
+        ExhaustiveSearch { search_options, protocol, mutant, json_fields, setting, bounds, start_script: None },
+    )
 }
 
-fn log(flags: &Multi, name: &'static str) -> anyhow::Result<ExitCode> {
-    let setting = flags.setting(name).map_err(anyhow::Error::msg)?;
-    let asked = |id: u8| {
-        let command = move |number| (NodeId(id), multi::Request::Propose(format!("{id}.{number}")));
-        [(NodeId(id), multi::Request::Campaign)].into_iter().chain((1..=flags.commands).map(command))
+/// Checks a replicated log. Each of the first `flags.leaders` nodes campaigns and proposes its own commands.
+fn check_log(flags: &Multi, protocol: &'static str) -> anyhow::Result<ExitCode> {
+    let setting = flags.setting(protocol).map_err(anyhow::Error::msg)?;
+
+    let requests_of_node = |id: u8| {
+        let proposal = move |number| (NodeId(id), multi::Request::Propose(format!("{id}.{number}")));
+        [(NodeId(id), multi::Request::Campaign)].into_iter().chain((1..=flags.commands).map(proposal))
     };
-    let requests: Vec<_> = (1..=flags.leaders).flat_map(asked).collect();
+    let requests: Vec<_> = (1..=flags.leaders).flat_map(requests_of_node).collect();
     let bounds = Bounds { fires: flags.timeouts.into(), losses: flags.losses.into(), ..Bounds::requests(requests) };
-    let about = json!({
+
+    let json_fields = json!({
         "nodes": flags.nodes, "leaders": flags.leaders, "commands": flags.commands, "timeouts": flags.timeouts,
         "losses": flags.losses, "mutant": flags.mutant.map(names::Mutant::name),
     });
-    let (search, mutant) = (&flags.search, mutant(flags.mutant));
-    visit(name, mutant, &Options::default(), Searching { search, name, mutant, about, setting, bounds, from: None })
+
+    let search_options = &flags.search;
+    let mutant = mutant(flags.mutant);
+    visit(
+        protocol,
+        mutant,
+        &Options::default(),
+        ExhaustiveSearch { search_options, protocol, mutant, json_fields, setting, bounds, start_script: None },
+    )
 }

@@ -1,10 +1,12 @@
-//! `paxos corrupt`: damages every byte of a store, one after the other, and counts the results.
+//! `paxos corrupt`: tests how a node's on-disk store handles corruption, by damaging each of its bytes in turn and
+//! counting the outcomes.
 //!
-//! A damaged store may do one of two things. It returns exactly the records that were synced, or it refuses to open and
-//! reports the file and the position. If the file is missing, it reports only the file. If it returns other records, it
-//! has failed. If it returns fewer records, it has also failed, unless a crash could have cut them off. The command
-//! creates its own stores in temporary directories, with the same [`Store`] that nodes use. Before each attempt, it
-//! restores the original bytes.
+//! A damaged store must either recover exactly the records that were synced, or refuse to open and report the file and
+//! the position (or only the file, if it is missing). Recovering different records is a failure. Recovering fewer
+//! records is a failure too, unless a crash could have cut them off.
+//!
+//! The command creates its own stores in temporary directories, using the same [`Store`] as a real node. Every attempt
+//! starts from the original bytes.
 
 use std::{collections::BTreeMap, fs, ops::Range, path::Path, process::ExitCode, sync::atomic::Ordering};
 
@@ -19,225 +21,280 @@ use paxos_quick::{
 use serde_json::json;
 use tempfile::TempDir;
 
-/// The files of a store, by their names.
-type Image = BTreeMap<&'static str, Vec<u8>>;
+/// The contents of a store's files, by file name.
+type StoreFiles = BTreeMap<&'static str, Vec<u8>>;
 
-/// A closed store, and the records that it must return.
-struct Subject {
+/// An intact store to corrupt, and the records that it must recover.
+struct SampleStore {
     name: &'static str,
-    files: Image,
+    files: StoreFiles,
     records: Vec<String>,
-    /// The length of the log, in bytes, when the store last noted it in the file `lock`.
-    noted: usize,
-    /// The log before the store was opened for the last time.
-    older: Vec<u8>,
+    /// The log's length in bytes, as last saved in the `lock` file. The store can't detect a truncation after this
+    /// position.
+    saved_length: usize,
+    /// The log's contents before the store was last opened.
+    outdated_log: Vec<u8>,
 }
 
-/// The number of attempts with each of the [`RESULTS`].
-type Row = BTreeMap<&'static str, u64>;
+/// The number of attempts that ended in each of the [`OUTCOMES`].
+type OutcomeCounts = BTreeMap<&'static str, u64>;
 
-/// The name of the store, the region of its files that is damaged, and the kind of damage.
+/// A row of the results table: the store's name, the damaged region and the kind of damage.
 type Case = (&'static str, &'static str, &'static str);
 
-/// One attempt: a case, whether the store may return fewer records in this case, and the damaged files.
-type Try = (Case, bool, Image);
+/// One damaged copy of a store to open.
+struct Attempt {
+    case: Case,
+    /// Whether the store is allowed to lose records at the end of its log.
+    may_be_shorter: bool,
+    files: StoreFiles,
+}
 
+/// Opens every damaged copy of both sample stores, and prints a table of the outcomes and a verdict.
 pub(crate) fn run(flags: &Corrupt) -> anyhow::Result<ExitCode> {
     let stop = stop_on_interrupt()?;
-    let (mut rows, mut bad) = (BTreeMap::<Case, Row>::new(), Vec::new());
+    let mut rows = BTreeMap::<Case, OutcomeCounts>::new();
+    let mut failures = Vec::new();
     let directory = TempDir::with_prefix("paxos-corrupt-").context("cannot create a temporary directory")?;
-    for subject in subjects().context("cannot create a store to corrupt")? {
-        let tries = tries(&subject, usize::from(flags.every));
-        let bar = bar("corrupting", "cases", tries.len() as u64, flags.json);
-        for (case, may_be_shorter, files) in tries.into_iter().take_while(|_| !stop.load(Ordering::Relaxed)) {
-            let (result, told) = outcome(directory.path(), &files, &subject.records)?;
-            let row = rows.entry(case).or_insert_with(|| RESULTS.map(|result| (result, 0)).into());
-            *row.entry(result).or_default() += 1;
-            if result == "wrong" || (result == "shorter" && !may_be_shorter) {
+
+    for sample in sample_stores().context("cannot create a store to corrupt")? {
+        let attempts = generate_attempts(&sample, usize::from(flags.every));
+        let bar = bar("corrupting", "cases", attempts.len() as u64, flags.json);
+        for Attempt { case, may_be_shorter, files } in
+            attempts.into_iter().take_while(|_| !stop.load(Ordering::Relaxed))
+        {
+            let (outcome, details) = open_and_classify(directory.path(), &files, &sample.records)?;
+            let row = rows.entry(case).or_insert_with(|| OUTCOMES.map(|outcome| (outcome, 0)).into());
+            *row.entry(outcome).or_default() += 1;
+            if outcome == "wrong" || (outcome == "shorter" && !may_be_shorter) {
                 let (store, region, damage) = case;
-                bad.push(format!("{store}, {}, {}: {told}", label(region), label(damage)));
+                failures.push(format!("{store}, {}, {}: {details}", label(region), label(damage)));
             }
             bar.inc(1);
         }
         bar.finish_and_clear();
     }
-    let (word, meaning, code) = match (bad.is_empty(), stop.load(Ordering::Relaxed)) {
+
+    let (verdict, explanation, exit_code) = match (failures.is_empty(), stop.load(Ordering::Relaxed)) {
         (false, _) => ("VIOLATED", "the store mishandled at least one case", 1),
         (true, true) => ("stopped", "no failure was found before the interruption", UNDECIDED),
         (true, false) => ("held", "all checks passed", 0),
     };
+
     if flags.json {
-        let rows = rows.iter().map(|((store, region, damage), row)| {
-            let mut told = json!(row);
-            (told["store"], told["region"], told["damage"]) = ((*store).into(), (*region).into(), (*damage).into());
-            told["tried"] = row.values().sum::<u64>().into();
-            told
+        let json_rows = rows.iter().map(|((store, region, damage), row)| {
+            let mut fields = json!(row);
+            fields["store"] = (*store).into();
+            fields["region"] = (*region).into();
+            fields["damage"] = (*damage).into();
+            fields["tried"] = row.values().sum::<u64>().into();
+            fields
         });
-        say(json!({ "verdict": word, "rows": rows.collect::<Vec<_>>(), "bad": bad }));
+        say(json!({ "verdict": verdict, "rows": json_rows.collect::<Vec<_>>(), "bad": failures }));
     } else {
-        show(&rows);
-        bad.iter().take(MOST_SHOWN).for_each(say);
-        say(format_args!("Verdict: {word} ({meaning})"));
+        print_table(&rows);
+        for failure in failures.iter().take(MAX_PRINTED_FAILURES) {
+            say(failure);
+        }
+        say(format_args!("Verdict: {verdict} ({explanation})"));
     }
-    Ok(ExitCode::from(code))
+    Ok(ExitCode::from(exit_code))
 }
 
-/// Writes the files and opens the store. Returns one of the [`RESULTS`], and a text.
-fn outcome(directory: &Path, files: &Image, records: &[String]) -> anyhow::Result<(&'static str, String)> {
+/// Replaces the contents of `directory` with `files` and tries to open the store. Returns one of the [`OUTCOMES`] and a
+/// description of what happened.
+fn open_and_classify(
+    directory: &Path,
+    files: &StoreFiles,
+    expected: &[String],
+) -> anyhow::Result<(&'static str, String)> {
     for entry in fs::read_dir(directory)? {
         fs::remove_file(entry?.path())?;
     }
     for (name, bytes) in files {
         fs::write(directory.join(name), bytes)?;
     }
+
     Ok(match Store::<String>::open(directory, identity()) {
-        Ok((_, found)) if found == records => ("exact", "exact".to_owned()),
-        Ok((_, found)) if found == records[..found.len().min(records.len())] => {
-            ("shorter", format!("recovered only {} of {} records", found.len(), records.len()))
+        Ok((_, recovered)) if recovered == expected => ("exact", "exact".to_owned()),
+        Ok((_, recovered)) if recovered == expected[..recovered.len().min(expected.len())] => {
+            ("shorter", format!("recovered only {} of {} records", recovered.len(), expected.len()))
         }
-        Ok((_, found)) => ("wrong", format!("recovered the wrong records: {}", json!(found))),
+        Ok((_, recovered)) => ("wrong", format!("recovered the wrong records: {}", json!(recovered))),
         Err(error) => {
-            let text = error.to_string();
+            // A store that refuses to open must leave its log untouched and name it in the error.
+            let message = error.to_string();
             let is_untouched = files.iter().all(|(name, bytes)| {
-                *name == "lock" || fs::read(directory.join(name)).is_ok_and(|found| found == *bytes)
+                *name == "lock" || fs::read(directory.join(name)).is_ok_and(|contents| contents == *bytes)
             });
-            let names_file = text.contains(&directory.join("wal").display().to_string());
-            let result = match (is_untouched && names_file, text.contains(" at byte ")) {
+            let mentions_log = message.contains(&directory.join("wal").display().to_string());
+            let outcome = match (is_untouched && mentions_log, message.contains(" at byte ")) {
                 (true, true) => "place",
                 (true, false) => "file",
                 (false, _) => "wrong",
             };
-            (result, text)
+            (outcome, message)
         }
     })
 }
 
+/// Returns an arbitrary node identity for the sample stores.
 fn identity() -> Identity {
-    let (cluster, membership, protocol) = ("c".into(), "{n1} 1 of 1".into(), "words/1".into());
-    Identity { node: NodeId(1), cluster, membership, protocol }
+    Identity { node: NodeId(1), cluster: "c".into(), membership: "{n1} 1 of 1".into(), protocol: "words/1".into() }
 }
 
-/// Creates a store that was opened twice, with more records each time. Then opens it again, and replaces its log by a
-/// checkpoint, which is followed by another record. Returns both states.
-fn subjects() -> anyhow::Result<[Subject; 2]> {
+/// Creates the two sample stores. The first has had records appended in two sessions. The second is the same store
+/// after a third session, which replaced the log with a checkpoint and appended one more record.
+fn sample_stores() -> anyhow::Result<[SampleStore; 2]> {
     let directory = tempfile::tempdir()?;
     let wal = directory.path().join("wal");
-    let image = || -> anyhow::Result<Image> {
+    let read_files = || -> anyhow::Result<StoreFiles> {
         Ok([("wal", fs::read(&wal)?), ("lock", fs::read(directory.path().join("lock"))?)].into())
     };
-    // Appends records, and closes the store.
-    let append = |mut store: Store<String>, words: &[String]| -> anyhow::Result<()> {
-        words.iter().try_for_each(|word| store.append(word))?;
+    let append_and_close = |mut store: Store<String>, records: &[String]| -> anyhow::Result<()> {
+        for record in records {
+            store.append(record)?;
+        }
         Ok(store.sync()?)
     };
     let open = || Store::open(&directory, identity()).map(|(store, _)| store);
-    let words =
-        ["promised b1.1", "", "accepted b1.1 blue", "accepted b1.1 \0\0\0\0", "promised b2.3", "accepted b2.3 x"];
-    let words = words.map(str::to_owned);
-    append(open()?, &words[..4])?;
-    let (older, store) = (fs::read(&wal)?, open()?);
-    let noted = usize::try_from(store.len_bytes())?;
-    append(store, &words[4..])?;
-    let appended = Subject { name: "appended", files: image()?, records: words.to_vec(), noted, older };
 
-    let (older, mut store) = (appended.files["wal"].clone(), open()?);
-    let (kept, last) = (words[4..].to_vec(), ["accepted b2.3 y".to_owned()]);
-    store.checkpoint(kept.clone())?;
-    let noted = usize::try_from(store.len_bytes())?;
-    append(store, &last)?;
-    let checkpoint =
-        Subject { name: "checkpoint", files: image()?, records: [kept, last.to_vec()].concat(), noted, older };
+    let records =
+        ["promised b1.1", "", "accepted b1.1 blue", "accepted b1.1 \0\0\0\0", "promised b2.3", "accepted b2.3 x"];
+    let records = records.map(str::to_owned);
+    append_and_close(open()?, &records[..4])?;
+    let outdated_log = fs::read(&wal)?;
+    let store = open()?;
+    let saved_length = usize::try_from(store.len_bytes())?;
+    append_and_close(store, &records[4..])?;
+    let appended =
+        SampleStore { name: "appended", files: read_files()?, records: records.to_vec(), saved_length, outdated_log };
+
+    let outdated_log = appended.files["wal"].clone();
+    let mut store = open()?;
+    let checkpointed = records[4..].to_vec();
+    let appended_later = ["accepted b2.3 y".to_owned()];
+    store.checkpoint(checkpointed.clone())?;
+    let saved_length = usize::try_from(store.len_bytes())?;
+    append_and_close(store, &appended_later)?;
+    let checkpoint = SampleStore {
+        name: "checkpoint",
+        files: read_files()?,
+        records: [checkpointed, appended_later.to_vec()].concat(),
+        saved_length,
+        outdated_log,
+    };
     Ok([appended, checkpoint])
 }
 
-/// All attempts with a store.
-fn tries(subject: &Subject, every: usize) -> Vec<Try> {
-    let mut all = Vec::new();
-    let mut add = |region, damage, may_be_shorter, name, bytes: Option<Vec<u8>>| {
-        let mut files = subject.files.clone();
-        files.remove(name);
-        files.extend(bytes.map(|bytes| (name, bytes)));
-        all.push(((subject.name, region, damage), may_be_shorter, files));
+/// Generates all the damaged copies of `sample`, damaging every `stride`-th byte.
+fn generate_attempts(sample: &SampleStore, stride: usize) -> Vec<Attempt> {
+    let mut attempts = Vec::new();
+    // Adds a copy of the store in which one file is replaced with `bytes`, or deleted if `bytes` is `None`. Only a
+    // truncation that a crash could have caused sets `may_be_shorter`.
+    let mut add = |region, damage, may_be_shorter, file_name, bytes: Option<Vec<u8>>| {
+        let mut files = sample.files.clone();
+        files.remove(file_name);
+        files.extend(bytes.map(|bytes| (file_name, bytes)));
+        attempts.push(Attempt { case: (sample.name, region, damage), may_be_shorter, files });
     };
-    let (wal, lock) = (&subject.files["wal"], &subject.files["lock"]);
-    for (region, range) in regions(wal) {
-        for (damage, bytes) in flips(wal, range.step_by(every)) {
+    let wal = &sample.files["wal"];
+    let lock = &sample.files["lock"];
+
+    // Change a single byte of either file.
+    for (region, range) in log_regions(wal) {
+        for (damage, bytes) in single_byte_corruptions(wal, range.step_by(stride)) {
             add(region, damage, false, "wal", Some(bytes));
         }
     }
-    for (damage, bytes) in flips(lock, (0..lock.len()).step_by(every)) {
+    for (damage, bytes) in single_byte_corruptions(lock, (0..lock.len()).step_by(stride)) {
         add("lock", damage, false, "lock", Some(bytes));
     }
-    let region_of = |at: usize| if at < subject.noted { (false, "log, noted") } else { (true, "log, since then") };
-    for end in (0..wal.len()).step_by(every) {
-        let (may_be_shorter, region) = region_of(end);
+
+    // Truncate the log at each position, or overwrite its tail with zeros.
+    let classify_truncation = |position: usize| {
+        if position < sample.saved_length { (false, "log, noted") } else { (true, "log, since then") }
+    };
+    for end in (0..wal.len()).step_by(stride) {
+        let (may_be_shorter, region) = classify_truncation(end);
         add(region, "cut short", may_be_shorter, "wal", Some(wal[..end].to_vec()));
         let zeroed: Vec<u8> = wal[..end].iter().copied().chain(wal[end..].iter().map(|_| 0)).collect();
-        if let Some(first) = wal.iter().zip(&zeroed).position(|(was, is)| was != is) {
-            let (may_be_shorter, region) = region_of(first);
+        if let Some(first_change) = wal.iter().zip(&zeroed).position(|(original, damaged)| original != damaged) {
+            let (may_be_shorter, region) = classify_truncation(first_change);
             add(region, "zeros to the end", may_be_shorter, "wal", Some(zeroed));
         }
-        // A crash can leave a part of a new log beside the old one. The store must ignore this part.
+        // A crash during a checkpoint can leave a partial new log next to the old one. The store must ignore it.
         add("wal.new", "left by a crash", false, "wal.new", Some(wal[..end].to_vec()));
     }
-    for length in (1..=64).step_by(every) {
+
+    // Append extra bytes to the log.
+    for length in (1..=64).step_by(stride) {
         add("log", "zeros behind it", false, "wal", Some([wal.clone(), vec![0; length]].concat()));
         add("log", "garbage behind it", false, "wal", Some([wal.clone(), vec![0xa5; length]].concat()));
     }
-    add("log", "an older copy", false, "wal", Some(subject.older.clone()));
+
+    // Replace or delete a whole file, or truncate the lock file.
+    add("log", "an older copy", false, "wal", Some(sample.outdated_log.clone()));
     add("log", "gone", false, "wal", None);
     add("lock", "gone", false, "lock", None);
-    for end in (0..lock.len()).step_by(every) {
+    for end in (0..lock.len()).step_by(stride) {
         add("lock", "cut short", false, "lock", Some(lock[..end].to_vec()));
     }
-    all
+    attempts
 }
 
-/// Copies of `bytes`, each with one changed byte: one bit is flipped, or the byte is set to 0 or 255.
-fn flips(bytes: &[u8], places: impl Iterator<Item = usize>) -> Vec<(&'static str, Vec<u8>)> {
-    let mut all = Vec::new();
-    for at in places {
-        let ones = (0..8).map(|bit| ("one bit", bytes[at] ^ (1 << bit)));
-        for (damage, byte) in ones.chain([("0x00", 0), ("0xff", 0xff)]).filter(|(_, byte)| *byte != bytes[at]) {
+/// Returns copies of `bytes` that each differ at one of `positions`, where either one bit is flipped or the byte is set
+/// to 0x00 or 0xff. Each copy is paired with the name of its damage.
+fn single_byte_corruptions(bytes: &[u8], positions: impl Iterator<Item = usize>) -> Vec<(&'static str, Vec<u8>)> {
+    let mut copies = Vec::new();
+    for position in positions {
+        let bit_flips = (0..8).map(|bit| ("one bit", bytes[position] ^ (1 << bit)));
+        for (damage, byte) in
+            bit_flips.chain([("0x00", 0), ("0xff", 0xff)]).filter(|(_, byte)| *byte != bytes[position])
+        {
             let mut damaged = bytes.to_vec();
-            damaged[at] = byte;
-            all.push((damage, damaged));
+            damaged[position] = byte;
+            copies.push((damage, damaged));
         }
     }
-    all
+    copies
 }
 
-/// The regions of a log in the format of `paxos-wal`.
-fn regions(wal: &[u8]) -> Vec<(&'static str, Range<usize>)> {
-    let mut all = vec![("file header", 0..FILE_HEADER)];
-    let mut at = FILE_HEADER;
-    while let Some(length) = wal.get(at..at + 4).and_then(|bytes| bytes.try_into().ok()).map(u32::from_le_bytes) {
-        let payload = at + RECORD_HEADER;
-        all.push(("record header", at..payload));
-        at = payload + length as usize;
-        all.push(("payload", payload..at));
+/// Splits a log in the `paxos-wal` format into named regions: the file header, and each record's header and payload.
+fn log_regions(wal: &[u8]) -> Vec<(&'static str, Range<usize>)> {
+    let mut regions = vec![("file header", 0..FILE_HEADER_BYTES)];
+    let mut offset = FILE_HEADER_BYTES;
+    // A record's header starts with the length of its payload, as a little-endian `u32`.
+    while let Some(length) = wal.get(offset..offset + 4).and_then(|bytes| bytes.try_into().ok()).map(u32::from_le_bytes)
+    {
+        let payload_start = offset + RECORD_HEADER_BYTES;
+        regions.push(("record header", offset..payload_start));
+        offset = payload_start + length as usize;
+        regions.push(("payload", payload_start..offset));
     }
-    all
+    regions
 }
 
-fn show(rows: &BTreeMap<Case, Row>) {
-    let line = |(store, region, damage): Case, tried: &str, [exact, place, file, shorter, wrong]: [String; 5]| {
+fn print_table(rows: &BTreeMap<Case, OutcomeCounts>) {
+    let print_row = |(store, region, damage): Case, tried: &str, [exact, place, file, shorter, wrong]: [String; 5]| {
         say(format!(
             "{store:<12}{region:<27}{damage:<19}{tried:>7}{exact:>7}{place:>7}{file:>6}{shorter:>9}{wrong:>7}"
         ));
     };
-    line(("store", "where", "damage"), "tried", RESULTS.map(str::to_owned));
+
+    print_row(("store", "where", "damage"), "tried", OUTCOMES.map(str::to_owned));
     for (&(store, region, damage), row) in rows {
-        line(
+        print_row(
             (store, label(region), label(damage)),
             &row.values().sum::<u64>().to_string(),
-            RESULTS.map(|result| row[result].to_string()),
+            OUTCOMES.map(|outcome| row[outcome].to_string()),
         );
     }
     say(LEGEND);
 }
 
-/// The label for a region or a kind of damage. Their names are also values in the JSON output, so they stay the same.
+/// Returns the label to print for a region or a kind of damage. The names themselves can't be reworded, because they
+/// appear in the JSON output.
 fn label(name: &str) -> &str {
     match name {
         "log, noted" => "log before saved position",
@@ -263,52 +320,56 @@ shorter: records were missing at the end, which is allowed only after the positi
 wrong:   any other result
 ";
 
-/// The possible results of an attempt. `exact`: the store returns all records. `place` and `file`: it refuses to open,
-/// and names the file and the position, or only the file. `shorter`: it returns only the first records. `wrong`:
-/// anything else.
-const RESULTS: [&str; 5] = ["exact", "place", "file", "shorter", "wrong"];
-/// The number of bytes before the first record.
-const FILE_HEADER: usize = 24;
-/// The number of bytes of a record before its payload.
-const RECORD_HEADER: usize = 20;
-/// The maximum number of failures that are printed.
-const MOST_SHOWN: usize = 20;
+/// The possible outcomes of an attempt, in the order of the table's columns. [`LEGEND`] explains them.
+const OUTCOMES: [&str; 5] = ["exact", "place", "file", "shorter", "wrong"];
+/// The size of the log's header, which precedes the first record.
+const FILE_HEADER_BYTES: usize = 24;
+/// The size of a record's header, which precedes its payload.
+const RECORD_HEADER_BYTES: usize = 20;
+const MAX_PRINTED_FAILURES: usize = 20;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn every_result_has_its_column() {
-        let [Subject { files, records, .. }, _] = subjects().unwrap();
-        let check = |files: &Image, records: &[String], expected: &str| {
+    fn each_outcome_is_classified_correctly() {
+        let [SampleStore { files, records, .. }, _] = sample_stores().unwrap();
+        let assert_outcome = |files: &StoreFiles, records: &[String], expected: &str| {
             let directory = tempfile::tempdir().unwrap();
-            assert_eq!(outcome(directory.path(), files, records).unwrap().0, expected);
+            let (outcome_name, _details) = open_and_classify(directory.path(), files, records).unwrap();
+            assert_eq!(outcome_name, expected);
         };
-        check(&files, &records, "exact");
-        check(&files, &[&records[..], &["lost".to_owned()]].concat(), "shorter");
-        check(&files, &records[1..], "wrong");
-        check(&files, &records[..2], "wrong");
-        let damaged = |name, at: usize| {
+
+        // The files are intact, but the expected records vary.
+        assert_outcome(&files, &records, "exact");
+        assert_outcome(&files, &[&records[..], &["lost".to_owned()]].concat(), "shorter");
+        assert_outcome(&files, &records[1..], "wrong");
+        assert_outcome(&files, &records[..2], "wrong");
+
+        let with_flipped_bit = |file_name, position: usize| {
             let mut files = files.clone();
-            files.get_mut(name).unwrap()[at] ^= 1;
+            files.get_mut(file_name).unwrap()[position] ^= 1;
             files
         };
-        check(&damaged("wal", 30), &records, "place");
-        check(&damaged("lock", 30), &records, "exact");
-        let mut gone = files.clone();
-        gone.remove("wal");
-        check(&gone, &records, "file");
+        assert_outcome(&with_flipped_bit("wal", 30), &records, "place");
+        assert_outcome(&with_flipped_bit("lock", 30), &records, "exact");
+
+        let mut without_log = files.clone();
+        without_log.remove("wal");
+        assert_outcome(&without_log, &records, "file");
     }
 
     #[test]
-    fn the_regions_are_the_whole_log() {
-        for subject in subjects().unwrap() {
-            let regions = regions(&subject.files["wal"]);
-            let ends = regions.windows(2).all(|pair| pair[0].1.end == pair[1].1.start);
-            assert!(ends && regions.last().unwrap().1.end == subject.files["wal"].len());
-            // The identity of the node is a record too.
-            assert_eq!(regions.iter().filter(|(region, _)| *region == "payload").count(), 1 + subject.records.len());
+    fn regions_cover_the_whole_log() {
+        for sample in sample_stores().unwrap() {
+            let regions = log_regions(&sample.files["wal"]);
+            let ranges: Vec<_> = regions.iter().map(|(_, range)| range).collect();
+            assert!(ranges.windows(2).all(|pair| pair[0].end == pair[1].start));
+            assert!(ranges.last().unwrap().end == sample.files["wal"].len());
+
+            // The node's identity is stored as an extra record.
+            assert_eq!(regions.iter().filter(|(region, _)| *region == "payload").count(), 1 + sample.records.len());
         }
     }
 }

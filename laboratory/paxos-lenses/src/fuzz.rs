@@ -1,4 +1,5 @@
-//! `paxos fuzz`: sends generated input to code that reads external data.
+//! `paxos fuzz`: feeds generated input to the code that parses external data, and saves any input that makes it fail.
+//! The fuzzer and its *targets* (the functions under test) are in `paxos-fuzz`.
 
 use std::{
     fs, panic,
@@ -21,8 +22,9 @@ use paxos_quick::{
 };
 use serde_json::json;
 
-use crate::search::until_one_fails;
+use crate::reporting::run_until_failure;
 
+/// Lists the targets, replays one saved input, or fuzzes the selected targets until one fails.
 pub(crate) fn run(flags: &Fuzz) -> anyhow::Result<ExitCode> {
     if flags.list {
         for target in &Target::ALL {
@@ -31,76 +33,96 @@ pub(crate) fn run(flags: &Fuzz) -> anyhow::Result<ExitCode> {
         }
         return Ok(ExitCode::SUCCESS);
     }
+
     let targets = match &flags.target {
         Some(name) => vec![Target::named(name).expect("the command line accepts only known names")],
         None => Target::ALL.to_vec(),
     };
-    // A panic is reported once at the end, with its input. So the panic itself prints nothing.
+
+    // Silence panics, because a failure is reported once at the end, together with its input.
     panic::set_hook(Box::new(|_| {}));
     if let (Some(file), [target]) = (&flags.input, targets.as_slice()) {
-        return once(flags, target, file);
+        return replay_input(flags, target, file);
     }
+
     let stop = stop_on_interrupt()?;
-    until_one_fails(targets.iter().map(|target| test_target(flags, target, &stop)))
+    run_until_failure(targets.iter().map(|target| fuzz_target(flags, target, &stop)))
 }
 
-fn once(flags: &Fuzz, target: &Target, file: &Path) -> anyhow::Result<ExitCode> {
+/// Runs `target` once on the input in `file`, and prints whether it failed.
+fn replay_input(flags: &Fuzz, target: &Target, file: &Path) -> anyhow::Result<ExitCode> {
     let input = fs::read(file).map_err(|error| invalid(format_args!("cannot read {}: {error}", file.display())))?;
-    let held = attempt(target, &input);
-    let (name, failure) = (target.name, held.as_ref().err());
+    let result = attempt(target, &input);
+
+    let name = target.name;
+    let failure = result.as_ref().err();
     let text = failure.map_or("held", String::as_str);
-    tell(flags.json, &json!({"target": name, "held": held.is_ok(), "failure": failure}), format!("{name}: {text}"));
-    Ok(ExitCode::from(u8::from(held.is_err())))
+    tell(flags.json, &json!({"target": name, "held": result.is_ok(), "failure": failure}), format!("{name}: {text}"));
+    Ok(ExitCode::from(u8::from(result.is_err())))
 }
 
-/// Tests one target, and returns the exit code.
-fn test_target(flags: &Fuzz, target: &Target, stop: &Arc<AtomicBool>) -> anyhow::Result<u8> {
-    let end = Duration::from_secs(flags.seconds);
+/// Fuzzes one target until it fails, the time is up or `stop` is set. Returns the exit code.
+fn fuzz_target(flags: &Fuzz, target: &Target, stop: &Arc<AtomicBool>) -> anyhow::Result<u8> {
+    let time_limit = Duration::from_secs(flags.seconds);
     let bar =
         styled_bar("{prefix:12} {bar:30} {pos}/{len} s, {msg}", flags.seconds, flags.json).with_prefix(target.name);
+
     let result = fuzz(target, flags.seed, |progress| {
+        // Update the progress bar only occasionally.
         if progress.executions.is_multiple_of(256) {
             bar.set_position(progress.took.as_secs());
-            let (inputs, rate) = (grouped(progress.executions as usize), progress.per_second());
+            let inputs = grouped(progress.executions as usize);
+            let rate = progress.per_second();
             bar.set_message(format!("{inputs} inputs, {rate:.0} per second"));
         }
-        progress.took < end && !stop.load(Relaxed)
+        progress.took < time_limit && !stop.load(Relaxed)
     });
     bar.finish_and_clear();
+
     let progress = match result {
         Ok(progress) => progress,
-        Err(crash) => return failed(flags, target, &crash).map(|()| 1),
+        Err(crash) => return report_failure(flags, target, &crash).map(|()| 1),
     };
-    let Progress { executions, took } = progress;
-    let (name, stopped, seconds, rate) = (target.name, took < end, took.as_secs_f64(), progress.per_second());
+
+    let Progress { executions, took: elapsed } = progress;
+    let name = target.name;
+    let stopped_early = elapsed < time_limit;
+    let seconds = elapsed.as_secs_f64();
+    let rate = progress.per_second();
     let fields = json!({
-        "target": name, "seed": flags.seed, "held": true, "stopped": stopped, "executions": executions,
+        "target": name, "seed": flags.seed, "held": true, "stopped": stopped_early, "executions": executions,
         "seconds": seconds, "executions_per_second": rate,
     });
-    let (inputs, early) =
-        (counted(grouped(executions as usize), "input"), if stopped { ", stopped early" } else { "" });
+
+    let inputs = counted(grouped(executions as usize), "input");
+    let stop_note = if stopped_early { ", stopped early" } else { "" };
     let rate = grouped(rate.round() as usize);
-    let text = format!("{name:<12} held for {inputs} in {seconds:.1} s ({rate} per second){early}");
+    let text = format!("{name:<12} held for {inputs} in {seconds:.1} s ({rate} per second){stop_note}");
     tell(flags.json, &fields, text);
-    Ok(if stopped { UNDECIDED } else { 0 })
+    Ok(if stopped_early { UNDECIDED } else { 0 })
 }
 
-fn failed(flags: &Fuzz, target: &Target, Crash { input, what }: &Crash) -> anyhow::Result<()> {
+/// Saves the failing input, and prints the failure with a command that reproduces it.
+fn report_failure(flags: &Fuzz, target: &Target, Crash { input, what: failure }: &Crash) -> anyhow::Result<()> {
     let file = flags.crashes.join(format!("crash-{}-{}", target.name, flags.seed));
-    let name = file.display();
+    let path = file.display();
     fs::create_dir_all(&flags.crashes)
         .and_then(|()| fs::write(&file, input))
-        .with_context(|| format!("cannot save the failing input \"{}\" to {name}", input.escape_ascii()))?;
-    let again = format!("{} fuzz {} --input {}", called(), target.name, quoted(&name.to_string()));
-    let figures = json!({
-        "target": target.name, "seed": flags.seed, "held": false, "failure": what, "input": name.to_string(),
-        "repeat": again,
+        .with_context(|| format!("cannot save the failing input \"{}\" to {path}", input.escape_ascii()))?;
+
+    let reproduce_command = format!("{} fuzz {} --input {}", called(), target.name, quoted(&path.to_string()));
+    let fields = json!({
+        "target": target.name, "seed": flags.seed, "held": false, "failure": failure, "input": path.to_string(),
+        "repeat": reproduce_command,
     });
     let target = target.name;
     tell(
         flags.json,
-        &figures,
-        format!("{target} failed: {what}\nsaved the failing input to {name}\nto reproduce the failure: {again}"),
+        &fields,
+        format!(
+            "{target} failed: {failure}\nsaved the failing input to {path}\n\
+             to reproduce the failure: {reproduce_command}"
+        ),
     );
     Ok(())
 }
@@ -117,46 +139,54 @@ mod tests {
         fuzz: Fuzz,
     }
 
-    /// This target fails for inputs with the byte 7. Its seed does not contain this byte.
-    const FAILS: Target =
-        Target::new("fails", "it fails", 4096, 64 << 20, no_seven, || vec![("four", vec![1, 2, 3, 4])]);
+    /// A target that fails on any input containing the byte 7. Its seed input doesn't contain that byte.
+    const FAILING_TARGET: Target =
+        Target::new("fails", "it fails", 4096, 64 << 20, panic_on_seven, || vec![("four", vec![1, 2, 3, 4])]);
 
-    fn no_seven(bytes: &[u8]) {
+    fn panic_on_seven(bytes: &[u8]) {
         assert!(!bytes.contains(&7), "there is a seven");
     }
 
     #[test]
-    fn an_input_that_fails_is_kept_and_fails_again() {
-        let place = tempfile::tempdir().unwrap();
-        let crashes = place.path().join("not there yet");
-        let said = ["fuzz", "--seconds", "600", "--seed", "5", "--crashes", crashes.to_str().unwrap()];
-        let Command { fuzz } = Command::parse_from(said);
-        assert_eq!(test_target(&fuzz, &FAILS, &Arc::default()).unwrap(), 1);
-        let file = crashes.join("crash-fails-5");
+    fn failing_input_is_saved_and_reproduces_the_failure() {
+        let directory = tempfile::tempdir().unwrap();
+        let crash_directory = directory.path().join("not there yet");
+        let arguments = ["fuzz", "--seconds", "600", "--seed", "5", "--crashes", crash_directory.to_str().unwrap()];
+        let Command { fuzz: flags } = Command::parse_from(arguments);
+
+        assert_eq!(fuzz_target(&flags, &FAILING_TARGET, &Arc::default()).unwrap(), 1);
+        let file = crash_directory.join("crash-fails-5");
         let input = fs::read(&file).expect("the input was saved");
-        assert_eq!(attempt(&FAILS, &input), Err("there is a seven".to_owned()));
-        assert_eq!(once(&fuzz, &FAILS, &file).unwrap(), ExitCode::from(1), "the saved input fails again");
+        assert_eq!(attempt(&FAILING_TARGET, &input), Err("there is a seven".to_owned()));
+
+        assert_eq!(
+            replay_input(&flags, &FAILING_TARGET, &file).unwrap(),
+            ExitCode::from(1),
+            "the saved input fails again"
+        );
         fs::write(&file, [1, 2, 3]).unwrap();
-        assert_eq!(once(&fuzz, &FAILS, &file).unwrap(), ExitCode::SUCCESS);
+        assert_eq!(replay_input(&flags, &FAILING_TARGET, &file).unwrap(), ExitCode::SUCCESS);
     }
 
     #[test]
-    fn an_input_that_cannot_be_saved_is_in_the_error() {
-        let place = tempfile::tempdir().unwrap();
-        let file = place.path().join("a file");
+    fn error_includes_an_input_that_cannot_be_saved() {
+        // The crash directory can't be created, because a file already has its name.
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("a file");
         fs::write(&file, "").unwrap();
-        let Command { fuzz } = Command::parse_from(["fuzz", "--crashes", file.to_str().unwrap()]);
+        let Command { fuzz: flags } = Command::parse_from(["fuzz", "--crashes", file.to_str().unwrap()]);
+
         let crash = Crash { input: vec![b'a', 7], what: "there is a seven".to_owned() };
-        let error = format!("{:#}", failed(&fuzz, &FAILS, &crash).unwrap_err());
+        let error = format!("{:#}", report_failure(&flags, &FAILING_TARGET, &crash).unwrap_err());
         assert!(error.contains(r#"cannot save the failing input "a\x07" to "#), "{error}");
     }
 
     #[test]
-    fn a_command_is_printed_as_a_shell_takes_it() {
-        for (word, quoted_word) in
+    fn arguments_are_quoted_for_the_shell() {
+        for (argument, expected) in
             [("./crash-frames-1", "./crash-frames-1"), ("a b", "'a b'"), ("it's", r"'it'\''s'"), ("$x", "'$x'")]
         {
-            assert_eq!(quoted(word), quoted_word);
+            assert_eq!(quoted(argument), expected);
         }
     }
 }

@@ -19,13 +19,13 @@ mod check;
 mod corrupt;
 mod fuzz;
 mod maelstrom;
-mod search;
+mod reporting;
 mod sim;
 mod sweep;
 mod torture;
 mod trace;
 
-/// All commands of the laboratory, for the program `paxos`.
+/// The laboratory's commands, which the full `paxos` binary passes to the command-line code in `paxos-quick`.
 pub const LABORATORY: Laboratory = Laboratory {
     title: "The laboratory",
     run_command: run,
@@ -33,8 +33,9 @@ pub const LABORATORY: Laboratory = Laboratory {
     replay: paxos_play::scripts::replay,
 };
 
-fn run(lens: LaboratoryCommand) -> anyhow::Result<ExitCode> {
-    match lens {
+/// Dispatches `command` to the module or crate that implements it.
+fn run(command: LaboratoryCommand) -> anyhow::Result<ExitCode> {
+    match command {
         LaboratoryCommand::Sim(flags) => sim::run(&flags),
         LaboratoryCommand::Sweep(flags) => sweep::run(&flags),
         LaboratoryCommand::Merge(flags) => sweep::report::run_merge(&flags),
@@ -56,36 +57,53 @@ mod tests {
 
     use paxos_mutants::Mutant;
 
-    /// The quick program does not contain the laboratory, so it checks names against a file. This file must have all
-    /// names.
+    /// `paxos-quick` is built without the laboratory, so it validates the names of mutants, claims, scenarios and so on
+    /// against `names.txt`. This test checks that the file is up to date.
     #[test]
-    fn the_command_line_knows_all_names() {
+    fn names_file_lists_every_laboratory_name() {
         let mut names = String::new();
+
         for mutant in Mutant::all() {
             let _ = writeln!(names, "mutant {mutant} {}", mutant.protocol());
         }
+        // `undone` marks a mutant that only a sweep detects.
         for mutant in paxos_sweep::SweepMutant::ALL {
             let _ = writeln!(names, "undone {mutant} {}", mutant.protocol());
         }
-        paxos_sweep::Feature::ALL.iter().for_each(|feature| _ = writeln!(names, "feature {feature}"));
-        paxos_models::claims::all().iter().for_each(|claim| _ = writeln!(names, "claim {}", claim.name));
-        for scenario in paxos_bench::scenarios() {
-            let more = if scenario.for_real { " measured" } else { "" };
-            let _ = writeln!(names, "scenario {}{more}", scenario.name);
-            scenario.figures().for_each(|figure| _ = writeln!(names, "figure {figure}{more}"));
+        for feature in paxos_sweep::Feature::ALL {
+            let _ = writeln!(names, "feature {feature}");
         }
-        paxos_bench::contenders().iter().for_each(|contender| _ = writeln!(names, "protocol {}", contender.name));
-        // These protocols are wrong on purpose, or variants for one scenario. So no message lists them.
+        for claim in paxos_models::claims::all() {
+            let _ = writeln!(names, "claim {}", claim.name);
+        }
+
+        for scenario in paxos_bench::scenarios() {
+            let suffix = if scenario.for_real { " measured" } else { "" };
+            let _ = writeln!(names, "scenario {}{suffix}", scenario.name);
+            for figure in scenario.figures() {
+                let _ = writeln!(names, "figure {figure}{suffix}");
+            }
+        }
+
+        for contender in paxos_bench::contenders() {
+            let _ = writeln!(names, "protocol {}", contender.name);
+        }
+        // These protocols are either deliberately broken or specific to one scenario, so error messages don't list
+        // them.
         for name in "forgetful hasty stubborn raft-2014 flexible-1 flexible-3 flexible-4 flexible-5".split(' ') {
             assert!(paxos_bench::contender(name).is_some());
             let _ = writeln!(names, "protocol {name} unlisted");
         }
-        paxos_fuzz::Target::ALL.iter().for_each(|target| _ = writeln!(names, "target {}", target.name));
+
+        for target in &paxos_fuzz::Target::ALL {
+            let _ = writeln!(names, "target {}", target.name);
+        }
+
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../crates/paxos-quick/src/flags/names.txt");
         if env::var_os("UPDATE_GOLDEN").is_some() {
             fs::write(file, &names).unwrap();
         }
-        let known = fs::read_to_string(file).unwrap();
-        assert!(known == names, "{file} is old: UPDATE_GOLDEN=1 cargo test -p paxos-lenses writes it");
+        let saved_names = fs::read_to_string(file).unwrap();
+        assert!(saved_names == names, "{file} is old: UPDATE_GOLDEN=1 cargo test -p paxos-lenses writes it");
     }
 }

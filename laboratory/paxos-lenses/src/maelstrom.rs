@@ -1,7 +1,7 @@
-//! `paxos maelstrom`: runs the replicated store as a node of Maelstrom, a test tool from the author of Jepsen.
+//! `paxos maelstrom`: runs the replicated store as a node for Maelstrom, a testing tool by the author of Jepsen.
 //!
-//! The node is in `paxos-torture`. `--drive` replaces Maelstrom for users who do not have it: `rig.rs` has the
-//! processes and their network, and `drive.rs` has the clients and the run.
+//! The node itself is in `paxos-torture`. For users who don't have Maelstrom, `--drive` runs a small substitute:
+//! `cluster.rs` manages the node processes and their network, and `drive.rs` runs the clients and schedules the faults.
 
 use std::{
     process::ExitCode,
@@ -27,23 +27,29 @@ use paxos_torture::maelstrom::Node;
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::search::until_one_fails;
+use crate::reporting::run_until_failure;
 use paxos_play::mutants::mutant;
 
+mod cluster;
 mod drive;
 
-mod rig;
-
+/// Runs one node, or a whole test cluster if `--drive` is given.
 pub(crate) fn run(flags: &Maelstrom) -> anyhow::Result<ExitCode> {
     if flags.drive {
-        return drive(flags);
+        return run_seeds(flags);
     }
-    if let Err(problem) = logging::start(LogFormat::Text) {
-        return Ok(args::usage(problem));
+
+    if let Err(error) = logging::start(LogFormat::Text) {
+        return Ok(args::usage(error));
     }
-    let temporary = if flags.dir.is_none() { Some(place()?) } else { None };
-    let directory =
-        flags.dir.as_deref().or(temporary.as_ref().map(TempDir::path)).expect("a directory was specified or created");
+
+    let temporary_directory = if flags.dir.is_none() { Some(create_temporary_directory()?) } else { None };
+    let directory = flags
+        .dir
+        .as_deref()
+        .or(temporary_directory.as_ref().map(TempDir::path))
+        .expect("a directory was specified or created");
+
     let options = paxos_kv::Options::default();
     match mutant(flags.mutant) {
         None => Node::run(directory, |id, quorums| {
@@ -54,83 +60,96 @@ pub(crate) fn run(flags: &Maelstrom) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Runs one seed after the other, until a run fails.
-fn drive(flags: &Maelstrom) -> anyhow::Result<ExitCode> {
+/// Tests a cluster with consecutive seeds, stopping at the first run that doesn't pass.
+fn run_seeds(flags: &Maelstrom) -> anyhow::Result<ExitCode> {
     let stop = stop_on_interrupt()?;
-    until_one_fails((0..flags.runs).map(|run| one(flags, flags.seed.wrapping_add(run), &stop)))
+    run_until_failure((0..flags.runs).map(|run| run_seed(flags, flags.seed.wrapping_add(run), &stop)))
 }
 
-/// Runs one seed, prints its result, and returns the exit code.
-fn one(flags: &Maelstrom, seed: u64, stop: &AtomicBool) -> anyhow::Result<u8> {
-    let place = place()?;
-    let seen = match drive::run(flags, seed, place.path(), stop) {
-        Ok(seen) => seen,
+/// Tests a cluster with one seed, checks that the client history is linearizable and prints the result. Returns the
+/// exit code. The nodes' data and logs are kept if the check doesn't pass.
+fn run_seed(flags: &Maelstrom, seed: u64, stop: &AtomicBool) -> anyhow::Result<u8> {
+    let directory = create_temporary_directory()?;
+    let results = match drive::run(flags, seed, directory.path(), stop) {
+        Ok(results) => results,
         Err(error) => {
-            let kept = place.keep().display().to_string();
-            return Err(anyhow!("cannot finish the run of seed {seed}: {error:#}\nnote: its logs were kept in {kept}"));
+            let kept_path = directory.keep().display().to_string();
+            return Err(anyhow!(
+                "cannot finish the run of seed {seed}: {error:#}\nnote: its logs were kept in {kept_path}"
+            ));
         }
     };
     if let Some(file) = &flags.history {
-        save_history(&seen.history, file)?;
+        save_history(&results.history, file)?;
     }
-    let (mut verdict, mut code) = match judge(&seen.history)? {
+
+    let (mut verdict, mut exit_code) = match judge(&results.history)? {
         Verdict::Linearizable { calls, keys } => {
             (format!("linearizable: {} on {}", plural(calls, "operation"), plural(keys, "key")), 0)
         }
-        Verdict::NotLinearizable(why) => (why.to_string(), 1),
+        Verdict::NotLinearizable(violation) => (violation.to_string(), 1),
         Verdict::Undecided { key } => {
             (format!("undecided: key {key:?} has too many concurrent operations to check"), UNDECIDED)
         }
     };
-    if !seen.wrong.is_empty() {
-        let told = seen.wrong.iter().take(MOST_WRONG).cloned().collect::<Vec<_>>().join("; ");
-        (verdict, code) = (format!("{verdict}; but there were errors: {told}"), 1);
+    if !results.errors.is_empty() {
+        let errors = results.errors.iter().take(MAX_PRINTED_ERRORS).cloned().collect::<Vec<_>>().join("; ");
+        verdict = format!("{verdict}; but there were errors: {errors}");
+        exit_code = 1;
     }
-    let kept = (code != 0).then(|| place.keep());
-    let count = |is_counted: fn(&Call) -> bool| seen.history.iter().filter(|call| is_counted(call)).count();
-    let unknown = count(|call| call.end == End::Unknown);
-    let answered = count(|call| matches!(call.end, End::Returned(_)));
-    let reads = count(|call| matches!((&call.end, &call.action), (End::Returned(_), Action::Get { .. })));
-    let (writes, stopped) = (answered - reads, stop.load(Relaxed));
-    let rig::Counts { kills, cuts, lost, repeated } = seen.faults;
+    let kept_directory = (exit_code != 0).then(|| directory.keep());
+
+    let count_calls = |predicate: fn(&Call) -> bool| results.history.iter().filter(|call| predicate(call)).count();
+    let unknown = count_calls(|call| call.end == End::Unknown);
+    let completed = count_calls(|call| matches!(call.end, End::Returned(_)));
+    let reads = count_calls(|call| matches!((&call.end, &call.action), (End::Returned(_), Action::Get { .. })));
+    let writes = completed - reads;
+    let stopped_early = stop.load(Relaxed);
+    let cluster::FaultCounts { kills, partitions, lost, duplicated } = results.faults;
     let fields = json!({
-        "seed": seed, "holds": code == 0, "verdict": verdict, "calls": seen.history.len(), "reads": reads,
-        "writes": writes, "unknown": unknown, "kills": kills, "cuts": cuts, "lost": lost, "repeated": repeated,
-        "stopped": stopped, "kept": kept.as_ref().map(|kept| kept.display().to_string()),
+        "seed": seed, "holds": exit_code == 0, "verdict": verdict, "calls": results.history.len(), "reads": reads,
+        "writes": writes, "unknown": unknown, "kills": kills, "cuts": partitions, "lost": lost, "repeated": duplicated,
+        "stopped": stopped_early, "kept": kept_directory.as_ref().map(|path| path.display().to_string()),
     });
-    let early = if stopped { ", stopped early" } else { "" };
-    let [reads, writes, unknown] = [plural(reads, "read"), plural(writes, "write"), plural(unknown, "operation")];
-    let [kills, cuts, lost] = [plural(kills, "node"), plural(cuts, "partition"), plural(lost, "message")];
-    let repeated = grouped(repeated);
+
+    let stop_note = if stopped_early { ", stopped early" } else { "" };
+    let reads = plural(reads, "read");
+    let writes = plural(writes, "write");
+    let unknown = plural(unknown, "operation");
+    let kills = plural(kills, "node");
+    let partitions = plural(partitions, "partition");
+    let lost = plural(lost, "message");
+    let duplicated = grouped(duplicated);
     let text = format!(
-        "Seed {seed}{early}: {verdict}.\n  {reads} and {writes} completed, {unknown} with an unknown outcome.\n  \
-         Faults: {kills} killed, {cuts}, {lost} lost and {repeated} duplicated."
+        "Seed {seed}{stop_note}: {verdict}.\n  {reads} and {writes} completed, {unknown} with an unknown outcome.\n  \
+         Faults: {kills} killed, {partitions}, {lost} lost and {duplicated} duplicated."
     );
     tell(flags.json, &fields, text);
-    if let Some(kept) = kept {
-        let history = kept.join("history.ndjson");
-        save_history(&seen.history, &history)?;
+
+    if let Some(kept_directory) = kept_directory {
+        let history_file = kept_directory.join("history.ndjson");
+        save_history(&results.history, &history_file)?;
         if !flags.json {
-            let kept = kept.display();
-            say(format_args!("The nodes' data and logs and the client history were kept in {kept}"));
+            let kept_path = kept_directory.display();
+            say(format_args!("The nodes' data and logs and the client history were kept in {kept_path}"));
             say(format_args!(
                 "To check the history again: {} judge {}",
                 called(),
-                quoted(&history.display().to_string())
+                quoted(&history_file.display().to_string())
             ));
         }
     }
-    Ok(if code == 0 && stopped { UNDECIDED } else { code })
+
+    Ok(if exit_code == 0 && stopped_early { UNDECIDED } else { exit_code })
 }
 
-/// A count with its noun, such as `1 operation` or `2,000 operations`.
+/// Formats a count with its noun, such as `1 operation` or `2,000 operations`.
 fn plural(count: usize, noun: &str) -> String {
     counted(grouped(count), noun)
 }
 
-fn place() -> anyhow::Result<TempDir> {
+fn create_temporary_directory() -> anyhow::Result<TempDir> {
     TempDir::with_prefix("paxos-maelstrom-").context("cannot create a temporary directory")
 }
 
-/// The maximum number of problems that are printed.
-const MOST_WRONG: usize = 5;
+const MAX_PRINTED_ERRORS: usize = 5;

@@ -1,4 +1,6 @@
-//! `paxos sim`: simulates random runs that a seed selects.
+//! `paxos sim`: runs a protocol in a simulated cluster with random scheduling and faults, and checks the invariants
+//! after every step. Each run is determined by its seed, so a failure can be reproduced. `kv.rs` simulates the
+//! key-value store.
 
 mod kv;
 
@@ -23,57 +25,79 @@ use paxos_trace::Recorder;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::search::{self, ResultFile};
+use crate::reporting::{self, ResultFile};
 use paxos_play::{mutants::mutant, worlds::visit};
 
+/// A series of random runs of one protocol, with requests of type `Q`. The protocol is selected at run time, so this is
+/// a [`Visitor`] that receives a constructor for the protocol's processes.
 struct Simulation<'a, Q> {
     protocol: &'static str,
+    /// The deliberately broken version of the protocol to run, if any.
     mutant: Option<Mutant>,
-    /// The options of the protocol that scripts and recorded runs must contain.
-    told: BTreeMap<String, u64>,
+    /// The protocol options to write into the header of a script or a recorded run.
+    header_options: BTreeMap<String, u64>,
     options: &'a SimOptions,
-    steps: usize,
+    max_steps: usize,
     quorums: Quorums,
+    /// The requests in a run, and the limits on its timeouts and faults.
     bounds: Bounds<Q>,
-    chooser: fn(u64) -> Random,
+    /// Creates the random scheduler for a seed.
+    new_scheduler: fn(u64) -> Random,
 }
 
+/// Runs the simulation that the subcommand selects.
 pub(crate) fn run(sim: &Sim) -> anyhow::Result<ExitCode> {
     match &sim.what {
-        SimCommand::Basic(basic) => decision(basic, "basic"),
-        SimCommand::Fast(fast) => decision(fast, "fast"),
-        SimCommand::Multi(flags) => log(flags, Protocol::Multi),
-        SimCommand::Raft(flags) => log(flags, Protocol::Raft),
-        SimCommand::Epaxos(flags) => graph(flags),
+        SimCommand::Basic(basic) => simulate_single_decree(basic, "basic"),
+        SimCommand::Fast(fast) => simulate_single_decree(fast, "fast"),
+        SimCommand::Multi(flags) => simulate_log(flags, Protocol::Multi),
+        SimCommand::Raft(flags) => simulate_log(flags, Protocol::Raft),
+        SimCommand::Epaxos(flags) => simulate_epaxos(flags),
         SimCommand::Kv(kv) => kv::run(kv),
     }
 }
 
-fn decision(flags: &Basic, protocol: &'static str) -> anyhow::Result<ExitCode> {
+/// Simulates Basic Paxos or Fast Paxos, with proposers that compete for different values.
+fn simulate_single_decree(flags: &Basic, protocol: &'static str) -> anyhow::Result<ExitCode> {
     let options = &flags.options;
     let rule = if protocol == "fast" { Rule::Fast } else { Rule::Majority };
     let quorums = rule.of(NodeSet::first(options.nodes))?;
-    let (fires, duplicates, drops, crashes) = (20, 20, 40, 6);
-    let may_crash = NodeSet::first(options.nodes);
-    let bounds =
-        Bounds { fires, duplicates, drops, crashes, may_crash, ..claims::competing_proposals(flags.proposers) };
-    let (steps, mutant) = (options.steps.unwrap_or(400) as usize, mutant(flags.mutant));
-    let (told, chooser) = (BTreeMap::new(), Random::new as fn(u64) -> Random);
-    let simulation = Simulation { protocol, mutant, told, options, steps, quorums, bounds, chooser };
+
+    let bounds = Bounds {
+        fires: 20,
+        duplicates: 20,
+        drops: 40,
+        crashes: 6,
+        may_crash: NodeSet::first(options.nodes),
+        ..claims::competing_proposals(flags.proposers)
+    };
+
+    let max_steps = options.steps.unwrap_or(400) as usize;
+    let mutant = mutant(flags.mutant);
+    let header_options = BTreeMap::new();
+    let new_scheduler = Random::new as fn(u64) -> Random;
+    let simulation =
+        Simulation { protocol, mutant, header_options, options, max_steps, quorums, bounds, new_scheduler };
     visit(protocol, mutant, &paxos_catalogue::Options::default(), simulation)
 }
 
-/// Simulates a log. Multi-Paxos and Raft have the same options.
-fn log(flags: &Log, protocol: Protocol) -> anyhow::Result<ExitCode> {
-    let (options, mutant) = (&flags.options, mutant(flags.mutant));
+/// Simulates a replicated log, either Multi-Paxos or Raft.
+fn simulate_log(flags: &Log, protocol: Protocol) -> anyhow::Result<ExitCode> {
+    let options = &flags.options;
+    let mutant = mutant(flags.mutant);
+
+    // A client history needs clients, so simulate the key-value store on this log instead.
     if flags.history.is_some() {
         let SimOptions { seed, runs, nodes, ref trace, json, .. } = *options;
-        let (history, trace) = (flags.history.clone(), trace.clone());
+        let history = flags.history.clone();
+        let trace = trace.clone();
         return kv::run(&Kv { protocol, seed, runs, nodes, history, trace, json });
     }
+
     let quorums = Quorums::majority(NodeSet::first(options.nodes))?;
     let nodes: Vec<NodeId> = quorums.members().iter().collect();
-    let asked = |number: u32| {
+    // The nodes take turns to propose the commands.
+    let proposal = |number: u32| {
         let node = nodes[number as usize % nodes.len()];
         (node, multi::Request::Propose(format!("c{number}")))
     };
@@ -84,27 +108,46 @@ fn log(flags: &Log, protocol: Protocol) -> anyhow::Result<ExitCode> {
         drops: 500,
         crashes: 30,
         may_crash: NodeSet::first(options.nodes),
+        // Allow one lost disk, but only if the protocol can recover from it.
         losses: protocol.recalls().into(),
         cuts: 300,
-        ..Bounds::requests((0..flags.commands).map(asked).collect())
+        ..Bounds::requests((0..flags.commands).map(proposal).collect())
     };
-    let steps = options.steps.unwrap_or(3_000) as usize;
-    let log = paxos_multi::Options { window: flags.window, retain: 2 * flags.window };
-    // A mutant sets its own options, so they are not in the header.
-    let told = [("window", log.window), ("retain", log.retain)].map(|(name, value)| (name.to_owned(), value));
-    let told = if mutant.is_none() { told.into() } else { BTreeMap::new() };
-    let chooser = |seed| Random::new(seed).ticking();
-    let simulation = Simulation { protocol: protocol.name(), mutant, told, options, steps, quorums, bounds, chooser };
-    visit(protocol.name(), mutant, &paxos_catalogue::Options { log, ..Default::default() }, simulation)
+
+    let max_steps = options.steps.unwrap_or(3_000) as usize;
+    let log_options = paxos_multi::Options { window: flags.window, retain: 2 * flags.window };
+    // A mutant sets its own options, so its header doesn't list any.
+    let header_options =
+        [("window", log_options.window), ("retain", log_options.retain)].map(|(name, value)| (name.to_owned(), value));
+    let header_options = if mutant.is_none() { header_options.into() } else { BTreeMap::new() };
+    let new_scheduler = |seed| Random::new(seed).ticking();
+
+    let simulation = Simulation {
+        protocol: protocol.name(),
+        mutant,
+        header_options,
+        options,
+        max_steps,
+        quorums,
+        bounds,
+        new_scheduler,
+    };
+    visit(protocol.name(), mutant, &paxos_catalogue::Options { log: log_options, ..Default::default() }, simulation)
 }
 
-fn graph(flags: &Epaxos) -> anyhow::Result<ExitCode> {
-    let (protocol, options, mutant) = ("epaxos", &flags.options, mutant(flags.mutant));
-    let (quorums, bounds) =
-        (Quorums::majority(NodeSet::first(options.nodes))?, epaxos_bounds(options.nodes, flags.commands));
-    let (told, steps, chooser) =
-        (BTreeMap::new(), options.steps.unwrap_or(3_000) as usize, |seed| Random::new(seed).ticking());
-    let simulation = Simulation { protocol, mutant, told, options, steps, quorums, bounds, chooser };
+/// Simulates EPaxos, which orders commands with a dependency graph.
+fn simulate_epaxos(flags: &Epaxos) -> anyhow::Result<ExitCode> {
+    let protocol = "epaxos";
+    let options = &flags.options;
+    let mutant = mutant(flags.mutant);
+    let quorums = Quorums::majority(NodeSet::first(options.nodes))?;
+    let bounds = epaxos_bounds(options.nodes, flags.commands);
+
+    let header_options = BTreeMap::new();
+    let max_steps = options.steps.unwrap_or(3_000) as usize;
+    let new_scheduler = |seed| Random::new(seed).ticking();
+    let simulation =
+        Simulation { protocol, mutant, header_options, options, max_steps, quorums, bounds, new_scheduler };
     visit(protocol, mutant, &paxos_catalogue::Options::default(), simulation)
 }
 
@@ -132,46 +175,89 @@ impl Visitor<String> for Simulation<'_, multi::Request<String>> {
     }
 }
 
-/// The totals of all runs of a simulation: the number of runs, of runs in which a node learned a value, and of slots
-/// with a learned value, and then the counts of [`Tally`] in their order.
-type Totals = [usize; 10];
+/// Counts that are summed over all runs of a simulation.
+#[derive(Default)]
+struct Totals {
+    runs: usize,
+    /// The number of runs in which a node learned a value.
+    decided_runs: usize,
+    /// The number of slots with a learned value.
+    slots: usize,
+    steps: usize,
+    delivered: usize,
+    dropped: usize,
+    duplicated: usize,
+    timeouts: usize,
+    crashes: usize,
+    cut_links: usize,
+}
+
+impl Totals {
+    /// Adds a run in which values were learned for `slots` slots.
+    fn add_run(&mut self, tally: &Tally, slots: usize) {
+        self.runs += 1;
+        self.decided_runs += usize::from(slots > 0);
+        self.slots += slots;
+        self.steps += tally.steps;
+        self.delivered += tally.delivered;
+        self.dropped += tally.dropped;
+        self.duplicated += tally.duplicated;
+        self.timeouts += tally.fired;
+        self.crashes += tally.crashes;
+        self.cut_links += tally.cuts;
+    }
+}
 
 impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
+    /// Simulates consecutive seeds until one violates an invariant, then prints the results and saves any
+    /// counterexample. `make` creates each node's process.
     fn run<P>(&self, make: impl Make<P>) -> anyhow::Result<ExitCode>
     where
         P: Scriptable<Message: Serialize, Request = Q> + Hash,
     {
-        let SimOptions { seed: first, runs, nodes, json, ref trace, ref record, .. } = *self.options;
-        let fresh = || World::new(Setting::new(self.quorums), |id| make(id, self.quorums));
-        search::check_directories(&[trace.as_deref(), record.as_deref()])?;
-        let trace = trace.as_deref().map(ResultFile::create).transpose()?;
-        let mut trace = trace.map(|out| Trace::new(out, NodeSet::first(nodes)));
-        let (mutant, options) = (self.mutant.map(|mutant| mutant.to_string()), self.told.clone());
-        // The header of a script or a recorded run of this simulation.
+        let SimOptions { seed: first_seed, runs, nodes, json, ref trace, ref record, .. } = *self.options;
+        let new_world = || World::new(Setting::new(self.quorums), |id| make(id, self.quorums));
+
+        reporting::check_directories(&[trace.as_deref(), record.as_deref()])?;
+        let trace_file = trace.as_deref().map(ResultFile::create).transpose()?;
+        let mut trace = trace_file.map(|file| Trace::new(file, NodeSet::first(nodes)));
+        let mutant = self.mutant.map(|mutant| mutant.to_string());
+        let options = self.header_options.clone();
+        // Scripts and recorded runs start with this header.
         let header = Header { quorums: self.quorums, mutant, options, ..Header::new(self.protocol, nodes)? };
-        let record = record.as_deref().map(ResultFile::create).transpose()?;
-        let mut recorder = record.map(|out| Recorder::of_world(out, &header));
+        let record_file = record.as_deref().map(ResultFile::create).transpose()?;
+        let mut recorder = record_file.map(|file| Recorder::of_world(file, &header));
+
         let stop = progress::stop_on_interrupt()?;
         let bar = progress::bar("simulating", "runs", runs, json);
-        let (mut totals, mut failed): (Totals, _) = ([0; 10], None);
+        let mut totals = Totals::default();
+        let mut failure = None;
         for run in 0..runs {
-            let (seed, mut world, mut path) = (first + run, fresh(), Vec::new());
-            trace.iter_mut().for_each(|trace| trace.begin(run));
+            let seed = first_seed + run;
+            let mut world = new_world();
+            let mut path = Vec::new();
+            if let Some(trace) = &mut trace {
+                trace.begin(run);
+            }
             let mut watch = |happening: Happening<'_, P>| {
-                recorder.iter_mut().for_each(|recorder| Watch::<P>::see(recorder, happening));
-                trace.iter_mut().for_each(|trace| trace.see(happening));
+                if let Some(recorder) = &mut recorder {
+                    Watch::<P>::see(recorder, happening);
+                }
+                if let Some(trace) = &mut trace {
+                    trace.see(happening);
+                }
             };
-            let mut random = (self.chooser)(seed);
-            let tally = random.run(&mut world, &self.bounds, &Invariant::ALL, self.steps, &mut path, &mut watch);
-            let Tally { steps, delivered, dropped, duplicated, fired, crashes, cuts, violated } = tally;
-            let slots = world.history().learned().len();
-            let counts = [1, slots.min(1), slots, steps, delivered, dropped, duplicated, fired, crashes, cuts];
-            totals.iter_mut().zip(counts).for_each(|(total, count)| *total += count);
+
+            let mut scheduler = (self.new_scheduler)(seed);
+            let tally = scheduler.run(&mut world, &self.bounds, &Invariant::ALL, self.max_steps, &mut path, &mut watch);
+            totals.add_run(&tally, world.history().learned().len());
             bar.inc(1);
-            if let Some(invariant) = violated {
+
+            if let Some(invariant) = tally.violated {
                 let header = Header { expect: Some(invariant), ..header };
-                let about = format!("The run with seed {seed} violates {invariant}.");
-                failed = Some((seed, invariant, search::script(&header, &about, &fresh(), &path)?));
+                let description = format!("The run with seed {seed} violates {invariant}.");
+                failure =
+                    Some((seed, invariant, reporting::annotated_script(&header, &description, &new_world(), &path)?));
                 break;
             }
             if stop.load(Ordering::Relaxed) {
@@ -179,70 +265,79 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
             }
         }
         bar.finish_and_clear();
-        let code = self.print(&totals, failed.as_ref());
-        if let Some((seed, _, script)) = failed {
-            let default = format!("{}-{seed}.script", self.protocol);
-            search::save(&script, self.options.save.as_deref(), &default, json)?;
+
+        let exit_code = self.print_results(&totals, failure.as_ref());
+        if let Some((seed, _, script)) = failure {
+            let default_file_name = format!("{}-{seed}.script", self.protocol);
+            reporting::save_counterexample(&script, self.options.save.as_deref(), &default_file_name, json)?;
         }
+
         recorder.map(Recorder::finish).transpose()?;
         trace.map(Trace::finish).transpose()?;
-        Ok(ExitCode::from(code))
+        Ok(ExitCode::from(exit_code))
     }
 
-    /// Prints the results, and returns the exit code.
-    fn print(&self, totals: &Totals, failed: Option<&(u64, Invariant, String)>) -> u8 {
-        let [runs, learned, slots, steps, delivered, dropped, duplicated, fired, crashes, cuts] = totals;
-        let SimOptions { seed, runs: wanted, json, .. } = *self.options;
-        let (verdict, code, text) = match failed {
+    /// Prints the results and returns the exit code. `failure` holds the seed, the violated invariant and the script of
+    /// a failed run.
+    fn print_results(&self, totals: &Totals, failure: Option<&(u64, Invariant, String)>) -> u8 {
+        let Totals { runs, decided_runs, slots, steps, delivered, dropped, duplicated, timeouts, crashes, cut_links } =
+            totals;
+        let SimOptions { seed, runs: requested_runs, json, .. } = *self.options;
+        let (verdict, exit_code, summary) = match failure {
             Some((seed, invariant, _)) => {
                 ("violated", 1, format!("violated: {invariant}, with seed {seed}\n{}", invariant_note(*invariant)))
             }
-            None if (*runs as u64) < wanted => {
-                ("stopped", UNDECIDED, format!("stopped after {runs} of {wanted} runs: no violation was found"))
+            None if (*runs as u64) < requested_runs => {
+                ("stopped", UNDECIDED, format!("stopped after {runs} of {requested_runs} runs: no violation was found"))
             }
             None => ("held", 0, "held: every invariant was satisfied after every step".to_owned()),
         };
+
         if json {
-            let violated = failed.map(
+            let violated = failure.map(
                 |(seed, invariant, script)| json!({"seed": seed, "invariant": invariant.name(), "script": script}),
             );
             say(json!({
-                "verdict": verdict, "protocol": self.protocol, "seed": seed, "runs": runs, "runs_wanted": wanted,
-                "learned": learned, "slots": slots, "choices": steps, "delivered": delivered, "dropped": dropped,
-                "duplicated": duplicated, "retries": fired, "crashes": crashes, "cuts": cuts, "violated": violated,
+                "verdict": verdict, "protocol": self.protocol, "seed": seed, "runs": runs,
+                "runs_wanted": requested_runs, "learned": decided_runs, "slots": slots, "choices": steps,
+                "delivered": delivered, "dropped": dropped, "duplicated": duplicated, "retries": timeouts,
+                "crashes": crashes, "cuts": cut_links, "violated": violated,
             }));
-            return code;
+            return exit_code;
         }
-        if let Some((_, _, script)) = failed {
+
+        if let Some((_, _, script)) = failure {
             say(script);
         }
-        // A log has more numbers to report than a single decision.
-        let (more, cuts, timer) = match self.protocol {
+
+        // Unlike the single-decree protocols, the others also report their slots and cut links.
+        let (slots_note, cuts_note, timer_noun) = match self.protocol {
             "basic" | "fast" => (String::new(), String::new(), "retry"),
             _ => (
                 format!(" ({} in total)", counted(slots, "slot")),
-                format!(", {} cut", counted(cuts, "link")),
+                format!(", {} cut", counted(cut_links, "link")),
                 "timeout",
             ),
         };
-        let is_early = failed.is_some() && (*runs as u64) < wanted;
-        let early = if is_early { ", stopping at the first violation" } else { "" };
-        let outcome = match (*runs, *learned) {
+        let stopped_early = failure.is_some() && (*runs as u64) < requested_runs;
+        let stop_note = if stopped_early { ", stopping at the first violation" } else { "" };
+        let outcome = match (*runs, *decided_runs) {
             (_, 0) => "no decision".to_owned(),
             (1, _) => "a decision".to_owned(),
-            _ if learned == runs => "a decision in every run".to_owned(),
-            _ => format!("a decision in {learned} of them"),
+            _ if decided_runs == runs => "a decision in every run".to_owned(),
+            _ => format!("a decision in {decided_runs} of them"),
         };
+
         let runs = counted(runs, "run");
-        say(format_args!("simulated {runs} from seed {seed}{early}: the nodes reached {outcome}{more}"));
+        say(format_args!("simulated {runs} from seed {seed}{stop_note}: the nodes reached {outcome}{slots_note}"));
         say(format_args!(
-            "{}: {} delivered, {dropped} lost, {duplicated} duplicated, {}, {}{cuts}",
+            "{}: {} delivered, {dropped} lost, {duplicated} duplicated, {}, {}{cuts_note}",
             counted(steps, "step"),
             counted(delivered, "message"),
-            counted(fired, timer),
+            counted(timeouts, timer_noun),
             counted(crashes, "crash")
         ));
-        say(text);
-        code
+        say(summary);
+        exit_code
     }
 }

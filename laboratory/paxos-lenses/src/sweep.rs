@@ -1,12 +1,13 @@
-//! `paxos sweep`: simulates thousands of seeds in virtual time, on all cores.
+//! `paxos sweep`: simulates thousands of seeds in virtual time, using all cores. Each seed selects a service, its
+//! features and the faults to inject. The simulations themselves are in `paxos-sweep`.
 //!
-//! The result does not depend on the number of threads. The results of the runs are added in the order of their seeds.
-//! Seeds after the lowest one that fails do not count, even if another thread has already run them.
+//! The result doesn't depend on the number of threads, because the runs are added up in seed order. Seeds above the
+//! lowest failing one are ignored, even if another thread has already run them.
 
-mod found;
+mod failure;
 mod labels;
 pub(crate) mod report;
-pub(crate) mod total;
+pub(crate) mod totals;
 
 use std::{
     collections::BTreeSet,
@@ -23,133 +24,156 @@ use paxos_quick::{flags::sweep::Sweep, output::invalid, progress};
 use paxos_sweep::{Combination, ExtraOutputs, Faults, Plan};
 
 use self::{
-    found::save,
+    failure::shrink_and_save,
     report::Report,
-    total::{Files, SeedResults, Total},
+    totals::{OutputFiles, SeedResults, Totals},
 };
 
+/// Runs the seeds, shrinks and saves the first failing run if there is one, and prints the report.
 pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
     let features =
-        flags.with.as_ref().map(|with| with.0.iter().map(|name| name.parse()).collect::<Result<_, String>>());
+        flags.with.as_ref().map(|names| names.0.iter().map(|name| name.parse()).collect::<Result<_, String>>());
     let plan = Plan {
         protocol: flags.protocol().map(str::to_owned),
         mutant: flags.mutant.map(|mutant| mutant.to_string()),
         nodes: flags.nodes,
         spare: flags.spare,
         features: features.transpose().map_err(invalid)?,
+        // `--faults` lists the kinds of random faults and the targeted faults ("aims").
         faults: flags.faults.clone().map(|faults| Faults { kinds: faults.0, aims: faults.1 }),
         max_fault_duration: flags.failing,
         is_traced: flags.trace.is_some(),
     };
     plan.check().map_err(invalid)?;
-    let (first, end) = part(flags.seeds, flags.shard);
-    let (began, stop) = (Instant::now(), progress::stop_on_interrupt()?);
-    let files = Files { history: flags.history.as_deref(), trace: flags.trace.as_deref(), origin: flags.seeds.0 };
-    let total = run_all(&plan, (first, end), &files, (flags.jobs, flags.json), &stop)?;
-    let seconds = began.elapsed().as_secs_f64();
-    let broken = match &total.violation {
-        Some((seed, violation)) => Some(save(flags, &plan.combination_for(*seed), violation, &stop)?),
+
+    let (sweep_first_seed, _) = flags.seeds;
+    let (first, end) = shard_range(flags.seeds, flags.shard);
+    let started_at = Instant::now();
+    let stop = progress::stop_on_interrupt()?;
+    let files =
+        OutputFiles { history: flags.history.as_deref(), trace: flags.trace.as_deref(), first_seed: sweep_first_seed };
+    let totals = run_seeds(&plan, (first, end), &files, (flags.jobs, flags.json), &stop)?;
+    let seconds = started_at.elapsed().as_secs_f64();
+
+    let failure = match &totals.violation {
+        Some((seed, violation)) => Some(shrink_and_save(flags, &plan.combination_for(*seed), violation, &stop)?),
         None => None,
     };
+
+    // `paxos merge` compares this run's fingerprint to detect shards that were run with different code.
     let first_run =
-        plan.combination_for(flags.seeds.0).run(ExtraOutputs { fingerprint: true, ..ExtraOutputs::default() });
-    // These seeds draw every size that the flags allow, and they are the same for all parts of a sweep.
-    let sizes =
-        |size: fn(Combination) -> u8| (0..200).map(|seed| size(plan.combination_for(seed))).collect::<BTreeSet<_>>();
-    let (nodes, spare) = (sizes(|run| run.nodes), sizes(|run| run.spare));
+        plan.combination_for(sweep_first_seed).run(ExtraOutputs { fingerprint: true, ..ExtraOutputs::default() });
+    // The first 200 seeds cover every cluster size that the flags allow, and are the same for all shards of a sweep.
+    let sample_sizes = |select_size: fn(Combination) -> u8| {
+        (0..200).map(|seed| select_size(plan.combination_for(seed))).collect::<BTreeSet<_>>()
+    };
+    let node_counts = sample_sizes(|run| run.nodes);
+    let spare_counts = sample_sizes(|run| run.spare);
+
     let report = Report {
         protocol: plan.protocol.unwrap_or_else(|| "all".to_owned()),
-        nodes: *nodes.first().expect("every seed selects a size"),
-        drawn: [("nodes", &nodes), ("spare", &spare)]
+        nodes: *node_counts.first().expect("every seed selects a size"),
+        drawn: [("nodes", &node_counts), ("spare", &spare_counts)]
             .iter()
-            .filter(|(_, sizes)| 1 < sizes.len())
+            .filter(|(_, sizes)| sizes.len() > 1)
             .map(|(flag, _)| (*flag).to_owned())
             .collect(),
-        spare: *spare.first().expect("every seed selects a size"),
+        spare: *spare_counts.first().expect("every seed selects a size"),
         mutant: plan.mutant,
-        features: flags.with.clone().map(|with| with.0.join(",")),
+        features: flags.with.clone().map(|names| names.0.join(",")),
         faults: plan.faults.as_ref().map(ToString::to_string),
         failing_ms: flags.failing.map(|failing| failing.as_millis() as u64),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         commit: paxos_quick::version::commit(),
         first_run: format!("{:016x}", first_run.fingerprint),
-        seeds: vec![(first, total.next)],
+        seeds: vec![(first, totals.next_seed)],
         wanted: (first, end),
         of: flags.seeds,
-        choices: total.counts.choices,
-        simulated_ms: total.milliseconds,
+        choices: totals.counts.choices,
+        simulated_ms: totals.simulated_ms,
         seconds,
-        counts: total.named(),
-        broken,
+        counts: totals.counts_by_name(),
+        broken: failure,
     };
-    if let Some(out) = &flags.out {
-        report.write(out)?;
+
+    if let Some(file) = &flags.out {
+        report.write(file)?;
     }
     report.print(flags.json)?;
     Ok(report.exit_code())
 }
 
-/// Runs these seeds on all cores, until all are run, one has failed, or the sweep is stopped. Each run that has begun
-/// is finished.
-pub(crate) fn run_all(
+/// Runs the seeds in `first..end` on `jobs` threads (by default, one per core), until all are done, one fails or `stop`
+/// is set. A run that has started is always finished. `json` hides the progress bar.
+pub(crate) fn run_seeds(
     plan: &Plan,
     (first, end): (u64, u64),
-    files: &Files<'_>,
+    files: &OutputFiles<'_>,
     (jobs, json): (Option<u8>, bool),
     stop: &AtomicBool,
-) -> anyhow::Result<Total> {
-    let mut total = Total::new(first, plan.nodes.unwrap_or(3), files)?;
+) -> anyhow::Result<Totals> {
+    let mut totals = Totals::new(first, plan.nodes.unwrap_or(3), files)?;
     let bar = progress::bar("sweeping", "seeds", end - first, json);
     let jobs = jobs.map_or_else(|| thread::available_parallelism().map_or(1, usize::from), usize::from);
-    let (next, added) = (AtomicU64::new(first), AtomicU64::new(first));
-    let (done, results) = mpsc::channel();
-    let work = |done: mpsc::Sender<_>| {
+
+    let next_seed = AtomicU64::new(first);
+    let lowest_pending_seed = AtomicU64::new(first);
+    let (sender, results) = mpsc::channel();
+
+    let worker = |sender: mpsc::Sender<_>| {
         while !stop.load(Relaxed) {
-            let Ok(seed) = next.fetch_update(Relaxed, Relaxed, |seed| (seed < end).then(|| seed + 1)) else { break };
-            // No thread runs far ahead of a slow seed, because waiting results use memory.
-            while added.load(Relaxed).saturating_add(AHEAD) <= seed {
-                thread::sleep(PAUSE);
+            let Ok(seed) = next_seed.fetch_update(Relaxed, Relaxed, |seed| (seed < end).then(|| seed + 1)) else {
+                break;
+            };
+            // Don't run too far ahead of a slow seed, because results take up memory while they wait to be added.
+            while seed >= lowest_pending_seed.load(Relaxed).saturating_add(MAX_SEEDS_AHEAD) {
+                thread::sleep(POLL_INTERVAL);
             }
-            if done.send((seed, SeedResults::of(&plan.combination_for(seed), files))).is_err() {
-                break; // no more results are needed: a seed has failed, or a file cannot be written
+            if sender.send((seed, SeedResults::simulate(&plan.combination_for(seed), files))).is_err() {
+                break; // a seed has failed or a file can't be written, so no more results are needed
             }
         }
     };
-    let work = &work;
+    let worker = &worker;
+
     thread::scope(|scope| {
         for _ in 0..jobs {
-            let done = done.clone();
-            scope.spawn(move || work(done));
+            let sender = sender.clone();
+            scope.spawn(move || worker(sender));
         }
-        drop(done);
-        let mut written = Ok(());
+        drop(sender);
+
+        let mut write_result = Ok(());
         for (seed, result) in results {
-            written = total.add(seed, result);
-            added.store(total.next, Relaxed);
-            bar.set_message(format!(", {} s simulated", total.milliseconds / 1_000));
+            write_result = totals.add(seed, result);
+            lowest_pending_seed.store(totals.next_seed, Relaxed);
+            bar.set_message(format!(", {} s simulated", totals.simulated_ms / 1_000));
             bar.inc(1);
-            if written.is_err() || total.violation.is_some() {
+            if write_result.is_err() || totals.violation.is_some() {
                 break;
             }
         }
-        added.store(u64::MAX, Relaxed); // no thread has to wait any more
-        written
+        lowest_pending_seed.store(u64::MAX, Relaxed); // release any workers that are waiting
+        write_result
     })?;
+
     bar.finish_and_clear();
-    total.finish()?;
-    Ok(total)
+    totals.finish()?;
+    Ok(totals)
 }
 
-/// How many seeds the threads may run ahead of a slow one.
-const AHEAD: u64 = 10_000;
-/// The time between two checks of a thread that is too far ahead.
-const PAUSE: Duration = Duration::from_millis(10);
+/// How many seeds the workers may run ahead of the slowest one.
+const MAX_SEEDS_AHEAD: u64 = 10_000;
+/// How often a worker that is too far ahead checks whether it can continue.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// The seeds of one part. Together, the parts contain every seed once.
-fn part((first, end): (u64, u64), shard: Option<(u64, u64)>) -> (u64, u64) {
-    let Some((part, parts)) = shard else { return (first, end) };
-    let bound = |part: u64| first + (u128::from(end - first) * u128::from(part) / u128::from(parts)) as u64;
-    (bound(part), bound(part + 1))
+/// Returns the range of seeds for `shard`, which is given as (index, number of shards). Together, the shards contain
+/// each seed exactly once.
+fn shard_range((first, end): (u64, u64), shard: Option<(u64, u64)>) -> (u64, u64) {
+    let Some((index, shard_count)) = shard else { return (first, end) };
+    let shard_start =
+        |index: u64| first + (u128::from(end - first) * u128::from(index) / u128::from(shard_count)) as u64;
+    (shard_start(index), shard_start(index + 1))
 }
 
 #[cfg(test)]
@@ -157,11 +181,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_parts_contain_all_seeds() {
-        for (end, parts) in [(10, 3), (10, 10), (3, 5), (u64::MAX, 7)] {
-            let bounds: Vec<_> = (0..parts).map(|number| part((1, end), Some((number, parts)))).collect();
-            assert_eq!((bounds[0].0, bounds[bounds.len() - 1].1), (1, end));
-            assert!(bounds.windows(2).all(|two| two[0].1 == two[1].0), "{bounds:?}");
+    fn shards_cover_every_seed_exactly_once() {
+        for (end, shard_count) in [(10, 3), (10, 10), (3, 5), (u64::MAX, 7)] {
+            let ranges: Vec<_> =
+                (0..shard_count).map(|index| shard_range((1, end), Some((index, shard_count)))).collect();
+
+            let (starts, ends): (Vec<_>, Vec<_>) = ranges.iter().copied().unzip();
+            assert_eq!((starts[0], ends[ends.len() - 1]), (1, end));
+            assert!(starts[1..] == ends[..ends.len() - 1], "{ranges:?}");
         }
     }
 }

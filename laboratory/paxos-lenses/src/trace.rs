@@ -1,4 +1,5 @@
-//! `paxos trace`: reads a run from its files, checks it, and writes it in another format.
+//! `paxos trace`: replays recorded runs or a script in a simulated cluster, checks the invariants, and converts the run
+//! to another format, such as a diagram, a Rust test or a trace for Lamport's TLA+ specification.
 
 use std::{
     fs::{self, File},
@@ -26,276 +27,331 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use paxos_play::worlds::enter;
 
-/// The input: recorded runs or a script.
-enum Source {
+/// The command's input: one or more recorded runs, or a single script.
+enum Input {
     Runs(Vec<Run>),
     Script(Script),
 }
 
+/// Converts the input, writes the output and reports any violated invariants.
 pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
-    let source = source(flags).map_err(invalid)?;
-    let header = match &source {
-        Source::Runs(runs) => runs[0].header.clone(),
-        Source::Script(script) => script.header.clone(),
+    let input = read_input(flags).map_err(invalid)?;
+    let header = match &input {
+        Input::Runs(runs) => runs[0].header.clone(),
+        Input::Script(script) => script.header.clone(),
     };
-    let about = format!("Converted from {}.", flags.files.iter().map(|file| name(file)).collect::<Vec<_>>().join(", "));
-    let (form, header, first_file) = (flags.to, Header { expect: None, ..header }, flags.files[0].display());
+
+    let description =
+        format!("Converted from {}.", flags.files.iter().map(|file| file_name(file)).collect::<Vec<_>>().join(", "));
+    let format = flags.to;
+    let header = Header { expect: None, ..header };
+    let first_file = flags.files[0].display();
     let members = header.quorums.members();
-    if form == OutputFormat::Tla && !supports_traces(&header.protocol) {
+
+    // Reject the combinations of input and format that can't be converted.
+    if format == OutputFormat::Tla && !supports_traces(&header.protocol) {
         return Err(invalid(format_args!("{first_file}: {NO_TRACES_ERROR}")).into());
     }
-    if form == OutputFormat::Tla && MOST_LISTED < members.len() && Quorums::majority(members) != Ok(header.quorums) {
-        let problem = format!(
+    if format == OutputFormat::Tla
+        && members.len() > MAX_LISTED_NODES
+        && Quorums::majority(members) != Ok(header.quorums)
+    {
+        let message = format!(
             "{first_file}: cannot write a trace for {} nodes with these quorums\nnote: unless the quorums are \
-             majorities, a trace must list them all, which is possible for at most {MOST_LISTED} nodes",
+             majorities, a trace must list them all, which is possible for at most {MAX_LISTED_NODES} nodes",
             members.len()
         );
-        return Err(invalid(problem).into());
+        return Err(invalid(message).into());
     }
-    let first = flags.first.map_or(usize::MAX, |first| first as usize);
-    // The header of a recorded run names the mutant, and the scripts of the store's mutants have another type of
-    // requests. So these formats cannot contain a run with the correct protocol.
-    let is_of_the_mutant = form == OutputFormat::Run || (form == OutputFormat::Script && header.protocol == "kv");
-    if flags.correct && header.mutant.is_some() && is_of_the_mutant {
-        let problem = "cannot use --correct with this format\nhelp: use --format text, svg, mermaid or tla";
-        return Err(invalid(problem).into());
+
+    let max_steps = flags.first.map_or(usize::MAX, |steps| steps as usize);
+    // These formats can't represent a mutant's script run with the correct protocol. A recorded run's header names the
+    // mutant, and the scripts for the store's mutants use a different request type.
+    let requires_mutant = format == OutputFormat::Run || (format == OutputFormat::Script && header.protocol == "kv");
+    if flags.correct && header.mutant.is_some() && requires_mutant {
+        let message = "cannot use --correct with this format\nhelp: use --format text, svg, mermaid or tla";
+        return Err(invalid(message).into());
     }
-    let make = Make { form, header: &header, source, about, first, correct: flags.correct };
-    let made = enter(&header, flags.correct, make);
-    let made = made.map_err(|problem| invalid(format_args!("{first_file}: {problem}")))??;
+
+    let conversion =
+        Conversion { format, header: &header, input, description, max_steps, use_correct_protocol: flags.correct };
+    let result = enter(&header, flags.correct, conversion);
+    let converted = result.map_err(|error| invalid(format_args!("{first_file}: {error}")))??;
     match &flags.output {
-        Some(file) => fs::write(file, &made.text).with_context(|| format!("cannot write {}", file.display()))?,
-        None => output::write(&made.text).context("cannot write to standard output")?,
+        Some(file) => fs::write(file, &converted.output).with_context(|| format!("cannot write {}", file.display()))?,
+        None => output::write(&converted.output).context("cannot write to standard output")?,
     }
-    if made.violated.is_empty() {
-        match made.choices {
-            Some(choices) => {
-                let steps = counted(choices, "step");
+
+    if converted.violated.is_empty() {
+        match converted.step_count {
+            Some(step_count) => {
+                let steps = counted(step_count, "step");
                 on_stderr(format_args!("held: every invariant was satisfied in a run of {steps}"));
             }
             None => on_stderr(HELD_MESSAGE),
         }
     }
-    for invariant in &made.violated {
+    for invariant in &converted.violated {
         on_stderr(format_args!("violated: {invariant}\n{}", invariant_note(*invariant)));
     }
-    Ok(ExitCode::from(u8::from(!made.violated.is_empty())))
+    Ok(ExitCode::from(u8::from(!converted.violated.is_empty())))
 }
 
-/// Checks the recorded runs of all nodes of a cluster, and returns a description of the result. The messages of the
-/// nodes are written into `directory`, if the protocol has a trace.
+/// Checks the recorded runs of all the nodes in a cluster, and returns a summary. If the protocol supports traces, it
+/// also writes the nodes' messages to a trace file in `directory`.
 ///
-/// Clients see a store only from outside. The recorded runs have all inputs of every node, also those before a restart.
-/// They are replayed in a simulated cluster. There, each node must create the same records and outputs as the real
-/// process, and send every message that another node has received. All invariants must hold. If Lamport's specification
-/// covers the protocol, it must also allow all messages.
+/// Clients see a store only from the outside, whereas a recorded run contains every input to a node, including those
+/// before a restart. The runs are replayed in a simulated cluster, where each node must produce the same records and
+/// outputs as the real process and send every message that another node received. All invariants must hold. If
+/// Lamport's specification covers the protocol, it must also allow every message.
 ///
 /// # Errors
 ///
-/// If the runs cannot be read or replayed, if they violate a rule, or if the trace cannot be written.
-pub(crate) fn judge_nodes(runs: Vec<PathBuf>, directory: &Path) -> anyhow::Result<String> {
-    let bytes: u64 = runs.iter().filter_map(|run| fs::metadata(run).ok()).map(|run| run.len()).sum();
-    let source =
-        source(&TraceCommand { files: runs, correct: false, to: OutputFormat::Tla, output: None, first: None });
-    let source = source.map_err(anyhow::Error::msg)?;
-    let Source::Runs(runs) = &source else { bail!("expected a node's recorded run, but found a script") };
+/// Fails if the runs can't be read or replayed, if they violate a rule, or if the trace can't be written.
+pub(crate) fn check_recorded_runs(run_files: Vec<PathBuf>, directory: &Path) -> anyhow::Result<String> {
+    let total_bytes: u64 =
+        run_files.iter().filter_map(|file| fs::metadata(file).ok()).map(|metadata| metadata.len()).sum();
+    let input = read_input(&TraceCommand {
+        files: run_files,
+        correct: false,
+        to: OutputFormat::Tla,
+        output: None,
+        first: None,
+    });
+    let input = input.map_err(anyhow::Error::msg)?;
+    let Input::Runs(runs) = &input else { bail!("expected a node's recorded run, but found a script") };
+
     let header = runs[0].header.clone();
-    let form = if supports_traces(&header.protocol) { OutputFormat::Tla } else { OutputFormat::Nothing };
-    let make = Make { form, header: &header, source, about: String::new(), first: usize::MAX, correct: false };
-    let Made { text, choices, violated } = enter(&header, false, make).map_err(anyhow::Error::msg)??;
-    let choices = choices.context("a recorded run consists of steps")?;
-    if form == OutputFormat::Tla {
-        let trace = directory.join(TRACE);
-        fs::write(&trace, &text).with_context(|| format!("cannot write {}", trace.display()))?;
+    let format = if supports_traces(&header.protocol) { OutputFormat::Tla } else { OutputFormat::Nothing };
+    let conversion = Conversion {
+        format,
+        header: &header,
+        input,
+        description: String::new(),
+        max_steps: usize::MAX,
+        use_correct_protocol: false,
+    };
+    let Converted { output, step_count, violated } =
+        enter(&header, false, conversion).map_err(anyhow::Error::msg)??;
+    let step_count = step_count.context("a recorded run consists of steps")?;
+
+    if format == OutputFormat::Tla {
+        let trace_file = directory.join(TRACE_FILE_NAME);
+        fs::write(&trace_file, &output).with_context(|| format!("cannot write {}", trace_file.display()))?;
     }
     if !violated.is_empty() {
         let names: Vec<_> = violated.iter().map(ToString::to_string).collect();
         bail!("the replay violates {}", names.join(", "));
     }
-    let size = format!("{} MiB, {choices} steps", bytes >> 20);
-    if form == OutputFormat::Nothing {
-        return Ok(size);
+
+    let summary = format!("{} MiB, {step_count} steps", total_bytes >> 20);
+    if format == OutputFormat::Nothing {
+        return Ok(summary);
     }
-    match judge_trace(text.as_slice()).context("cannot check the nodes' trace")? {
-        TraceVerdict::Forbidden { line, what } => bail!("{TRACE}, line {line}: {what}"),
-        TraceVerdict::Allowed { lines, .. } => Ok(format!("{size}, {lines} steps allowed by Lamport's specification")),
+    match judge_trace(output.as_slice()).context("cannot check the nodes' trace")? {
+        TraceVerdict::Forbidden { line, what: reason } => bail!("{TRACE_FILE_NAME}, line {line}: {reason}"),
+        TraceVerdict::Allowed { lines, .. } => {
+            Ok(format!("{summary}, {lines} steps allowed by Lamport's specification"))
+        }
     }
 }
 
-/// The name of the file with the messages of the nodes, in the format paxos-trace/1.
-const TRACE: &str = "trace.ndjson";
+/// The file for the nodes' messages, which uses the `paxos-trace/1` format.
+const TRACE_FILE_NAME: &str = "trace.ndjson";
 
-fn source(flags: &TraceCommand) -> Result<Source, String> {
+/// Reads the input files, and checks that the flags apply to their kind.
+fn read_input(flags: &TraceCommand) -> Result<Input, String> {
     let mut runs = Vec::new();
     for path in &flags.files {
-        let said = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
+        let with_path = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
         let cannot_read = |error: std::io::Error| format!("cannot read {}: {error}", path.display());
+
         if is_script(path).map_err(cannot_read)? {
             let text = read_file(path, MAX_TEXT).map_err(cannot_read)?;
-            let mistake = |error: ScriptError| {
+            let explain_parse_error = |error: ScriptError| {
                 if is_disk_script(&text) {
                     let help = format!("help: replay it with `{} run`", output::called());
-                    said(&format!("cannot convert a script that describes a single disk (`protocol store`)\n{help}"))
+                    with_path(&format!(
+                        "cannot convert a script that describes a single disk (`protocol store`)\n{help}"
+                    ))
                 } else {
                     let help = "help: to record a run, pass --record to `sim` or `cluster`";
-                    said(&format!("neither a recorded run nor a script: {error}\n{help}"))
+                    with_path(&format!("neither a recorded run nor a script: {error}\n{help}"))
                 }
             };
-            let script = Script::parse(&text).map_err(mistake)?;
-            return if 1 < flags.files.len() {
-                Err(said(&"a script must be the only input file"))
+            let script = Script::parse(&text).map_err(explain_parse_error)?;
+
+            return if flags.files.len() > 1 {
+                Err(with_path(&"a script must be the only input file"))
             } else if flags.first.is_some() {
-                Err(said(&"--steps works only with recorded runs, but this file is a script"))
+                Err(with_path(&"--steps works only with recorded runs, but this file is a script"))
             } else if script.has_commands() {
-                Ok(Source::Script(script))
+                Ok(Input::Script(script))
             } else {
-                Err(said(&"the script has no commands"))
+                Err(with_path(&"the script has no commands"))
             };
         }
+
         if flags.correct {
-            return Err(said(&"--correct works only with a script, but this file is a recorded run"));
+            return Err(with_path(&"--correct works only with a script, but this file is a recorded run"));
         }
         let file = File::open(path).map_err(cannot_read)?;
-        runs.push(Run::read(BufReader::new(file)).map_err(|error| said(&error))?);
+        runs.push(Run::read(BufReader::new(file)).map_err(|error| with_path(&error))?);
     }
-    Ok(Source::Runs(runs))
+    Ok(Input::Runs(runs))
 }
 
-/// The first line of a recorded run is JSON, and the first line of a script is not.
+/// Whether the file is a script rather than a recorded run, whose first line is JSON.
 fn is_script(path: &Path) -> std::io::Result<bool> {
-    let first = json_lines(BufReader::new(File::open(path)?)).next();
-    Ok(first.is_some_and(|first| !first.is_ok_and(|(_, text)| text.starts_with(b"{"))))
+    let first_line = json_lines(BufReader::new(File::open(path)?)).next();
+    Ok(first_line.is_some_and(|line| !line.is_ok_and(|(_, text)| text.starts_with(b"{"))))
 }
 
-/// The message for a drawing that is too long. Mermaid would show an error instead of it.
-const TOO_LONG: &str = "Mermaid renders at most 50,000 characters, and this diagram is longer\nhelp: use --format svg, \
-    use --steps to draw only the start of a recorded run, or raise `maxTextSize` in Mermaid's configuration";
-/// The maximum number of nodes whose quorums are listed: see `Trace::with_quorums`.
-const MOST_LISTED: usize = 16;
+/// The warning for a diagram that is so long that Mermaid would show an error in its place.
+const DIAGRAM_TOO_LONG_MESSAGE: &str = "Mermaid renders at most 50,000 characters, and this diagram is longer\n\
+    help: use --format svg, use --steps to draw only the start of a recorded run, or raise `maxTextSize` in \
+    Mermaid's configuration";
+/// The largest cluster whose quorums a trace can list (see [`Trace::with_quorums`]).
+const MAX_LISTED_NODES: usize = 16;
 
-fn name(file: &Path) -> String {
-    file.file_name().unwrap_or(file.as_os_str()).to_string_lossy().into_owned()
+fn file_name(path: &Path) -> String {
+    path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned()
 }
 
-/// Replays the input in its simulated cluster, and creates the output in the wanted format.
-struct Make<'a> {
-    form: OutputFormat,
+/// A task that replays the input in a simulated cluster (a [`World`]) and produces output in the requested format.
+struct Conversion<'a> {
+    format: OutputFormat,
     header: &'a Header,
-    source: Source,
-    about: String,
-    first: usize,
-    correct: bool,
+    input: Input,
+    /// The opening comment for a generated script or test.
+    description: String,
+    /// How many steps of a recorded run to replay.
+    max_steps: usize,
+    /// Whether to replay a mutant's script with the correct protocol instead of the deliberately broken one.
+    use_correct_protocol: bool,
 }
 
-struct Made {
-    text: Vec<u8>,
-    /// The number of choices in a recorded run. `None` for a script, because one of its commands can be many choices.
-    choices: Option<usize>,
+/// The result of a [`Conversion`].
+struct Converted {
+    output: Vec<u8>,
+    /// The number of steps in a recorded run. `None` for a script, where one command can take many steps.
+    step_count: Option<usize>,
     violated: Vec<Invariant>,
 }
 
-impl WorldTask for Make<'_> {
-    type Output = anyhow::Result<Made>;
+impl WorldTask for Conversion<'_> {
+    type Output = anyhow::Result<Converted>;
 
-    fn run<P>(self, fresh: impl Fn() -> World<P>, kind: &ProcessSpec) -> anyhow::Result<Made>
+    fn run<P>(self, new_world: impl Fn() -> World<P>, spec: &ProcessSpec) -> anyhow::Result<Converted>
     where
         P: Scriptable<Message: Serialize + DeserializeOwned>,
     {
-        let (header, quorums) = (self.header, self.header.quorums);
+        let header = self.header;
+        let quorums = self.header.quorums;
         let members = quorums.members();
-        let (made, text) = match self.form {
+
+        // Most formats are produced by an observer that watches the replay.
+        let (converted, output) = match self.format {
             OutputFormat::Text => {
                 let colours = paxos_server::logging::colours(&std::io::stdout());
                 let mut diagram = Diagram::new(members, colours);
-                (self.replay(&fresh, kind, &mut diagram)?, diagram.text().into())
+                (self.replay(&new_world, spec, &mut diagram)?, diagram.text().into())
             }
             OutputFormat::Mermaid => {
                 let mut mermaid = Mermaid::new(members);
-                let (made, text) = (self.replay(&fresh, kind, &mut mermaid)?, mermaid.finish());
+                let converted = self.replay(&new_world, spec, &mut mermaid)?;
+                let text = mermaid.finish();
                 if Mermaid::is_too_long(&text) {
-                    on_stderr(format_args!("warning: {TOO_LONG}"));
+                    on_stderr(format_args!("warning: {DIAGRAM_TOO_LONG_MESSAGE}"));
                 }
-                (made, text.into())
+                (converted, text.into())
             }
             OutputFormat::Svg => {
-                // With CASPaxos, a slot is a state of a register, and its number means nothing to a reader. So the
-                // decisions are not marked.
-                let mut drawn = match header.protocol.as_str() {
+                // Don't mark the decisions for CASPaxos. Its slots are states of a register, so their numbers mean
+                // nothing to a reader.
+                let mut diagram = match header.protocol.as_str() {
                     "cas" => SpaceTime::<P::Message>::new(members),
                     protocol => {
-                        SpaceTime::with_voters(members, SlotVoters::of(&fresh()), !matches!(protocol, "basic" | "fast"))
+                        let is_log = !matches!(protocol, "basic" | "fast");
+                        SpaceTime::with_voters(members, SlotVoters::of(&new_world()), is_log)
                     }
                 };
-                let made = self.replay(&fresh, kind, &mut drawn)?;
-                made.violated.iter().for_each(|invariant| drawn.violates(invariant.name()));
-                (made, drawn.finish().into())
+                let converted = self.replay(&new_world, spec, &mut diagram)?;
+                for invariant in &converted.violated {
+                    diagram.violates(invariant.name());
+                }
+                (converted, diagram.finish().into())
             }
             OutputFormat::Tla => {
                 let mut trace = Trace::with_quorums(Vec::new(), &quorums);
-                (self.replay(&fresh, kind, &mut trace)?, trace.finish()?)
+                (self.replay(&new_world, spec, &mut trace)?, trace.finish()?)
             }
             OutputFormat::Run => {
                 let mut recorder = Recorder::of_world(Vec::new(), header);
-                (self.replay(&fresh, kind, &mut recorder)?, recorder.finish()?)
+                (self.replay(&new_world, spec, &mut recorder)?, recorder.finish()?)
             }
-            OutputFormat::Nothing | OutputFormat::Script => return self.replay(&fresh, kind, &mut ()),
+            OutputFormat::Nothing | OutputFormat::Script => return self.replay(&new_world, spec, &mut ()),
             OutputFormat::Test => {
-                let made = self.replay(&fresh, kind, &mut ())?;
-                let about = format!("{}\n\nWritten by `paxos trace --format test`.", self.about);
-                let script = str::from_utf8(&made.text)?;
+                let converted = self.replay(&new_world, spec, &mut ())?;
+                let description = format!("{}\n\nWritten by `paxos trace --format test`.", self.description);
+                let script = str::from_utf8(&converted.output)?;
                 let text = rust_test(
-                    &about,
+                    &description,
                     script,
-                    &kind.imports,
-                    kind.process_type,
-                    &kind.constructor,
-                    kind.invariants_expression,
+                    &spec.imports,
+                    spec.process_type,
+                    &spec.constructor,
+                    spec.invariants_expression,
                 );
-                (made, text.into())
+                (converted, text.into())
             }
         };
-        Ok(Made { text, ..made })
+        Ok(Converted { output, ..converted })
     }
 }
 
-impl Make<'_> {
-    /// Replays the input. The result contains a script with the effects of each command, if the format needs it.
+impl Conversion<'_> {
+    /// Replays the input while `observer` watches. If the format needs a script, the result's `output` is that script,
+    /// with each command annotated with its effects.
     fn replay<P>(
         &self,
-        fresh: &impl Fn() -> World<P>,
-        kind: &ProcessSpec,
-        watch: &mut dyn Watch<P>,
-    ) -> anyhow::Result<Made>
+        new_world: &impl Fn() -> World<P>,
+        spec: &ProcessSpec,
+        observer: &mut dyn Watch<P>,
+    ) -> anyhow::Result<Converted>
     where
         P: Scriptable<Message: Serialize + DeserializeOwned>,
     {
-        let runs = match &self.source {
-            Source::Script(script) => {
-                let corrected = self.correct.then(|| script.corrected(fresh()));
+        let runs = match &self.input {
+            Input::Script(script) => {
+                let corrected = self.use_correct_protocol.then(|| script.corrected(new_world()));
                 let script = corrected.as_ref().unwrap_or(script);
-                let replayed = script.replay_judged(fresh(), &kind.invariants, watch);
+                let replayed = script.replay_judged(new_world(), &spec.invariants, observer);
                 let replayed = replayed.map_err(|error| with_failed_command(script, error))?;
                 let violated = replayed.violated.iter().map(|(invariant, _)| *invariant).collect();
-                return Ok(Made { text: replayed.text.into(), choices: None, violated });
+                return Ok(Converted { output: replayed.text.into(), step_count: None, violated });
             }
-            Source::Runs(runs) => runs,
+            Input::Runs(runs) => runs,
         };
-        let replayed = replay_first(self.first, runs, fresh(), watch)?;
+
+        let replayed = replay_first(self.max_steps, runs, new_world(), observer)?;
         let is_violated = |invariant: &Invariant| replayed.world.violated(&[*invariant]).is_some();
-        let violated: Vec<Invariant> = kind.invariants.iter().copied().filter(is_violated).collect();
+        let violated: Vec<Invariant> = spec.invariants.iter().copied().filter(is_violated).collect();
+
         let mut text = String::new();
-        if matches!(self.form, OutputFormat::Script | OutputFormat::Test) {
+        if matches!(self.format, OutputFormat::Script | OutputFormat::Test) {
             let header = Header { expect: violated.first().copied(), ..self.header.clone() };
-            let bare = write_path(&header, &self.about, fresh(), &replayed.choices);
-            let script = Script::parse(&bare)
+            let unannotated = write_path(&header, &self.description, new_world(), &replayed.choices);
+            let script = Script::parse(&unannotated)
                 .context("cannot convert the run to a script (if it is too long, use --steps to shorten it)")?;
-            let told = script.replay_judged(fresh(), &kind.invariants, &mut ())?;
-            if told.world != replayed.world {
+
+            let script_replay = script.replay_judged(new_world(), &spec.invariants, &mut ())?;
+            if script_replay.world != replayed.world {
                 bail!("the generated script doesn't reproduce the run\nnote: this is a bug, so please report it");
             }
-            text = told.text;
+            text = script_replay.text;
         }
-        Ok(Made { text: text.into(), choices: Some(replayed.choices.len()), violated })
+        Ok(Converted { output: text.into(), step_count: Some(replayed.choices.len()), violated })
     }
 }
 
@@ -304,10 +360,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_invalid_run_is_named() {
+    fn error_names_the_invalid_run_file() {
         let directory = tempfile::tempdir().unwrap();
-        let run = directory.path().join("n1.run");
-        fs::write(&run, "1234").unwrap();
-        assert!(judge_nodes(vec![run], directory.path()).unwrap_err().to_string().contains("n1.run"));
+        let run_file = directory.path().join("n1.run");
+        fs::write(&run_file, "1234").unwrap();
+
+        assert!(check_recorded_runs(vec![run_file], directory.path()).unwrap_err().to_string().contains("n1.run"));
     }
 }

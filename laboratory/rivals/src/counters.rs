@@ -1,34 +1,39 @@
-//! Counts the expensive work of all nodes together.
+//! Counts the expensive operations in a benchmark run (syncs, log bytes, messages and socket writes), summed over all
+//! nodes.
 
 use std::{
     array::from_fn,
     sync::atomic::{AtomicU64, Ordering::Relaxed},
 };
 
-/// The amount of each kind of [`WORK`].
-pub type Counts = [u64; WORK.len()];
+/// One count for each of the [`WORK_KINDS`].
+pub type WorkCounts = [u64; WORK_KINDS.len()];
 
-/// The kinds of work: calls of `fdatasync`, bytes that are written to the logs, messages that a library sends from one
-/// node to another, and writes to sockets. Messages to the same node that are sent together are one write.
-pub const WORK: [&str; 4] = ["syncs", "bytes", "messages", "socket_writes"];
+/// The names of the counters: `fdatasync` calls, bytes written to the logs, messages that a library sends between
+/// nodes, and socket writes. Messages that are sent to the same node together take a single write.
+pub const WORK_KINDS: [&str; 4] = ["syncs", "bytes", "messages", "socket_writes"];
 
+// Indexes into `WorkCounts` and `WORK_KINDS`.
 pub(crate) const SYNCS: usize = 0;
-pub(crate) const BYTES: usize = 1;
-/// The position of the messages in [`WORK`].
+pub(crate) const LOG_BYTES: usize = 1;
+/// The index of the message count in [`WorkCounts`].
 pub const MESSAGES: usize = 2;
-pub(crate) const WRITES: usize = 3;
+pub(crate) const SOCKET_WRITES: usize = 3;
 
-/// The work since the beginning of a run.
+/// The running counts since the start of a run, which the nodes' threads share.
 #[derive(Debug, Default)]
-pub(crate) struct Counters([AtomicU64; WORK.len()]);
+pub(crate) struct WorkCounters {
+    counts: [AtomicU64; WORK_KINDS.len()],
+}
 
-impl Counters {
-    pub(crate) fn add(&self, work: usize, amount: u64) {
-        self.0[work].fetch_add(amount, Relaxed);
+impl WorkCounters {
+    /// Adds `amount` to the counter at index `kind`, such as [`SYNCS`].
+    pub(crate) fn add(&self, kind: usize, amount: u64) {
+        self.counts[kind].fetch_add(amount, Relaxed);
     }
 
-    /// The work since `before`.
-    pub(crate) fn since(&self, before: Counts) -> Counts {
-        from_fn(|work| self.0[work].load(Relaxed) - before[work])
+    /// Returns how much each counter has grown since it had the values in `baseline`.
+    pub(crate) fn since(&self, baseline: WorkCounts) -> WorkCounts {
+        from_fn(|kind| self.counts[kind].load(Relaxed) - baseline[kind])
     }
 }

@@ -1,4 +1,5 @@
-//! The log of a node on the disk. It is a `paxos-wal` that counts its syncs and bytes.
+//! The write-ahead log in which every library stores its records. It wraps `paxos-wal` and counts the syncs and the
+//! bytes written.
 
 use std::{cell::RefCell, path::Path, rc::Rc, sync::Arc};
 
@@ -6,48 +7,56 @@ use paxos_codec::encode;
 use paxos_wal::Wal;
 use serde::Serialize;
 
-use crate::counters::{BYTES, Counters, SYNCS};
+use crate::counters::{LOG_BYTES, SYNCS, WorkCounters};
 
-/// The log of a node. The library and the code that drives it share this log, because some libraries write to it during
-/// a step. In memory there is no log: records are not even encoded.
+/// A handle to a node's log. The library and its driver each hold a clone, because some libraries write during a step.
+///
+/// The default value is for the in-memory benchmark. It has no log, and discards records without encoding them.
 #[derive(Clone, Default)]
-pub struct Disk(Option<Rc<RefCell<Inner>>>);
+pub struct Disk {
+    log: Option<Rc<RefCell<OpenLog>>>,
+}
 
-struct Inner {
+struct OpenLog {
     wal: Wal,
-    unsynced: bool,
-    record: Vec<u8>,
-    counters: Arc<Counters>,
+    has_unsynced_records: bool,
+    /// A reusable buffer for encoding records.
+    buffer: Vec<u8>,
+    counters: Arc<WorkCounters>,
 }
 
 impl Disk {
-    pub(crate) fn open(dir: &Path, counters: Arc<Counters>) -> Self {
+    /// Opens a log in `dir`.
+    pub(crate) fn open(dir: &Path, counters: Arc<WorkCounters>) -> Self {
         let (wal, _) = Wal::open(dir).expect("creating the log should succeed");
-        Self(Some(Rc::new(RefCell::new(Inner { wal, unsynced: false, record: Vec::new(), counters }))))
+        let log = OpenLog { wal, has_unsynced_records: false, buffer: Vec::new(), counters };
+        Self { log: Some(Rc::new(RefCell::new(log))) }
     }
 
-    /// Appends `record`, which is stable after the next [`sync`](Self::sync).
+    /// Appends `record`, which becomes durable at the next [`sync`](Self::sync).
     pub(crate) fn append(&self, record: &impl Serialize) {
         self.append_with(|bytes| encode(record, bytes).expect("the record is within the size limit"));
     }
 
-    /// Appends the record that `write` creates.
-    pub(crate) fn append_with(&self, write: impl FnOnce(&mut Vec<u8>)) {
-        let Some(inner) = &self.0 else { return };
-        let Inner { wal, unsynced, record, counters } = &mut *inner.borrow_mut();
-        record.clear();
-        write(record);
-        let before = wal.len_bytes();
-        wal.append(record).expect("the record is within the size limit");
-        counters.add(BYTES, wal.len_bytes() - before);
-        *unsynced = true;
+    /// Appends the record that `encode_record` writes to the buffer.
+    pub(crate) fn append_with(&self, encode_record: impl FnOnce(&mut Vec<u8>)) {
+        let Some(log) = &self.log else { return };
+        let OpenLog { wal, has_unsynced_records, buffer, counters } = &mut *log.borrow_mut();
+
+        buffer.clear();
+        encode_record(buffer);
+
+        let previous_length = wal.len_bytes();
+        wal.append(buffer).expect("the record is within the size limit");
+        counters.add(LOG_BYTES, wal.len_bytes() - previous_length);
+        *has_unsynced_records = true;
     }
 
-    /// Syncs all records, if there are new ones.
+    /// Makes all records durable. Does nothing if none have been appended since the last sync.
     pub(crate) fn sync(&self) {
-        let Some(inner) = &self.0 else { return };
-        let Inner { wal, unsynced, counters, .. } = &mut *inner.borrow_mut();
-        if std::mem::take(unsynced) {
+        let Some(log) = &self.log else { return };
+        let OpenLog { wal, has_unsynced_records, counters, .. } = &mut *log.borrow_mut();
+        if std::mem::take(has_unsynced_records) {
             wal.sync().expect("syncing the log should succeed");
             counters.add(SYNCS, 1);
         }

@@ -1,22 +1,22 @@
-//! Runs durable replicated logs of several libraries under the same conditions. Three nodes are in one process. Each
-//! node is a thread with a log on the disk, and TCP over loopback connects the nodes.
+//! The durable benchmark, which runs several libraries' replicated logs under the same conditions. Three nodes run in
+//! one process. Each is a thread with its own log on disk, and they are connected by TCP over loopback.
 //!
-//! All libraries have the same threads, the same sockets (`wire.rs`), the same `paxos-wal` (`disk.rs`) and the same
-//! clients (`clients.rs`), and the same loop drives them (`drive.rs`). So they differ only in their own work, and in
-//! the bytes that they write and send.
+//! All libraries use the same threads, sockets (`wire.rs`), write-ahead log (`disk.rs`), clients (`clients.rs`) and
+//! event loop (`drive.rs`). They differ only in the work that they do themselves and in the bytes that they write and
+//! send.
 //!
-//! - `in_flight` clients wait at the leader, each with one command at a time. When the leader has decided *and applied*
-//!   a command, its client sends the next one. The clients run in the thread of the leader, so that no row includes the
-//!   cost of other threads for them.
-//! - A node processes the messages that have arrived, and sends the messages that do not need a sync. Then it appends
-//!   its records, syncs once if a message waits for this, and sends the other messages. The file of each library
-//!   explains what this means for the library.
-//! - Messages are encoded with `paxos-codec`, and those of `raft` with its own protobuf. Messages to the same node that
-//!   are sent together are one frame with a checksum, and one write to the socket.
+//! - There are `in_flight` clients at the leader, each with one command outstanding. A client sends its next command
+//!   once the leader has decided *and applied* the previous one. The clients run on the leader's thread, so that no
+//!   result includes the cost of extra client threads.
+//! - A node handles the messages that have arrived and sends those that don't depend on a sync. It then appends its
+//!   records, syncs once if any message is waiting for that, and sends the remaining messages. Each library's file
+//!   explains how this applies to it.
+//! - Messages are encoded with `paxos-codec`, except that `raft` uses its own protobuf format. Messages that are sent
+//!   to the same node together share one checksummed frame and one socket write.
 //!
-//! Connecting, electing the leader and the first commands are not measured. The measured time begins when the leader
-//! applies the last command before them, and ends when it applies the last command. After that, the run waits until the
-//! other nodes have applied it too.
+//! Connecting, electing the leader and the warm-up commands aren't measured. The measurement starts when the leader
+//! applies the last warm-up command, and ends when it applies the final command. The run then waits for the other nodes
+//! to apply that command too.
 
 mod clients;
 mod drive;
@@ -24,7 +24,7 @@ mod ideal;
 mod wire;
 
 pub use drive::run;
-pub use ideal::ideal;
+pub use ideal::run_ideal;
 
 #[cfg(test)]
 mod tests;

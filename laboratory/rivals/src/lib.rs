@@ -19,7 +19,7 @@
 //!   missing, altered, duplicated or out of order, or if a node hasn't applied all commands by the end.
 //! - Log compaction is disabled, so every library keeps its entire log in memory. Election and heartbeat timers are off
 //!   too. Some leaders announce which commands are decided only when they send the next commands, so after the last
-//!   ones the leader has to announce this separately ([`Node::close`]).
+//!   ones the leader has to announce this separately ([`Node::announce_decided`]).
 
 pub mod durable;
 pub mod memory;
@@ -30,65 +30,69 @@ mod command;
 mod counters;
 mod disk;
 mod libraries;
-mod load;
 mod node;
+mod settings;
 
 use std::path::Path;
 
 use bytes::Bytes;
 
-use libraries::{bare::Bare, omni_paxos::Omni, ours::Ours};
+use libraries::{bare::BareNode, omni_paxos::OmniPaxosNode, ours::OurNode};
 #[cfg(feature = "rafts")]
-use libraries::{raft_io::RaftIo, raft_rs::RaftRs};
+use libraries::{raft_io::RaftIoNode, raft_rs::RaftRsNode};
 
 pub use command::Application;
-pub use counters::{Counts, MESSAGES, WORK};
+pub use counters::{MESSAGES, WORK_KINDS, WorkCounts};
 pub use disk::Disk;
 #[cfg(feature = "comparison")]
 pub use libraries::omni_paxos::compared::OMNI;
-pub use load::{Cell, Load, Outcome, ways};
-pub use node::{Net, Node};
+pub use node::{Network, Node};
+pub use settings::{Outcome, RunSettings, Workload, batching_modes};
 
-/// A library that is compared, and the functions that run it.
+/// A library in the comparison, and the functions that benchmark it.
 pub struct Library {
-    /// Its name.
+    /// The name used in the results and on the command line.
     pub name: &'static str,
-    /// Runs a load in memory. `None` if the library is measured only with disks.
-    pub in_memory: Option<fn(Load) -> Outcome>,
-    /// Runs a load with disks and sockets. The logs are in this directory, and they are not removed. `None` if the
-    /// library is measured only in memory.
-    pub durable: Option<fn(Load, &Path) -> Outcome>,
+    /// Runs the in-memory benchmark. `None` if the library is measured only with disks.
+    pub in_memory: Option<fn(RunSettings) -> Outcome>,
+    /// Runs the benchmark with disks and sockets, leaving the logs in the given directory. `None` if the library is
+    /// measured only in memory.
+    pub durable: Option<fn(RunSettings, &Path) -> Outcome>,
 }
 
-/// All libraries, and two rows without a library, with which the others are compared.
+/// All the libraries, followed by two baselines that use no library.
 pub static LIBRARIES: &[Library] = &[
     Library {
         name: OURS,
-        in_memory: Some(memory::run::<Ours<paxos_multi::Replica<Bytes>>>),
-        durable: Some(durable::run::<Ours<paxos_multi::Replica<Bytes>>>),
+        in_memory: Some(memory::run::<OurNode<paxos_multi::Replica<Bytes>>>),
+        durable: Some(durable::run::<OurNode<paxos_multi::Replica<Bytes>>>),
     },
     #[cfg(feature = "rafts")]
-    Library { name: RAFT, in_memory: Some(memory::run::<Ours<paxos_raft::Replica<Bytes>>>), durable: None },
-    Library { name: OMNIPAXOS, in_memory: Some(memory::run::<Omni>), durable: Some(durable::run::<Omni>) },
+    Library { name: OUR_RAFT, in_memory: Some(memory::run::<OurNode<paxos_raft::Replica<Bytes>>>), durable: None },
+    Library {
+        name: OMNIPAXOS,
+        in_memory: Some(memory::run::<OmniPaxosNode>),
+        durable: Some(durable::run::<OmniPaxosNode>),
+    },
     #[cfg(feature = "rafts")]
-    Library { name: "raft", in_memory: Some(memory::run::<RaftRs>), durable: Some(durable::run::<RaftRs>) },
+    Library { name: "raft", in_memory: Some(memory::run::<RaftRsNode>), durable: Some(durable::run::<RaftRsNode>) },
     #[cfg(feature = "rafts")]
-    Library { name: "raft-io", in_memory: Some(memory::run::<RaftIo>), durable: None },
+    Library { name: "raft-io", in_memory: Some(memory::run::<RaftIoNode>), durable: None },
     #[cfg(feature = "rafts")]
-    Library { name: "openraft", in_memory: Some(memory::open_raft), durable: None },
-    Library { name: NONE, in_memory: Some(memory::run::<Bare>), durable: Some(durable::run::<Bare>) },
-    Library { name: IDEAL, in_memory: None, durable: Some(durable::ideal) },
+    Library { name: "openraft", in_memory: Some(memory::run_open_raft), durable: None },
+    Library { name: NO_LIBRARY, in_memory: Some(memory::run::<BareNode>), durable: Some(durable::run::<BareNode>) },
+    Library { name: IDEAL, in_memory: None, durable: Some(durable::run_ideal) },
 ];
 
-/// The name of our library.
+/// The name of our Multi-Paxos library.
 pub const OURS: &str = "paxos-multi";
-/// The name of our Raft. Our log is not compared with it.
-pub const RAFT: &str = "paxos-raft";
-/// The name of the library with which the long checks compare our log.
+/// The name of our Raft library. It is measured too, but doesn't count as a rival.
+pub const OUR_RAFT: &str = "paxos-raft";
+/// The name of the library that the `log_ratio` benchmark compares ours with.
 pub const OMNIPAXOS: &str = "omnipaxos";
-/// The name of the row without a library. This row shows the costs that all rows have.
-pub const NONE: &str = "(none)";
-/// The name of the row for a program that only sends two messages and syncs once for each group of commands.
+/// The name of the baseline without a library, which shows the overhead that every library's result includes.
+pub const NO_LIBRARY: &str = "(none)";
+/// The name of the baseline that only sends two messages and syncs once for each group of commands.
 pub const IDEAL: &str = "(ideal)";
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! The libraries. Each file explains how its library is configured, and why.
+//! The adapters that implement [`Node`](crate::Node) for each library. Each file explains how its library is
+//! configured, and why.
 
 pub(crate) mod bare;
 pub(crate) mod omni_paxos;

@@ -1,15 +1,15 @@
-//! Runs replicated logs of several libraries under the same conditions, in memory: in one thread, without sockets,
-//! disks or clocks.
+//! The in-memory benchmark, which runs several libraries' replicated logs under the same conditions: on one thread,
+//! without sockets, disks or timers.
 //!
-//! - The leader gets `k` commands at once. Then messages are moved until there are none. Now the leader has decided all
-//!   `k` commands, and gets the next `k`. This is a closed loop with `k` commands in flight.
-//! - A node first receives all messages that wait for it. Only then must its library send, write and apply. A driver
-//!   under load works in the same way, and every library is faster with it.
-//! - `raft`, `raft-io` and `omnipaxos` use the memory storages that come with them.
-//! - The run is void if the leader has not applied a group of `k` commands when it gets the next group.
+//! - The leader receives `k` commands at once, and messages are then delivered until none are left. By then the leader
+//!   has decided all `k` commands, and it receives the next `k`. This is a closed loop with `k` commands in flight.
+//! - A node receives all its waiting messages before its library has to send, write or apply anything. A real driver
+//!   under load works the same way, and it makes every library faster.
+//! - `raft`, `raft-io` and `omnipaxos` use their own in-memory storage.
+//! - The run is invalid if the leader hasn't applied one group of `k` commands by the time it receives the next.
 //!
-//! Creating the commands and electing the leader are not measured. Some commands come first as a warm-up. The measured
-//! time ends when all nodes have applied all commands. Freeing a command counts only if it has an entry of its own.
+//! Creating the commands, electing the leader and the warm-up commands aren't measured. The measurement ends when all
+//! nodes have applied all commands. It includes freeing a command only if the command has its own log entry.
 
 #[cfg(feature = "rafts")]
 mod open_raft;
@@ -19,138 +19,171 @@ use std::{collections::VecDeque, ops::Range, time::Instant};
 use bytes::Bytes;
 
 use crate::{
-    Application, Counts, Disk, Load, MESSAGES, Net, Node, Outcome,
-    command::{command, entries},
+    Application, Disk, MESSAGES, Network, Node, Outcome, RunSettings, WorkCounts,
+    command::{make_command, pack_entries},
 };
 
-/// The nodes of one library.
+/// How many times node 0 campaigns before the benchmark gives up.
+const MAX_ELECTION_ATTEMPTS: usize = 100;
+
+/// A whole cluster running one library.
 pub(crate) trait Cluster {
-    /// Creates a cluster whose leader is node 0.
-    fn elected(load: Load) -> Self;
+    /// Creates a cluster and elects node 0 as its leader.
+    fn with_leader(settings: RunSettings) -> Self;
 
-    /// Offers these entries, and waits until no node has anything to do. Returns the number of commands that the leader
+    /// Proposes `entries` and runs the cluster until it is idle. Returns the total number of commands that the leader
     /// has applied.
-    fn work(&mut self, entries: Vec<Bytes>) -> u64;
+    fn replicate(&mut self, entries: Vec<Bytes>) -> u64;
 
-    /// Lets every node learn which commands are decided.
-    fn close(&mut self);
+    /// Makes sure that every node learns which commands are decided.
+    fn announce_decided(&mut self);
 
-    /// The number of messages between nodes so far.
-    fn sent(&self) -> u64;
+    /// Returns the number of messages sent between nodes so far.
+    fn messages_sent(&self) -> u64;
 
-    /// Whether every node has applied exactly this number of commands in their order.
-    fn has_all(&self, commands: u64) -> bool;
+    /// Whether every node has applied exactly `count` commands, in order.
+    fn has_applied_exactly(&self, count: u64) -> bool;
 }
 
-/// Runs a library. Each node is a [`Node`].
-pub fn run<N: Node>(load: Load) -> Outcome {
-    run_cluster::<Nodes<N>>(load)
+/// Benchmarks a library through its [`Node`] adapter.
+pub fn run<N: Node>(settings: RunSettings) -> Outcome {
+    run_cluster::<NodeCluster<N>>(settings)
 }
 
-/// Runs `openraft`, which moves its messages itself.
+/// Benchmarks `openraft`, which delivers its own messages and so has no [`Node`] adapter.
 #[cfg(feature = "rafts")]
-pub fn open_raft(load: Load) -> Outcome {
-    run_cluster::<open_raft::Nodes>(load)
+pub fn run_open_raft(settings: RunSettings) -> Outcome {
+    run_cluster::<open_raft::OpenRaftCluster>(settings)
 }
 
-/// Creates the commands and a cluster, and measures the work.
-fn run_cluster<C: Cluster>(load: Load) -> Outcome {
-    let (_, payload, in_flight) = load.cell;
-    let create = |numbers: Range<u64>| numbers.map(|number| command(number, payload)).collect::<Vec<_>>();
-    let (mut first, mut commands) = (create(0..load.warm_up() as u64), create(load.warm_up() as u64..load.total()));
-    let (mut cluster, mut offered, mut answered) = (C::elected(load), 0, true);
-    let mut work = |cluster: &mut C, commands: &mut [Bytes]| {
+/// Creates the commands and a cluster, warms the cluster up, and measures how long it takes to replicate the commands.
+fn run_cluster<C: Cluster>(settings: RunSettings) -> Outcome {
+    let (_, command_bytes, in_flight) = settings.workload;
+    let make_commands =
+        |numbers: Range<u64>| numbers.map(|number| make_command(number, command_bytes)).collect::<Vec<_>>();
+    let mut warm_up_commands = make_commands(0..settings.warm_up_commands() as u64);
+    let mut measured_commands = make_commands(settings.warm_up_commands() as u64..settings.total_commands());
+
+    let mut cluster = C::with_leader(settings);
+    let mut proposed = 0;
+    let mut leader_kept_up = true;
+    let mut replicate_all = |cluster: &mut C, commands: &mut [Bytes]| {
         for group in commands.chunks_mut(in_flight) {
-            offered += in_flight as u64;
-            answered &= cluster.work(entries(group, load.together)) == offered;
+            proposed += in_flight as u64;
+            leader_kept_up &= cluster.replicate(pack_entries(group, settings.batched)) == proposed;
         }
     };
-    work(&mut cluster, &mut first);
-    let (before, start) = (cluster.sent(), Instant::now());
-    work(&mut cluster, &mut commands);
-    let mut counts = Counts::default();
-    counts[MESSAGES] = cluster.sent() - before;
-    cluster.close();
-    let (elapsed, commands) = (start.elapsed(), load.commands as u64);
-    let verified = answered && cluster.has_all(load.total());
+
+    replicate_all(&mut cluster, &mut warm_up_commands);
+
+    let warm_up_messages = cluster.messages_sent();
+    let start = Instant::now();
+    replicate_all(&mut cluster, &mut measured_commands);
+    let mut counts = WorkCounts::default();
+    counts[MESSAGES] = cluster.messages_sent() - warm_up_messages;
+    cluster.announce_decided();
+    let elapsed = start.elapsed();
+    let commands = settings.measured_commands as u64;
+
+    let verified = leader_kept_up && cluster.has_applied_exactly(settings.total_commands());
     Outcome { verified, commands, elapsed, counts, ..Outcome::default() }
 }
 
-/// The nodes of one library with their applications, and the network between them.
-struct Nodes<N: Node> {
+/// A cluster of [`Node`] adapters, each with its application, and the network between them.
+struct NodeCluster<N: Node> {
     nodes: Vec<(N, Application)>,
-    post: Post<N::Message>,
+    network: MemoryNetwork<N::Message>,
 }
 
-/// The network. Every message arrives exactly once, and messages between two nodes arrive in the order of sending.
-struct Post<M> {
-    /// The node that works now.
-    from: usize,
-    /// For each node, the messages that wait for it, and their senders.
-    waiting: Vec<VecDeque<(usize, M)>>,
-    sent: u64,
+/// A reliable in-memory network. Every message arrives exactly once, and those between two nodes arrive in order.
+struct MemoryNetwork<M> {
+    /// The node that is currently running, and therefore the sender of any new message.
+    sender: usize,
+    /// Each node's queue of incoming messages, paired with their senders.
+    inboxes: Vec<VecDeque<(usize, M)>>,
+    messages_sent: u64,
 }
 
-impl<M: Clone> Net<M> for Post<M> {
+impl<M: Clone> Network<M> for MemoryNetwork<M> {
     fn send(&mut self, to: impl IntoIterator<Item = usize>, message: M) {
-        let mut to = to.into_iter().inspect(|_| self.sent += 1);
-        let Some(first) = to.next() else { return };
-        to.for_each(|node| self.waiting[node].push_back((self.from, message.clone())));
-        self.waiting[first].push_back((self.from, message));
+        let mut recipients = to.into_iter().inspect(|_| self.messages_sent += 1);
+        // The first recipient gets the original, which saves a clone.
+        let Some(first) = recipients.next() else { return };
+        for node in recipients {
+            self.inboxes[node].push_back((self.sender, message.clone()));
+        }
+        self.inboxes[first].push_back((self.sender, message));
     }
 
     fn flush(&mut self) {}
 }
 
-impl<N: Node> Nodes<N> {
-    /// Lets the leader work, and then all nodes, until there are no messages.
-    fn settle(&mut self) {
-        let Self { nodes, post } = self;
+impl<N: Node> NodeCluster<N> {
+    /// Runs the nodes in turn, starting with the leader, until none has any messages or pending work.
+    fn run_until_idle(&mut self) {
+        let Self { nodes, network } = self;
         let mut next = Some(0);
         while let Some(id) = next {
             let (node, application) = &mut nodes[id];
-            post.from = id;
-            while let Some((from, message)) = post.waiting[id].pop_front() {
+            network.sender = id;
+            while let Some((from, message)) = network.inboxes[id].pop_front() {
                 node.receive(from, message);
             }
-            node.carry_out(post, application);
-            let others = (id + 1..nodes.len()).chain(0..=id);
-            next = others.into_iter().find(|id| !post.waiting[*id].is_empty() || nodes[*id].0.has_more());
+            node.perform_effects(network, application);
+
+            let mut candidates = (id + 1..nodes.len()).chain(0..=id);
+            next = candidates.find(|&candidate| {
+                let (node, _) = &nodes[candidate];
+                !network.inboxes[candidate].is_empty() || node.has_pending_work()
+            });
         }
+    }
+
+    /// Returns node 0, which is the leader once the election is over.
+    fn leader(&mut self) -> &mut N {
+        let (node, _) = &mut self.nodes[0];
+        node
     }
 }
 
-impl<N: Node> Cluster for Nodes<N> {
-    fn elected(load: Load) -> Self {
-        let nodes = (0..load.cell.0).map(|id| (N::new(id, load, Disk::default()), Application::new(load)));
-        let post = Post { from: 0, waiting: (0..load.cell.0).map(|_| VecDeque::new()).collect(), sent: 0 };
-        let mut cluster = Self { nodes: nodes.collect(), post };
-        for _ in 0..100 {
-            if cluster.nodes[0].0.leads() {
+impl<N: Node> Cluster for NodeCluster<N> {
+    fn with_leader(settings: RunSettings) -> Self {
+        let nodes =
+            (0..settings.node_count()).map(|id| (N::new(id, settings, Disk::default()), Application::new(settings)));
+        let network = MemoryNetwork {
+            sender: 0,
+            inboxes: (0..settings.node_count()).map(|_| VecDeque::new()).collect(),
+            messages_sent: 0,
+        };
+        let mut cluster = Self { nodes: nodes.collect(), network };
+
+        for _ in 0..MAX_ELECTION_ATTEMPTS {
+            if cluster.leader().is_leader() {
                 return cluster;
             }
-            cluster.nodes[0].0.campaign();
-            cluster.settle();
+            cluster.leader().campaign();
+            cluster.run_until_idle();
         }
         panic!("the library did not elect a leader");
     }
 
-    fn work(&mut self, entries: Vec<Bytes>) -> u64 {
-        self.nodes[0].0.offer(entries);
-        self.settle();
-        self.nodes[0].1.applied()
+    fn replicate(&mut self, entries: Vec<Bytes>) -> u64 {
+        self.leader().propose(entries);
+        self.run_until_idle();
+        let (_, leader_application) = &self.nodes[0];
+        leader_application.applied()
     }
 
-    fn close(&mut self) {
-        self.nodes[0].0.close();
-        self.settle();
+    fn announce_decided(&mut self) {
+        self.leader().announce_decided();
+        self.run_until_idle();
     }
 
-    fn sent(&self) -> u64 {
-        self.post.sent
+    fn messages_sent(&self) -> u64 {
+        self.network.messages_sent
     }
 
-    fn has_all(&self, commands: u64) -> bool {
-        self.nodes.iter().all(|(_, application)| application.has_all(commands))
+    fn has_applied_exactly(&self, count: u64) -> bool {
+        self.nodes.iter().all(|(_, application)| application.has_applied_exactly(count))
     }
 }

@@ -1,47 +1,50 @@
-//! What a library must do on one node, and what it can use there.
+//! The interface through which the benchmarks drive a library: [`Node`] adapts the library, and [`Network`] carries its
+//! messages.
 
 use bytes::Bytes;
 
-use crate::{command::Application, disk::Disk, load::Load};
+use crate::{command::Application, disk::Disk, settings::RunSettings};
 
-/// One library on one node. Node 0 becomes the leader and stays the leader, because no clock runs.
+/// One library running on one node. Node 0 becomes the leader and remains so, because no timers run.
 pub trait Node: Sized {
-    /// The type of a message to other nodes.
+    /// The messages that the nodes exchange.
     type Message: Clone;
 
-    /// Creates a node that knows its peers.
-    fn new(id: usize, load: Load, disk: Disk) -> Self;
+    /// Creates the node with index `id`, in a cluster of the size that `settings` specifies.
+    fn new(id: usize, settings: RunSettings, disk: Disk) -> Self;
 
-    /// Tries to become the leader. This is called again until it succeeds.
+    /// Tries to become the leader. The driver repeats this call until it succeeds.
     fn campaign(&mut self);
 
     /// Whether this node is the leader and accepts commands.
-    fn leads(&self) -> bool;
+    fn is_leader(&self) -> bool;
 
-    /// Proposes these entries together.
-    fn offer(&mut self, entries: Vec<Bytes>);
+    /// Proposes `entries` as one group.
+    fn propose(&mut self, entries: Vec<Bytes>);
 
-    /// Receives a message. There may be several before the next call of [`carry_out`](Node::carry_out).
+    /// Handles a message from node `from`. Several may arrive before the next call to
+    /// [`perform_effects`](Node::perform_effects).
     fn receive(&mut self, from: usize, message: Self::Message);
 
-    /// Carries out the effects of the library: send, write, sync, send, apply.
-    fn carry_out(&mut self, net: &mut impl Net<Self::Message>, application: &mut Application);
+    /// Performs the library's pending effects, in this order: send the messages that don't depend on a sync, write the
+    /// records, sync, send the remaining messages, and apply the decided entries.
+    fn perform_effects(&mut self, network: &mut impl Network<Self::Message>, application: &mut Application);
 
-    /// Whether there are more effects to carry out, although no message has arrived.
-    fn has_more(&self) -> bool {
+    /// Whether the node has more work to do even if no message arrives.
+    fn has_pending_work(&self) -> bool {
         false
     }
 
-    /// Lets the leader report the last decided index to the other nodes. Without this call, some libraries report it
-    /// only with the next command.
-    fn close(&mut self);
+    /// Makes the leader announce its last decided index to the followers. Some libraries would otherwise send it only
+    /// with the next command.
+    fn announce_decided(&mut self);
 }
 
-/// The way to the other nodes.
-pub trait Net<M> {
-    /// Sends a message to these nodes, at the latest with the next [`flush`](Self::flush).
+/// A node's connection to the other nodes, for messages of type `M`.
+pub trait Network<M> {
+    /// Sends `message` to the nodes in `to`. It may be buffered until the next [`flush`](Self::flush).
     fn send(&mut self, to: impl IntoIterator<Item = usize>, message: M);
 
-    /// Sends all messages that still wait.
+    /// Sends all buffered messages.
     fn flush(&mut self);
 }

@@ -1,4 +1,4 @@
-//! What the benchmarks have in common: the command line, the loads, and memory that stays.
+//! Setup that the benchmarks share: the command line, the in-memory workloads and the allocator settings.
 
 use std::{
     env,
@@ -7,7 +7,7 @@ use std::{
 
 use clap::{CommandFactory, FromArgMatches, Parser, builder::PossibleValuesParser};
 
-use crate::load::Cell;
+use crate::settings::Workload;
 
 /// The command line of a benchmark.
 #[derive(Parser)]
@@ -30,33 +30,42 @@ pub struct Options {
 }
 
 impl Options {
-    /// Parses the command line of a benchmark, and removes all libraries and all loads that the user has not selected.
-    /// If an argument is wrong, this program ends.
-    pub fn select(libraries: &mut Vec<&'static str>, cells: &mut Vec<Cell>) -> Self {
+    /// Parses the command line, and removes the libraries and workloads that the user hasn't selected. Exits the
+    /// program if an argument is invalid.
+    pub fn parse_and_filter(libraries: &mut Vec<&'static str>, workloads: &mut Vec<Workload>) -> Self {
         let command = Self::command()
-            .mut_arg("only", |only| only.value_parser(PossibleValuesParser::new(&*libraries)))
-            .mut_arg("cell", |cell| cell.value_parser(PossibleValuesParser::new(cells.iter().copied().map(name))));
+            .mut_arg("only", |argument| argument.value_parser(PossibleValuesParser::new(&*libraries)))
+            .mut_arg("cell", |argument| {
+                argument.value_parser(PossibleValuesParser::new(workloads.iter().copied().map(workload_name)))
+            });
         let options = Self::from_arg_matches(&command.get_matches()).unwrap_or_else(|error| error.exit());
+
         libraries.retain(|library| options.only.as_ref().is_none_or(|only| only == library));
-        cells.retain(|cell| options.cell.as_ref().is_none_or(|chosen| *chosen == name(*cell)));
+        workloads.retain(|workload| options.cell.as_ref().is_none_or(|selected| *selected == workload_name(*workload)));
         options
     }
 
-    /// The number of times that each row is measured, and a number by which the commands in a run are divided. `sizes`
-    /// are those of a usual run, of a run with `--quick`, and of a test.
-    pub fn size(&self, sizes: [(usize, usize); 3]) -> (usize, usize) {
-        let (rounds, part) = sizes[if self.bench { usize::from(self.quick) } else { 2 }];
-        (self.rounds.map_or(rounds, |rounds| rounds as usize), part)
+    /// Returns the size of the benchmark as (rounds per row, divisor for the number of commands in a run). `sizes`
+    /// gives this pair for a normal run, for `--quick` and for `cargo test`, in that order. `--rounds` overrides the
+    /// rounds.
+    pub fn benchmark_size(&self, sizes: [(usize, usize); 3]) -> (usize, usize) {
+        let [normal, quick, test] = sizes;
+        let (default_rounds, divisor) = match (self.bench, self.quick) {
+            (true, false) => normal,
+            (true, true) => quick,
+            (false, _) => test,
+        };
+        (self.rounds.map_or(default_rounds, |rounds| rounds as usize), divisor)
     }
 }
 
-/// The name of a load on the command line.
-fn name((nodes, payload, in_flight): Cell) -> String {
-    format!("{nodes},{payload},{in_flight}")
+/// Formats a workload as a value for `--cell`.
+fn workload_name((nodes, command_bytes, in_flight): Workload) -> String {
+    format!("{nodes},{command_bytes},{in_flight}")
 }
 
-/// The loads that are measured in memory.
-pub const CELLS: [Cell; 12] = [
+/// The workloads of the in-memory benchmark, as (nodes, bytes per command, commands in flight).
+pub const MEMORY_WORKLOADS: [Workload; 12] = [
     (3, 16, 1),
     (3, 16, 64),
     (3, 16, 1024),
@@ -71,22 +80,27 @@ pub const CELLS: [Cell; 12] = [
     (5, 1024, 1024),
 ];
 
-/// Runs this program again, with environment variables that make the allocator keep freed memory. Returns `None` if
-/// this program is already the second run.
+/// Reruns this program with environment variables that make the allocator keep freed memory, and returns its exit code.
+/// Returns `None` if this process is already the rerun.
 ///
-/// By default, the allocator of glibc returns the end of its memory to the system and requests it again later, with a
-/// page fault for each page. Whether this happens to a library depends on the position of an earlier log in memory, and
-/// it can cost up to half of the speed. Other allocators ignore these variables.
+/// By default, glibc's allocator returns the top of its heap to the system and requests it again later, at the cost of
+/// a page fault for every page. Whether this hits a library depends on where an earlier log was in memory, and it can
+/// halve the library's speed. Other allocators ignore these variables.
 ///
 /// # Panics
 ///
-/// If this program cannot be started again.
-pub fn again_with_memory_that_stays() -> Option<ExitCode> {
-    if env::var_os(TRIM).is_some() {
+/// If the program can't be restarted.
+pub fn rerun_without_heap_trimming() -> Option<ExitCode> {
+    if env::var_os(TRIM_THRESHOLD_VARIABLE).is_some() {
         return None;
     }
-    let mut again = Command::new(env::current_exe().expect("this program's path should be known"));
-    let status = again.args(env::args_os().skip(1)).env(TRIM, "4000000000").env("MALLOC_MMAP_MAX_", "0").status();
+
+    let mut command = Command::new(env::current_exe().expect("this program's path should be known"));
+    let status = command
+        .args(env::args_os().skip(1))
+        .env(TRIM_THRESHOLD_VARIABLE, "4000000000")
+        .env("MALLOC_MMAP_MAX_", "0")
+        .status();
     Some(if status.expect("restarting this program should succeed").success() {
         ExitCode::SUCCESS
     } else {
@@ -94,4 +108,5 @@ pub fn again_with_memory_that_stays() -> Option<ExitCode> {
     })
 }
 
-const TRIM: &str = "MALLOC_TRIM_THRESHOLD_";
+/// The environment variable for how many free bytes glibc keeps at the top of the heap.
+const TRIM_THRESHOLD_VARIABLE: &str = "MALLOC_TRIM_THRESHOLD_";

@@ -1,184 +1,214 @@
-//! Runs every library, and a library that makes mistakes on purpose.
+//! Tests that every library passes both benchmarks' checks, and that the checks catch a deliberately buggy library.
 
 use std::mem::take;
 
 use bytes::Bytes;
 
 use crate::{
-    Application, Cell, Disk, LIBRARIES, Load, MESSAGES, Net, Node, OURS, RAFT, command::command, durable, memory,
-    options::CELLS, ways,
+    Application, Disk, LIBRARIES, MESSAGES, Network, Node, OUR_RAFT, OURS, RunSettings, Workload, batching_modes,
+    command::make_command, durable, memory, options::MEMORY_WORKLOADS,
 };
 
-/// Short commands, of which every byte is checked.
-fn load(cell: Cell, groups: usize, together: bool) -> Load {
-    Load { every_byte: true, ..Load::new(cell, groups * cell.2, together) }
+/// Returns settings for a run of `groups` groups of commands, in which every byte is checked.
+fn checked_settings(workload: Workload, groups: usize, batched: bool) -> RunSettings {
+    let (_, _, in_flight) = workload;
+    RunSettings { check_every_byte: true, ..RunSettings::new(workload, groups * in_flight, batched) }
 }
 
-const SMALL: Cell = (3, 32, 8);
+/// Three nodes, 32-byte commands and eight commands in flight.
+const SMALL_WORKLOAD: Workload = (3, 32, 8);
 
 #[test]
-fn every_library_orders_all_commands_in_every_cell_in_memory() {
-    for (cell, together) in CELLS.into_iter().flat_map(|cell| ways(cell).iter().map(move |way| (cell, *way))) {
+fn every_library_replicates_every_workload_in_memory() {
+    let with_batching_modes = |workload| batching_modes(workload).iter().map(move |&batched| (workload, batched));
+    for (workload, batched) in MEMORY_WORKLOADS.into_iter().flat_map(with_batching_modes) {
         for library in LIBRARIES {
             let Some(run) = library.in_memory else { continue };
-            let outcome = run(load(cell, 3, together));
-            let name = format!("{} {together} {cell:?}", library.name);
-            assert!(outcome.verified, "{name}");
-            // Our logs send one message and one answer to each follower for all commands that are offered together.
-            let messages = 3 * 2 * (cell.0 as u64 - 1);
-            assert!(
-                ![OURS, RAFT].contains(&library.name) || outcome.counts[MESSAGES] == messages,
-                "{name}: {outcome:?}"
-            );
+            let outcome = run(checked_settings(workload, 3, batched));
+            let context = format!("{} {batched} {workload:?}", library.name);
+            assert!(outcome.verified, "{context}");
+
+            // For each of the three groups, our logs exchange one message and one reply with each follower.
+            let (node_count, _, _) = workload;
+            let expected_messages = 3 * 2 * (node_count as u64 - 1);
+            if [OURS, OUR_RAFT].contains(&library.name) {
+                assert!(outcome.counts[MESSAGES] == expected_messages, "{context}: {outcome:?}");
+            }
         }
     }
 }
 
 #[test]
-fn every_library_orders_all_commands_in_every_way_on_disks() {
+fn every_library_replicates_durably_with_any_batching_and_pipelining() {
     let dir = tempfile::tempdir().expect("a directory");
-    let many = [1, 4, usize::MAX].map(|pipeline| [false, true].map(|it| Load { pipeline, ..load(SMALL, 8, it) }));
-    for load in many.concat().into_iter().chain([load((3, 32, 1), 64, false)]) {
+    let concurrent_settings = [1, 4, usize::MAX].map(|pipeline_depth| {
+        [false, true].map(|batched| RunSettings { pipeline_depth, ..checked_settings(SMALL_WORKLOAD, 8, batched) })
+    });
+    let single_client_settings = checked_settings((3, 32, 1), 64, false);
+
+    for settings in concurrent_settings.concat().into_iter().chain([single_client_settings]) {
         for library in LIBRARIES {
             let Some(run) = library.durable else { continue };
             let dir = tempfile::tempdir_in(&dir).expect("a directory");
-            let outcome = run(load, dir.path());
-            let (name, in_flight) = (format!("{} {load:?}: {outcome:?}", library.name), load.cell.2);
-            assert!(outcome.verified, "{name}");
-            // The last commands of the warm-up may be applied together with the first measured ones.
-            assert!((load.commands - in_flight..=load.commands).contains(&(outcome.commands as usize)), "{name}");
-            assert!(outcome.latencies.is_sorted(), "{name}");
+            let outcome = run(settings, dir.path());
+            let context = format!("{} {settings:?}: {outcome:?}", library.name);
+            let in_flight = settings.in_flight();
+
+            assert!(outcome.verified, "{context}");
+            // The last warm-up commands may be applied together with the first measured ones.
+            assert!(
+                (settings.measured_commands - in_flight..=settings.measured_commands)
+                    .contains(&(outcome.commands as usize)),
+                "{context}"
+            );
+            assert!(outcome.latencies.is_sorted(), "{context}");
+
             let [syncs, bytes, messages, _] = outcome.counts;
             if library.name == crate::IDEAL {
-                let rounds = (load.commands / in_flight) as u64;
-                assert_eq!((syncs, messages), (rounds, 2 * rounds), "{name}");
+                let round_trips = (settings.measured_commands / in_flight) as u64;
+                assert_eq!((syncs, messages), (round_trips, 2 * round_trips), "{context}");
                 continue;
             }
-            assert_eq!(outcome.latencies.len() as u64, outcome.commands, "{name}");
-            assert!(2 * 32 * outcome.commands < bytes, "a quorum has written all commands: {name}");
-            assert!(0 < syncs && 0 < messages, "{name}");
-            // A lone command costs a sync on each node. Two of three nodes are enough to continue, and the slowest one
-            // may write two commands at once.
-            let each = syncs as f64 / outcome.commands as f64;
-            assert!(1 < in_flight || (1.9..=3.3).contains(&each), "{name}");
+
+            assert_eq!(outcome.latencies.len() as u64, outcome.commands, "{context}");
+            assert!(2 * 32 * outcome.commands < bytes, "a quorum has written all commands: {context}");
+            assert!(syncs > 0 && messages > 0, "{context}");
+
+            // With one command in flight, each command costs a sync on every node. The average can be lower, because
+            // two of the three nodes are enough to continue and the slowest may sync two commands at once.
+            let syncs_per_command = syncs as f64 / outcome.commands as f64;
+            assert!(in_flight > 1 || (1.9..=3.3).contains(&syncs_per_command), "{context}");
         }
     }
 }
 
 #[test]
-fn an_application_detects_every_mistake() {
-    let number = |number| command(number, 32).to_vec();
-    let has_all = |commands, entries: &[Vec<u8>]| {
-        let mut application = Application::new(load(SMALL, 1, false));
-        entries.iter().for_each(|entry| application.apply(entry));
-        application.has_all(commands)
+fn application_detects_missing_duplicate_reordered_and_altered_commands() {
+    let command_at = |sequence_number| make_command(sequence_number, 32).to_vec();
+    let accepts = |count, entries: &[Vec<u8>]| {
+        let mut application = Application::new(checked_settings(SMALL_WORKLOAD, 1, false));
+        for entry in entries {
+            application.apply(entry);
+        }
+        application.has_applied_exactly(count)
     };
-    assert!(has_all(2, &[number(0), number(1)]));
-    assert!(has_all(2, &[[number(0), number(1)].concat()]));
-    assert!(!has_all(1, &[number(1)]), "a command is missing");
-    assert!(!has_all(2, &[number(0), number(0)]), "a command is repeated");
-    assert!(!has_all(3, &[number(0), number(2), number(1)]), "the order is wrong");
-    assert!(!has_all(1, &[number(0)[..31].to_vec()]), "a command is too short");
-    for at in 0..32 {
-        let mut changed = number(0);
-        changed[at] ^= 1;
-        assert!(!has_all(1, &[changed]), "byte {at} was changed");
+
+    assert!(accepts(2, &[command_at(0), command_at(1)]));
+    assert!(accepts(2, &[[command_at(0), command_at(1)].concat()]));
+
+    assert!(!accepts(1, &[command_at(1)]), "a command is missing");
+    assert!(!accepts(2, &[command_at(0), command_at(0)]), "a command is repeated");
+    assert!(!accepts(3, &[command_at(0), command_at(2), command_at(1)]), "the order is wrong");
+    assert!(!accepts(1, &[command_at(0)[..31].to_vec()]), "a command is too short");
+
+    for position in 0..32 {
+        let mut altered = command_at(0);
+        altered[position] ^= 1;
+        assert!(!accepts(1, &[altered]), "byte {position} was changed");
     }
 }
 
 #[test]
-fn a_run_with_a_mistake_is_void() {
+fn run_of_a_buggy_library_is_invalid() {
     let dir = tempfile::tempdir().expect("a directory");
-    let load = load(SMALL, 8, false);
-    let in_memory = [
-        memory::run::<Made<SOUND>>,
-        memory::run::<Made<LOSES>>,
-        memory::run::<Made<SWAPS>>,
-        memory::run::<Made<REPEATS>>,
-        memory::run::<Made<CHANGES>>,
-        memory::run::<Made<LATE>>,
+    let settings = checked_settings(SMALL_WORKLOAD, 8, false);
+
+    let memory_runs = [
+        memory::run::<FakeNode<NO_BUG>>,
+        memory::run::<FakeNode<LOSES_COMMAND>>,
+        memory::run::<FakeNode<REORDERS_COMMANDS>>,
+        memory::run::<FakeNode<DUPLICATES_COMMAND>>,
+        memory::run::<FakeNode<ALTERS_COMMAND>>,
+        memory::run::<FakeNode<APPLIES_LATE>>,
     ];
-    let outcomes = in_memory.map(|run| run(load));
+    let outcomes = memory_runs.map(|run| run(settings));
     assert_eq!(outcomes.each_ref().map(|outcome| outcome.verified), [true, false, false, false, false, false]);
     assert_eq!(outcomes[0].counts[MESSAGES], 2 * 8, "messages after the last command are not counted");
-    let durable = [
-        durable::run::<Made<SOUND>>,
-        durable::run::<Made<SWAPS>>,
-        durable::run::<Made<REPEATS>>,
-        durable::run::<Made<CHANGES>>,
+
+    let durable_runs = [
+        durable::run::<FakeNode<NO_BUG>>,
+        durable::run::<FakeNode<REORDERS_COMMANDS>>,
+        durable::run::<FakeNode<DUPLICATES_COMMAND>>,
+        durable::run::<FakeNode<ALTERS_COMMAND>>,
     ];
-    let mut runs = 0;
-    let verified = durable.map(|run| {
-        runs += 1;
-        run(Load { pipeline: 1, ..load }, &dir.path().join(runs.to_string())).verified
+    let mut run_number = 0;
+    let verified = durable_runs.map(|run| {
+        run_number += 1;
+        run(RunSettings { pipeline_depth: 1, ..settings }, &dir.path().join(run_number.to_string())).verified
     });
     assert_eq!(verified, [true, false, false, false]);
 }
 
-/// A library for these tests. Its leader decides alone, and sends the entries to the other nodes. `FAULT` selects the
-/// mistake that the library makes.
-struct Made<const FAULT: u8> {
+/// A fake library whose leader decides alone and sends the entries to the other nodes. `BUG` selects which of the bugs
+/// below it has.
+struct FakeNode<const BUG: u8> {
     id: usize,
-    nodes: usize,
-    entries: Vec<Bytes>,
-    is_closed: bool,
+    node_count: usize,
+    pending_entries: Vec<Bytes>,
+    /// Whether the driver has called `announce_decided`, which it does after the last command.
+    has_announced: bool,
 }
 
-const SOUND: u8 = 0;
+const NO_BUG: u8 = 0;
 /// The last node misses a command.
-const LOSES: u8 = 1;
-/// The last node receives another order.
-const SWAPS: u8 = 2;
+const LOSES_COMMAND: u8 = 1;
+/// The last node receives the commands in the wrong order.
+const REORDERS_COMMANDS: u8 = 2;
 /// The last node receives a command twice.
-const REPEATS: u8 = 3;
-/// The last node receives a changed command.
-const CHANGES: u8 = 4;
-/// The leader applies its commands only at the end.
-const LATE: u8 = 5;
+const DUPLICATES_COMMAND: u8 = 3;
+/// The last node receives an altered command.
+const ALTERS_COMMAND: u8 = 4;
+/// The leader applies its commands only at the end of the run.
+const APPLIES_LATE: u8 = 5;
 
-impl<const FAULT: u8> Node for Made<FAULT> {
+impl<const BUG: u8> Node for FakeNode<BUG> {
     type Message = Vec<Bytes>;
 
-    fn new(id: usize, load: Load, _disk: Disk) -> Self {
-        Self { id, nodes: load.cell.0, entries: Vec::new(), is_closed: false }
+    fn new(id: usize, settings: RunSettings, _disk: Disk) -> Self {
+        Self { id, node_count: settings.node_count(), pending_entries: Vec::new(), has_announced: false }
     }
 
     fn campaign(&mut self) {}
 
-    fn leads(&self) -> bool {
+    fn is_leader(&self) -> bool {
         self.id == 0
     }
 
-    fn offer(&mut self, entries: Vec<Bytes>) {
-        self.entries.extend(entries);
+    fn propose(&mut self, entries: Vec<Bytes>) {
+        self.pending_entries.extend(entries);
     }
 
     fn receive(&mut self, _from: usize, entries: Vec<Bytes>) {
-        self.entries.extend(entries);
+        self.pending_entries.extend(entries);
     }
 
-    fn carry_out(&mut self, net: &mut impl Net<Vec<Bytes>>, application: &mut Application) {
-        if FAULT == LATE && self.leads() && !self.is_closed {
+    fn perform_effects(&mut self, network: &mut impl Network<Vec<Bytes>>, application: &mut Application) {
+        if BUG == APPLIES_LATE && self.is_leader() && !self.has_announced {
             return;
         }
-        let mut entries = take(&mut self.entries);
-        if self.leads() && (self.is_closed || !entries.is_empty()) {
-            net.send(1..self.nodes, entries.clone());
-            net.flush();
+
+        let mut entries = take(&mut self.pending_entries);
+        if self.is_leader() && (self.has_announced || !entries.is_empty()) {
+            network.send(1..self.node_count, entries.clone());
+            network.flush();
         }
-        if self.id == self.nodes - 1 && !entries.is_empty() {
-            match FAULT {
-                LOSES => drop(entries.pop()),
-                SWAPS => entries.reverse(),
-                REPEATS => entries.push(entries[0].clone()),
-                CHANGES => entries[0] = command(u64::MAX, 32),
+
+        if self.id == self.node_count - 1 && !entries.is_empty() {
+            match BUG {
+                LOSES_COMMAND => drop(entries.pop()),
+                REORDERS_COMMANDS => entries.reverse(),
+                DUPLICATES_COMMAND => entries.push(entries[0].clone()),
+                ALTERS_COMMAND => entries[0] = make_command(u64::MAX, 32),
                 _ => {}
             }
         }
-        entries.iter().for_each(|entry| application.apply(entry));
+
+        for entry in &entries {
+            application.apply(entry);
+        }
     }
 
-    fn close(&mut self) {
-        self.is_closed = true;
+    fn announce_decided(&mut self) {
+        self.has_announced = true;
     }
 }

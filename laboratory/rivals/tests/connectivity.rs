@@ -1,8 +1,9 @@
-//! The experiment of the paper of OmniPaxos, with its library. `UPDATE_GOLDEN=1` draws the figure of the book again.
+//! Repeats the partial-connectivity experiment from the OmniPaxos paper with the real library, and checks that the
+//! book's figure matches the result. Run with `UPDATE_GOLDEN=1` to redraw the figure.
 
 use std::{env, fs, path::Path, process::Command};
 
-/// The command below the figure.
+/// The arguments of the command that is printed below the figure.
 const ARGUMENTS: &str = "connectivity --protocols multi,raft,stubborn --runs 3";
 
 #[test]
@@ -14,15 +15,17 @@ fn omnipaxos_recovers_within_four_timeouts_in_all_cases() {
     assert!(output.status.success(), "{table}{}", String::from_utf8_lossy(&output.stderr));
     println!("{table}");
 
-    // The gap is the last column. A round takes 200 ms, and a client may need two attempts of 50 ms to find the leader.
+    // The last column is the downtime, the longest time without a reply, in milliseconds. An election round takes 200
+    // ms, and a client may need two attempts of 50 ms each to find the leader. There is one row for each of the three
+    // patterns of broken links.
     let rows = table.lines().filter(|line| line.starts_with("OmniPaxos"));
-    let gaps: Vec<f64> = rows.map(|row| row.rsplit(' ').next().unwrap().parse().unwrap()).collect();
-    assert!(gaps.len() == 3 && gaps.iter().all(|gap| *gap < 4.0 * 200.0 + 100.0), "{gaps:?}");
+    let downtimes: Vec<f64> = rows.map(|row| row.rsplit(' ').next().unwrap().parse().unwrap()).collect();
+    assert!(downtimes.len() == 3 && downtimes.iter().all(|downtime| *downtime < 4.0 * 200.0 + 100.0), "{downtimes:?}");
 
-    let drawn = fs::read_to_string(directory.path().join("figures/connectivity.svg")).unwrap();
-    let book = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/src/figures/connectivity.svg");
+    let figure = fs::read_to_string(directory.path().join("figures/connectivity.svg")).unwrap();
+    let book_figure_path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/src/figures/connectivity.svg");
     if env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(&book, &drawn).unwrap();
+        fs::write(&book_figure_path, &figure).unwrap();
     }
-    assert!(fs::read_to_string(book).unwrap() == drawn, "the figure in the book is different");
+    assert!(fs::read_to_string(book_figure_path).unwrap() == figure, "the figure in the book is different");
 }

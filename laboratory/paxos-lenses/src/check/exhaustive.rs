@@ -1,4 +1,5 @@
-//! Searches all runs of one protocol, and prints the limits and the verdict.
+//! Runs the model checker on one protocol and prints the verdict: either the invariants hold, or a counterexample
+//! violates one, or the search stopped before it had covered every run.
 
 use std::{fmt::Display, process::ExitCode, str::FromStr, sync::atomic::Ordering};
 
@@ -17,22 +18,29 @@ use paxos_quick::{
 use paxos_sim::{Bounds, Header, Invariant, Loopback, Script, Setting, World, write_path};
 use serde_json::json;
 
-use crate::search::{self, Line};
+use crate::reporting::{self, StatusLine};
 
-/// A search of all runs of a protocol, or of one of its mutants.
-pub(super) struct Searching<'a, Q> {
-    pub(super) search: &'a SearchOptions,
-    pub(super) name: &'static str,
+/// An exhaustive search of a protocol or one of its mutants (versions with a deliberate bug), with requests of type
+/// `Q`.
+///
+/// The protocol is selected at run time, so the search is a [`Visitor`] that receives a constructor for the protocol's
+/// processes.
+pub(super) struct ExhaustiveSearch<'a, Q> {
+    pub(super) search_options: &'a SearchOptions,
+    pub(super) protocol: &'static str,
     pub(super) mutant: Option<Mutant>,
-    /// The options of this protocol, for the JSON output.
-    pub(super) about: serde_json::Value,
+    /// The protocol-specific options, which are added to the JSON output.
+    pub(super) json_fields: serde_json::Value,
+    /// The cluster's quorums, its disk model, and how a node receives its own messages.
     pub(super) setting: Setting,
+    /// The requests, timeouts and disk losses that a run may contain. Crashes and duplicates come from
+    /// `search_options`.
     pub(super) bounds: Bounds<Q>,
-    /// The script at whose end the search begins.
-    pub(super) from: Option<Script>,
+    /// A script to replay first. The search starts from its final state.
+    pub(super) start_script: Option<Script>,
 }
 
-impl Visitor<char> for Searching<'_, single::Request<char>> {
+impl Visitor<char> for ExhaustiveSearch<'_, single::Request<char>> {
     type Output = anyhow::Result<ExitCode>;
 
     fn decision<P: Decision<char>>(self, make: impl Make<P>) -> Self::Output {
@@ -40,7 +48,7 @@ impl Visitor<char> for Searching<'_, single::Request<char>> {
     }
 }
 
-impl Visitor<String> for Searching<'_, multi::Request<String>> {
+impl Visitor<String> for ExhaustiveSearch<'_, multi::Request<String>> {
     type Output = anyhow::Result<ExitCode>;
 
     fn log<P: Log<String>>(self, make: impl Make<P>) -> Self::Output {
@@ -48,7 +56,7 @@ impl Visitor<String> for Searching<'_, multi::Request<String>> {
     }
 }
 
-impl Visitor<String> for Searching<'_, paxos_epaxos::Request<paxos_epaxos::Note>> {
+impl Visitor<String> for ExhaustiveSearch<'_, paxos_epaxos::Request<paxos_epaxos::Note>> {
     type Output = anyhow::Result<ExitCode>;
 
     fn graph<P: Graph>(self, make: impl Make<P>) -> Self::Output {
@@ -56,13 +64,20 @@ impl Visitor<String> for Searching<'_, paxos_epaxos::Request<paxos_epaxos::Note>
     }
 }
 
-impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> {
+impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<'_, Q> {
+    /// Runs the search, prints the result and saves any counterexample. `make` creates each node's process.
     fn run<P: Subject<Request = Q>>(&self, make: impl Make<P>) -> anyhow::Result<ExitCode> {
-        let Self { search: flags, name, mutant, setting, .. } = self;
-        let fresh = World::new(*setting, |id| make(id, setting.quorums));
-        let begun = self.from.as_ref().map(|script| script.replay(fresh.clone(), &mut ())).transpose();
-        let begun = begun.map_err(|error| invalid(format_args!("--from: {error}")))?;
-        let world = begun.map_or_else(|| fresh.clone(), |begun| begun.world.with_nothing_spent());
+        let Self { search_options: flags, protocol, mutant, setting, .. } = self;
+        let initial_world = World::new(*setting, |id| make(id, setting.quorums));
+        let replayed =
+            self.start_script.as_ref().map(|script| script.replay(initial_world.clone(), &mut ())).transpose();
+        let replayed = replayed.map_err(|error| invalid(format_args!("--from: {error}")))?;
+        let world = match replayed {
+            // The script's steps don't count towards the search's bounds.
+            Some(replayed) => replayed.world.with_nothing_spent(),
+            None => initial_world.clone(),
+        };
+
         let bounds = Bounds {
             duplicates: flags.duplicates.into(),
             crashes: flags.crashes.into(),
@@ -71,90 +86,118 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
         };
         let invariants = if flags.invariants.is_empty() { Invariant::ALL.to_vec() } else { flags.invariants.clone() };
         let stop = progress::stop_on_interrupt()?;
-        let (bytes, depth) = (flags.max_memory.saturating_mul(1 << 20), flags.depth.unwrap_or(usize::MAX));
-        let limits =
-            Limits { invariants, states: flags.max_states, bytes, depth, threads: flags.threads.count(), stop };
-        let line = Line::new("checking", flags.json);
-        let tell = |progress: &_| line.show(progress);
+        let max_bytes = flags.max_memory.saturating_mul(1 << 20);
+        let max_depth = flags.depth.unwrap_or(usize::MAX);
+        let limits = Limits {
+            invariants,
+            states: flags.max_states,
+            bytes: max_bytes,
+            depth: max_depth,
+            threads: flags.threads.count(),
+            stop,
+        };
+
+        let status_line = StatusLine::new("checking", flags.json);
+        let on_progress = |progress: &_| status_line.show_progress(progress);
         let report = match &flags.state_file {
-            None => Ok(check(&world, &bounds, &limits, tell)),
+            None => Ok(check(&world, &bounds, &limits, on_progress)),
             Some(file) => {
-                let model = mutant.map_or_else(|| (*name).to_owned(), |mutant| format!("{name}, {}", mutant.name()));
-                check_with_file(&world, &bounds, &limits, (file, &model), tell)
+                let model =
+                    mutant.map_or_else(|| (*protocol).to_owned(), |mutant| format!("{protocol}, {}", mutant.name()));
+                check_with_file(&world, &bounds, &limits, (file, &model), on_progress)
             }
         };
-        line.clear();
+        status_line.clear();
         let report = report?;
-        let (script, code) = match &report.verdict {
+
+        let (counterexample, exit_code) = match &report.verdict {
             Verdict::Violated { invariant, path } => {
                 let Setting { quorums, disk, loopback } = *setting;
-                let (protocol, mutant) = ((*name).to_owned(), mutant.map(|mutant| mutant.to_string()));
-                let (options, expect) =
-                    (self.from.as_ref().map(|from| from.header.options.clone()).unwrap_or_default(), Some(*invariant));
-                let header = Header { protocol, quorums, disk, loopback, mutant, options, expect };
-                let about = format!("A shortest run that violates {invariant}: {}.", counted(path.len(), "step"));
-                // The commands of the first script come between the head and the choices that were found.
-                let first = self.from.iter().flat_map(|from| from.texts().1).map(|command| format!("{command}\n"));
-                let text = write_path(&header, &about, world, path).replacen(
-                    "\n\n",
-                    &format!("\n\n{}", first.collect::<String>()),
-                    1,
-                );
-                (Some(Script::parse(&text)?.replay(fresh, &mut ())?.text), 1)
+                let protocol = (*protocol).to_owned();
+                let mutant = mutant.map(|mutant| mutant.to_string());
+                let options = self.start_script.as_ref().map(|start| start.header.options.clone()).unwrap_or_default();
+                let header = Header { protocol, quorums, disk, loopback, mutant, options, expect: Some(*invariant) };
+                let description = format!("A shortest run that violates {invariant}: {}.", counted(path.len(), "step"));
+
+                // Insert the start script's commands after the blank line that ends the header, so that they precede
+                // the steps that the search found.
+                let mut start_commands = String::new();
+                if let Some(start_script) = &self.start_script {
+                    let (_header_lines, commands) = start_script.texts();
+                    start_commands.extend(commands.iter().map(|command| format!("{command}\n")));
+                }
+                let text = write_path(&header, &description, world, path);
+                let text = text.replacen("\n\n", &format!("\n\n{start_commands}"), 1);
+
+                // Replaying the script annotates each command with its effects.
+                (Some(Script::parse(&text)?.replay(initial_world, &mut ())?.text), 1)
             }
             Verdict::Holds => (None, 0),
             Verdict::NotExhaustive => (None, UNDECIDED),
         };
-        self.print(&report, &limits, script.as_deref());
-        if let Some(script) = script {
-            let default = format!("{}.script", mutant.map_or(*name, |mutant| mutant.name()));
-            search::save(&script, flags.save.as_deref(), &default, flags.json)?;
+
+        self.print(&report, &limits, counterexample.as_deref());
+        if let Some(script) = counterexample {
+            let default_file_name = format!("{}.script", mutant.map_or(*protocol, |mutant| mutant.name()));
+            reporting::save_counterexample(&script, flags.save.as_deref(), &default_file_name, flags.json)?;
         }
-        Ok(ExitCode::from(code))
+        Ok(ExitCode::from(exit_code))
     }
 
-    fn print<C>(&self, report: &Report<C>, limits: &Limits, script: Option<&str>) {
-        let (flags, progress) = (self.search, &report.progress);
-        let own = if self.setting.loopback == Loopback::AtOnce { SelfDelivery::AtOnce } else { SelfDelivery::InFlight };
-        let (verdict, invariant, length, text) = match &report.verdict {
+    /// Prints the verdict, the statistics and any counterexample, as text or as JSON.
+    fn print<C>(&self, report: &Report<C>, limits: &Limits, counterexample: Option<&str>) {
+        let flags = self.search_options;
+        let progress = &report.progress;
+        let self_delivery =
+            if self.setting.loopback == Loopback::AtOnce { SelfDelivery::AtOnce } else { SelfDelivery::InFlight };
+
+        let (verdict, invariant, path_length, summary) = match &report.verdict {
             Verdict::Violated { invariant, path } => {
                 let steps = counted(path.len(), "step");
                 let text = format!("violated: {invariant}, after {steps}\n{}", invariant_note(*invariant));
                 ("violated", Some(invariant.name()), Some(path.len()), text)
             }
             Verdict::Holds => {
-                let only = match own {
+                let coverage_note = match self_delivery {
                     SelfDelivery::InFlight => String::new(),
-                    SelfDelivery::AtOnce if self.from.is_some() => {
-                        format!("\n{AT_ONCE}, as the script's `loopback` line specifies")
+                    SelfDelivery::AtOnce if self.start_script.is_some() => {
+                        format!("\n{SELF_DELIVERY_NOTE}, as the script's `loopback` line specifies")
                     }
                     SelfDelivery::AtOnce => {
-                        format!("\n{AT_ONCE}\nhelp: use --own in-flight to search the other runs too")
+                        format!("\n{SELF_DELIVERY_NOTE}\nhelp: use --own in-flight to search the other runs too")
                     }
                 };
-                let which = if flags.invariants.is_empty() { "an invariant" } else { "an invariant that you selected" };
-                ("holds", None, None, format!("holds: no run within the search bounds violates {which}{only}"))
+                let checked_invariants =
+                    if flags.invariants.is_empty() { "an invariant" } else { "an invariant that you selected" };
+                (
+                    "holds",
+                    None,
+                    None,
+                    format!("holds: no run within the search bounds violates {checked_invariants}{coverage_note}"),
+                )
             }
             Verdict::NotExhaustive => {
-                ("not exhaustive", None, None, not_exhaustive(progress, limits, flags.state_file.is_some()))
+                ("not exhaustive", None, None, not_exhaustive_message(progress, limits, flags.state_file.is_some()))
             }
         };
+
         if flags.json {
-            let mut found = json!({
-                "protocol": self.name, "crashes": flags.crashes, "duplicates": flags.duplicates,
-                "quorums": self.setting.quorums.to_string(), "own": own.name(), "depth_limit": flags.depth,
-                "verdict": verdict, "invariant": invariant, "length": length, "script": script,
+            let mut output = json!({
+                "protocol": self.protocol, "crashes": flags.crashes, "duplicates": flags.duplicates,
+                "quorums": self.setting.quorums.to_string(), "own": self_delivery.name(), "depth_limit": flags.depth,
+                "verdict": verdict, "invariant": invariant, "length": path_length, "script": counterexample,
                 "states": progress.states, "choices": progress.choices, "depth": progress.depth,
                 "seconds": progress.elapsed.as_secs_f64(), "states_per_second": progress.states_per_second(),
-                "bytes": progress.bytes, "resident": progress.resident, "state_file_bytes": progress.file_bytes, "threads": flags.threads.count().get(),
-                "collision_chance": progress.collision_chance(),
+                "bytes": progress.bytes, "resident": progress.resident, "state_file_bytes": progress.file_bytes,
+                "threads": flags.threads.count().get(), "collision_chance": progress.collision_chance(),
             });
-            if let (Some(found), Some(about)) = (found.as_object_mut(), self.about.as_object()) {
-                found.extend(about.clone());
+            if let (Some(fields), Some(protocol_fields)) = (output.as_object_mut(), self.json_fields.as_object()) {
+                fields.extend(protocol_fields.clone());
             }
-            return say(found);
+            return say(output);
         }
-        if let Some(script) = script {
+
+        if let Some(script) = counterexample {
             say(script);
         }
         say(format_args!(
@@ -163,34 +206,37 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
             grouped(progress.states),
             grouped(progress.choices),
             progress.depth,
-            search::time(progress.elapsed.as_secs_f64()),
+            reporting::format_duration(progress.elapsed.as_secs_f64()),
             grouped(progress.states_per_second() as usize),
-            search::memory(progress),
+            reporting::format_memory(progress),
             progress.collision_chance()
         ));
-        say(text);
+        say(summary);
     }
 }
 
-const AT_ONCE: &str = "note: the search covered only runs in which a node receives its own messages immediately";
+const SELF_DELIVERY_NOTE: &str =
+    "note: the search covered only runs in which a node receives its own messages immediately";
 
-/// The verdict of a search that ended early: what ended it, and how to get further.
-fn not_exhaustive(progress: &Progress, limits: &Limits, has_file: bool) -> String {
-    let (why, help) = if limits.states <= progress.states {
+/// Formats the verdict of a search that stopped early, with the reason and advice on how to search further.
+fn not_exhaustive_message(progress: &Progress, limits: &Limits, has_state_file: bool) -> String {
+    let (reason, help) = if progress.states >= limits.states {
         ("reached its limit on the number of states", "raise --max-states, or use smaller bounds")
-    } else if limits.depth <= progress.depth {
+    } else if progress.depth >= limits.depth {
         ("reached its limit on the length of a run", "raise or remove --steps to search longer runs")
     } else if !limits.stop.load(Ordering::Relaxed) {
         ("reached its memory limit", "raise --max-memory, or use smaller bounds")
-    } else if has_file {
+    } else if has_state_file {
         ("was interrupted", "run the same command to continue")
     } else {
         ("was interrupted", "use --state-file FILE to make a search resumable")
     };
-    let saved = if has_file { "\nnote: a search with the same bounds will resume from the state file" } else { "" };
+
+    let resume_note =
+        if has_state_file { "\nnote: a search with the same bounds will resume from the state file" } else { "" };
     format!(
-        "not exhaustive: no violation was found, but the search {why} before it had covered every run\nhelp: \
-         {help}{saved}"
+        "not exhaustive: no violation was found, but the search {reason} before it had covered every run\nhelp: \
+         {help}{resume_note}"
     )
 }
 
@@ -201,7 +247,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_incomplete_search_names_the_limit_that_ended_it() {
+    fn incomplete_search_reports_why_it_stopped() {
         let elapsed = Duration::ZERO;
         let progress = Progress {
             states: 9,
@@ -215,14 +261,15 @@ mod tests {
         };
         let interrupted = Limits::default();
         interrupted.stop.store(true, Ordering::Relaxed);
-        for (limits, help) in [
+
+        for (limits, expected_help) in [
             (Limits { states: 9, ..Limits::default() }, "help: raise --max-states"),
             (Limits { depth: 3, ..Limits::default() }, "help: raise or remove --steps"),
             (Limits { bytes: 99, ..Limits::default() }, "help: raise --max-memory"),
             (interrupted, "help: run the same command"),
         ] {
-            let text = not_exhaustive(&progress, &limits, true);
-            assert!(text.contains(help), "{text}");
+            let text = not_exhaustive_message(&progress, &limits, true);
+            assert!(text.contains(expected_help), "{text}");
         }
     }
 }

@@ -1,4 +1,5 @@
-//! A small version of Maelstrom: node processes on an unreliable network, clients, and the record of their requests.
+//! A small substitute for Maelstrom. It sends random client requests to real node processes while injecting faults, and
+//! records the client history for the linearizability checker.
 
 use std::{
     collections::BTreeSet,
@@ -14,165 +15,199 @@ use paxos_torture::maelstrom::{KEY_DOES_NOT_EXIST, Line, PRECONDITION_FAILED, TI
 use rand::RngExt as _;
 use serde_json::{Value, json};
 
-use super::rig::{Counts, Rig};
+use super::cluster::{Cluster, FaultCounts};
 
 /// The results of a run.
 #[derive(Default)]
-pub(super) struct Seen {
+pub(super) struct RunResults {
     pub(super) history: Vec<Call>,
-    /// Problems that the history does not show, such as invalid answers and nodes that ended unexpectedly.
-    pub(super) wrong: Vec<String>,
-    pub(super) faults: Counts,
+    /// Failures that don't appear in the history, such as invalid responses and nodes that exited unexpectedly.
+    pub(super) errors: Vec<String>,
+    pub(super) faults: FaultCounts,
 }
 
-/// Runs a cluster with faults that the seed selects, until the time is over or `stop` is set. Then all faults end, and
-/// the clients read every key and write once more. The data and logs of the nodes are in `directory`.
-pub(super) fn run(flags: &Maelstrom, seed: u64, directory: &Path, stop: &AtomicBool) -> anyhow::Result<Seen> {
-    let rig = Rig::new(flags.nodes, seed, directory.to_owned(), flags.mutant)?;
-    let clients = (1..=CLIENTS).map(|id| Client { id, asked: None }).collect();
-    let (generator, clock, seen) = (Generator::new(0, Some(RENAMED_AT)), Instant::now(), Seen::default());
-    let mut run = Run { rig, clients, newest: CLIENTS, generator, seen, asked: 0, clock };
-    if !run.until(|run| run.rig.is_ready()) {
-        let exits: Vec<String> = run.rig.ended().iter().map(|exit| format!("; {exit}")).collect();
-        bail!("the nodes were not ready within {RECOVERY:?}{}", exits.concat());
+/// Runs a cluster with faults selected by `seed`, until the time is up or `stop` is set. It then ends all faults and
+/// checks that the cluster recovers. The nodes keep their data and logs in `directory`.
+pub(super) fn run(flags: &Maelstrom, seed: u64, directory: &Path, stop: &AtomicBool) -> anyhow::Result<RunResults> {
+    let cluster = Cluster::new(flags.nodes, seed, directory.to_owned(), flags.mutant)?;
+    let clients = (1..=CLIENT_COUNT).map(|id| Client { id, pending: None }).collect();
+    let generator = Generator::new(0, Some(OPERATIONS_PER_KEY));
+    let started_at = Instant::now();
+    let results = RunResults::default();
+    let mut run =
+        Run { cluster, clients, highest_client_id: CLIENT_COUNT, generator, results, requests_sent: 0, started_at };
+
+    if !run.wait_until(|run| run.cluster.is_ready()) {
+        let exits: Vec<String> =
+            run.cluster.collect_unexpected_exits().iter().map(|exit| format!("; {exit}")).collect();
+        bail!("the nodes were not ready within {RECOVERY_TIMEOUT:?}{}", exits.concat());
     }
+
     run.inject_faults(Duration::from_secs(flags.seconds), stop)?;
-    run.seen.wrong.extend(run.rig.heal()?);
-    if !run.until(|run| run.rig.is_ready() && run.clients.iter().all(|client| client.asked.is_none())) {
-        run.seen.wrong.push(format!("the nodes were not ready within {RECOVERY:?} after the faults ended"));
+
+    // End the faults and wait for the outstanding requests before the final check.
+    run.results.errors.extend(run.cluster.heal()?);
+    if !run.wait_until(|run| run.cluster.is_ready() && run.clients.iter().all(|client| client.pending.is_none())) {
+        run.results.errors.push(format!("the nodes were not ready within {RECOVERY_TIMEOUT:?} after the faults ended"));
     }
-    run.ask_again();
-    run.seen.wrong.extend(run.rig.ended());
-    Ok(Seen { faults: run.rig.counts, ..run.seen })
+    run.check_recovery();
+    run.results.errors.extend(run.cluster.collect_unexpected_exits());
+    Ok(RunResults { faults: run.cluster.fault_counts, ..run.results })
 }
 
+/// A run in progress: the cluster, its clients and the results so far.
 struct Run {
-    rig: Rig,
+    cluster: Cluster,
     clients: Vec<Client>,
-    /// The number of the newest client.
-    newest: u64,
+    highest_client_id: u64,
+    /// Generates the keys and values of the requests.
     generator: Generator,
-    seen: Seen,
-    /// The number of requests so far.
-    asked: u64,
-    clock: Instant,
+    results: RunResults,
+    /// The number of requests sent so far, which is also the latest request's message ID.
+    requests_sent: u64,
+    started_at: Instant,
 }
 
-/// A client, which has at most one request at a time.
+/// A client, which has at most one request outstanding.
 struct Client {
     id: u64,
-    asked: Option<Asked>,
+    pending: Option<PendingRequest>,
 }
 
-struct Asked {
-    /// The request, as it was sent.
-    line: Line,
-    /// The call for the history. Its outcome is unknown until there is an answer.
+/// A request that is waiting for its response.
+struct PendingRequest {
+    /// The request as it was sent.
+    message: Line,
+    /// The request's entry in the history. Its outcome is unknown until a response arrives.
     call: Call,
     deadline: Instant,
 }
 
+/// Whether idle clients send new requests during a step.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum NewRequests {
+    Send,
+    Withhold,
+}
+
 impl Run {
-    fn now(&self) -> u64 {
-        self.clock.elapsed().as_nanos() as u64
+    /// Returns the time since the start of the run, for the history's timestamps.
+    fn elapsed_nanos(&self) -> u64 {
+        self.started_at.elapsed().as_nanos() as u64
     }
 
-    /// Injects one fault after the other, while the clients send requests. Time in which the machine stalls does not
-    /// count: it moves the end.
-    fn inject_faults(&mut self, time: Duration, stop: &AtomicBool) -> anyhow::Result<()> {
-        let (mut end, mut next, mut faults) = (Instant::now() + time, Instant::now(), 0);
-        while Instant::now() < end && !stop.load(Relaxed) {
-            let began = Instant::now();
-            if next <= began {
-                match faults % 4 {
-                    0 | 2 => self.rig.cut(),
-                    1 => self.rig.kill(),
-                    _ => self.rig.start_all()?,
+    /// Injects a series of faults for `duration` while the clients send requests. If the machine stalls, the run is
+    /// extended by the lost time.
+    fn inject_faults(&mut self, duration: Duration, stop: &AtomicBool) -> anyhow::Result<()> {
+        let mut deadline = Instant::now() + duration;
+        let mut next_fault_at = Instant::now();
+        let mut fault_count = 0;
+
+        while Instant::now() < deadline && !stop.load(Relaxed) {
+            let step_start = Instant::now();
+            if step_start >= next_fault_at {
+                // Cycle through a partition, a kill, another partition and a restart.
+                match fault_count % 4 {
+                    0 | 2 => self.cluster.partition(),
+                    1 => self.cluster.kill_random_node(),
+                    _ => self.cluster.start_all()?,
                 }
-                faults += 1;
-                next = Instant::now() + Duration::from_millis(self.rig.rng.random_range(BETWEEN_FAULTS));
+                fault_count += 1;
+                next_fault_at =
+                    Instant::now() + Duration::from_millis(self.cluster.rng.random_range(FAULT_INTERVAL_MS));
             }
-            self.step(true);
-            end += began.elapsed().saturating_sub(STEP);
+
+            self.step(NewRequests::Send);
+            deadline += step_start.elapsed().saturating_sub(STALL_THRESHOLD);
         }
         Ok(())
     }
 
-    /// Continues until `is_so` returns true. Returns false after a timeout.
-    fn until(&mut self, is_so: impl Fn(&Self) -> bool) -> bool {
-        let deadline = Instant::now() + RECOVERY;
-        while !is_so(self) && Instant::now() < deadline {
-            self.step(false);
+    /// Runs the network, without sending new requests, until `condition` holds. Returns false if it still doesn't hold
+    /// after [`RECOVERY_TIMEOUT`].
+    fn wait_until(&mut self, condition: impl Fn(&Self) -> bool) -> bool {
+        let deadline = Instant::now() + RECOVERY_TIMEOUT;
+        while !condition(self) && Instant::now() < deadline {
+            self.step(NewRequests::Withhold);
         }
-        is_so(self)
+        condition(self)
     }
 
-    /// Lets the network deliver messages, and handles the answers. With `asking`, the clients also send new requests.
-    fn step(&mut self, asking: bool) {
-        for Line { dest, body, .. } in self.rig.work() {
-            let is_answered = |Asked { line, .. }: &Asked| {
-                dest == line.src && !body["in_reply_to"].is_null() && body["in_reply_to"] == line.body["msg_id"]
+    /// Advances the network, handles the responses and times out overdue requests. Idle clients send their next request
+    /// if `new_requests` allows it.
+    fn step(&mut self, new_requests: NewRequests) {
+        for Line { dest, body, .. } in self.cluster.poll() {
+            let matches_response = |PendingRequest { message: request, .. }: &PendingRequest| {
+                dest == request.src && !body["in_reply_to"].is_null() && body["in_reply_to"] == request.body["msg_id"]
             };
-            if let Some(client) = self.clients.iter().position(|client| client.asked.as_ref().is_some_and(is_answered))
+            if let Some(client) =
+                self.clients.iter().position(|client| client.pending.as_ref().is_some_and(matches_response))
             {
-                self.receive(client, &body);
+                self.on_response(client, &body);
             }
         }
+
         for client in 0..self.clients.len() {
-            match &self.clients[client].asked {
-                Some(asked) if asked.deadline < Instant::now() => self.end(client),
-                None if asking => self.ask(client),
+            match &self.clients[client].pending {
+                Some(pending) if Instant::now() > pending.deadline => self.finish_request(client),
+                None if new_requests == NewRequests::Send => self.send_random_request(client),
                 _ => {}
             }
         }
     }
 
-    /// Selects a random request for a client.
-    fn ask(&mut self, client: usize) {
-        let key = self.rig.rng.random_range(0..KEYS).to_string();
-        let kind = match self.rig.rng.random_range(0..10) {
+    /// Sends a random request from `client`: 40% are reads, 30% writes and 30% compare-and-swaps.
+    fn send_random_request(&mut self, client: usize) {
+        let key = self.cluster.rng.random_range(0..KEY_COUNT).to_string();
+        let kind = match self.cluster.rng.random_range(0..10) {
             0..4 => Kind::Get,
             4..7 => Kind::Put,
             _ => Kind::CompareAndSwap,
         };
-        let (key, mut action) = self.generator.next(&key, kind, self.asked + 1);
+
+        let (key, mut action) = self.generator.next(&key, kind, self.requests_sent + 1);
         if let Action::CompareAndSwap { expect, .. } = &mut action {
-            expect.get_or_insert_with(|| "0.".into()); // in this workload, a swap cannot expect that a key is absent
+            // In this workload, a compare-and-swap can't expect the key to be absent.
+            expect.get_or_insert_with(|| "0.".into());
         }
-        self.send(client, key, action);
+        self.send_request(client, key, action);
     }
 
-    fn send(&mut self, client: usize, key: String, action: Action) {
-        self.asked += 1;
+    /// Sends a request from `client` to a random node, in the format of Maelstrom's key-value workload.
+    fn send_request(&mut self, client: usize, key: String, action: Action) {
+        self.requests_sent += 1;
         let mut body = match &action {
             Action::Put { value, .. } => json!({ "type": "write", "value": value }),
             Action::CompareAndSwap { expect, value, .. } => json!({ "type": "cas", "from": expect, "to": value }),
             _ => json!({ "type": "read" }),
         };
-        (body["key"], body["msg_id"]) = (key.as_str().into(), self.asked.into());
+        body["key"] = key.as_str().into();
+        body["msg_id"] = self.requests_sent.into();
+
         let Client { id, .. } = self.clients[client];
-        let line = Line { src: format!("c{id}"), dest: self.rig.any(), body };
-        let call = Call { client: id, key, action, invoke: self.now(), end: End::Unknown };
-        self.clients[client].asked =
-            Some(Asked { line: line.clone(), call, deadline: Instant::now() + ANSWER_TIMEOUT });
-        self.rig.send(line);
+        let message = Line { src: format!("c{id}"), dest: self.cluster.random_node_name(), body };
+        let call = Call { client: id, key, action, invoke: self.elapsed_nanos(), end: End::Unknown };
+        self.clients[client].pending =
+            Some(PendingRequest { message: message.clone(), call, deadline: Instant::now() + RESPONSE_TIMEOUT });
+        self.cluster.send(message);
     }
 
-    /// Handles an answer to a client.
-    fn receive(&mut self, client: usize, body: &Value) {
-        let at = self.now();
-        let Some(Asked { line, call, .. }) = &mut self.clients[client].asked else { return };
+    /// Completes the pending request of `client` with the outcome in the response's `body`.
+    fn on_response(&mut self, client: usize, body: &Value) {
+        let now = self.elapsed_nanos();
+        let Some(PendingRequest { message, call, .. }) = &mut self.clients[client].pending else { return };
+
         call.end = match (body["type"].as_str().unwrap_or_default(), body["code"].as_u64(), &mut call.action) {
             ("read_ok", _, Action::Get { result }) => {
                 *result = Some(body["value"].as_str().map_or_else(|| body["value"].to_string(), str::to_owned));
-                End::Returned(at)
+                End::Returned(now)
             }
             ("error", Some(KEY_DOES_NOT_EXIST), Action::Get { .. }) | ("write_ok", _, Action::Put { .. }) => {
-                End::Returned(at)
+                End::Returned(now)
             }
             ("cas_ok", _, Action::CompareAndSwap { swapped, .. }) => {
                 *swapped = true;
-                End::Returned(at)
+                End::Returned(now)
             }
             (
                 "error",
@@ -180,71 +215,74 @@ impl Run {
                 Action::CompareAndSwap { before, .. },
             ) => {
                 before.existed = Some(code == PRECONDITION_FAILED);
-                End::Returned(at)
+                End::Returned(now)
             }
-            ("error", Some(UNAVAILABLE), _) => End::Failed(at),
+            ("error", Some(UNAVAILABLE), _) => End::Failed(now),
             ("error", Some(TIMEOUT), _) => End::Unknown,
-            // An invalid answer is also reported as a problem. Otherwise, a node that gives only invalid answers would
-            // pass the check.
+            // Report an invalid response as an error too. Otherwise, a node that sent only invalid responses would pass
+            // the check.
             _ => {
-                let request = line.body["type"].as_str().unwrap_or_default();
-                self.seen.wrong.push(format!("{body} is not a valid response to a {request} request"));
+                let request_type = message.body["type"].as_str().unwrap_or_default();
+                self.results.errors.push(format!("{body} is not a valid response to a {request_type} request"));
                 End::Unknown
             }
         };
-        self.end(client);
+
+        self.finish_request(client);
     }
 
-    /// Records the call of a client. After an unknown outcome, the client sends nothing more, and a new client replaces
-    /// it.
-    fn end(&mut self, client: usize) {
-        let Some(Asked { call, .. }) = self.clients[client].asked.take() else { return };
+    /// Adds the pending request of `client` to the history. If its outcome is unknown, the client retires and one with
+    /// a new ID takes its place.
+    fn finish_request(&mut self, client: usize) {
+        let Some(PendingRequest { call, .. }) = self.clients[client].pending.take() else { return };
         match call.end {
             End::Returned(_) => self.generator.store(&call.key, &call.action),
             End::Failed(_) => {}
             End::Unknown => {
-                self.newest += 1;
-                self.clients[client].id = self.newest;
+                self.highest_client_id += 1;
+                self.clients[client].id = self.highest_client_id;
             }
         }
-        self.seen.history.push(call);
+        self.results.history.push(call);
     }
 
-    /// Reads every key and writes one, until each request is answered. All faults have ended, so the cluster must
-    /// answer.
-    fn ask_again(&mut self) {
-        let keys: BTreeSet<_> = self.seen.history.iter().map(|call| call.key.clone()).collect();
-        let mut last: Vec<_> = keys.into_iter().map(|key| (key, Action::get(), "read")).collect();
-        last.push(("0".to_owned(), Action::put("last.".to_owned()), "written"));
-        let deadline = Instant::now() + RECOVERY;
-        for (key, action, done) in last {
+    /// Checks that the cluster has recovered, by reading every key and then writing one. Each request is retried until
+    /// it succeeds or [`RECOVERY_TIMEOUT`] expires.
+    fn check_recovery(&mut self) {
+        let keys: BTreeSet<_> = self.results.history.iter().map(|call| call.key.clone()).collect();
+        let mut final_requests: Vec<_> = keys.into_iter().map(|key| (key, Action::get(), "read")).collect();
+        final_requests.push(("0".to_owned(), Action::put("last.".to_owned()), "written"));
+
+        let deadline = Instant::now() + RECOVERY_TIMEOUT;
+        for (key, action, verb) in final_requests {
             loop {
-                self.send(0, key.clone(), action.clone());
-                self.until(|run| run.clients[0].asked.is_none());
-                if matches!(self.seen.history.last(), Some(Call { end: End::Returned(_), .. })) {
+                self.send_request(0, key.clone(), action.clone());
+                self.wait_until(|run| run.clients[0].pending.is_none());
+                if matches!(self.results.history.last(), Some(Call { end: End::Returned(_), .. })) {
                     break;
                 }
-                if deadline < Instant::now() {
-                    let what = format!("key {key} could not be {done} within {RECOVERY:?} after the faults ended");
-                    return self.seen.wrong.push(what);
+                if Instant::now() > deadline {
+                    let error =
+                        format!("key {key} could not be {verb} within {RECOVERY_TIMEOUT:?} after the faults ended");
+                    return self.results.errors.push(error);
                 }
             }
         }
     }
 }
 
-const CLIENTS: u64 = 8;
-/// The time between two faults, in milliseconds. Most mistakes are visible only if there is a leader on one side of a
-/// partition, and a node on the other side does not know this. So the time is often longer than an election, which
-/// takes half a second.
-const BETWEEN_FAULTS: std::ops::Range<u64> = 200..1_500;
-/// Much longer than a step takes. If a step takes longer, the machine has stalled.
-const STEP: Duration = Duration::from_millis(100);
-/// The number of keys in use at the same time.
-const KEYS: u64 = 3;
-/// A key gets a new name after this many operations.
-const RENAMED_AT: u64 = 130;
-/// How long a client waits for an answer, as in Maelstrom. This is long enough for an election.
-const ANSWER_TIMEOUT: Duration = Duration::from_millis(1_000);
-/// How long the nodes may take to start, and to answer again after all faults have ended.
-const RECOVERY: Duration = Duration::from_secs(30);
+const CLIENT_COUNT: u64 = 8;
+/// The time between two faults, in milliseconds. Most bugs show only when one side of a partition has a leader that a
+/// node on the other side doesn't know about. The interval is therefore often longer than an election, which takes half
+/// a second.
+const FAULT_INTERVAL_MS: std::ops::Range<u64> = 200..1_500;
+/// A step normally takes far less time than this, so any excess means that the machine has stalled.
+const STALL_THRESHOLD: Duration = Duration::from_millis(100);
+/// The number of keys in use at any one time.
+const KEY_COUNT: u64 = 3;
+/// The number of operations after which a key is replaced with a new one.
+const OPERATIONS_PER_KEY: u64 = 130;
+/// How long a client waits for a response, as in Maelstrom. This is long enough for an election.
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1_000);
+/// How long the nodes may take to start, or to respond again after the faults have ended.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);

@@ -1,5 +1,6 @@
-//! `paxos sim kv`: simulates the store and its clients in virtual time, and checks the client history. The runs are
-//! those of a sweep with random faults, and with snapshots as its only feature.
+//! `paxos sim kv`: simulates the key-value store and its clients in virtual time, and checks that the client history is
+//! linearizable. It reuses the runs of `paxos sweep`, with random faults and with snapshots as the only optional
+//! feature.
 
 use std::process::ExitCode;
 
@@ -14,10 +15,11 @@ use paxos_sweep::{Faults, Feature, OPERATION_COUNTERS, Plan};
 use serde_json::json;
 
 use crate::sweep::{
-    run_all,
-    total::{Files, Total},
+    run_seeds,
+    totals::{OutputFiles, Totals},
 };
 
+/// Simulates the requested seeds and prints the results.
 pub(super) fn run(flags: &Kv) -> anyhow::Result<ExitCode> {
     let plan = Plan {
         protocol: Some(flags.protocol.world().to_owned()),
@@ -26,32 +28,40 @@ pub(super) fn run(flags: &Kv) -> anyhow::Result<ExitCode> {
         faults: Some(Faults { kinds: Kind::FAULTS.to_vec(), aims: Vec::new() }),
         ..Plan::default()
     };
-    let files = Files { history: flags.history.as_deref(), trace: flags.trace.as_deref(), origin: flags.seed };
-    let (seeds, stop) = ((flags.seed, flags.seed + flags.runs), progress::stop_on_interrupt()?);
-    Ok(ExitCode::from(report(flags, &run_all(&plan, seeds, &files, (None, flags.json), &stop)?)))
+
+    let files =
+        OutputFiles { history: flags.history.as_deref(), trace: flags.trace.as_deref(), first_seed: flags.seed };
+    let seeds = (flags.seed, flags.seed + flags.runs);
+    let stop = progress::stop_on_interrupt()?;
+    let jobs = None; // use all cores
+    let totals = run_seeds(&plan, seeds, &files, (jobs, flags.json), &stop)?;
+    Ok(ExitCode::from(print_results(flags, &totals)))
 }
 
-/// Prints the results, and returns the exit code.
-fn report(flags: &Kv, total: &Total) -> u8 {
-    let Kv { protocol, seed, runs: wanted, nodes, .. } = flags;
-    let (runs, counts) = (total.next - seed, &total.counts);
-    let [answered, refused, unknown, asked_again, twice, expired, undecided] =
-        OPERATION_COUNTERS.map(|what| total.tally.get(what).copied().unwrap_or(0));
-    let [lost, copied, crashed, replaced, restored] =
+/// Prints the results and returns the exit code.
+fn print_results(flags: &Kv, totals: &Totals) -> u8 {
+    let Kv { protocol, seed, runs: requested_runs, nodes, .. } = flags;
+    let runs = totals.next_seed - seed;
+    let counts = &totals.counts;
+    let [completed, rejected, unknown, retried, duplicate_commands, expired, undecided] =
+        OPERATION_COUNTERS.map(|counter| totals.tally.get(counter).copied().unwrap_or(0));
+    let [lost, duplicate_messages, crashes, replaced_disks, installed_snapshots] =
         [Kind::Lost, Kind::Copied, Kind::Crashed, Kind::Replaced, Kind::Installed].map(|kind| counts.of(kind));
-    let (verdict, code, text) = match &total.violation {
-        Some((failed, violation)) => {
-            let (paxos, protocol) = (called(), protocol.name());
+
+    let (verdict, exit_code, summary) = match &totals.violation {
+        Some((failed_seed, violation)) => {
+            let program = called();
+            let protocol = protocol.name();
             let text = format!(
-                "violated with seed {failed}: {violation}\nto repeat the run: {paxos} sim kv --protocol {protocol} \
-                 --seed {failed} --nodes {nodes}"
+                "violated with seed {failed_seed}: {violation}\nto repeat the run: {program} sim kv \
+                 --protocol {protocol} --seed {failed_seed} --nodes {nodes}"
             );
             ("violated", 1, text)
         }
-        None if runs < *wanted => {
-            ("stopped", UNDECIDED, format!("stopped after {runs} of {wanted} runs: no violation was found"))
+        None if runs < *requested_runs => {
+            ("stopped", UNDECIDED, format!("stopped after {runs} of {requested_runs} runs: no violation was found"))
         }
-        None if 0 < undecided => {
+        None if undecided > 0 => {
             let runs = counted(undecided, "run");
             let text = format!("undecided: no violation was found, but the history was too hard to check in {runs}");
             ("undecided", UNDECIDED, text)
@@ -62,35 +72,39 @@ fn report(flags: &Kv, total: &Total) -> u8 {
             ("held", 0, text.to_owned())
         }
     };
+
     if flags.json {
-        let violated = total.violation.as_ref();
-        let violated = violated.map(|(seed, what)| json!({"seed": seed, "violation": what.to_string()}));
-        let happened = counts.iter().map(|(kind, count)| (kind.name().to_owned(), count.into()));
+        let violated = totals.violation.as_ref();
+        let violated = violated.map(|(seed, violation)| json!({"seed": seed, "violation": violation.to_string()}));
+        let event_counts = counts.iter().map(|(kind, count)| (kind.name().to_owned(), count.into()));
         say(json!({
-            "verdict": verdict, "protocol": protocol.world(), "seed": seed, "runs": runs, "runs_wanted": wanted,
-            "answered": answered, "refused": refused, "unknown": unknown, "asked_again": asked_again, "twice": twice,
-            "expired": expired, "restored": restored, "undecided": undecided, "choices": counts.choices,
-            "delivered": counts.delivered, "happened": happened.collect::<serde_json::Map<_, _>>(), "violated": violated,
+            "verdict": verdict, "protocol": protocol.world(), "seed": seed, "runs": runs,
+            "runs_wanted": requested_runs, "answered": completed, "refused": rejected, "unknown": unknown,
+            "asked_again": retried, "twice": duplicate_commands, "expired": expired,
+            "restored": installed_snapshots, "undecided": undecided, "choices": counts.choices,
+            "delivered": counts.delivered, "happened": event_counts.collect::<serde_json::Map<_, _>>(),
+            "violated": violated,
         }));
-        return code;
+        return exit_code;
     }
+
     say(format_args!(
-        "simulated {} from seed {seed}: {} completed, {refused} rejected, {unknown} with an unknown outcome; {} \
+        "simulated {} from seed {seed}: {} completed, {rejected} rejected, {unknown} with an unknown outcome; {} \
          retried, {} duplicated in the log, {} expired",
         counted(runs, "run"),
-        counted(answered, "operation"),
-        counted(asked_again, "request"),
-        counted(twice, "command"),
+        counted(completed, "operation"),
+        counted(retried, "request"),
+        counted(duplicate_commands, "command"),
         counted(expired, "session")
     ));
     say(format_args!(
-        "{}: {} delivered, {lost} lost, {copied} duplicated, {}, {} replaced, {} installed",
+        "{}: {} delivered, {lost} lost, {duplicate_messages} duplicated, {}, {} replaced, {} installed",
         counted(counts.choices, "step"),
         counted(counts.delivered, "message"),
-        counted(crashed, "crash"),
-        counted(replaced, "disk"),
-        counted(restored, "snapshot")
+        counted(crashes, "crash"),
+        counted(replaced_disks, "disk"),
+        counted(installed_snapshots, "snapshot")
     ));
-    say(text);
-    code
+    say(summary);
+    exit_code
 }

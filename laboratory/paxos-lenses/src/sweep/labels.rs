@@ -1,22 +1,23 @@
-//! The labels under which a sweep prints its counts.
+//! The labels that `paxos sweep` prints for its event counters, such as the number of crashes or lost messages.
 //!
-//! The name of each count is also a key in the JSON output and in saved reports. The names therefore stay the same, and
-//! any change of wording is applied here.
+//! A counter's name is also its key in the JSON output and in saved reports, so it can't change. To reword a counter,
+//! give it a label here.
 
-/// The counts as a list in alphabetical order, such as `crashes (12), lost messages (340)`.
-pub(super) fn listed<'a>(counts: impl Iterator<Item = (&'a String, &'a u64)>) -> String {
+/// Formats the counts as a list sorted by label, such as `crashes (12), lost messages (340)`.
+pub(super) fn format_counts<'a>(counts: impl Iterator<Item = (&'a String, &'a u64)>) -> String {
     let mut entries: Vec<String> = counts.map(|(key, count)| format!("{} ({count})", label(key))).collect();
     entries.sort_unstable();
     entries.join(", ")
 }
 
+/// Returns the label for `key`, which is the key itself unless [`LABELS`] has an entry for it.
 fn label(key: &str) -> &str {
-    LABELS.iter().find(|(known, _)| *known == key).map_or(key, |(_, label)| *label)
+    LABELS.iter().find(|(candidate, _)| *candidate == key).map_or(key, |(_, label)| *label)
 }
 
-/// Each key whose label differs from it.
+/// The (key, label) pairs for all counters whose label differs from their key.
 const LABELS: &[(&str, &str)] = &[
-    // Random faults, and events at the nodes
+    // Random faults and node events
     ("messages lost", "lost messages"),
     ("messages twice", "duplicated messages"),
     ("messages very late", "long message delays"),
@@ -65,7 +66,7 @@ const LABELS: &[(&str, &str)] = &[
     ("grants and renewals", "lease grants and renewals"),
     ("events", "watch events"),
     ("watches continued", "watches resumed"),
-    // The host
+    // The host (the logic that nodes, clients and tools run around a protocol)
     ("changes of members", "membership changes"),
     ("overlapping changes", "overlapping membership changes"),
     ("clusters created again", "clusters recreated"),
@@ -89,9 +90,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counts_are_listed_in_the_order_of_their_labels() {
+    fn counts_are_sorted_by_label() {
         let counts = [("a ring", 0), ("crashes", 1), ("messages twice", 30)];
         let counts = BTreeMap::from(counts.map(|(key, count)| (key.to_owned(), count)));
-        assert_eq!(listed(counts.iter()), "crashes (1), duplicated messages (30), ring partitions (0)");
+        assert_eq!(format_counts(counts.iter()), "crashes (1), duplicated messages (30), ring partitions (0)");
     }
 }

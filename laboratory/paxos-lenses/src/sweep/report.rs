@@ -1,4 +1,5 @@
-//! The results of a sweep, as a file and on the terminal. `paxos merge` combines the results of several parts.
+//! The report of a sweep (a simulation of many seeds), which is printed or saved as JSON. A sweep can be split into
+//! *shards* that run separately, and `paxos merge` combines their reports.
 
 use std::{collections::BTreeMap, fs, path::Path, process::ExitCode};
 
@@ -14,63 +15,69 @@ use paxos_text::{MAX_TEXT, json_value, read_file};
 use serde::{Deserialize, Serialize};
 
 use super::labels;
-use crate::search::{say_how_to_play, time};
+use crate::reporting::{format_duration, print_play_hint};
 
-/// The results of the seeds that were run.
+/// The results of a sweep or of one shard. The field names are the keys in the saved JSON.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Report {
-    /// `all` if each seed has drawn one.
+    /// The protocol's name, or `all` if each seed picked its own.
     pub(super) protocol: String,
-    /// The number of nodes, or the least one if the seeds have drawn it.
+    /// The number of nodes, or the smallest number if it varies by seed.
     pub(super) nodes: u8,
+    /// The number of extra nodes for membership changes, or the smallest number if it varies by seed.
     #[serde(default)]
     pub(super) spare: u8,
-    /// Those of `nodes` and `spare` that the user has not set.
+    /// Which of `nodes` and `spare` vary by seed, because the user didn't specify them.
     #[serde(default)]
     pub(super) drawn: Vec<String>,
+    /// The deliberately broken version of the protocol that was run, if any.
     pub(super) mutant: Option<String>,
-    /// The features of all runs, if the user has set them.
+    /// The features that every run used, if the user specified them.
     pub(super) features: Option<String>,
-    /// The only allowed kinds of faults, if the user has set them.
+    /// The kinds of faults that were allowed, if the user restricted them.
     pub(super) faults: Option<String>,
-    /// How long faults happen, in milliseconds, if the user has set this.
+    /// How long faults were injected for, in milliseconds, if the user specified it.
     pub(super) failing_ms: Option<u64>,
-    /// The version of the program. With another version, the same seed can give another run.
+    /// The program's version. The same seed can produce a different run in another version.
     pub(super) version: String,
-    /// The commit of the program, if it is known. With another commit, the same seed can give another run.
+    /// The commit that the program was built from, if known. A seed's run can change between commits too.
     pub(super) commit: Option<String>,
-    /// The fingerprint of the run of the first seed in `of`. If two parts have the same fingerprint, the programs that
-    /// wrote them probably have the same code.
+    /// The fingerprint of the run for the whole sweep's first seed. Shards with the same fingerprint were probably run
+    /// with the same code.
     pub(super) first_run: String,
-    /// The seeds that were run, as ranges in order. The end of each range is not included.
+    /// The seeds that were run, as sorted half-open ranges.
     pub(super) seeds: Vec<(u64, u64)>,
-    /// The seeds that this report should contain.
+    /// The range of seeds that this report was meant to cover.
     pub(super) wanted: (u64, u64),
-    /// All seeds of the sweep to which this part belongs.
+    /// The range of seeds in the whole sweep, across all shards.
     pub(super) of: (u64, u64),
+    /// The number of steps in all runs.
     pub(super) choices: u64,
+    /// The virtual time of all runs.
     pub(super) simulated_ms: u64,
+    /// The real time that the runs took.
     pub(super) seconds: f64,
     /// The number of events of each kind.
     pub(super) counts: BTreeMap<String, u64>,
+    /// The lowest failing seed, if any.
     pub(super) broken: Option<Broken>,
 }
 
-/// A seed whose run has a violation.
+/// A failing seed and the information needed to reproduce its failure.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Broken {
     pub(super) seed: u64,
     pub(super) violation: String,
-    /// What the seed has drawn.
+    /// A description of the service, features and faults that the seed selected.
     #[serde(default)]
     pub(super) combination: String,
-    /// The command that repeats the run after it was made smaller.
+    /// The command that reproduces the failure with the shrunk run.
     pub(super) again: String,
-    /// The file with the run as a script. If an invariant is violated, the script shows this.
+    /// The path of the run's script. If the violation is that of an invariant, replaying the script shows it.
     pub(super) script: Option<String>,
-    /// The file with the client history, if the history shows the violation.
+    /// The path of the client history, if the history shows the violation.
     pub(super) history: Option<String>,
-    /// The steps of the operator in the smaller run, if it is one of the host.
+    /// The simulated operator's steps in the shrunk run. Only host simulations (`--protocol host`) have them.
     #[serde(default)]
     pub(super) steps: Vec<String>,
 }
@@ -87,120 +94,131 @@ impl Report {
         fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))
     }
 
-    /// The number of seeds that were run.
-    pub(super) fn runs(&self) -> u64 {
+    /// Returns the number of seeds that were run.
+    pub(super) fn run_count(&self) -> u64 {
         self.seeds.iter().map(|(first, end)| end - first).sum()
     }
 
-    /// Whether all seeds in `wanted` were run.
+    /// Whether every requested seed was run.
     pub(super) fn is_complete(&self) -> bool {
         self.seeds == [self.wanted]
     }
 
-    /// Whether a client history was too hard to check.
-    pub(super) fn is_undecided(&self) -> bool {
-        self.counts.get(paxos_sweep::UNDECIDED_COUNTER).is_some_and(|many| 0 < *many)
+    /// Whether any client history was too hard to check for linearizability.
+    pub(super) fn has_unchecked_history(&self) -> bool {
+        self.counts.get(paxos_sweep::UNDECIDED_COUNTER).is_some_and(|count| *count > 0)
     }
 
-    /// Whether each run has ended at a limit of the manual, before its last checks.
-    fn has_no_whole_run(&self) -> bool {
-        self.counts.get(paxos_sweep::BEYOND_A_LIMIT) == Some(&self.runs())
+    /// Whether every run skipped its final checks because the simulated operator exceeded a documented limit.
+    fn all_runs_ended_early(&self) -> bool {
+        self.counts.get(paxos_sweep::BEYOND_A_LIMIT) == Some(&self.run_count())
     }
 
-    /// The exit code of `sweep` and `merge`.
+    /// Returns the exit code for `sweep` and `merge`: 1 for a violation, and [`UNDECIDED`] if the results are
+    /// inconclusive.
     pub(super) fn exit_code(&self) -> ExitCode {
         match self.broken {
             Some(_) => ExitCode::from(1),
-            None if self.is_complete() && !self.is_undecided() && !self.has_no_whole_run() => ExitCode::SUCCESS,
+            None if self.is_complete() && !self.has_unchecked_history() && !self.all_runs_ended_early() => {
+                ExitCode::SUCCESS
+            }
             None => ExitCode::from(UNDECIDED),
         }
     }
 
+    /// Prints the report, either as JSON or as a summary with the event counts and a verdict.
     pub(super) fn print(&self, json: bool) -> anyhow::Result<()> {
         if json {
             say(serde_json::to_string(self)?);
             return Ok(());
         }
-        let runs = self.runs();
+
+        let runs = self.run_count();
         let ranges: Vec<String> = self.seeds.iter().map(|(first, end)| format!("{first}..{end}")).collect();
-        let is_early = self.broken.is_some() && !self.is_complete();
-        let early = if is_early { " (a sweep stops at its first violation)" } else { "" };
+        let stopped_early = self.broken.is_some() && !self.is_complete();
+        let stop_note = if stopped_early { " (a sweep stops at its first violation)" } else { "" };
         let subject = match (&self.mutant, self.protocol.as_str()) {
             (Some(mutant), _) => format!("mutant {mutant}"),
             (None, "all") => "random protocols".to_owned(),
             (None, protocol) => format!("protocol {protocol}"),
         };
+
         say(format_args!(
-            "tested {subject} with {}{}, seeds {}: {}{early}\n\
+            "tested {subject} with {}{}, seeds {}: {}{stop_note}\n\
              simulated {} ({} of cluster time) in {}, at {:.0} seeds/s",
             counted(self.nodes, "node"),
             if self.drawn.iter().any(|flag| flag == "nodes") { " or more" } else { "" },
             ranges.join(", "),
             counted(runs, "run"),
             counted(self.choices, "step"),
-            time(self.simulated_ms as f64 / 1e3),
-            time(self.seconds),
+            format_duration(self.simulated_ms as f64 / 1e3),
+            format_duration(self.seconds),
             runs as f64 / self.seconds.max(1e-9),
         ));
-        let shown = self.counts.iter().filter(|(_, count)| 0 < **count);
-        say(format_args!("events in these runs: {}", labels::listed(shown)));
-        // A run of the host counts only its own events, so a 0 would mislead.
+
+        let nonzero_counts = self.counts.iter().filter(|(_, count)| **count > 0);
+        say(format_args!("events in these runs: {}", labels::format_counts(nonzero_counts)));
+        // A host simulation counts only its own kinds of events, so its zero counts would be misleading.
         if !self.protocol.starts_with("host") && self.counts.values().any(|count| *count == 0) {
             say("note: faults that aren't listed never happened, so they weren't tested (--json shows all counts)");
         }
+
         self.print_verdict();
         Ok(())
     }
 
+    /// Prints whether the sweep failed, passed or was inconclusive. For a failure, also prints how to reproduce it.
     fn print_verdict(&self) {
-        let runs = self.runs();
+        let runs = self.run_count();
         match &self.broken {
-            Some(broken) => {
-                if !broken.steps.is_empty() {
+            Some(failure) => {
+                if !failure.steps.is_empty() {
                     say(format_args!(
                         "the operator's steps after shrinking the run (results are indented):\n{}",
-                        broken.steps.join("\n")
+                        failure.steps.join("\n")
                     ));
                 }
-                say(violated(&broken.violation, broken.seed));
-                let paxos = called();
-                if !broken.combination.is_empty() {
+                say(format_violation(&failure.violation, failure.seed));
+
+                let program = called();
+                if !failure.combination.is_empty() {
                     say(format_args!(
                         "setup before shrinking (not every listed fault has to occur): {}",
-                        broken.combination
+                        failure.combination
                     ));
                 }
-                say(format_args!("to reproduce the failure: {}\n{REDUCED}", broken.again));
-                if let Some(history) = &broken.history {
-                    say(format_args!("to check the client history: {paxos} judge {}", quoted(history)));
+                say(format_args!("to reproduce the failure: {}\n{SHRINKING_NOTE}", failure.again));
+                if let Some(history) = &failure.history {
+                    say(format_args!("to check the client history: {program} judge {}", quoted(history)));
                 }
-                match (&broken.script, broken.violation.parse::<Invariant>()) {
+
+                match (&failure.script, failure.violation.parse::<Invariant>()) {
                     (Some(script), Ok(_)) => {
-                        say(format_args!("to replay the saved script: {paxos} run {}", quoted(script)));
-                        // Another machine can have written the script.
+                        say(format_args!("to replay the saved script: {program} run {}", quoted(script)));
+                        // The script may be missing, because the shard may have run on another machine.
                         if let Ok(text) = fs::read_to_string(script) {
-                            say_how_to_play(&text, script);
+                            print_play_hint(&text, script);
                         }
                     }
-                    // The replay of a script checks only invariants, so it does not show this violation.
+                    // Replaying a script checks only the invariants, so it won't show this violation.
                     (Some(script), Err(_)) => say(format_args!(
-                        "to see the run's steps (a script can't reproduce this kind of violation): {paxos} run {}",
+                        "to see the run's steps (a script can't reproduce this kind of violation): {program} run {}",
                         quoted(script)
                     )),
                     (None, _) => {}
                 }
             }
-            None if self.is_complete() && self.is_undecided() => {
+            None if self.is_complete() && self.has_unchecked_history() => {
                 say("undecided: no violation was found, but some client histories were too hard to check");
             }
-            None if self.is_complete() && self.has_no_whole_run() => {
-                say(format_args!("undecided: every run ended early {PAST_A_LIMIT}\nhelp: run more seeds"));
+            None if self.is_complete() && self.all_runs_ended_early() => {
+                say(format_args!("undecided: every run ended early {EARLY_END_REASON}\nhelp: run more seeds"));
             }
             None if self.is_complete() => {
                 say("held: every invariant was satisfied after every step, and every cluster recovered");
                 if let Some(count @ 1..) = self.counts.get(paxos_sweep::BEYOND_A_LIMIT) {
                     say(format_args!(
-                        "note: {count} of the {runs} runs skipped the final checks and ended early {PAST_A_LIMIT}"
+                        "note: {count} of the {runs} runs skipped the final checks and ended early {EARLY_END_REASON}"
                     ));
                 }
             }
@@ -213,8 +231,8 @@ impl Report {
     }
 }
 
-/// Names a violation and its seed, and then explains it. The details come last, because they can take many lines.
-fn violated(violation: &str, seed: u64) -> String {
+/// Formats a violation with its seed and an explanation. The details come last, because they can span many lines.
+fn format_violation(violation: &str, seed: u64) -> String {
     let (name, details) = violation.split_once(": ").unwrap_or((violation, ""));
     let explanation = match name.parse() {
         Ok(invariant) => format!("\n{}", invariant_note(invariant)),
@@ -227,116 +245,130 @@ fn violated(violation: &str, seed: u64) -> String {
     format!("violated: {name}, with seed {seed}{explanation}")
 }
 
-/// Why the command that reproduces a failure differs from the seed's setup.
-const REDUCED: &str = "note: this command may leave out nodes, features and faults that the failure doesn't need";
+/// Explains why the command that reproduces a failure differs from the seed's original setup.
+const SHRINKING_NOTE: &str =
+    "note: this command may leave out nodes, features and faults that the failure doesn't need";
 
-/// Why a run of the host ends before its final checks.
-const PAST_A_LIMIT: &str = "because the simulated operator exceeded a documented limit (see docs/src/lost-disk.md)";
+/// Explains why a host simulation ended before its final checks.
+const EARLY_END_REASON: &str = "because the simulated operator exceeded a documented limit (see docs/src/lost-disk.md)";
 
-/// `paxos merge`: combines the results of the parts of a sweep.
+/// `paxos merge`: combines the reports of a sweep's shards, and points out any missing or overlapping seeds.
 pub(crate) fn run_merge(flags: &Merge) -> anyhow::Result<ExitCode> {
     let reports = flags.files.iter().map(|file| Report::read(file)).collect::<anyhow::Result<_>>();
     let reports = reports.map_err(|error| invalid(format_args!("{error:#}")))?;
-    let (whole, twice) = merge(reports).map_err(invalid)?;
-    if let Some(out) = &flags.out {
-        whole.write(out)?;
+    let (merged, overlaps) = merge(reports).map_err(invalid)?;
+
+    if let Some(file) = &flags.out {
+        merged.write(file)?;
     }
-    whole.print(flags.json)?;
+    merged.print(flags.json)?;
     if !flags.json {
-        let missing =
-            |(first, end)| say(format_args!("missing: seeds {first}..{end} are not in any of the merged files"));
-        gaps(&whole).into_iter().for_each(missing);
-        let is_twice = |(first, end)| {
+        for (first, end) in missing_ranges(&merged) {
+            say(format_args!("missing: seeds {first}..{end} are not in any of the merged files"));
+        }
+        for (first, end) in overlaps {
             say(format_args!("note: seeds {first}..{end} are in more than one file, so they were counted twice"));
-        };
-        twice.into_iter().for_each(is_twice);
+        }
     }
-    Ok(whole.exit_code())
+    Ok(merged.exit_code())
 }
 
-/// The seeds that were not run.
-fn gaps(whole: &Report) -> Vec<(u64, u64)> {
-    let begins = whole.seeds.iter().map(|(first, _)| *first).chain([whole.wanted.1]);
-    let ends = [whole.wanted.0].into_iter().chain(whole.seeds.iter().map(|(_, end)| *end));
-    ends.zip(begins).filter(|(end, begin)| end < begin).collect()
+/// Returns the ranges of requested seeds that weren't run.
+fn missing_ranges(report: &Report) -> Vec<(u64, u64)> {
+    // A gap extends from the end of one range to the start of the next.
+    let (requested_first, requested_end) = report.wanted;
+    let gap_starts = [requested_first].into_iter().chain(report.seeds.iter().map(|(_, end)| *end));
+    let gap_ends = report.seeds.iter().map(|(first, _)| *first).chain([requested_end]);
+    gap_starts.zip(gap_ends).filter(|(gap_start, gap_end)| gap_start < gap_end).collect()
 }
 
-/// Combines all reports. Also returns the seeds that are in two of them.
+/// Combines the reports of one sweep's shards. Also returns the ranges of seeds that appear in more than one report.
+/// Fails if the reports come from different sweeps.
 fn merge(reports: Vec<Report>) -> Result<(Report, Vec<(u64, u64)>), String> {
     let mut reports = reports.into_iter();
-    let mut whole = reports.next().ok_or("there is nothing to merge")?;
+    let mut merged = reports.next().ok_or("there is nothing to merge")?;
+
     for other in reports {
-        for (what, here, there) in [
-            ("protocols", Some(&whole.protocol), Some(&other.protocol)),
-            ("mutants", whole.mutant.as_ref(), other.mutant.as_ref()),
-            ("versions", Some(&whole.version), Some(&other.version)),
-            ("commits", whole.commit.as_ref(), other.commit.as_ref()),
-            ("features", whole.features.as_ref(), other.features.as_ref()),
-            ("faults", whole.faults.as_ref(), other.faults.as_ref()),
+        // Check that both reports belong to the same sweep.
+        for (property, expected, actual) in [
+            ("protocols", Some(&merged.protocol), Some(&other.protocol)),
+            ("mutants", merged.mutant.as_ref(), other.mutant.as_ref()),
+            ("versions", Some(&merged.version), Some(&other.version)),
+            ("commits", merged.commit.as_ref(), other.commit.as_ref()),
+            ("features", merged.features.as_ref(), other.features.as_ref()),
+            ("faults", merged.faults.as_ref(), other.faults.as_ref()),
         ] {
-            if here != there {
-                let [here, there] = [here, there].map(|value| value.map_or("(not specified)", String::as_str));
-                return Err(format!("cannot merge results from different {what}: {here} and {there}"));
+            if expected != actual {
+                let [expected, actual] =
+                    [expected, actual].map(|value| value.map_or("(not specified)", String::as_str));
+                return Err(format!("cannot merge results from different {property}: {expected} and {actual}"));
             }
         }
-        if whole.of != other.of {
-            let [here, there] = [whole.of, other.of].map(|(first, end)| format!("{first}..{end}"));
+        if merged.of != other.of {
+            let [expected, actual] = [merged.of, other.of].map(|(first, end)| format!("{first}..{end}"));
             return Err(format!(
-                "cannot merge results from different seed ranges: {here} and {there}\n\
+                "cannot merge results from different seed ranges: {expected} and {actual}\n\
                  help: give every part of a sweep the same --seeds, and split them with --shard"
             ));
         }
-        if whole.failing_ms != other.failing_ms {
+        if merged.failing_ms != other.failing_ms {
             return Err("cannot merge results with different values of --failing".to_owned());
         }
-        if whole.nodes != other.nodes {
-            let (here, there) = (whole.nodes, other.nodes);
-            return Err(format!("cannot merge results with different numbers of nodes: {here} and {there}"));
+        if merged.nodes != other.nodes {
+            let expected = merged.nodes;
+            let actual = other.nodes;
+            return Err(format!("cannot merge results with different numbers of nodes: {expected} and {actual}"));
         }
-        if (whole.spare, &whole.drawn) != (other.spare, &other.drawn) {
+        if (merged.spare, &merged.drawn) != (other.spare, &other.drawn) {
             return Err("cannot merge results with different values of --nodes or --spare".to_owned());
         }
         // This check comes last, because most of the differences above also change the fingerprint.
-        if whole.first_run != other.first_run {
+        if merged.first_run != other.first_run {
             return Err(format!(
                 "cannot merge results in which seed {} produced different runs\n\
                  note: the parts were probably run with different code, or only some of them with --trace",
-                whole.of.0
+                merged.of.0
             ));
         }
-        whole.seeds.extend(other.seeds);
-        whole.choices += other.choices;
-        whole.simulated_ms += other.simulated_ms;
-        whole.seconds += other.seconds;
-        for (what, count) in other.counts {
-            *whole.counts.entry(what).or_default() += count;
+
+        merged.seeds.extend(other.seeds);
+        merged.choices += other.choices;
+        merged.simulated_ms += other.simulated_ms;
+        merged.seconds += other.seconds;
+        for (counter, count) in other.counts {
+            *merged.counts.entry(counter).or_default() += count;
         }
-        let both = [whole.broken.take(), other.broken];
-        whole.broken = both.into_iter().flatten().min_by_key(|broken| broken.seed);
+        let failures = [merged.broken.take(), other.broken];
+        merged.broken = failures.into_iter().flatten().min_by_key(|failure| failure.seed);
     }
-    whole.wanted = whole.of;
-    whole.seeds.sort_unstable();
-    let (mut joined, mut twice): (Vec<(u64, u64)>, Vec<_>) = (Vec::new(), Vec::new());
-    for (first, end) in whole.seeds {
-        match joined.last_mut() {
-            Some((_, last)) if first <= *last => {
-                if first < *last {
-                    twice.push((first, end.min(*last)));
+
+    merged.wanted = merged.of;
+
+    // Coalesce the seed ranges that touch or overlap.
+    merged.seeds.sort_unstable();
+    let mut coalesced: Vec<(u64, u64)> = Vec::new();
+    let mut overlaps: Vec<_> = Vec::new();
+    for (first, end) in merged.seeds {
+        match coalesced.last_mut() {
+            Some((_, previous_end)) if first <= *previous_end => {
+                if first < *previous_end {
+                    overlaps.push((first, end.min(*previous_end)));
                 }
-                *last = end.max(*last);
+                *previous_end = end.max(*previous_end);
             }
-            _ => joined.push((first, end)),
+            _ => coalesced.push((first, end)),
         }
     }
-    whole.seeds = joined;
-    Ok((whole, twice))
+    merged.seeds = coalesced;
+    Ok((merged, overlaps))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn report(seeds: (u64, u64)) -> Report {
+    /// Returns the report of a shard that ran `seeds`, out of a sweep of the seeds 0..20.
+    fn shard_report(seeds: (u64, u64)) -> Report {
         Report {
             protocol: "multi".into(),
             nodes: 3,
@@ -353,57 +385,62 @@ mod tests {
     }
 
     #[test]
-    fn merged_parts_report_gaps_and_overlaps() {
-        for (parts, missing, repeated) in [
+    fn merging_reports_gaps_and_overlaps() {
+        for (shards, expected_gaps, expected_overlaps) in [
             ([(10, 20), (0, 10)], vec![], vec![]),
             ([(0, 10), (12, 20)], vec![(10, 12)], vec![]),
             ([(0, 10), (10, 15)], vec![(15, 20)], vec![]),
             ([(5, 10), (12, 19)], vec![(0, 5), (10, 12), (19, 20)], vec![]),
             ([(0, 10), (5, 20)], vec![], vec![(5, 10)]),
         ] {
-            let (whole, twice) = merge(parts.map(report).into()).expect("they belong together");
-            assert_eq!((whole.is_complete(), whole.runs() == 20), (missing.is_empty(), missing.is_empty()));
-            assert_eq!((gaps(&whole), twice, whole.choices, whole.counts["crashes"]), (missing, repeated, 20, 4));
+            let (merged, overlaps) = merge(shards.map(shard_report).into()).expect("they belong together");
+
+            assert_eq!(merged.is_complete(), expected_gaps.is_empty());
+            assert_eq!(merged.run_count() == 20, expected_gaps.is_empty());
+            assert_eq!(missing_ranges(&merged), expected_gaps);
+            assert_eq!(overlaps, expected_overlaps);
+            assert_eq!((merged.choices, merged.counts["crashes"]), (20, 4));
         }
     }
 
     #[test]
-    fn a_sweep_without_a_whole_run_is_undecided() {
-        let ended_early =
-            |runs| Report { counts: [(paxos_sweep::BEYOND_A_LIMIT.into(), runs)].into(), ..report((0, 2)) };
-        assert_eq!([1, 2].map(|runs| ended_early(runs).exit_code()), [ExitCode::SUCCESS, UNDECIDED.into()]);
+    fn sweep_is_undecided_if_every_run_ended_early() {
+        let with_early_ends =
+            |runs| Report { counts: [(paxos_sweep::BEYOND_A_LIMIT.into(), runs)].into(), ..shard_report((0, 2)) };
+        assert_eq!([1, 2].map(|runs| with_early_ends(runs).exit_code()), [ExitCode::SUCCESS, UNDECIDED.into()]);
     }
 
-    /// If one of these keys changed, `merge` would report that an undecided sweep in an existing file has passed.
+    /// If either key changed, `merge` would read an undecided sweep from an existing file and report that it had
+    /// passed.
     #[test]
-    fn the_keys_in_saved_reports_still_decide_the_verdict() {
+    fn keys_in_saved_reports_still_determine_the_verdict() {
         for key in ["histories too hard to judge", "runs beyond a limit of the manual"] {
-            let saved = Report { counts: [(key.to_owned(), 2)].into(), ..report((0, 2)) };
+            let saved = Report { counts: [(key.to_owned(), 2)].into(), ..shard_report((0, 2)) };
             assert_eq!(saved.exit_code(), ExitCode::from(UNDECIDED), "{key}");
         }
     }
 
     #[test]
-    fn the_seed_comes_before_the_details_of_a_violation() {
+    fn seed_is_printed_before_the_violation_details() {
         let violation = Violation::Complaint("no valid order:\n  client 5: get".into()).to_string();
         assert_eq!(
-            violated(&violation, 7),
+            format_violation(&violation, 7),
             "violated: Complaint, with seed 7\nwhat went wrong: no valid order:\n  client 5: get"
         );
     }
 
     #[test]
-    fn parts_of_different_sweeps_are_refused() {
+    fn shards_of_different_sweeps_are_rejected() {
         // A different option usually changes the fingerprint too, and the error must still name the option.
-        let part = Report { first_run: "2".into(), ..report((10, 20)) };
-        for (other, difference) in [
-            (Report { commit: None, ..part.clone() }, "commits"),
-            (part.clone(), "different code"),
-            (Report { of: (0, 30), ..part.clone() }, "seed ranges: 0..20 and 0..30"),
-            (Report { failing_ms: Some(500), ..part.clone() }, "--failing"),
-            (Report { nodes: 5, ..part }, "nodes"),
+        let shard = Report { first_run: "2".into(), ..shard_report((10, 20)) };
+        for (other, expected_text) in [
+            (Report { commit: None, ..shard.clone() }, "commits"),
+            (shard.clone(), "different code"),
+            (Report { of: (0, 30), ..shard.clone() }, "seed ranges: 0..20 and 0..30"),
+            (Report { failing_ms: Some(500), ..shard.clone() }, "--failing"),
+            (Report { nodes: 5, ..shard }, "nodes"),
         ] {
-            assert!(merge(vec![report((0, 10)), other]).is_err_and(|problem| problem.contains(difference)));
+            assert!(merge(vec![shard_report((0, 10)), other]).is_err_and(|error| error.contains(expected_text)));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The library `omnipaxos` in the scenarios of `paxos bench`, beside the protocols of the workspace:
+//! Runs the `omnipaxos` library through the `paxos bench` scenarios, alongside this project's own protocols:
 //!
 //! ```text
 //! cargo run --release --manifest-path laboratory/rivals/Cargo.toml --features comparison -- connectivity

@@ -1,4 +1,5 @@
-//! The loop that drives every library, and the threads that it runs in.
+//! Runs one library in the durable benchmark. It starts a thread for each node, and each thread runs the same event
+//! loop: receive messages, propose the clients' commands, and perform the library's effects.
 
 use std::{
     path::Path,
@@ -13,159 +14,192 @@ use std::{
 
 use super::{
     clients::Clients,
-    wire::{self, Encoded, Mail, Sockets, next_message},
+    wire::{self, Mail, Sockets, WireMessage, next_message},
 };
-use crate::{Application, Disk, Load, Node, Outcome, counters::Counters};
+use crate::{Application, Disk, Node, Outcome, RunSettings, counters::WorkCounters};
 
-/// Runs a cluster of a library until all nodes have applied all commands, or until there is no progress. The logs are
-/// created in `dir`, and they are not removed.
+/// Runs a cluster until all nodes have applied all commands or it stops making progress. The logs are created in `dir`
+/// and left there.
 ///
 /// # Panics
 ///
-/// When the system refuses a socket, a thread or a file.
-pub fn run<N: Node<Message: Encoded>>(load: Load, dir: &Path) -> Outcome {
-    let counters = Arc::new(Counters::default());
-    let progress: Arc<[AtomicU64]> = (0..load.cell.0).map(|_| AtomicU64::new(0)).collect();
-    let ends = wire::connect(load.cell.0, &counters).expect("loopback sockets should be available");
+/// If a socket, a thread or a file can't be created.
+pub fn run<N: Node<Message: WireMessage>>(settings: RunSettings, dir: &Path) -> Outcome {
+    let counters = Arc::new(WorkCounters::default());
+    let applied_counts: Arc<[AtomicU64]> = (0..settings.node_count()).map(|_| AtomicU64::new(0)).collect();
+    let endpoints = wire::connect(settings.node_count(), &counters).expect("loopback sockets should be available");
+
     thread::scope(|scope| {
-        let (mut nodes, mut inboxes) = (Vec::new(), Vec::new());
-        for (id, (net, streams)) in ends.into_iter().enumerate() {
-            let (inbox, mail) = channel();
+        let mut node_threads = Vec::new();
+        let mut mailbox_senders = Vec::new();
+        for (id, (network, streams)) in endpoints.into_iter().enumerate() {
+            // Each connection has a reader thread, which puts the incoming messages into the node's mailbox.
+            let (sender, mailbox) = channel();
             for (from, stream) in streams {
-                let inbox = inbox.clone();
-                scope.spawn(move || wire::read(from, stream, &inbox));
+                let sender = sender.clone();
+                scope.spawn(move || wire::forward_to_mailbox(from, stream, &sender));
             }
-            inboxes.push(inbox);
-            let (counters, progress, dir) = (counters.clone(), progress.clone(), dir.join(id.to_string()));
-            nodes.push(scope.spawn(move || {
-                let node = N::new(id, load, Disk::open(&dir, counters.clone()));
-                let clients = (id == 0).then(|| Clients::new(load, counters));
-                let application = Application::new(load);
-                Driver { id, node, net, mail, application, clients, progress, last: Instant::now() }.run(load)
+            mailbox_senders.push(sender);
+
+            let counters = counters.clone();
+            let applied_counts = applied_counts.clone();
+            let dir = dir.join(id.to_string());
+            node_threads.push(scope.spawn(move || {
+                let node = N::new(id, settings, Disk::open(&dir, counters.clone()));
+                let clients = (id == 0).then(|| Clients::new(settings, counters));
+                let application = Application::new(settings);
+                Driver {
+                    id,
+                    node,
+                    network,
+                    mailbox,
+                    application,
+                    clients,
+                    applied_counts,
+                    last_progress: Instant::now(),
+                }
+                .run(settings)
             }));
         }
-        let mut nodes = nodes.into_iter();
-        // The leader ends when all nodes have applied all commands, or when there is no progress.
-        let leader = nodes.next().expect("a cluster has at least one node").join().unwrap_or_default();
-        inboxes.iter().for_each(|inbox| drop(inbox.send(Mail::Stop)));
-        let others: Vec<Outcome> = nodes.map(|node| node.join().unwrap_or_default()).collect();
-        Outcome { verified: leader.verified && others.iter().all(|outcome| outcome.verified), ..leader }
+
+        let mut node_threads = node_threads.into_iter();
+        // The leader finishes first, once all nodes have applied all commands or progress has stopped.
+        let leader_outcome = node_threads.next().expect("a cluster has at least one node").join().unwrap_or_default();
+        for sender in &mailbox_senders {
+            drop(sender.send(Mail::Stop));
+        }
+        let follower_outcomes: Vec<Outcome> = node_threads.map(|thread| thread.join().unwrap_or_default()).collect();
+        Outcome {
+            verified: leader_outcome.verified && follower_outcomes.iter().all(|outcome| outcome.verified),
+            ..leader_outcome
+        }
     })
 }
 
-/// A node with its connections, its application and its clients.
+/// The event loop of one node, with its connections, its application and its clients.
 struct Driver<N> {
     id: usize,
     node: N,
-    net: Sockets,
-    mail: Receiver<Mail>,
+    network: Sockets,
+    mailbox: Receiver<Mail>,
     application: Application,
-    /// The clients. Only the leader has them.
+    /// The clients, which only the leader has.
     clients: Option<Clients>,
-    /// The number of commands that each node has applied.
-    progress: Arc<[AtomicU64]>,
-    /// The time at which this node last applied a command, or started.
-    last: Instant,
+    /// The number of commands that each node has applied, shared by all nodes.
+    applied_counts: Arc<[AtomicU64]>,
+    /// When this node last applied a command, or when it started if it hasn't applied any.
+    last_progress: Instant,
 }
 
-impl<N: Node<Message: Encoded>> Driver<N> {
-    /// Runs the node until its end. Only the leader, which has the clients, returns measured values.
-    fn run(mut self, load: Load) -> Outcome {
-        let total = load.total();
+impl<N: Node<Message: WireMessage>> Driver<N> {
+    /// Runs the node until the run ends. Only the leader's outcome contains measurements.
+    fn run(mut self, settings: RunSettings) -> Outcome {
+        let total_commands = settings.total_commands();
         if self.id == 0 {
-            self.elect();
+            self.become_leader();
         }
-        while self.is_going_on(total) && self.step() {}
-        let measured = self.clients.map(Clients::outcome).unwrap_or_default();
-        Outcome { verified: self.application.has_all(total), ..measured }
+
+        while self.should_continue(total_commands) && self.step() {}
+
+        let measurements = self.clients.map(Clients::into_outcome).unwrap_or_default();
+        Outcome { verified: self.application.has_applied_exactly(total_commands), ..measurements }
     }
 
-    /// Becomes the leader, and lets the clients begin.
-    fn elect(&mut self) {
-        while !self.node.leads() {
-            assert!(self.last.elapsed() < LONGEST_STALL, "the library did not elect a leader in time");
+    /// Campaigns until this node is the leader, and then starts the clients.
+    fn become_leader(&mut self) {
+        while !self.node.is_leader() {
+            assert!(self.last_progress.elapsed() < STALL_TIMEOUT, "the library did not elect a leader in time");
             self.node.campaign();
-            self.carry_out();
-            while !self.node.leads() && (self.node.has_more() || self.take(ANSWER) == Taken::Something) {
-                self.carry_out();
+            self.perform_effects();
+            while !self.node.is_leader()
+                && (self.node.has_pending_work() || self.receive_batch(VOTE_TIMEOUT) == Received::Messages)
+            {
+                self.perform_effects();
             }
         }
-        self.clients.as_mut().expect("the leader has the clients").begin();
+
+        self.clients.as_mut().expect("the leader has the clients").start();
     }
 
-    /// Whether the node must continue. Followers continue until they receive a stop message. The leader continues until
-    /// all nodes have applied all commands, or until there is no progress.
-    fn is_going_on(&self, total: u64) -> bool {
+    /// Whether the node should keep running. A follower runs until it receives [`Mail::Stop`]. The leader runs until
+    /// all nodes have applied all commands or progress stops.
+    fn should_continue(&self, total_commands: u64) -> bool {
         let Some(clients) = &self.clients else { return true };
-        !(clients.is_done() && total <= self.everywhere()) && self.last.elapsed() < LONGEST_STALL
+        let is_finished = clients.is_done() && self.applied_everywhere() >= total_commands;
+        !is_finished && self.last_progress.elapsed() < STALL_TIMEOUT
     }
 
-    /// The number of commands that every node has applied.
-    fn everywhere(&self) -> u64 {
-        self.progress.iter().map(|applied| applied.load(Ordering::Relaxed)).min().unwrap_or(0)
+    /// Returns the number of commands that every node has applied.
+    fn applied_everywhere(&self) -> u64 {
+        self.applied_counts.iter().map(|applied| applied.load(Ordering::Relaxed)).min().unwrap_or(0)
     }
 
-    /// Processes a batch: the messages that have arrived, the commands of the clients, and all effects. Returns false
-    /// if the run has ended.
+    /// Runs one iteration of the loop: receives a batch of messages, proposes the waiting commands and performs the
+    /// effects. Returns false if the node has received [`Mail::Stop`].
     fn step(&mut self) -> bool {
-        let may_offer = self.clients.as_ref().is_some_and(Clients::may_offer);
-        let wait = if may_offer || self.node.has_more() { Duration::ZERO } else { SOON };
-        let taken = self.take(wait);
-        let everywhere = self.everywhere();
+        let can_propose = self.clients.as_ref().is_some_and(Clients::can_propose);
+        let timeout = if can_propose || self.node.has_pending_work() { Duration::ZERO } else { IDLE_TIMEOUT };
+        let received = self.receive_batch(timeout);
+
+        let applied_everywhere = self.applied_everywhere();
         if let Some(clients) = &mut self.clients {
-            clients.everywhere(everywhere);
-            if !wait.is_zero() && taken == Taken::Nothing && clients.wait_for_all() {
-                self.node.close();
+            clients.on_applied_everywhere(applied_everywhere);
+            // If the leader is idle, the followers may still need to learn which commands are decided.
+            if !timeout.is_zero() && received == Received::Nothing && clients.is_waiting_for_followers() {
+                self.node.announce_decided();
             }
-            let entries = clients.entries();
+            let entries = clients.take_entries();
             if !entries.is_empty() {
-                self.node.offer(entries);
+                self.node.propose(entries);
             }
         }
-        self.carry_out();
-        taken != Taken::End
+
+        self.perform_effects();
+        received != Received::Stop
     }
 
-    fn carry_out(&mut self) {
-        self.node.carry_out(&mut self.net, &mut self.application);
+    /// Performs the library's effects, and publishes how many commands this node has applied.
+    fn perform_effects(&mut self) {
+        self.node.perform_effects(&mut self.network, &mut self.application);
+
         let applied = self.application.applied();
-        if self.progress[self.id].swap(applied, Ordering::Relaxed) != applied {
-            self.last = Instant::now();
+        if self.applied_counts[self.id].swap(applied, Ordering::Relaxed) != applied {
+            self.last_progress = Instant::now();
         }
         if let Some(clients) = &mut self.clients {
-            clients.applied(applied);
+            clients.on_applied_by_leader(applied);
         }
     }
 
-    /// Processes the messages that have arrived, but at most `BATCH` items of the mailbox. If there are none, waits at
-    /// most `wait` for the first one.
-    fn take(&mut self, wait: Duration) -> Taken {
-        let Self { mail, node, .. } = self;
-        let mut taken = Taken::Nothing;
-        for mail in mail.recv_timeout(wait).into_iter().chain(mail.try_iter()).take(BATCH) {
-            let Mail::Messages { from, mut messages } = mail else { return Taken::End };
+    /// Passes the received messages to the library, taking at most [`MAX_BATCH_ITEMS`] items from the mailbox. If the
+    /// mailbox is empty, waits up to `timeout` for the first item.
+    fn receive_batch(&mut self, timeout: Duration) -> Received {
+        let Self { mailbox, node, .. } = self;
+        let mut received = Received::Nothing;
+        for mail in mailbox.recv_timeout(timeout).into_iter().chain(mailbox.try_iter()).take(MAX_BATCH_ITEMS) {
+            let Mail::Messages { from, mut messages } = mail else { return Received::Stop };
             while let Some(message) = next_message(&mut messages) {
-                node.receive(from, N::Message::read(message));
+                node.receive(from, N::Message::decode_from(message));
             }
-            taken = Taken::Something;
+            received = Received::Messages;
         }
-        taken
+        received
     }
 }
 
-/// What `Driver::take` has found in the mailbox.
+/// What [`Driver::receive_batch`] found in the mailbox.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Taken {
-    Something,
+enum Received {
+    Messages,
     Nothing,
-    End,
+    Stop,
 }
 
-/// The longest time that a node waits for messages. Then it checks whether it must report the last decided index again.
-const SOON: Duration = Duration::from_millis(5);
-/// The longest time that a candidate waits for the next vote. A follower syncs before it votes.
-const ANSWER: Duration = Duration::from_secs(1);
-/// The longest time without progress. After that, the run ends and is void.
-const LONGEST_STALL: Duration = Duration::from_secs(20);
-/// The maximum number of mailbox items in a batch.
-const BATCH: usize = 1024;
+/// How long a node waits for messages before it checks whether it has to announce the decided index again.
+const IDLE_TIMEOUT: Duration = Duration::from_millis(5);
+/// How long a candidate waits for the next vote. A follower has to sync before it votes.
+const VOTE_TIMEOUT: Duration = Duration::from_secs(1);
+/// A run that makes no progress for this long is stopped and is invalid.
+const STALL_TIMEOUT: Duration = Duration::from_secs(20);
+/// The maximum number of mailbox items in one batch.
+const MAX_BATCH_ITEMS: usize = 1024;

@@ -1,5 +1,5 @@
-//! The sockets between the nodes. There is one connection for each pair of nodes, with a thread at each end that reads
-//! from it.
+//! The network of the durable benchmark. Each pair of nodes shares one TCP connection, with a reader thread at each
+//! end. Messages are prefixed with their length and packed into checksummed frames.
 
 use std::{
     io::{self, Read, Write},
@@ -14,115 +14,121 @@ use protobuf::Message as _;
 use serde::{Serialize, de::DeserializeOwned};
 
 #[cfg(feature = "rafts")]
-use crate::libraries::raft_rs::Letter;
+use crate::libraries::raft_rs::ProtobufMessage;
 use crate::{
-    counters::{Counters, MESSAGES, WRITES},
-    node::Net,
+    counters::{MESSAGES, SOCKET_WRITES, WorkCounters},
+    node::Network,
 };
 
-/// An item in the mailbox of a node.
+/// An item in a node's mailbox.
 pub(super) enum Mail {
-    /// The messages of one node that have arrived together. [`next_message`] removes the first of them.
+    /// Length-prefixed messages that arrived together from one node. [`next_message`] takes them one at a time.
     Messages { from: usize, messages: Bytes },
     /// The run has ended, so the node must stop.
     Stop,
 }
 
-/// A message that can be sent over a socket.
-pub trait Encoded {
-    /// Appends the message to `bytes`.
-    fn write(&self, bytes: &mut Vec<u8>);
+/// A message that can be serialised for a socket.
+pub trait WireMessage {
+    /// Appends the encoded message to `bytes`.
+    fn encode_into(&self, bytes: &mut Vec<u8>);
 
-    /// Reads a message of a peer.
-    fn read(bytes: Bytes) -> Self;
+    /// Decodes a message from a peer.
+    fn decode_from(bytes: Bytes) -> Self;
 }
 
-impl<M: Serialize + DeserializeOwned> Encoded for M {
-    fn write(&self, bytes: &mut Vec<u8>) {
+impl<M: Serialize + DeserializeOwned> WireMessage for M {
+    fn encode_into(&self, bytes: &mut Vec<u8>) {
         encode(self, bytes).expect("the message is within the size limit");
     }
 
-    fn read(bytes: Bytes) -> Self {
+    fn decode_from(bytes: Bytes) -> Self {
         decode(&bytes).expect("a peer's message should be valid")
     }
 }
 
-/// The entries that are read share the received bytes.
+/// `raft` uses its own protobuf format. Decoded entries share the received bytes instead of copying them.
 #[cfg(feature = "rafts")]
-impl Encoded for Letter {
-    fn write(&self, bytes: &mut Vec<u8>) {
+impl WireMessage for ProtobufMessage {
+    fn encode_into(&self, bytes: &mut Vec<u8>) {
         self.0.write_to_vec(bytes).expect("all fields are set");
     }
 
-    fn read(bytes: Bytes) -> Self {
+    fn decode_from(bytes: Bytes) -> Self {
         Self(protobuf::Message::parse_from_carllerche_bytes(&bytes).expect("a peer's message should be valid"))
     }
 }
 
 /// The sending half of a node's connections.
 pub(super) struct Sockets {
-    /// The connection to each node. `None` for the node itself.
+    /// The connection to each node, indexed by ID. The node's own entry is `None`.
     peers: Vec<Option<Peer>>,
-    /// The bytes of the message that is sent now.
-    message: Vec<u8>,
-    counters: Arc<Counters>,
+    /// A reusable buffer for the message being sent.
+    buffer: Vec<u8>,
+    counters: Arc<WorkCounters>,
 }
 
+/// The connection to one other node.
 struct Peer {
     stream: TcpStream,
-    /// The next frame. It begins with room for its header.
+    /// The frame being filled. It starts with space for its header.
     frame: Vec<u8>,
 }
 
-/// A message to several nodes is encoded once. All messages to a node until the next `flush` are one frame.
-impl<M: Encoded> Net<M> for Sockets {
-    fn send(&mut self, to: impl IntoIterator<Item = usize>, new: M) {
-        let Self { peers, message, counters } = self;
-        message.clear();
-        new.write(message);
-        for to in to {
-            let peer = peers[to].as_mut().expect("the receiver is a connected peer");
-            if MAX_FRAME < peer.frame.len() + LENGTH + message.len() {
+/// A message is encoded once, however many recipients it has. The messages to a node are collected in one frame until
+/// the next `flush`, or until the frame is full.
+impl<M: WireMessage> Network<M> for Sockets {
+    fn send(&mut self, to: impl IntoIterator<Item = usize>, message: M) {
+        let Self { peers, buffer, counters } = self;
+        buffer.clear();
+        message.encode_into(buffer);
+
+        for recipient in to {
+            let peer = peers[recipient].as_mut().expect("the receiver is a connected peer");
+            if peer.frame.len() + LENGTH_PREFIX_BYTES + buffer.len() > MAX_FRAME {
                 peer.flush(counters);
             }
-            peer.frame.extend_from_slice(&(message.len() as u32).to_le_bytes());
-            peer.frame.extend_from_slice(message);
+            peer.frame.extend_from_slice(&(buffer.len() as u32).to_le_bytes());
+            peer.frame.extend_from_slice(buffer);
             counters.add(MESSAGES, 1);
         }
     }
 
     fn flush(&mut self) {
-        self.peers.iter_mut().flatten().for_each(|peer| peer.flush(&self.counters));
-    }
-}
-
-impl Peer {
-    fn flush(&mut self, counters: &Counters) {
-        if self.frame.len() > FRAME_HEADER {
-            close_frame(&mut self.frame);
-            // A write can fail because the other node has ended. Either this was the end of the run, so the messages
-            // are not needed any more, or the run is void.
-            let _ = self.stream.write_all(&self.frame);
-            self.frame.truncate(FRAME_HEADER);
-            counters.add(WRITES, 1);
+        for peer in self.peers.iter_mut().flatten() {
+            peer.flush(&self.counters);
         }
     }
 }
 
-/// Closes all connections. This also ends the threads that read from them, even if the node panics.
+impl Peer {
+    /// Writes the current frame to the socket, unless it is empty.
+    fn flush(&mut self, counters: &WorkCounters) {
+        if self.frame.len() > FRAME_HEADER {
+            close_frame(&mut self.frame);
+            // A write can fail if the other node has stopped. Either the run is over and the messages are no longer
+            // needed, or the run is invalid anyway.
+            let _ = self.stream.write_all(&self.frame);
+            self.frame.truncate(FRAME_HEADER);
+            counters.add(SOCKET_WRITES, 1);
+        }
+    }
+}
+
+/// Closes all connections, which also stops their reader threads, even if the node has panicked.
 impl Drop for Sockets {
     fn drop(&mut self) {
         for Peer { stream, .. } in self.peers.iter().flatten() {
-            // The other end may have closed the connection before.
+            // The other end may have closed the connection already.
             let _ = stream.shutdown(Shutdown::Both);
         }
     }
 }
 
-/// The size of the length of a message, in bytes.
-const LENGTH: usize = 4;
+/// The size of the length prefix before each message.
+const LENGTH_PREFIX_BYTES: usize = 4;
 
-/// Removes the first message, and returns it. `None` if no message is left.
+/// Removes and returns the first message, or returns `None` if there are none left.
 pub(super) fn next_message(messages: &mut Bytes) -> Option<Bytes> {
     if messages.is_empty() {
         return None;
@@ -131,46 +137,51 @@ pub(super) fn next_message(messages: &mut Bytes) -> Option<Bytes> {
     Some(messages.split_to(length))
 }
 
-/// The connections of a node: the sending half, and for each other node the stream to read from.
-pub(super) type End = (Sockets, Vec<(usize, TcpStream)>);
+/// One node's connections: the sending half, and each peer's ID with the stream to read from.
+pub(super) type Endpoint = (Sockets, Vec<(usize, TcpStream)>);
 
-/// Connects each pair of nodes.
-pub(super) fn connect(nodes: usize, counters: &Arc<Counters>) -> io::Result<Vec<End>> {
-    let net = || Sockets { peers: (0..nodes).map(|_| None).collect(), message: Vec::new(), counters: counters.clone() };
-    let mut ends: Vec<_> = (0..nodes).map(|_| (net(), Vec::new())).collect();
-    for low in 0..nodes {
-        for high in low + 1..nodes {
-            let (one, other) = pair()?;
-            for (id, peer, stream) in [(low, high, one), (high, low, other)] {
-                let (net, streams) = &mut ends[id];
+/// Connects every pair of nodes, and returns each node's endpoint.
+pub(super) fn connect(node_count: usize, counters: &Arc<WorkCounters>) -> io::Result<Vec<Endpoint>> {
+    let new_sockets =
+        || Sockets { peers: (0..node_count).map(|_| None).collect(), buffer: Vec::new(), counters: counters.clone() };
+    let mut endpoints: Vec<_> = (0..node_count).map(|_| (new_sockets(), Vec::new())).collect();
+
+    for low in 0..node_count {
+        for high in low + 1..node_count {
+            let (low_stream, high_stream) = socket_pair()?;
+            for (id, peer, stream) in [(low, high, low_stream), (high, low, high_stream)] {
+                let (sockets, streams) = &mut endpoints[id];
                 streams.push((peer, stream.try_clone()?));
-                net.peers[peer] = Some(Peer { stream, frame: vec![0; FRAME_HEADER] });
+                sockets.peers[peer] = Some(Peer { stream, frame: vec![0; FRAME_HEADER] });
             }
         }
     }
-    Ok(ends)
+    Ok(endpoints)
 }
 
-/// Creates a connection and returns its two ends. It sends small messages without delay.
-pub(super) fn pair() -> io::Result<(TcpStream, TcpStream)> {
+/// Creates a loopback connection and returns its two ends. Nagle's algorithm is off, so small messages aren't delayed.
+pub(super) fn socket_pair() -> io::Result<(TcpStream, TcpStream)> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-    let one = TcpStream::connect(listener.local_addr()?)?;
-    let (other, _) = listener.accept()?;
-    one.set_nodelay(true)?;
-    other.set_nodelay(true)?;
-    Ok((one, other))
+    let client = TcpStream::connect(listener.local_addr()?)?;
+    let (server, _) = listener.accept()?;
+    client.set_nodelay(true)?;
+    server.set_nodelay(true)?;
+    Ok((client, server))
 }
 
-/// Reads from `stream` until it ends. All messages that arrive together are put into the mailbox together.
-pub(super) fn read(from: usize, mut stream: TcpStream, inbox: &Sender<Mail>) {
-    let (mut frames, mut buffer) = (Frames::new(), vec![0; 1 << 16]);
+/// Reads frames from `stream` until it closes. Messages that arrive together become one mailbox item.
+pub(super) fn forward_to_mailbox(from: usize, mut stream: TcpStream, mailbox: &Sender<Mail>) {
+    let mut frames = Frames::new();
+    let mut buffer = vec![0; 1 << 16];
     loop {
-        let Ok(read @ 1..) = stream.read(&mut buffer) else { return };
-        let (mut unread, mut messages) = (&buffer[..read], Vec::new());
+        let Ok(bytes_read @ 1..) = stream.read(&mut buffer) else { return };
+        let mut unread = &buffer[..bytes_read];
+        let mut messages = Vec::new();
         while let Some(payload) = frames.pull(&mut unread).expect("a peer's frames should be valid") {
             messages.extend_from_slice(payload);
         }
-        if !messages.is_empty() && inbox.send(Mail::Messages { from, messages: messages.into() }).is_err() {
+
+        if !messages.is_empty() && mailbox.send(Mail::Messages { from, messages: messages.into() }).is_err() {
             return;
         }
     }

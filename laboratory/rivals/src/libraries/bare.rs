@@ -1,72 +1,89 @@
-//! A log without a library and without consensus. The leader sends a copy of each entry to every follower, and all
-//! nodes write the entries and sync. The leader applies an entry when the leader itself and one follower have synced
+//! The `(none)` baseline: a replicated log with no library and no consensus. The leader sends a copy of each entry to
+//! every follower, and all nodes write and sync it. The leader applies an entry once it and one follower have synced
 //! it.
 //!
-//! This shows the cost of everything except the library: making a batch, moving a message and applying commands, and
-//! with disks also three logs that sync on one disk, and the threads, sockets and clients. Every other row includes
-//! these costs too. So this row is the upper limit for the speed of a library. The common costs also make two libraries
-//! look more similar than they are.
+//! This measures everything except the library: building batches, moving messages and applying commands. In the durable
+//! benchmark it also covers the threads, sockets and clients, and three logs syncing to one disk. Every library pays
+//! these costs too, so this baseline is an upper bound on its speed. The shared costs also make two libraries look more
+//! similar than they are.
 
 use bytes::Bytes;
 
-use crate::{Application, Disk, Load, Net, Node};
+use crate::{Application, Disk, Network, Node, RunSettings};
 
-/// One node without a library.
-pub(crate) struct Bare {
+/// One node of the baseline.
+pub(crate) struct BareNode {
     id: usize,
-    nodes: usize,
+    node_count: usize,
     disk: Disk,
-    /// All entries of the log. The last ones may still have to be written.
+    /// The whole log. The entries from `synced` on haven't been written yet.
     entries: Vec<Bytes>,
-    /// The number of entries that are synced on this node.
-    stable: usize,
-    /// The largest number of entries that another node has reported as synced.
-    answered: usize,
+    /// The number of entries that this node has synced.
+    synced: usize,
+    /// The highest number of entries that another node has reported as synced.
+    synced_by_peer: usize,
+    /// The number of entries passed to the application.
     applied: usize,
 }
 
-impl Node for Bare {
-    /// New entries, and the number of entries that are synced on the node that sends them.
+impl Node for BareNode {
+    /// New entries, and the number of entries that the sender has synced.
     type Message = (Vec<Bytes>, usize);
 
-    fn new(id: usize, load: Load, disk: Disk) -> Self {
-        Self { id, nodes: load.cell.0, disk, entries: Vec::new(), stable: 0, answered: 0, applied: 0 }
+    fn new(id: usize, settings: RunSettings, disk: Disk) -> Self {
+        Self {
+            id,
+            node_count: settings.node_count(),
+            disk,
+            entries: Vec::new(),
+            synced: 0,
+            synced_by_peer: 0,
+            applied: 0,
+        }
     }
 
     fn campaign(&mut self) {}
 
-    fn leads(&self) -> bool {
+    fn is_leader(&self) -> bool {
         self.id == 0
     }
 
-    fn offer(&mut self, mut entries: Vec<Bytes>) {
+    fn propose(&mut self, mut entries: Vec<Bytes>) {
         self.entries.append(&mut entries);
     }
 
-    fn receive(&mut self, _from: usize, (mut entries, stable): Self::Message) {
+    fn receive(&mut self, _from: usize, (mut entries, sender_synced): Self::Message) {
         self.entries.append(&mut entries);
-        self.answered = self.answered.max(stable);
+        self.synced_by_peer = self.synced_by_peer.max(sender_synced);
     }
 
-    fn carry_out(&mut self, net: &mut impl Net<Self::Message>, application: &mut Application) {
-        let new = &self.entries[self.stable..];
-        if !new.is_empty() {
-            if self.leads() {
-                net.send(1..self.nodes, (new.to_vec(), self.stable));
-                net.flush();
+    fn perform_effects(&mut self, network: &mut impl Network<Self::Message>, application: &mut Application) {
+        let new_entries = &self.entries[self.synced..];
+        if !new_entries.is_empty() {
+            // The leader sends first, so that all nodes sync at the same time.
+            if self.is_leader() {
+                network.send(1..self.node_count, (new_entries.to_vec(), self.synced));
+                network.flush();
             }
-            new.iter().for_each(|entry| self.disk.append(entry));
+
+            for entry in new_entries {
+                self.disk.append(entry);
+            }
             self.disk.sync();
-            self.stable = self.entries.len();
-            if !self.leads() {
-                net.send([0], (Vec::new(), self.stable));
-                net.flush();
+            self.synced = self.entries.len();
+
+            if !self.is_leader() {
+                network.send([0], (Vec::new(), self.synced));
+                network.flush();
             }
         }
-        let decided = if self.leads() { self.stable.min(self.answered) } else { self.stable };
-        self.entries[self.applied..decided].iter().for_each(|entry| application.apply(entry));
+
+        let decided = if self.is_leader() { self.synced.min(self.synced_by_peer) } else { self.synced };
+        for entry in &self.entries[self.applied..decided] {
+            application.apply(entry);
+        }
         self.applied = decided;
     }
 
-    fn close(&mut self) {}
+    fn announce_decided(&mut self) {}
 }

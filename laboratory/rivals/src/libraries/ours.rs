@@ -1,15 +1,14 @@
-//! The logs of this workspace: `paxos-multi` and `paxos-raft`.
+//! The adapter for this project's own logs, `paxos-multi` and `paxos-raft`.
 //!
-//! Their configuration, with the reasons:
+//! They are configured as follows:
 //!
-//! - `turn` drives them, so they wait for each sync. If no vote waits, there is no sync, and the records are synced
-//!   together with later ones.
-//! - Commands that are offered together are proposed with one message ([`Process::step_all`]), as with the other
-//!   libraries.
-//! - The window is the number of commands in flight, so no command has to wait.
-//! - Messages of a node to itself are processed with the next batch. So the leader sends its proposals before it writes
-//!   its own vote, and the followers write at the same time as the leader. These messages are not counted.
-//! - Timers are ignored until the last command. After that, a heartbeat reports the chosen slots to the followers.
+//! - They are driven by [`turn`], which blocks on each sync. If no vote is waiting, there is no sync, and the records
+//!   are synced together with later ones.
+//! - Commands that are proposed together go out in one message ([`Process::step_all`]), as with the other libraries.
+//! - The window equals the number of commands in flight, so no command has to wait.
+//! - A node's messages to itself are handled in the next batch. The leader therefore sends its proposals before it
+//!   writes its own vote, and the followers write in parallel with it. These messages aren't counted.
+//! - Timers are ignored until after the last command, when a heartbeat announces the chosen slots to the followers.
 
 use std::convert::Infallible;
 
@@ -20,13 +19,13 @@ use paxos_process::{Effects, EffectsOf, Environment, Event, NodeId, NodeSet, Out
 use paxos_quorums::Quorums;
 use serde::Serialize;
 
-use crate::{Application, Disk, Load, Net, Node};
+use crate::{Application, Disk, Network, Node, RunSettings};
 
-/// A log of this workspace.
+/// A replica of one of our logs, with a common constructor.
 pub(crate) trait Log:
     Process<Record: Serialize, Timer = Timer, Request = Request<Bytes>, Output = Output<Bytes>>
 {
-    /// Creates a node.
+    /// Creates the replica for node `id`.
     fn create(id: NodeId, quorums: Quorums, options: Options) -> Self;
 }
 
@@ -42,75 +41,86 @@ impl Log for paxos_raft::Replica<Bytes> {
     }
 }
 
-/// One node of a log.
-pub(crate) struct Ours<L: Log> {
+/// One node of the log `L`.
+pub(crate) struct OurNode<L: Log> {
     id: NodeId,
     library: L,
-    leads: bool,
+    is_leader: bool,
+    /// The effects that the replica has requested but that haven't been performed yet.
     out: EffectsOf<L>,
-    /// The messages of the node to itself.
-    own: Vec<L::Message>,
+    /// The node's messages to itself, which it handles in the next batch.
+    self_messages: Vec<L::Message>,
     disk: Disk,
 }
 
-impl<L: Log> Node for Ours<L> {
+impl<L: Log> Node for OurNode<L> {
     type Message = L::Message;
 
-    fn new(id: usize, load: Load, disk: Disk) -> Self {
-        let (nodes, _, in_flight) = load.cell;
-        let members = NodeSet::first(u8::try_from(nodes).expect("the number of nodes fits in a byte"));
+    fn new(id: usize, settings: RunSettings, disk: Disk) -> Self {
+        let (node_count, _, in_flight) = settings.workload;
+        let members = NodeSet::first(u8::try_from(node_count).expect("the number of nodes fits in a byte"));
         let quorums = Quorums::majority(members).expect("a cluster has nodes");
-        let (id, options) = (name(id), Options { window: in_flight as u64, ..Options::default() });
-        let (mut library, mut out) = (L::create(id, quorums, options), Effects::new());
+        let id = node_id(id);
+        let options = Options { window: in_flight as u64, ..Options::default() };
+
+        let mut library = L::create(id, quorums, options);
+        let mut out = Effects::new();
         library.step(Event::Start, &mut out);
-        Self { id, library, leads: false, out, own: Vec::new(), disk }
+        Self { id, library, is_leader: false, out, self_messages: Vec::new(), disk }
     }
 
     fn campaign(&mut self) {
         self.library.step(Event::Request(Request::Campaign), &mut self.out);
     }
 
-    fn leads(&self) -> bool {
-        self.leads
+    fn is_leader(&self) -> bool {
+        self.is_leader
     }
 
-    fn offer(&mut self, entries: Vec<Bytes>) {
+    fn propose(&mut self, entries: Vec<Bytes>) {
         let events = entries.into_iter().map(|entry| Event::Request(Request::Propose(entry)));
         self.library.step_all(events, &mut self.out);
     }
 
     fn receive(&mut self, from: usize, message: L::Message) {
-        self.library.step(Event::Receive { from: name(from), message }, &mut self.out);
+        self.library.step(Event::Receive { from: node_id(from), message }, &mut self.out);
     }
 
-    fn carry_out(&mut self, net: &mut impl Net<L::Message>, application: &mut Application) {
-        let Self { id, library, leads, out, own, disk } = self;
-        if !own.is_empty() {
-            own.drain(..).for_each(|message| library.step(Event::Receive { from: *id, message }, out));
+    fn perform_effects(&mut self, network: &mut impl Network<L::Message>, application: &mut Application) {
+        let Self { id, library, is_leader, out, self_messages, disk } = self;
+        if !self_messages.is_empty() {
+            for message in self_messages.drain(..) {
+                library.step(Event::Receive { from: *id, message }, out);
+            }
         }
-        let Ok(()) = turn(library, [], out, &mut Around { id: *id, leads, own, disk, net, application });
+        let Ok(()) = turn(
+            library,
+            [],
+            out,
+            &mut DriverContext { id: *id, is_leader, self_messages, disk, network, application },
+        );
     }
 
-    fn has_more(&self) -> bool {
-        !self.own.is_empty()
+    fn has_pending_work(&self) -> bool {
+        !self.self_messages.is_empty()
     }
 
-    fn close(&mut self) {
+    fn announce_decided(&mut self) {
         self.library.step(Event::Timeout(Timer::Heartbeat), &mut self.out);
     }
 }
 
-/// Everything around a node.
-struct Around<'a, M, N> {
+/// The network, disk and application on which [`turn`] performs a replica's effects.
+struct DriverContext<'a, M, N> {
     id: NodeId,
-    leads: &'a mut bool,
-    own: &'a mut Vec<M>,
+    is_leader: &'a mut bool,
+    self_messages: &'a mut Vec<M>,
     disk: &'a Disk,
-    net: &'a mut N,
+    network: &'a mut N,
     application: &'a mut Application,
 }
 
-impl<L: Log, N: Net<L::Message>> Environment<L> for Around<'_, L::Message, N> {
+impl<L: Log, N: Network<L::Message>> Environment<L> for DriverContext<'_, L::Message, N> {
     type Error = Infallible;
 
     #[inline(always)]
@@ -118,18 +128,20 @@ impl<L: Log, N: Net<L::Message>> Environment<L> for Around<'_, L::Message, N> {
         if messages.is_empty() {
             return;
         }
+
         for Outgoing { to, message } in messages.drain(..) {
             let others = to.without(self.id);
             if others.is_empty() {
-                self.own.push(message);
+                self.self_messages.push(message);
                 continue;
             }
             if to.contains(self.id) {
-                self.own.push(message.clone());
+                self.self_messages.push(message.clone());
             }
-            self.net.send(others.iter().map(|other| usize::from(other.0) - 1), message);
+            // Node IDs start at 1, but the network's indexes start at 0.
+            self.network.send(others.iter().map(|other| usize::from(other.0) - 1), message);
         }
-        self.net.flush();
+        self.network.flush();
     }
 
     fn deliver(&mut self, outputs: &mut Vec<Output<Bytes>>) {
@@ -137,15 +149,17 @@ impl<L: Log, N: Net<L::Message>> Environment<L> for Around<'_, L::Message, N> {
             match output {
                 Output::Chosen { value: Entry::Command(entry), .. } => self.application.apply(&entry),
                 Output::Chosen { value: Entry::Noop, .. } => {}
-                Output::Leads { .. } => *self.leads = true,
-                Output::Follows { .. } => *self.leads = false,
+                Output::Leads { .. } => *self.is_leader = true,
+                Output::Follows { .. } => *self.is_leader = false,
                 other => panic!("unexpected output: {other:?}"),
             }
         }
     }
 
     fn append(&mut self, records: &mut Vec<L::Record>) -> Result<(), Infallible> {
-        records.iter().for_each(|record| self.disk.append(record));
+        for record in records.iter() {
+            self.disk.append(record);
+        }
         records.clear();
         Ok(())
     }
@@ -160,7 +174,7 @@ impl<L: Log, N: Net<L::Message>> Environment<L> for Around<'_, L::Message, N> {
     }
 }
 
-/// The ID of the node at this position. IDs begin at 1.
-const fn name(position: usize) -> NodeId {
-    NodeId(position as u8 + 1)
+/// Returns the ID of the node at this index. IDs start at 1.
+const fn node_id(index: usize) -> NodeId {
+    NodeId(index as u8 + 1)
 }

@@ -1,70 +1,75 @@
-//! `raft-io` 1.0, with its `MemoryLog`.
+//! The adapter for `raft-io` 1.0, which uses the library's `MemoryLog`.
 //!
-//! Its configuration, with the reasons:
+//! The library is configured as follows:
 //!
-//! - The library makes no batches. Each step accepts one command and sends it at once, so each command needs its own
-//!   messages. It is faster if the application joins all commands to one entry.
-//! - `max_batch` is the number of commands in flight. It only limits messages to followers that have missed entries,
-//!   and no follower misses any here.
-//! - A heartbeat is due with every tick. So after the last command, one tick is enough to report the commit index to
-//!   the followers. There are no other ticks after the election.
-//! - Commands are `Vec<u8>`, because the library accepts no other type. It copies them for each follower, for the log
-//!   and for the application.
+//! - The library doesn't batch. Each step accepts one command and sends it immediately, so every command needs its own
+//!   messages. It is faster if the application batches all commands into one entry.
+//! - `max_batch` is the number of commands in flight. It limits only the messages to followers that have missed
+//!   entries, which never happens here.
+//! - Every tick triggers a heartbeat, so a single tick after the last command announces the commit index to the
+//!   followers. There are no other ticks after the election.
+//! - Commands are `Vec<u8>`, the only type that the library accepts. It copies them for each follower, for the log and
+//!   for the application.
 //! - The commit index is sent with the next command, as in `raft` and `paxos-multi`.
 
 use bytes::Bytes;
 use raft_io::{Action, Event, Message, RaftConfig, RaftNode};
 
-use crate::{Application, Disk, Load, Net, Node};
+use crate::{Application, Disk, Network, Node, RunSettings};
 
-/// One node of `raft-io`.
-pub(crate) struct RaftIo {
+/// One `raft-io` node.
+pub(crate) struct RaftIoNode {
     library: RaftNode,
-    actions: Vec<Action>,
+    /// The actions that the library has requested but that haven't been performed yet.
+    pending_actions: Vec<Action>,
 }
 
-impl Node for RaftIo {
+impl Node for RaftIoNode {
     type Message = Message;
 
-    fn new(id: usize, load: Load, _disk: Disk) -> Self {
-        let (nodes, _, in_flight) = load.cell;
-        let config = RaftConfig::new(id as u64, 0..nodes as u64).with_heartbeat_interval(1).with_max_batch(in_flight);
-        Self { library: RaftNode::new(config), actions: Vec::new() }
+    fn new(id: usize, settings: RunSettings, _disk: Disk) -> Self {
+        let (node_count, _, in_flight) = settings.workload;
+        let config =
+            RaftConfig::new(id as u64, 0..node_count as u64).with_heartbeat_interval(1).with_max_batch(in_flight);
+        Self { library: RaftNode::new(config), pending_actions: Vec::new() }
     }
 
     fn campaign(&mut self) {
         self.step(Event::Tick);
     }
 
-    fn leads(&self) -> bool {
+    fn is_leader(&self) -> bool {
         self.library.is_leader()
     }
 
-    fn offer(&mut self, entries: Vec<Bytes>) {
-        entries.into_iter().for_each(|entry| self.step(Event::Propose(entry.into())));
+    fn propose(&mut self, entries: Vec<Bytes>) {
+        for entry in entries {
+            self.step(Event::Propose(entry.into()));
+        }
     }
 
     fn receive(&mut self, _from: usize, message: Message) {
         self.step(Event::Message(message));
     }
 
-    fn carry_out(&mut self, net: &mut impl Net<Message>, application: &mut Application) {
-        for action in self.actions.drain(..) {
+    fn perform_effects(&mut self, network: &mut impl Network<Message>, application: &mut Application) {
+        for action in self.pending_actions.drain(..) {
             match action {
-                Action::Send { to, message } => net.send([to as usize], message),
+                Action::Send { to, message } => network.send([to as usize], message),
                 Action::Apply { command, .. } => application.apply(&command),
                 other => panic!("unexpected action: {other:?}"),
             }
         }
     }
 
-    fn close(&mut self) {
+    fn announce_decided(&mut self) {
         self.step(Event::Tick);
     }
 }
 
-impl RaftIo {
+impl RaftIoNode {
+    /// Passes `event` to the library and queues the resulting actions.
     fn step(&mut self, event: Event) {
-        self.actions.extend(self.library.step(event).expect("a log in memory does not fail"));
+        self.pending_actions.extend(self.library.step(event).expect("a log in memory does not fail"));
     }
 }

@@ -1,4 +1,5 @@
-//! The storage of `omnipaxos`: each write becomes a record, and all reads come from memory.
+//! The storage backend that we give to `omnipaxos`. It turns the library's writes into log records, and serves all
+//! reads from memory.
 
 use std::borrow::Cow;
 
@@ -9,28 +10,31 @@ use omnipaxos::{
 use omnipaxos_storage::memory_storage::MemoryStorage;
 use serde::{Deserialize, Serialize};
 
-use super::Carrier;
+use super::OmniEntry;
 
-/// The records in the log of this library.
+/// A write by the library, in the form in which it is logged.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Record<'a> {
-    Entry(Cow<'a, Carrier>),
-    Entries(Cow<'a, [Carrier]>),
-    EntriesFrom(usize, Cow<'a, [Carrier]>),
+    Entry(Cow<'a, OmniEntry>),
+    Entries(Cow<'a, [OmniEntry]>),
+    /// Replaces the log from this index on with the given entries.
+    EntriesFrom(usize, Cow<'a, [OmniEntry]>),
     Promise(Ballot),
     AcceptedRound(Ballot),
+    /// The new decided index.
     Decided(usize),
 }
 
-/// A storage that passes each record to `write`.
-pub(super) struct Logged<W> {
-    pub(super) memory: MemoryStorage<Carrier>,
+/// In-memory storage that also passes each write to the `write` callback as a [`Record`]. Compaction, snapshots and
+/// reconfiguration aren't logged, because the benchmarks don't use them.
+pub(super) struct LoggingStorage<W> {
+    pub(super) memory: MemoryStorage<OmniEntry>,
     pub(super) write: W,
 }
 
-impl<W: Fn(&Record<'_>)> Storage<Carrier> for Logged<W> {
-    fn write_atomically(&mut self, operations: Vec<StorageOp<Carrier>>) -> StorageResult<()> {
-        // One sync is enough for all operations. It comes before all messages that depend on them.
+impl<W: Fn(&Record<'_>)> Storage<OmniEntry> for LoggingStorage<W> {
+    fn write_atomically(&mut self, operations: Vec<StorageOp<OmniEntry>>) -> StorageResult<()> {
+        // A single sync covers all the operations, and it happens before any message that depends on them is sent.
         operations.into_iter().try_for_each(|operation| match operation {
             StorageOp::AppendEntry(entry) => self.append_entry(entry),
             StorageOp::AppendEntries(entries) => self.append_entries(entries),
@@ -40,18 +44,18 @@ impl<W: Fn(&Record<'_>)> Storage<Carrier> for Logged<W> {
             StorageOp::SetAcceptedRound(ballot) => self.set_accepted_round(ballot),
             StorageOp::SetCompactedIdx(index) => self.set_compacted_idx(index),
             StorageOp::Trim(index) => self.trim(index),
-            StorageOp::SetStopsign(sign) => self.set_stopsign(sign),
+            StorageOp::SetStopsign(stop_sign) => self.set_stopsign(stop_sign),
             StorageOp::SetSnapshot(snapshot) => self.set_snapshot(snapshot),
         })
     }
 
-    fn append_entry(&mut self, entry: Carrier) -> StorageResult<()> {
+    fn append_entry(&mut self, entry: OmniEntry) -> StorageResult<()> {
         (self.write)(&Record::Entry(Cow::Borrowed(&entry)));
         self.memory.append_entry(entry)
     }
 
-    fn append_entries(&mut self, entries: Vec<Carrier>) -> StorageResult<()> {
-        // The library flushes its batch with every tick, even if the batch is empty.
+    fn append_entries(&mut self, entries: Vec<OmniEntry>) -> StorageResult<()> {
+        // The library flushes its batch on every tick, even if the batch is empty.
         if entries.is_empty() {
             return Ok(());
         }
@@ -59,7 +63,7 @@ impl<W: Fn(&Record<'_>)> Storage<Carrier> for Logged<W> {
         self.memory.append_entries(entries)
     }
 
-    fn append_on_prefix(&mut self, from: usize, entries: Vec<Carrier>) -> StorageResult<()> {
+    fn append_on_prefix(&mut self, from: usize, entries: Vec<OmniEntry>) -> StorageResult<()> {
         (self.write)(&Record::EntriesFrom(from, Cow::Borrowed(&entries)));
         self.memory.append_on_prefix(from, entries)
     }
@@ -87,7 +91,7 @@ impl<W: Fn(&Record<'_>)> Storage<Carrier> for Logged<W> {
         self.memory.get_accepted_round()
     }
 
-    fn get_entries(&self, from: usize, to: usize) -> StorageResult<Vec<Carrier>> {
+    fn get_entries(&self, from: usize, to: usize) -> StorageResult<Vec<OmniEntry>> {
         self.memory.get_entries(from, to)
     }
 
@@ -95,7 +99,7 @@ impl<W: Fn(&Record<'_>)> Storage<Carrier> for Logged<W> {
         self.memory.get_log_len()
     }
 
-    fn get_suffix(&self, from: usize) -> StorageResult<Vec<Carrier>> {
+    fn get_suffix(&self, from: usize) -> StorageResult<Vec<OmniEntry>> {
         self.memory.get_suffix(from)
     }
 
@@ -103,8 +107,8 @@ impl<W: Fn(&Record<'_>)> Storage<Carrier> for Logged<W> {
         self.memory.get_promise()
     }
 
-    fn set_stopsign(&mut self, sign: Option<StopSign>) -> StorageResult<()> {
-        self.memory.set_stopsign(sign)
+    fn set_stopsign(&mut self, stop_sign: Option<StopSign>) -> StorageResult<()> {
+        self.memory.set_stopsign(stop_sign)
     }
 
     fn get_stopsign(&self) -> StorageResult<Option<StopSign>> {

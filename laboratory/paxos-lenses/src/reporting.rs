@@ -1,0 +1,192 @@
+//! Output code that several commands share. It shows a search's progress, writes result files, and saves a failing run
+//! as a *script*, a text file that lists the run's steps so that it can be replayed.
+
+use std::{
+    fs::{self, File},
+    io::{self, BufWriter, Write},
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
+
+use anyhow::Context as _;
+use indicatif::ProgressBar;
+use paxos_board::Replay;
+use paxos_check::Progress;
+use paxos_play::OFFER;
+use paxos_quick::{
+    output::{called, grouped, on_stderr, quoted, say},
+    progress::styled_bar,
+};
+use paxos_sim::{ChoiceOf, Header, Script, Scriptable, World, write_path};
+
+/// A terminal line that shows the progress of a search. It is hidden if `quiet` is set or stderr isn't a terminal.
+pub(crate) struct StatusLine {
+    spinner: ProgressBar,
+}
+
+impl StatusLine {
+    pub(crate) fn new(label: &str, quiet: bool) -> Self {
+        Self { spinner: styled_bar("{spinner} {prefix}  {msg}", 0, quiet).with_prefix(label.to_owned()) }
+    }
+
+    pub(crate) fn show_progress(&self, progress: &Progress) {
+        self.set_message(format!(
+            "{} states, depth {}, {} to explore, {:.0} states/s, {}",
+            grouped(progress.states),
+            progress.depth,
+            grouped(progress.frontier),
+            progress.states_per_second(),
+            format_memory(progress)
+        ));
+    }
+
+    pub(crate) fn set_message(&self, text: String) {
+        self.spinner.set_message(text);
+        self.spinner.tick();
+    }
+
+    pub(crate) fn clear(&self) {
+        self.spinner.finish_and_clear();
+    }
+}
+
+/// A buffered output file whose errors include its path.
+pub(crate) struct ResultFile {
+    writer: BufWriter<File>,
+    path: PathBuf,
+}
+
+impl ResultFile {
+    pub(crate) fn create(path: &Path) -> io::Result<Self> {
+        let file = File::create(path).map_err(cannot_write(path))?;
+        Ok(Self { writer: BufWriter::new(file), path: path.to_owned() })
+    }
+}
+
+impl Write for ResultFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.writer.write(bytes).map_err(cannot_write(&self.path))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.writer.flush().map_err(cannot_write(&self.path))
+    }
+}
+
+/// Checks that the parent directories of `files` exist. Call this before creating any of the files, so that a command
+/// doesn't leave one behind when it can't create another.
+pub(crate) fn check_directories(files: &[Option<&Path>]) -> io::Result<()> {
+    for file in files.iter().flatten() {
+        let directory = file.parent().filter(|directory| !directory.as_os_str().is_empty());
+        fs::metadata(directory.unwrap_or(Path::new("."))).map_err(cannot_write(file))?;
+    }
+    Ok(())
+}
+
+/// Returns a function that adds `path` to an I/O error's message.
+fn cannot_write(path: &Path) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("cannot write {}: {error}", path.display()))
+}
+
+/// Returns the first error or non-zero exit code of a series of runs, or success if there is none. If the iterator is
+/// lazy, the runs after the failure never start.
+pub(crate) fn run_until_failure(mut exit_codes: impl Iterator<Item = anyhow::Result<u8>>) -> anyhow::Result<ExitCode> {
+    exit_codes.find(|code| !matches!(code, Ok(0))).unwrap_or(Ok(0)).map(ExitCode::from)
+}
+
+/// Describes a search's memory use: the size of its states, the resident size of the process if the system reports it,
+/// and the size of the state file if there is one.
+pub(crate) fn format_memory(progress: &Progress) -> String {
+    let resident = progress.resident.map_or_else(String::new, |bytes| format!(" ({} MiB resident)", bytes >> 20));
+    let on_disk =
+        progress.file_bytes.map_or_else(String::new, |bytes| format!(", {} MiB on disk", bytes.div_ceil(1 << 20)));
+    format!("{} MiB in memory{resident}{on_disk}", progress.bytes.div_ceil(1 << 20))
+}
+
+/// Formats the run that `path` takes from `world` as a script, with each command annotated with its effects.
+pub(crate) fn annotated_script<P: Scriptable>(
+    header: &Header,
+    description: &str,
+    world: &World<P>,
+    path: &[ChoiceOf<P>],
+) -> anyhow::Result<String> {
+    let unannotated = write_path(header, description, world.clone(), path);
+    let script = Script::parse(&unannotated).context("cannot read the script that was just written")?;
+    Ok(script.replay(world.clone(), &mut ()).context("cannot replay the run that was just found")?.text)
+}
+
+/// Saves a counterexample to `file`, or under `default_name` if the user didn't specify a file, and prints how to
+/// replay it. JSON output already contains the script, so with `json` it is saved only to an explicit `file`.
+pub(crate) fn save_counterexample(
+    script: &str,
+    file: Option<&Path>,
+    default_name: &str,
+    json: bool,
+) -> anyhow::Result<()> {
+    let saved_path = match file {
+        Some(file) => fs::write(file, script).map(|()| file.to_owned()).map_err(cannot_write(file))?,
+        None if json => return Ok(()),
+        None => match save_without_overwriting(default_name, script) {
+            Ok(path) => path,
+            Err(error) => {
+                let help = "choose another location with --save FILE";
+                on_stderr(format_args!("warning: cannot save the run to {default_name}: {error}\nhelp: {help}"));
+                return Ok(());
+            }
+        },
+    };
+
+    if !json {
+        print_play_hint(script, &saved_path.display().to_string());
+    }
+    Ok(())
+}
+
+/// Writes `text` to a file called `name` and returns its path. An existing file with different contents is never
+/// overwritten: the next free name is used instead, such as `M2-2.script`.
+fn save_without_overwriting(name: &str, text: &str) -> io::Result<PathBuf> {
+    let (stem, extension) = name.rsplit_once('.').unwrap_or((name, "script"));
+    let mut number = 1;
+    loop {
+        let path = if number == 1 { name.to_owned() } else { format!("{stem}-{number}.{extension}") };
+        match File::create_new(&path) {
+            Ok(mut file) => return file.write_all(text.as_bytes()).map(|()| path.into()),
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
+            Err(_) if fs::read_to_string(&path).is_ok_and(|existing| existing == text) => return Ok(path.into()),
+            Err(_) => number += 1,
+        }
+    }
+}
+
+/// Prints the command that opens the saved script in the browser, or the reason why the browser can't show it.
+pub(crate) fn print_play_hint(script: &str, file: &str) {
+    match Replay::new(OFFER).show(script, Some(0), &[]) {
+        Ok(_) => say(format_args!("to step through the saved run in the browser: {} play {}", called(), quoted(file))),
+        Err(reason) => {
+            say(format_args!("the run was saved to {}, but the browser can't show it: {reason}", quoted(file)))
+        }
+    }
+}
+
+/// Formats a duration in milliseconds if it is under a second, and in seconds otherwise.
+pub(crate) fn format_duration(seconds: f64) -> String {
+    if seconds < 1.0 { format!("{:.0} ms", (seconds * 1e3).ceil()) } else { format!("{seconds:.1} s") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn saving_never_overwrites_a_different_run() {
+        let directory = tempfile::tempdir().expect("a folder");
+        let name = directory.path().join("M2.script").display().to_string();
+
+        let paths =
+            ["one", "one", "two", "one", "two"].map(|text| save_without_overwriting(&name, text).expect("a file"));
+
+        let names =
+            paths.map(|file| file.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default());
+        assert_eq!(names, ["M2.script", "M2.script", "M2-2.script", "M2.script", "M2-2.script"]);
+    }
+}

@@ -1,0 +1,104 @@
+//! Handles a seed that fails in a sweep: shrinks its run to a simpler one that still fails, saves that run, and works
+//! out the command that reproduces it.
+
+use std::{
+    fs, panic,
+    path::{Path, PathBuf},
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+};
+
+use anyhow::Context as _;
+use paxos_judge::{Verdict, write_history};
+use paxos_models::simulated;
+use paxos_quick::{
+    flags::sweep::Sweep,
+    output::{called, say},
+};
+use paxos_sim::timed::Violation;
+use paxos_sweep::{Combination, ExtraOutputs};
+
+use super::report::Broken;
+use crate::reporting::StatusLine;
+
+/// Shrinks the failing run of `original` (the service, features and faults that the seed selected), and saves its
+/// script and client history where they are useful. Returns the details for the sweep's report.
+pub(super) fn shrink_and_save(
+    flags: &Sweep,
+    original: &Combination,
+    violation: &Violation,
+    stop: &AtomicBool,
+) -> anyhow::Result<Broken> {
+    let status_line = StatusLine::new("shrinking the failing run", flags.json);
+    let mut attempts = 0;
+
+    // Some of the shrinking attempts can make a process panic. That is expected, so silence the panic messages.
+    let original_hook = panic::take_hook();
+    panic::set_hook(Box::new(|_| {}));
+
+    let shrunk = original.shrunk(violation, &mut || {
+        attempts += 1;
+        status_line.set_message(format!("attempt {attempts}"));
+        !stop.load(Relaxed)
+    });
+
+    let outcome = shrunk.run(ExtraOutputs { calls: true, ..ExtraOutputs::default() });
+    let violation = outcome.violation.as_ref().unwrap_or(violation);
+    let reproduce_command = format!("{} sweep {}", called(), shrunk.flags());
+    let script_text = shrunk.script(original, violation, &reproduce_command, &mut |remaining| {
+        status_line.set_message(format!("steps remaining: {remaining}"));
+        !stop.load(Relaxed)
+    });
+
+    panic::set_hook(original_hook);
+    status_line.clear();
+
+    let file = flags
+        .script
+        .clone()
+        .unwrap_or_else(|| PathBuf::from(format!("{}-{}.script", original.protocol, original.seed)));
+    let mut script_path = None;
+    let mut history_path = None;
+    if let Some(text) = script_text {
+        script_path = Some(write_file(&file, text.as_bytes())?);
+        // Print the script too, unless it is too long to read in a terminal.
+        if !flags.json && text.lines().count() <= MAX_PRINTED_LINES {
+            say(text);
+        }
+    }
+
+    // A script can't express the simulated operator's steps, so save them as plain text, but only if the user asked for
+    // a file.
+    if flags.script.is_some() && !outcome.steps.is_empty() {
+        write_file(
+            &file,
+            format!("To reproduce the failure: {reproduce_command}\n{}\n", outcome.steps.join("\n")).as_bytes(),
+        )?;
+    }
+
+    // Save the client history only if it shows the violation. Some violations are invisible to clients, for example if
+    // two nodes have diverged but no client has read from both yet.
+    if let Ok(Verdict::NotLinearizable(_)) = simulated::check_history(&outcome.calls) {
+        let mut bytes = Vec::new();
+        write_history(&outcome.calls, &mut bytes)?;
+        history_path = Some(write_file(&file.with_extension("history"), &bytes)?);
+    }
+
+    Ok(Broken {
+        seed: original.seed,
+        violation: violation.to_string(),
+        combination: original.to_string(),
+        again: reproduce_command,
+        script: script_path,
+        history: history_path,
+        steps: outcome.steps,
+    })
+}
+
+/// Writes `bytes` to `file` and returns its path as text, for the report.
+fn write_file(file: &Path, bytes: &[u8]) -> anyhow::Result<String> {
+    fs::write(file, bytes).with_context(|| format!("cannot write {}", file.display()))?;
+    Ok(file.display().to_string())
+}
+
+/// Longer scripts are saved but not printed.
+const MAX_PRINTED_LINES: usize = 400;
