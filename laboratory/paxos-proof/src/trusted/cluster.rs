@@ -275,6 +275,7 @@ fn node_field(node: &str, field: &str) -> Place {
     WORLD.join(Projection::Field(node.into())).join(Projection::Field(field.into()))
 }
 
+/// Reads a boolean field of the node `me`.
 fn my_flag(machine: &Machine<'_>, name: &str) -> Outcome<Term> {
     machine.get(&node_field("me", name))?.to_term(Sort::Bool)
 }

@@ -145,6 +145,7 @@ fn find_failure<R: FailureReporter>(
     Ok(None)
 }
 
+/// Turns statements and cases into goals.
 struct Induction<'a> {
     cluster: &'a Cluster<'a>,
     statements: &'a [&'a Statement],

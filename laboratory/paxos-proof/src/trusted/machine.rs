@@ -43,7 +43,9 @@ pub(crate) struct Machine<'a> {
     pub(crate) role_call: Option<RoleCall>,
     /// The library rules that have run, for the comparison with the compiled code.
     pub(crate) used_rules: BTreeSet<&'static str>,
+    /// The value of the `return` that is currently unwinding as [`Stop::Return`].
     return_value: Value,
+    /// Whether a pure expression is being evaluated.
     is_pure: bool,
     /// Set while running code that the real node doesn't wait for. An infinite loop in such code would hide what the
     /// node does next.

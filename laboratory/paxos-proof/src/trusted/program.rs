@@ -92,9 +92,13 @@ pub(crate) enum StatementKind {
     History,
     /// A claim or lemma that must follow from the message invariants.
     Consequence,
+    /// An invariant without parameters, which can only refer to the history.
     MessageInvariant,
+    /// An invariant or claim that takes a `Node`, and must hold for every node.
     NodeInvariant,
+    /// An `#[in_loop]` invariant, as described in `machine/loops.rs`.
     LoopInvariant,
+    /// An `#[in_quiet_loop]` invariant, for a loop without effects.
     QuietLoopInvariant,
     /// A precondition that a method's arguments must satisfy.
     Contract,

@@ -14,6 +14,7 @@ use super::machine::library::is_in_quorum;
 use super::stop::{Outcome, Stop};
 use super::term::{Operator, Sort, Term};
 
+/// Answers satisfiability queries, using two z3 processes.
 pub(crate) struct Solver {
     axioms: Vec<Term>,
     /// The process that all quick attempts share, because resetting z3 takes longer than most queries.
@@ -25,7 +26,9 @@ pub(crate) struct Solver {
 /// How much effort z3 may spend on a query.
 #[derive(Clone, Copy)]
 pub(crate) enum Attempt {
+    /// A short attempt in the shared process.
     Quick,
+    /// An attempt in a process that has just been reset, with its own step limit and random seed.
     Fresh { max_steps: u32, seed: u32 },
 }
 
@@ -164,8 +167,10 @@ const SORT_DECLARATIONS: &str =
     "(declare-sort Node 0)(declare-sort Value 0)(declare-sort Quorum1 0)(declare-sort Quorum2 0)
     (declare-sort Other 0)(define-sort Ballot () Int)(define-sort Slot () Int)(define-sort Number () Int)\n";
 
+/// z3's resource limit (`rlimit`) for a quick attempt.
 const MAX_QUICK_STEPS: u32 = 100_000;
 
+/// The text that z3 is told to echo after each batch of commands, which marks the end of its reply.
 const END_MARKER: &str = "end-of-answer";
 
 #[cfg(test)]

@@ -208,7 +208,7 @@ impl Term {
         }
     }
 
-    /// Returns the formula that says that this one holds for all values of `variables`.
+    /// Universally quantifies this formula over `variables`.
     pub(crate) fn for_all(&self, variables: &[Self]) -> Self {
         let binder = |variable: &Self| match variable.operator() {
             Operator::Variable { name, .. } => (name.clone(), variable.sort()),

@@ -1,8 +1,8 @@
 //! Tests that the prover isn't fooled by Rust code that an interpreter could misread, seeing safe code where rustc
 //! compiles something else.
 //!
-//! Each test edits Basic Paxos or `paxos-small` in memory. The prover must then reject the code (exit code 2) or fail
-//! to prove it (exit code 1).
+//! Each test edits Basic Paxos or `paxos-small` in memory. In all but the last test, the prover must then reject the
+//! code (exit code 2) or fail to prove it (exit code 1).
 
 use paxos_needs::needs;
 use paxos_proof::{Edit, Task, prove};
@@ -88,7 +88,8 @@ fn items_that_change_the_meaning_of_names_are_rejected() {
     // So is a type that doesn't derive `Clone`.
     let report = prove_basic_with_edit(
         PROPOSER,
-        "Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]\n#[cfg_attr(feature = \"serde\", derive(serde::Serialize))]\nenum Stage",
+        "Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]\n\
+         #[cfg_attr(feature = \"serde\", derive(serde::Serialize))]\nenum Stage",
         ")]\nenum Stage",
     );
     assert!(report.exit_code() == 2 && report.text().contains("without `derive(Clone)`"), "{}", report.text());
@@ -98,7 +99,9 @@ fn items_that_change_the_meaning_of_names_are_rejected() {
 #[needs("z3")]
 #[test]
 fn equality_must_be_derived() {
-    let old = "PartialEq, Eq, PartialOrd, Ord, Hash)]\n#[cfg_attr(feature = \"serde\", derive(serde::Serialize, serde::Deserialize))]\npub struct Acceptor";
+    let old = "PartialEq, Eq, PartialOrd, Ord, Hash)]\n\
+               #[cfg_attr(feature = \"serde\", derive(serde::Serialize, serde::Deserialize))]\n\
+               pub struct Acceptor";
     let remove_derives = Edit { file: ACCEPTOR, old, new: ")]\npub struct Acceptor" };
     assert_all_rejected(
         "basic",
@@ -127,13 +130,15 @@ fn loops_and_iterators_cannot_hide_state_changes() {
         // Only the second iteration would misbehave.
         (
             "for (&slot, value) in self.chosen.range(missing..) {",
-            "let mut last = None; for (&slot, value) in self.chosen.range(missing..) { let slot = last.map_or(slot, |it| it); last = Some(slot);",
+            "let mut last = None; for (&slot, value) in self.chosen.range(missing..) { \
+             let slot = last.map_or(slot, |it| it); last = Some(slot);",
             2,
             "a loop that changes a local variable",
         ),
         (
             "for (&slot, value) in self.chosen.range(missing..) {",
-            "let mut all = Vec::new(); for (&slot, value) in self.chosen.range(missing..) { all.extend(Some(Record::Learned(slot, value.clone())));",
+            "let mut all = Vec::new(); for (&slot, value) in self.chosen.range(missing..) { \
+             all.extend(Some(Record::Learned(slot, value.clone())));",
             2,
             "a loop that changes a local variable",
         ),
@@ -161,7 +166,8 @@ fn loops_and_iterators_cannot_hide_state_changes() {
 fn hidden_code_is_not_proved() {
     let import_line = "use alloc::vec::Vec;";
     let end_of_prepare = "accepted: self.accepted.clone() });";
-    let forgetful_step = "impl<V: Value> Acceptor<V> { pub fn step(&mut self, _: Event<V>, _: &mut Effects<V>) { self.promised = None; } }";
+    let forgetful_step = "impl<V: Value> Acceptor<V> { \
+        pub fn step(&mut self, _: Event<V>, _: &mut Effects<V>) { self.promised = None; } }";
 
     let mut wrongly_proved = Vec::new();
     for (anchor, addition) in [
@@ -243,7 +249,8 @@ fn captured_or_borrowed_locals_cannot_be_modified() {
             )],
             // The same case, inside an outer closure that has captured `kept` from the function.
             &[append_to_prepare(
-                "let mut kept = None; let outer = || { let vote = self.accepted.clone(); let f = |_| { kept = vote; kept };
+                "let mut kept = None; let outer = || { let vote = self.accepted.clone(); \
+             let f = |_| { kept = vote; kept };
             kept = None; Some(true).map(f); self.accepted = kept; }; outer();",
             )],
             // rustc's coercion makes `it` refer to `none` rather than to `first`.

@@ -71,8 +71,8 @@ fn interpreter_rules_for_multi_paxos_cannot_hide_code() {
             "let slots = &mut first.and_later(); let values = || first.and_later()",
             "a mutable reference to",
         ),
-        // The prover reads only the signatures in this file, so they must not let a function modify the log or create
-        // other quorums.
+        // The prover reads only the signatures in `transfers.rs`, so they must not let a function modify the log or
+        // create other quorums.
         ("learner", TRANSFERS, "sender: Option<NodeId>) {", "sender: Option<NodeId>) -> Quorums {", "`Quorums`"),
         (
             "learner",

@@ -77,6 +77,7 @@ pub(super) fn assume_happened(machine: &mut Machine<'_>, fact: &Value) -> Outcom
     Ok(())
 }
 
+/// The result of testing a fact against one history function.
 struct Lookup {
     /// Variables that stand for the history function's arguments.
     key: Value,

@@ -131,6 +131,7 @@ impl Cluster<'_> {
         Ok(())
     }
 
+    /// Adds the parts of the world that differ from `world_before` to the write set of the code at this line.
     fn extend_write_set(&self, machine: &Machine<'_>, line: &Line, world_before: &Value) -> Outcome<()> {
         let mut write_sets = self.write_sets.borrow_mut();
         let write_set = write_sets.entry(line.clone()).or_default();

@@ -24,6 +24,7 @@ use crate::trusted::value::{Collection, Place, Table, Value};
 
 pub(crate) type Library = BTreeMap<&'static str, Rule>;
 
+/// The model of one function, which computes the result of a call and applies its side effects.
 pub(crate) type Rule = fn(&mut Machine<'_>, &Call<'_>) -> Outcome<Value>;
 
 pub(crate) fn library() -> Library {

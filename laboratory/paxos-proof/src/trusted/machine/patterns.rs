@@ -108,8 +108,8 @@ impl Machine<'_> {
         Ok(condition)
     }
 
-    /// Returns the formula that says that `condition` and the whole guard hold. Each part of the guard runs only if
-    /// `condition` and the earlier parts hold.
+    /// Returns the conjunction of `condition` and the guard. Each part of the guard runs only if `condition` and the
+    /// earlier parts hold.
     fn run_guard(&mut self, mut condition: Term, guard: &[LetCondition], scope: &mut Scope) -> Outcome<Term> {
         for part in guard {
             let Some(value) = self.run_conditionally(&condition, &|machine| machine.run(&part.value, scope))? else {

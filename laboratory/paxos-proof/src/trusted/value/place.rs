@@ -60,9 +60,9 @@ impl Value {
         let Some((projection, rest)) = projections.split_first() else { return Ok(new_value) };
         let part = self.project(projection)?.with_replaced(rest, new_value)?;
         let replace_field = |fields: &Fields, name: &Name| -> Fields {
-            let updated =
+            let update_field =
                 |(field, old): &(Name, Self)| (field.clone(), if field == name { &part } else { old }.clone());
-            fields.iter().map(updated).collect()
+            fields.iter().map(update_field).collect()
         };
 
         match (self, projection) {

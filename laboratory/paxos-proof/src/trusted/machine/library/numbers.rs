@@ -22,7 +22,7 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("Slot.saturating_add(_)", |_, call| binary(call, Sort::Slot, saturating_add)),
     ("Slot.saturating_sub(_)", |_, call| binary(call, Sort::Slot, |left, right| left.minus(&min(left, right)))),
     ("_-_", subtract),
-    // No proof depends on these results, so they are arbitrary numbers.
+    // No proof depends on these results, so they are arbitrary numbers. `binary` only checks the operands' sorts.
     ("_+=_", |machine, call| binary(call, Sort::Slot, Term::plus).and_then(|_| fresh_number(machine))),
     ("_/_", |machine, call| binary(call, Sort::Slot, Term::plus).and_then(|_| fresh_number(machine))),
     ("usize::MAX", |machine, _| fresh_number(machine)),

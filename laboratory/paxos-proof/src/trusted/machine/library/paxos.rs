@@ -72,7 +72,7 @@ fn members(_: &mut Machine<'_>, _: &Call<'_>) -> Outcome<Value> {
     Ok(Value::Table(Set, Table::from_row(Row { key: node.into(), is_present, item: Value::unit() })))
 }
 
-/// Returns the formula that says that `set` contains a quorum, which makes it a quorum too.
+/// Returns the condition under which `set` contains a quorum, and is therefore a quorum itself.
 fn contains_quorum(set: &Table, sort: Sort) -> Outcome<Value> {
     let quorum = Term::variable("quorum", sort);
     let node = Term::variable("node", Sort::Node);
