@@ -39,7 +39,7 @@ impl Node for Replica {
         carry_out(effects, out);
     }
 
-    fn is_leader(&self) -> bool {
+    fn leads(&self) -> bool {
         self.0.leads().is_some()
     }
 }

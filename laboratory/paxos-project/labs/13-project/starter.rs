@@ -61,7 +61,7 @@ impl Node for Replica {
         match event {
             Event::Start => {}
             // This leader doesn't wait for votes.
-            Event::Request(command) if self.is_leader() => out.send(self.nodes, Message::Deliver(command)),
+            Event::Request(command) if self.leads() => out.send(self.nodes, Message::Deliver(command)),
             Event::Request(_) => {} // the client will try again
             Event::Receive { from: _, message: Message::Deliver(command) } => out.deliver(command),
             Event::Timeout(timer) => match timer {},
@@ -69,7 +69,7 @@ impl Node for Replica {
     }
 
     /// Returns true if this node proposes commands itself instead of forwarding them. Clients look for such a node.
-    fn is_leader(&self) -> bool {
+    fn leads(&self) -> bool {
         self.id == NodeId(1)
     }
 }

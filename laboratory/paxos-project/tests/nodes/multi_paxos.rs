@@ -108,7 +108,7 @@ impl Node for Replica {
         }
     }
 
-    fn is_leader(&self) -> bool {
+    fn leads(&self) -> bool {
         matches!(self.role, Role::Leader { .. })
     }
 }
@@ -116,7 +116,7 @@ impl Node for Replica {
 impl Replica {
     fn campaign(&mut self, out: &mut Out<Self>) {
         out.set_timer(Timer::Election, 200..=400);
-        if self.is_leader() {
+        if self.leads() {
             return;
         }
 
@@ -257,7 +257,7 @@ impl Replica {
     /// Learns fetched values. A leader must ignore them, because its heartbeats claim that its own proposals were
     /// chosen.
     fn on_values(&mut self, first: usize, values: Vec<Value>, out: &mut Out<Self>) {
-        if self.is_leader() {
+        if self.leads() {
             return;
         }
 

@@ -108,7 +108,7 @@ impl Node for Replica {
         }
     }
 
-    fn is_leader(&self) -> bool {
+    fn leads(&self) -> bool {
         matches!(self.role, Role::Leader { .. })
     }
 }
@@ -148,7 +148,7 @@ impl Replica {
 
     fn campaign(&mut self, out: &mut Out<Self>) {
         out.set_timer(Timer::Election, 200..=400);
-        if self.is_leader() {
+        if self.leads() {
             return;
         }
 
@@ -181,7 +181,7 @@ impl Replica {
     }
 
     fn propose(&mut self, command: Option<Command>, out: &mut Out<Self>) {
-        if self.is_leader() {
+        if self.leads() {
             self.append(Entry { term: self.term, command }, out);
             out.send_after_sync(NodeSet::only(self.id), Message::Stored { term: self.term, length: self.log.len() });
             self.replicate(out);

@@ -127,7 +127,7 @@ impl<C: Change> Node for Modified<C> {
         carry_out(self.change.step(&mut self.log, event, out), out);
     }
 
-    fn is_leader(&self) -> bool {
+    fn leads(&self) -> bool {
         C::leads(&self.log)
     }
 }
@@ -279,7 +279,7 @@ impl Node for Raft {
         carry_out(effects, out);
     }
 
-    fn is_leader(&self) -> bool {
+    fn leads(&self) -> bool {
         self.0.leads().is_some()
     }
 }

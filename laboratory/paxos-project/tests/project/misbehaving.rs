@@ -150,7 +150,7 @@ impl<const MODE: char> Node for Misbehaving<MODE> {
         }
     }
 
-    fn is_leader(&self) -> bool {
+    fn leads(&self) -> bool {
         false
     }
 }
@@ -183,7 +183,7 @@ impl<M: Data + Default + Send + 'static> Node for Sender<M> {
         }
     }
 
-    fn is_leader(&self) -> bool {
+    fn leads(&self) -> bool {
         false
     }
 }
