@@ -312,7 +312,8 @@ pub struct Question {
     pub text: String,
     /// Whether the answer is yes.
     pub is_so: bool,
-    /// Whether the question is worth asking. In a log, it isn't before the first vote or once a node knows the answer.
+    /// Whether the question is worth asking. In a log, this is false before the first vote, and once some node knows
+    /// that the value is chosen.
     pub is_open: bool,
     /// The position of the command that made the answer yes.
     pub since: Option<usize>,

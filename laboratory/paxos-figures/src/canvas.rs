@@ -188,7 +188,7 @@ impl Canvas {
     pub(crate) fn draw_box(&mut self, area: Area, class: &str, lines: &[impl AsRef<str>]) {
         if !["open", "empty", "chosen"].iter().any(|kind| class.contains(kind)) {
             // An opaque background keeps the highlight from changing the colour of a tinted box. A chosen value doesn't
-            // get one, because its thick border keeps its colour and would hide the highlight around the box.
+            // get one, because its thick border shows its colour anyway and would hide any highlight around the box.
             self.draw_rectangle(area, "under");
         }
 

@@ -39,8 +39,8 @@ pub(crate) struct Timeline {
     highest_leader_ballot: Option<Ballot>,
     /// The leader of that ballot, as long as it can reach a quorum. Without one, the service is down.
     working_leader: Option<NodeId>,
-    /// The node that most recently started or won an election. It is cleared if a link is cut or the node can no longer
-    /// win.
+    /// The node that most recently started or won an election. It is cleared if any link is cut, or if the node can no
+    /// longer win.
     last_candidate: Option<NodeId>,
     has_candidate_won: bool,
     /// Whether a node that can win has started a ballot since the last leader was elected.

@@ -161,7 +161,7 @@ impl Narrator {
     }
 
     /// Whether `node` can conclude that `value` is chosen in `slot` from its own vote and the last message's
-    /// [mark](Message::mark).
+    /// [mark](Message::mark). For Raft, only the mark is checked.
     pub(super) fn can_learn_from_mark(&self, node: NodeId, slot: Slot, value: &str) -> bool {
         let Some((_, ballot)) = self.mark_above(node, slot) else { return false };
         let vote = self.last_votes.get(&(node, slot));

@@ -68,6 +68,6 @@ impl<V: Decree> Observer<V> {
     }
 }
 
-/// For how many further slots a contested slot stays in view after its result is learned, so that the student can see
-/// it.
+/// Once its result is learned, a contested slot stays in view until this many more slots have been learned. This gives
+/// the student time to see the result.
 const PINNED_FOR_SLOTS: u64 = 4;

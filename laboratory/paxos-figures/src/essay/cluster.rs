@@ -139,7 +139,7 @@ pub(super) struct Node {
     pub(super) lock_holder: Option<NodeId>,
     /// The node's own proposal, while it is in flight.
     pub(super) proposal: Option<Proposal>,
-    /// The highest ballot that the node has used or has been refused with.
+    /// The highest ballot that the node has used, or has seen in a refusal of one of its requests.
     pub(super) highest_ballot: Option<Ballot>,
     /// The promise and vote that survive a restart.
     disk: (Option<Ballot>, Option<Vote>),

@@ -337,7 +337,7 @@ impl DecisionGame {
     /// it.
     fn explain_survival(&self, strings: &StringTable) -> String {
         let is_paxos = matches!(self.links, Links::Unrestricted | Links::Textbook);
-        // Rule 5 is introduced together with rule 4, and is never credited with a defence.
+        // The task that tests rule 4 already has rule 5 enabled, but rule 5 is never credited with a defence.
         let newest_rule =
             RULES.into_iter().rfind(|rule| *rule != Rule::OwnBallot && self.cluster.design.has_rule(*rule));
         if !is_paxos && self.defending_rule != newest_rule {

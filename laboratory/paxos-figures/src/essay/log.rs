@@ -86,7 +86,7 @@ impl LogGame {
         }
     }
 
-    /// Applies a command and delivers all resulting messages, except that those that would cross the split are lost.
+    /// Applies a command and delivers the resulting messages. Any message that would cross the split is dropped.
     fn run_command(&mut self, command: &str) {
         let mut apply = |command: &str| {
             self.board.apply(command).unwrap_or_else(|reason| panic!("after {:?}: {command}: {reason}", self.history));

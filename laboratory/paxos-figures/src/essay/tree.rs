@@ -19,7 +19,7 @@ pub(super) trait Game: Clone {
     /// Makes a move, and returns how it is shown to the reader.
     fn make_move(&mut self, next_move: Self::Move, strings: &StringTable) -> Step;
 
-    /// Says whether the reader has won or lost, or is still playing.
+    /// Returns whether the reader has won or lost, or is still playing.
     fn verdict(&self, strings: &StringTable) -> Verdict;
 
     /// Draws the current state, which appears below the moves made so far.
