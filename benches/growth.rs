@@ -77,9 +77,9 @@ fn main() -> ExitCode {
 fn check_growth(name: &str, n: usize, work_growth: u32, measure_seconds: impl Fn(usize) -> f64) -> bool {
     let rounds: Vec<_> = (0..ROUNDS).map(|_| [n, 10 * n].map(&measure_seconds)).collect();
     let median = |statistic: fn(&[f64; 2]) -> f64| quantile(rounds.iter().map(statistic).collect(), 0.5);
-    let small_micros = median(|[short_time, _]| short_time * 1e6);
-    let large_micros = median(|[_, long_time]| long_time * 1e6);
-    let time_growth = median(|[short_time, long_time]| long_time / short_time);
+    let small_micros = median(|[small_time, _]| small_time * 1e6);
+    let large_micros = median(|[_, large_time]| large_time * 1e6);
+    let time_growth = median(|[small_time, large_time]| large_time / small_time);
 
     let is_met = time_growth < TOLERANCE * f64::from(work_growth);
     println!(

@@ -18,7 +18,7 @@ fn run_each_protocol(setting: &Setting, check: impl Fn(&str, &Outcome) + Sync) {
         let outcome = contender.on_threads(setting, 1).expect("threads can use this");
         assert!(outcome.verdict.holds(), "{name}: {:?}", outcome.verdict);
 
-        // EPaxos nodes report their state digests only when they are idle, and CASPaxos isn't checked by digest.
+        // EPaxos nodes report their state digests only when they are idle, and CASPaxos has no log to compare.
         let expected_digests = if name == "cas" { None } else { Some(true) };
         assert!(name == "epaxos" || outcome.verdict.digests == expected_digests, "{name}");
         check(name, &outcome);

@@ -16,12 +16,13 @@ use paxos_bench::{Costs, Fault, MILLISECOND, Operation, Outcome, Return, SECOND,
 const RETURN_TIME: Time = 121 * SECOND;
 /// How much data the clients write.
 const WRITTEN_BYTES_PER_SECOND: usize = 200_000;
-/// The bandwidth of the returning node's link, in bytes per second.
+/// The higher of the two bandwidths tried for the returning node's link, in bytes per second.
 const FAST_LINK: u64 = 125_000_000;
+/// The lower of the two bandwidths, in bytes per second.
 const SLOW_LINK: u64 = 1_000_000;
-/// In writes per second. At this rate, the other nodes still have all the values that the returning node is missing.
+/// A rate, in writes per second, at which the other nodes still have all the values that the returning node is missing.
 const LOW_WRITE_RATE: usize = 8;
-/// In writes per second. At this rate, the returning node needs a snapshot.
+/// A rate, in writes per second, at which the returning node needs a snapshot.
 const HIGH_WRITE_RATE: usize = 25;
 
 /// Returns the setting for a run in which n3 crashes after one second. `return_events` are the scheduled faults that

@@ -42,9 +42,9 @@ fn point_names_are_unique() {
 }
 
 /// The names of the book's figures that come from the simulator, separated by spaces.
-const BOOK_FIGURES: &str = "rate-3 regions conflict egalitarian egalitarian-tail slow crash-leader crash-timeline partial \
-                           zones-gone elections-randomness elections-length elections-randomness-paper \
-                           elections-length-paper elections-wide-area quorums-paper quorums-busy quorums-crashes";
+const BOOK_FIGURES: &str = "rate-3 regions conflict egalitarian egalitarian-tail slow crash-leader crash-timeline \
+                            partial zones-gone elections-randomness elections-length elections-randomness-paper \
+                            elections-length-paper elections-wide-area quorums-paper quorums-busy quorums-crashes";
 
 /// The introduction to `expected.md`, the page that lists all the expected results.
 const PAGE_INTRODUCTION: &str = "\

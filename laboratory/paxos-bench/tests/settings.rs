@@ -33,7 +33,10 @@ const SETTINGS: &[&[&str]] = &[
 ];
 
 /// A custom network of three regions, with its one-way delays in nanoseconds.
-const CUSTOM_NETWORK: &str = r#"network={"regions":["a","b","c"],"jitter":0,"one_way":[[100000,10000000,25000000],[10000000,100000,15000000],[25000000,15000000,100000]]}"#;
+const CUSTOM_NETWORK: &str = concat!(
+    r#"network={"regions":["a","b","c"],"jitter":0,"one_way":"#,
+    "[[100000,10000000,25000000],[10000000,100000,15000000],[25000000,15000000,100000]]}"
+);
 
 /// One value of one setting, as indices into `SETTINGS`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -52,7 +52,8 @@ impl ReportDirectory {
             saved.iter().filter(is_earlier).map(|experiment| experiment.scenario.name.as_str()).collect();
         if !earlier_scenarios.is_empty() {
             report.lead.push(format!(
-                "The validity conditions below don't cover these scenarios, which were measured by earlier commands: {}.",
+                "The validity conditions below don't cover these scenarios, which were measured by earlier \
+                 commands: {}.",
                 earlier_scenarios.join(", ")
             ));
         }

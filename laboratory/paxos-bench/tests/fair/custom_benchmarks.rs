@@ -58,8 +58,8 @@ fn table_describes_the_setup() {
          gets a reply.",
         "Reads (Flexible Paxos, phase-2 quorum of 2): the leader replies after a quorum has confirmed its leadership.",
         "Reads (Egalitarian Paxos): each read runs as a command, like a write.",
-        "Variant: `flexible` is Multi-Paxos with a thrifty leader, which contacts only a quorum. Choosing a value takes 2 \
-         of the 3 nodes, and an election takes 2.",
+        "Variant: `flexible` is Multi-Paxos with a thrifty leader, which contacts only a quorum. Choosing a value \
+         takes 2 of the 3 nodes, and an election takes 2.",
     ];
 
     let table = compare("flexible,epaxos", "network=regions clients=2 reads=50 warm_up=1s length=5s").table(false);

@@ -57,7 +57,7 @@ fn downtime_figure_warns_that_the_leader_matters() {
     }
 }
 
-/// Too few nodes survive only in the scenario's second panel, which `zones-gone` draws.
+/// The warning that too few nodes survive applies only to the scenario's second panel, which `zones-gone` draws.
 #[test]
 fn figure_omits_warnings_about_points_that_it_does_not_draw() {
     let experiment = run_with_trials("zones", "flexible", "");

@@ -1,8 +1,8 @@
 //! Tries every setting with every protocol. Either the setting changes one of the row's numbers, or the table reports
 //! that the row ignores it.
 //!
-//! To print which protocols ignore which settings, run `cargo test --workspace --test fair ignored -- --ignored
-//! --nocapture`.
+//! To print which protocols ignore which settings, run
+//! `cargo test --workspace --test fair ignored -- --ignored --nocapture`.
 
 use std::collections::BTreeMap;
 

@@ -46,7 +46,8 @@ fn a_node_with_an_old_copy_stops_and_stays_down() {
     }
 }
 
-/// With EPaxos, n1 would reuse the number of the command that is missing from its copy for the waiting client's write.
+/// The copy is missing n1's latest command. With EPaxos, n1 would reuse that command's number for the write of the
+/// client that is waiting.
 #[test]
 fn restoring_a_copy_that_is_one_write_behind_loses_no_later_write() {
     for protocol in ["multi", "raft", "basic", "fast", "cas", "epaxos"] {

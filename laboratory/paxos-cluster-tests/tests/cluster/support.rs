@@ -65,7 +65,7 @@ pub(crate) fn json_of(command: &mut Command) -> Value {
 /// Runs a command, asserts that it exits with `expected_code` and that its stderr contains all of `expected_messages`,
 /// and returns its stdout.
 pub(crate) fn ends_with(command: &mut Command, expected_code: i32, expected_messages: &[&str]) -> String {
-    // Exit code 1 means that a leader rejected the request, so retry until the command reaches one.
+    // Only a leader can reject a request with exit code 1, so retry until the command reaches the leader.
     let (code, stdout, stderr) = if expected_code == 1 { run_with_retries(command) } else { run(command) };
 
     assert_eq!(code, expected_code, "{command:?}: {stdout}{stderr}");

@@ -98,7 +98,7 @@ fn a_running_cluster_can_enable_tls_with_rolling_restarts() {
     }
 }
 
-/// The first round of enabling TLS is the one in which the nodes still allow plaintext.
+/// Enabling TLS takes two rounds of restarts. In the first, the nodes have certificates but still allow plaintext.
 #[needs("openssl")]
 #[test]
 fn a_bad_certificate_in_the_first_round_keeps_the_quorum_and_needs_no_restart() {
@@ -164,7 +164,8 @@ fn both_sides_report_what_is_wrong_with_a_certificate() {
     ] {
         certs.issue(name, signer, extensions, years);
         if name == "node" {
-            restart_node(&mut cluster, 1, certs.with_cert("node", "--key secret")); // a running node would keep its valid certificate
+            // Restart the node, because a running node would keep using its valid certificate.
+            restart_node(&mut cluster, 1, certs.with_cert("node", "--key secret"));
         }
         for mut command in put_commands(&cluster) {
             let mut client = Guard::spawn(command.arg("--json").stderr(Stdio::null()));
@@ -264,7 +265,8 @@ fn a_rejected_peer_cannot_act_as_a_client_unless_the_client_ca_signed_it() {
         let cluster = start_single_node(certs.with_cert("", &format!("{peer_options} {client_options} --key secret")));
         let put = |cert_name: &str, allowed_name: &str| {
             let config = format!(
-                "cluster = 'paxos'\nkey = 'secret'\n{setting_prefix}cert-file = '{cert_name}.pem'\n{setting_prefix}key-file = '{cert_name}.key'\n\
+                "cluster = 'paxos'\nkey = 'secret'\n{setting_prefix}cert-file = '{cert_name}.pem'\n\
+                 {setting_prefix}key-file = '{cert_name}.key'\n\
                  trusted-ca-file = 'ca.pem'\npeer-cert-allowed-cn = '{allowed_name}'\n[peers]\n1 = '{}'",
                 cluster.addresses[0]
             );
@@ -306,7 +308,7 @@ fn pem_files_are_read_in_the_formats_that_people_save_them_in() {
     certs.sign("own", "middle", CLIENT_EXTENSIONS, VALID_YEARS);
     ends_with(&mut put(), 4, &["Any intermediate certificates must follow"]);
 
-    // Rewrites a file with a byte order mark, trailing spaces and CRLF line endings.
+    // Returns a file's PEM text with a byte order mark, trailing spaces and CRLF line endings.
     let windows_style = |file| {
         let text = certs.read(file);
         format!("\u{feff}{}", text[text.find("-----BEGIN").unwrap()..].trim().replace('\n', " \r\n"))
@@ -409,7 +411,8 @@ fn a_node_explains_why_a_certificate_is_unsupported() {
         ("ca", "authority", "(CA:TRUE)"),
     ] {
         certs.openssl(&format!(
-            "x509 -req -in client.csr -CA {signer}.pem -CAkey {signer}.key -set_serial 1 -out client.pem -extfile {options}"
+            "x509 -req -in client.csr -CA {signer}.pem -CAkey {signer}.key -set_serial 1 -out client.pem \
+             -extfile {options}"
         ));
         ends_with(&mut certs.with_cert("client", "")(cluster.kv_command("put a b")), 4, &["rejected the certificate"]);
         wait_for_log(&cluster, 1, cause);

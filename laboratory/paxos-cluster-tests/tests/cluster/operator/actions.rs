@@ -401,8 +401,8 @@ impl Site {
         let id = self.random.pick(candidates)?;
         self.start(id);
 
-        // If a member has reused this node's address, wait for the node to exit. Until then, that member couldn't
-        // start.
+        // If a member now has this node's address, wait for the node to exit, or it could keep that member from
+        // starting.
         if self.members().iter().any(|other| self.machines[other].address == self.machines[&id].address) {
             self.wait_until_settled();
         }

@@ -252,7 +252,7 @@ impl Drop for Site {
             }
         }
 
-        eprintln!("{}", text);
+        eprintln!("{text}");
     }
 }
 
