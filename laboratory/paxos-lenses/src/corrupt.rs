@@ -190,8 +190,8 @@ fn sample_stores() -> anyhow::Result<[SampleStore; 2]> {
 /// Generates all the damaged copies of `sample`, damaging every `stride`-th byte.
 fn generate_attempts(sample: &SampleStore, stride: usize) -> Vec<Attempt> {
     let mut attempts = Vec::new();
-    // Adds a copy of the store in which one file is replaced with `bytes`, or deleted if `bytes` is `None`. Only a
-    // truncation that a crash could have caused sets `may_be_shorter`.
+    // Adds a copy of the store in which one file is replaced with `bytes`, or deleted if `bytes` is `None`.
+    // `may_be_shorter` is true only if the end of the log is truncated or zeroed as a crash could have left it.
     let mut add = |region, damage, may_be_shorter, file_name, bytes: Option<Vec<u8>>| {
         let mut files = sample.files.clone();
         files.remove(file_name);

@@ -358,7 +358,7 @@ impl Nemesis {
     }
 
     /// Ends all faults and restarts all nodes that are down. Nodes with a failing disk are killed and restarted with a
-    /// healthy one. If `kill_all` is set, every node is killed first, as in a power failure.
+    /// healthy one. If `kill_all` is set, all nodes are first killed at the same time.
     pub(super) fn heal(&mut self, kill_all: bool) -> anyhow::Result<()> {
         self.network.heal();
         for node in std::mem::take(&mut self.paused_until).into_keys() {

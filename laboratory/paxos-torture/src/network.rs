@@ -273,7 +273,7 @@ async fn accept_connections(listener: TcpListener, proxies: Arc<BTreeMap<Option<
 }
 
 /// Identifies the sender of a `Hello` frame. Returns `Some(Some(node))` for a peer, `Some(None)` for a client or an
-/// operator, and `None` for an invalid frame. `hello.rs` in `paxos-node` describes the format.
+/// operator, and `None` for an invalid frame. `link/hello.rs` in `paxos-node` describes the format.
 fn parse_caller(frame: &[u8]) -> Option<Option<NodeId>> {
     // Skip the version (2 bytes), the length-prefixed cluster name, the key flag (1 byte) and the nonce (32 bytes).
     let (name_length, rest) = frame.get(FRAME_HEADER + 2..)?.split_first_chunk()?;

@@ -349,7 +349,7 @@ mod tests {
         // Over many seeds, every combination occurs except `away` without `members`.
         let subsets = (0..50).map(|seed| plan(seed, Fault::value_variants(), false).fault_kinds);
         let combinations: BTreeSet<_> =
-            subsets.map(|subset| [Fault::Members, Fault::Away].map(|member| subset.contains(&member))).collect();
+            subsets.map(|subset| [Fault::Members, Fault::Away].map(|kind| subset.contains(&kind))).collect();
         assert_eq!(combinations, [[false, false], [true, false], [true, true]].into());
     }
 

@@ -117,7 +117,7 @@ impl Run {
         self.inject_faults(&load, &watcher, &witness)?;
         let direct_reads = witness.finish();
 
-        // Heal the cluster. If the plan has crashes or disk faults, first simulate a power failure on all nodes.
+        // Heal the cluster. If the plan has crashes or disk faults, first kill all nodes at the same time.
         self.log_event("heal", "stopping all faults");
         let kill_all = [Fault::Kill, Fault::Disk, Fault::Lie].iter().any(|fault| self.plan.fault_kinds.contains(fault));
         let heal_time = load.now();

@@ -53,7 +53,7 @@ impl Row {
         self.quantile(0.5, throughput)
     }
 
-    /// Returns a quantile, over all rounds, of the average time per command.
+    /// Returns a quantile, over all rounds, of the average time per command in nanoseconds.
     pub fn nanos_per_command(&self, fraction: f64) -> f64 {
         self.quantile(fraction, |outcome| 1e9 / throughput(outcome))
     }

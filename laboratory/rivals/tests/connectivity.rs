@@ -15,9 +15,9 @@ fn omnipaxos_recovers_within_four_timeouts_in_all_cases() {
     assert!(output.status.success(), "{table}{}", String::from_utf8_lossy(&output.stderr));
     println!("{table}");
 
-    // The last column is the downtime, the longest time without a reply, in milliseconds. An election round takes 200
-    // ms, and a client may need two attempts of 50 ms each to find the leader. There is one row for each of the three
-    // patterns of broken links.
+    // There is one row for each of the three patterns of broken links. The last column is the downtime (the longest
+    // time without a reply) in milliseconds. An election round takes 200 ms, and a client may need two attempts of
+    // 50 ms each to find the leader.
     let rows = table.lines().filter(|line| line.starts_with("OmniPaxos"));
     let downtimes: Vec<f64> = rows.map(|row| row.rsplit(' ').next().unwrap().parse().unwrap()).collect();
     assert!(downtimes.len() == 3 && downtimes.iter().all(|downtime| *downtime < 4.0 * 200.0 + 100.0), "{downtimes:?}");

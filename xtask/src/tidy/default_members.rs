@@ -50,6 +50,6 @@ fn is_user_facing(krate: &Crate) -> bool {
 const DEFAULT: &str =
     "messages proposer acceptor learner basic multi process quorums leader members small examples plain";
 
-/// The programs that are exempt from the dependency rule. They are in `crates/` only because users install them from
+/// The programs that are exempt from the dependency rule. They are in `crates/` because users install them from
 /// there. The full `paxos` binary contains the laboratory, and the gRPC server would slow down the first build.
 const LARGE_PROGRAMS: [&str; 2] = ["paxos-cli", "paxos-etcd"];

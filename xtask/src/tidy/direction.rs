@@ -40,7 +40,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     // A trace uses the same text formats as the simulator and its scripts.
     (Driver, "paxos-trace", "process messages quorums sim text"),
     (Driver, "paxos-check", "process messages sim"),
-    // Many crates read text files with paxos-text, so it has no dependencies in the workspace.
+    // Many crates read text files with paxos-text, which has no dependencies in the workspace.
     (Driver, "paxos-text", ""),
     (Driver, "paxos-codec", ""),
     (Driver, "paxos-tag", ""),

@@ -73,7 +73,7 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
             self.start_script.as_ref().map(|script| script.replay(initial_world.clone(), &mut ())).transpose();
         let replayed = replayed.map_err(|error| invalid(format_args!("--from: {error}")))?;
         let world = match replayed {
-            // The script's steps don't count towards the search's bounds.
+            // Apart from lost disks, the script's steps don't count towards the search's bounds.
             Some(replayed) => replayed.world.with_nothing_spent(),
             None => initial_world.clone(),
         };

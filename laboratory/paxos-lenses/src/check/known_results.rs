@@ -213,11 +213,11 @@ fn report_claim(flags: &Claims, claim: &Claim, progress: &Progress, as_claimed: 
 fn markdown_row(claim: &Claim, progress: &Progress) -> String {
     let depth_note =
         claim.depth.map_or_else(String::new, |depth| format!(": **not exhaustive**, runs of up to {depth} choices"));
-    let subject = claim.description;
+    let description = claim.description;
     let name = claim.name;
     let depth = progress.depth;
     let mebibytes = progress.bytes.div_ceil(1 << 20);
-    format!("| {subject}{depth_note} | {} | {depth} | {mebibytes} | `{name}` |", grouped(progress.states))
+    format!("| {description}{depth_note} | {} | {depth} | {mebibytes} | `{name}` |", grouped(progress.states))
 }
 
 /// Replaces a claim's row in a Markdown file. The row is identified by the claim's name in its last cell.

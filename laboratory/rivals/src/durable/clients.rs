@@ -63,7 +63,7 @@ impl Clients {
         self.issue_times.extend((0..self.client_count).map(|_| now));
     }
 
-    /// Takes the waiting commands as the next group and returns its log entries. Returns none unless
+    /// Takes the waiting commands as the next group and returns its log entries. Returns an empty list unless
     /// [`Self::can_propose`] is true.
     pub(super) fn take_entries(&mut self) -> Vec<Bytes> {
         if !self.can_propose() {

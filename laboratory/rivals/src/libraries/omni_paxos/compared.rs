@@ -145,7 +145,7 @@ impl Process for OmniLog {
         }
 
         // Report a change of leader.
-        let leader = library.get_current_leader().filter(|(_, has_synced)| *has_synced);
+        let leader = library.get_current_leader().filter(|(_, is_in_accept_phase)| *is_in_accept_phase);
         let ballot = leader.map(|(node, _)| Ballot { round: library.get_promise().n.into(), node: NodeId(node as u8) });
         if std::mem::replace(reported_ballot, ballot) != ballot {
             out.emit(Output::Follows { leader: ballot.map(|ballot| ballot.node).filter(|node| *node != self.id) });
