@@ -50,7 +50,7 @@ impl Experiment {
             figure.notes.extend(notes.clone());
             // The theoretical values assume the simulator's costs.
             if backend.is_real() && !scenario.for_real {
-                figure.chart.without_theory();
+                figure.chart.remove_theory();
             }
         }
 

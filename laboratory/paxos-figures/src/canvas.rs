@@ -4,7 +4,7 @@
 //! All sizes are in pixels. A `class` is a list of CSS classes from `figure.css`, and `*x*` in a label is bold.
 
 use maud::{Markup, PreEscaped, html};
-use paxos_plot::text::{self, BOLD};
+use paxos_plot::text::{self, BOLD_FACTOR};
 
 use crate::{
     phrase::quote_letters,
@@ -92,8 +92,9 @@ impl Area {
 /// Estimates the width of the longest line.
 pub(crate) fn text_width(lines: &[impl AsRef<str>]) -> i32 {
     // Splitting a line at `*` leaves the bold spans at the odd indices.
-    let span_width =
-        |(index, span): (usize, &str)| text::width(span, if index % 2 == 1 { FONT_SIZE * BOLD } else { FONT_SIZE });
+    let span_width = |(index, span): (usize, &str)| {
+        text::width(span, if index % 2 == 1 { FONT_SIZE * BOLD_FACTOR } else { FONT_SIZE })
+    };
     let line_width = |line: &str| {
         // The variation selector is invisible, and a quotation mark counts as an ordinary letter.
         let measured_text = line.replace('\u{fe0e}', "").replace(['“', '”'], "x");
@@ -160,7 +161,7 @@ impl Canvas {
     pub(crate) fn draw_paragraph(&mut self, x: i32, mut y: i32, max_width: i32, class: &str, text: &str) -> i32 {
         // A title is bold, so fewer letters fit on each line.
         let is_title = class == "title";
-        let wrap_width = if is_title { (f64::from(max_width) / BOLD) as i32 } else { max_width };
+        let wrap_width = if is_title { (f64::from(max_width) / BOLD_FACTOR) as i32 } else { max_width };
 
         for line in wrap(text, wrap_width) {
             let line = if is_title { format!("*{line}*") } else { line };

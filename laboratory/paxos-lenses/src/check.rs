@@ -17,7 +17,7 @@ use paxos_quick::flags::{
 use paxos_sim::Bounds;
 use serde_json::json;
 
-use paxos_play::{mutants::mutant, worlds::visit};
+use paxos_play::{mutants::mutant_from_flag, worlds::visit};
 
 mod epaxos;
 mod exhaustive;
@@ -52,7 +52,7 @@ fn check_single_decree(flags: &Basic, protocol: &'static str) -> anyhow::Result<
     });
 
     let search_options = &flags.search;
-    let mutant = mutant(flags.mutant);
+    let mutant = mutant_from_flag(flags.mutant);
     visit(
         protocol,
         mutant,
@@ -78,7 +78,7 @@ fn check_log(flags: &Multi, protocol: &'static str) -> anyhow::Result<ExitCode> 
     });
 
     let search_options = &flags.search;
-    let mutant = mutant(flags.mutant);
+    let mutant = mutant_from_flag(flags.mutant);
     visit(
         protocol,
         mutant,

@@ -28,7 +28,7 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use crate::reporting::run_until_failure;
-use paxos_play::mutants::mutant;
+use paxos_play::mutants::mutant_from_flag;
 
 mod cluster;
 mod drive;
@@ -51,7 +51,7 @@ pub(crate) fn run(flags: &Maelstrom) -> anyhow::Result<ExitCode> {
         .expect("a directory was specified or created");
 
     let options = paxos_kv::Options::default();
-    match mutant(flags.mutant) {
+    match mutant_from_flag(flags.mutant) {
         None => Node::run(directory, |id, quorums| {
             Service::new(Replica::<Batch>::new(id, quorums, paxos_multi::Options::default()), options)
         })?,

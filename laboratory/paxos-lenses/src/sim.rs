@@ -26,7 +26,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::reporting::{self, ResultFile};
-use paxos_play::{mutants::mutant, worlds::visit};
+use paxos_play::{mutants::mutant_from_flag, worlds::visit};
 
 /// A series of random runs of one protocol, with requests of type `Q`. The protocol is selected at run time, so this is
 /// a [`Visitor`] that receives a constructor for the protocol's processes.
@@ -73,7 +73,7 @@ fn simulate_single_decree(flags: &Basic, protocol: &'static str) -> anyhow::Resu
     };
 
     let max_steps = options.steps.unwrap_or(400) as usize;
-    let mutant = mutant(flags.mutant);
+    let mutant = mutant_from_flag(flags.mutant);
     let header_options = BTreeMap::new();
     let new_scheduler = Random::new as fn(u64) -> Random;
     let simulation =
@@ -84,7 +84,7 @@ fn simulate_single_decree(flags: &Basic, protocol: &'static str) -> anyhow::Resu
 /// Simulates a replicated log, either Multi-Paxos or Raft.
 fn simulate_log(flags: &Log, protocol: Protocol) -> anyhow::Result<ExitCode> {
     let options = &flags.options;
-    let mutant = mutant(flags.mutant);
+    let mutant = mutant_from_flag(flags.mutant);
 
     // A client history needs clients, so simulate the key-value store on this log instead.
     if flags.history.is_some() {
@@ -139,7 +139,7 @@ fn simulate_log(flags: &Log, protocol: Protocol) -> anyhow::Result<ExitCode> {
 fn simulate_epaxos(flags: &Epaxos) -> anyhow::Result<ExitCode> {
     let protocol = "epaxos";
     let options = &flags.options;
-    let mutant = mutant(flags.mutant);
+    let mutant = mutant_from_flag(flags.mutant);
     let quorums = Quorums::majority(NodeSet::first(options.nodes))?;
     let bounds = epaxos_bounds(options.nodes, flags.commands);
 

@@ -25,7 +25,7 @@ use paxos_text::{MAX_TEXT, json_lines, read_file};
 use paxos_trace::{Mermaid, Recorder, Run, SpaceTime, replay_first, rust_test};
 use serde::{Serialize, de::DeserializeOwned};
 
-use paxos_play::worlds::enter;
+use paxos_play::worlds::run_in_world;
 
 /// The command's input: one or more recorded runs, or a single script.
 enum Input {
@@ -75,7 +75,7 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
 
     let conversion =
         Conversion { format, header: &header, input, description, max_steps, use_correct_protocol: flags.correct };
-    let result = enter(&header, flags.correct, conversion);
+    let result = run_in_world(&header, flags.correct, conversion);
     let converted = result.map_err(|error| invalid(format_args!("{first_file}: {error}")))??;
     match &flags.output {
         Some(file) => fs::write(file, &converted.output).with_context(|| format!("cannot write {}", file.display()))?,
@@ -132,7 +132,7 @@ pub(crate) fn check_recorded_runs(run_files: Vec<PathBuf>, directory: &Path) -> 
         use_correct_protocol: false,
     };
     let Converted { output, step_count, violated } =
-        enter(&header, false, conversion).map_err(anyhow::Error::msg)??;
+        run_in_world(&header, false, conversion).map_err(anyhow::Error::msg)??;
     let step_count = step_count.context("a recorded run consists of steps")?;
 
     if format == OutputFormat::Tla {

@@ -1,89 +1,109 @@
-//! The board of one node and its disk. A script is about a disk if its protocol is `store`.
+//! The board for a *disk script*, in which a student controls a single node and injects faults into its disk.
+//!
+//! A disk script has `protocol store` in its header. The only invariant is that a restarted node remembers every
+//! promise and vote that it has sent.
 
 use paxos_board::{Action, Board, Evidence, Guide, Light, Member, Record, Step, View, unsynced_suffix};
 use paxos_mutants::{DiskEvent, Mutant, WrongDisk, split_disk_script};
 use paxos_sim::Invariant;
 
-/// A node whose disk can fail.
+/// A board with a single node whose disk can fail.
 #[derive(Clone)]
-pub(crate) struct OneDisk {
+pub(crate) struct DiskBoard {
     mutant: Option<Mutant>,
-    store: WrongDisk,
-    /// The number of commands.
-    steps: usize,
+    /// The node and its simulated disk.
+    disk: WrongDisk,
+    /// The number of commands applied so far.
+    command_count: usize,
+    /// The effects of the last command.
     effects: Vec<String>,
-    /// The position of the last command after which the node has sent a promise or a vote.
-    sent: usize,
-    /// The position of the command after which the node had lost a promise or a vote.
-    broken_by: Option<usize>,
+    /// The position, counted from 1, of the last command that made the node send a promise or a vote.
+    last_sent_at: usize,
+    /// The position of the first command after which the node had forgotten a promise or a vote.
+    violated_at: Option<usize>,
 }
 
-impl OneDisk {
-    /// Creates a node with an empty disk from the head of a script.
-    pub(crate) fn new(head: &str) -> Result<Self, String> {
-        let (lines, _) = split_disk_script(head).unwrap_or_default();
-        let mutant = lines.iter().find_map(|line| line.strip_prefix("mutant "));
+impl DiskBoard {
+    /// Creates a node with an empty disk, using the mutant that the script's header names, if any.
+    pub(crate) fn new(header_text: &str) -> Result<Self, String> {
+        let (header_lines, _) = split_disk_script(header_text).unwrap_or_default();
+        let mutant = header_lines.iter().find_map(|line| line.strip_prefix("mutant "));
         let mutant = mutant.map(|name| name.trim().parse::<Mutant>()).transpose()?;
         if let Some(mutant) = mutant.filter(|mutant| mutant.protocol() != "store") {
             return Err(format!("{mutant} is a mutant of protocol {}, not store", mutant.protocol()));
         }
-        Ok(Self { mutant, store: WrongDisk::new(mutant), steps: 0, effects: Vec::new(), sent: 0, broken_by: None })
+
+        Ok(Self {
+            mutant,
+            disk: WrongDisk::new(mutant),
+            command_count: 0,
+            effects: Vec::new(),
+            last_sent_at: 0,
+            violated_at: None,
+        })
     }
 
-    fn member(&self) -> Member {
-        let acceptor = self.store.node().map(|node| node.acceptor());
-        let accepted = acceptor.and_then(|acceptor| acceptor.accepted());
-        let disk: Vec<_> = self.store.records().into_iter().map(|(text, synced)| Record { text, synced }).collect();
-        let accepted = accepted.map(|vote| format!("{} in {}{}", vote.value, vote.ballot, unsynced_suffix(&disk)));
+    /// Describes the node for the page: its acceptor's state, its records and the commands that it offers.
+    fn node_view(&self) -> Member {
+        // There is no acceptor while the node is down.
+        let acceptor = self.disk.node().map(|node| node.acceptor());
+        let vote = acceptor.and_then(|acceptor| acceptor.accepted());
+        let records: Vec<_> = self.disk.records().into_iter().map(|(text, synced)| Record { text, synced }).collect();
+        let accepted = vote.map(|vote| format!("{} in {}{}", vote.value, vote.ballot, unsynced_suffix(&records)));
         let promised = acceptor.and_then(|acceptor| acceptor.promised()).map(|ballot| ballot.to_string());
-        let offered = COMMANDS.iter().filter(|command| (**command == "restart") == acceptor.is_none());
-        let action = |command: &&str| {
-            let is_possible = command.parse().is_ok_and(|happens: DiskEvent| self.store.is_possible(happens));
-            Action { command: (*command).to_owned(), why_not: (!is_possible).then(|| NOT_NOW.to_owned()) }
+
+        // A node that is down offers only `restart`, and a running node offers all the other commands.
+        let commands = COMMANDS.iter().filter(|command| (**command == "restart") == acceptor.is_none());
+        let to_action = |command: &&str| {
+            let is_possible = command.parse().is_ok_and(|event: DiskEvent| self.disk.is_possible(event));
+            Action { command: (*command).to_owned(), why_not: (!is_possible).then(|| IMPOSSIBLE_STEP_ERROR.to_owned()) }
         };
+
         Member {
             name: "n1".to_owned(),
             up: acceptor.is_some(),
             promised: promised.into_iter().collect(),
             accepted: accepted.into_iter().collect(),
-            disk,
-            actions: offered.map(action).collect(),
+            disk: records,
+            actions: commands.map(to_action).collect(),
             ..Member::default()
         }
     }
 }
 
-impl Board for OneDisk {
+impl Board for DiskBoard {
     fn apply(&mut self, command: &str) -> Result<(), String> {
-        let happens = command.parse::<DiskEvent>()?;
-        if !self.store.is_possible(happens) {
-            return Err(NOT_NOW.to_owned());
+        let event = command.parse::<DiskEvent>()?;
+        if !self.disk.is_possible(event) {
+            return Err(IMPOSSIBLE_STEP_ERROR.to_owned());
         }
+
         self.effects.clear();
-        self.store.apply(happens, &mut |effect| self.effects.push(effect));
-        self.steps += 1;
-        if self
-            .effects
-            .iter()
-            .any(|effect| ["says Promise", "says Accepted"].iter().any(|sent| effect.starts_with(sent)))
-        {
-            self.sent = self.steps;
+        self.disk.apply(event, &mut |effect| self.effects.push(effect));
+        self.command_count += 1;
+
+        let is_promise_or_vote =
+            |effect: &String| ["says Promise", "says Accepted"].iter().any(|prefix| effect.starts_with(prefix));
+        if self.effects.iter().any(is_promise_or_vote) {
+            self.last_sent_at = self.command_count;
         }
-        if self.store.has_lost_data() {
-            self.broken_by.get_or_insert(self.steps);
+
+        if self.disk.has_lost_data() {
+            self.violated_at.get_or_insert(self.command_count);
         }
         Ok(())
     }
 
     fn view(&self) -> View {
-        let node = self.member();
-        let fact = |at, text: &str| Evidence { text: text.to_owned(), nodes: vec![node.name.clone()], at };
-        let facts = self.broken_by.map(|at| {
+        let node = self.node_view();
+        let evidence = |at, text: &str| Evidence { text: text.to_owned(), nodes: vec![node.name.clone()], at };
+        let facts = self.violated_at.map(|violated_at| {
             [
-                fact(self.sent, "n1 has sent a promise or a vote."),
-                fact(at, "After restarting, n1 no longer remembers it."),
+                evidence(self.last_sent_at, "n1 has sent a promise or a vote."),
+                evidence(violated_at, "After restarting, n1 no longer remembers it."),
             ]
         });
+
         View {
             protocol: "store".to_owned(),
             about: "One node and its disk".to_owned(),
@@ -91,13 +111,13 @@ impl Board for OneDisk {
             invariants: vec![Light {
                 name: Invariant::DurableBeforeVote.name().to_owned(),
                 says: "After each restart, a node remembers every promise and vote that it has sent.".to_owned(),
-                broken_by: self.broken_by,
+                broken_by: self.violated_at,
                 facts: facts.into_iter().flatten().collect(),
             }],
             nodes: vec![node],
-            // The first word of an effect is its kind.
-            effects: self.effects.iter().map(|effect| labelled(effect)).collect(),
-            ends: vec![0; self.steps],
+            effects: self.effects.iter().map(|effect| with_kind_prefix(effect)).collect(),
+            // This board has no diagram, so every command's effects end at height 0.
+            ends: vec![0; self.command_count],
             ..View::default()
         }
     }
@@ -113,7 +133,7 @@ impl Board for OneDisk {
     fn guide(&self, upcoming: Option<&str>, _: &[String]) -> Guide {
         let next = upcoming.map(|command| Step { command: command.to_owned(), text: "Next step".to_owned(), at: None });
         let hint = match &next {
-            _ if self.steps == 0 => {
+            _ if self.command_count == 0 => {
                 "The node must remember what it has promised, even though its disk can fail. You decide what happens."
                     .to_owned()
             }
@@ -128,7 +148,9 @@ impl Board for OneDisk {
     }
 }
 
-fn labelled(effect: &str) -> String {
+/// Starts an effect with its kind, as the effects of a cluster do. The kind is `disk`, unless the effect is a
+/// violation.
+fn with_kind_prefix(effect: &str) -> String {
     if effect.starts_with("violates") { effect.to_owned() } else { format!("disk     {effect}") }
 }
 
@@ -145,4 +167,5 @@ const COMMANDS: [&str; 10] = [
     "damage 0",
     "restart",
 ];
-const NOT_NOW: &str = "the current state of the node and its disk doesn't allow this step";
+
+const IMPOSSIBLE_STEP_ERROR: &str = "the current state of the node and its disk doesn't allow this step";

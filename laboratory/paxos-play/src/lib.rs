@@ -1,8 +1,8 @@
 //! An interactive page on which a student steps through a run, clicking each message to deliver it.
 //!
-//! The page itself is in the `page` folder. [`OFFER`] lists what it can show: a cluster for each protocol and each
-//! mutant (a protocol with one deliberate bug), and a single node with its disk. `paxos-board` replays the student's
-//! commands against them.
+//! The page itself is in the `page` folder. [`OFFER`] lists what it can show: a simulated cluster for each protocol and
+//! each mutant (a protocol with one deliberate bug), and a single node with its disk. Each of these is a *board*, to
+//! which `paxos-board` applies the student's commands.
 //!
 //! - `run` implements the `play` command. `paxos-site` serves the page, and `paxos-page` compiles it into a single
 //!   file.
@@ -19,9 +19,9 @@
 //! # Ok::<(), String>(())
 //! ```
 
-mod begin;
 mod disk;
 mod lab;
+mod offer;
 mod search;
 
 #[cfg(feature = "server")]
@@ -33,7 +33,7 @@ pub mod scripts;
 #[cfg(feature = "server")]
 pub mod worlds;
 
-pub use begin::{OFFER, board};
+pub use offer::{OFFER, board};
 #[cfg(feature = "server")]
 pub use run::run;
 pub use search::{End, Searched, search};

@@ -8,7 +8,7 @@ use paxos_quick::{Laboratory, LaboratoryCommand};
 fn main() -> ExitCode {
     paxos_quick::run(&Laboratory {
         title: "Mutants and the browser page",
-        run_command: |lens| match lens {
+        run_command: |command| match command {
             LaboratoryCommand::Mutants(flags) => paxos_play::mutants::run(&flags),
             _ => anyhow::bail!("this command is not part of paxos-play\nhelp: run it with `cargo paxos`"),
         },

@@ -1,7 +1,14 @@
-//! `paxos mutants`: shows which layers of tests kill which mutants.
+//! The `paxos mutants` command, which shows which kinds of test catch which deliberate bugs.
+//!
+//! A *mutant* is a version of a protocol with one bug, and a *layer* is a kind of test, such as the unit tests or the
+//! model checker. A layer *kills* a mutant if one of its tests fails. The *references* are the correct protocols, which
+//! must pass the same tests.
+//!
+//! This file prints the *kill matrix*, with a row for each mutant and a column for each layer. `single.rs` reports on
+//! one mutant in detail.
 
+mod outcome_text;
 mod single;
-mod words;
 
 use std::{
     panic,
@@ -12,8 +19,8 @@ use std::{
 
 use clap::ValueEnum;
 use paxos_mutants::{
-    CheckerResult, Layer, Mutant, Outcome, ReferenceResult, SeedBudget, checker, map_in_parallel,
-    model_check_references, test_references, test_with_layer,
+    CheckerResult, Layer, Mutant, Outcome, ReferenceResult, SeedBudget, map_in_parallel, model_check_references,
+    test_references, test_with_layer,
 };
 use paxos_quick::{
     flags::{mutants::Mutants, names},
@@ -22,199 +29,246 @@ use paxos_quick::{
 };
 use serde_json::json;
 
-/// The mutant with this name. A test checks that the laboratory has all mutants of the command line.
-pub fn mutant(named: Option<names::Mutant>) -> Option<Mutant> {
-    named.map(|named| named.name().parse().expect("every mutant on the command line should exist"))
+/// Returns the mutant that a command-line argument names, if the argument was given. A test checks that every name that
+/// the command line accepts has a mutant.
+pub fn mutant_from_flag(flag: Option<names::Mutant>) -> Option<Mutant> {
+    flag.map(|flag| flag.name().parse().expect("every mutant on the command line should exist"))
 }
 
-/// A mutant, and its result in each layer.
+/// A row of the kill matrix: one mutant and its outcome in each layer.
 struct Row {
     mutant: Mutant,
     outcomes: Vec<(Layer, Outcome)>,
-    /// The result of the checker, if it was used.
-    kill: Option<CheckerResult>,
+    /// The model checker's detailed result, if it searched this mutant.
+    checker_result: Option<CheckerResult>,
 }
 
 impl Row {
-    /// Whether every layer that must kill the mutant has killed it.
-    fn is_dead(&self) -> bool {
+    /// Returns whether the mutant was killed by every tested layer that must kill it.
+    fn is_killed(&self) -> bool {
         self.outcomes.iter().all(|(layer, outcome)| !self.mutant.must_be_killed_by(*layer) || outcome.is_killed())
     }
 
-    fn json(&self) -> serde_json::Value {
-        let (mutant, kill) = (self.mutant, self.kill.as_ref());
-        let shown = kill.and_then(|kill| kill.counterexample.as_ref());
-        let sign = kill.and_then(|kill| kill.first_violation);
-        let layer = |(layer, outcome): &(Layer, Outcome)| {
-            let (verdict, why) = match outcome {
-                Outcome::Dies(how) => ("dies", how.as_str()),
+    /// Returns the row as `--json` prints it.
+    fn to_json(&self) -> serde_json::Value {
+        let mutant = self.mutant;
+        let checker_result = self.checker_result.as_ref();
+        let counterexample = checker_result.and_then(|result| result.counterexample.as_ref());
+        let first_violation = checker_result.and_then(|result| result.first_violation);
+
+        let layer_entry = |(layer, outcome): &(Layer, Outcome)| {
+            let (verdict, details) = match outcome {
+                Outcome::Dies(failure) => ("dies", failure.as_str()),
                 Outcome::Survives(bound) => ("survives", bound.as_str()),
-                Outcome::Blind(why) => ("blind", *why),
+                Outcome::Blind(reason) => ("blind", *reason),
             };
-            (layer.name().to_owned(), json!({"outcome": verdict, "by": why, "must": mutant.must_be_killed_by(*layer)}))
+            (
+                layer.name().to_owned(),
+                json!({"outcome": verdict, "by": details, "must": mutant.must_be_killed_by(*layer)}),
+            )
         };
+
         json!({
-            "mutant": mutant.name(), "protocol": mutant.protocol(), "rule": mutant.rule(), "story": mutant.explanation(),
-            "killed": self.is_dead(),
-            "layers": self.outcomes.iter().map(layer).collect::<serde_json::Map<_, _>>(),
+            "mutant": mutant.name(), "protocol": mutant.protocol(), "rule": mutant.rule(),
+            "story": mutant.explanation(),
+            "killed": self.is_killed(),
+            "layers": self.outcomes.iter().map(layer_entry).collect::<serde_json::Map<_, _>>(),
             "breaks": mutant.violated_invariant().map(|invariant| invariant.name()),
-            "first_sign": sign.map(|(invariant, _)| invariant.name()),
-            "first_sign_choices": sign.map(|(_, choices)| choices),
-            "choices": shown.map(|shown| shown.choices),
-            "states": kill.map(|kill| kill.progress.states),
+            "first_sign": first_violation.map(|(invariant, _)| invariant.name()),
+            "first_sign_choices": first_violation.map(|(_, choices)| choices),
+            "choices": counterexample.map(|run| run.choices),
+            "states": checker_result.map(|result| result.progress.states),
             "script": mutant.script(),
         })
     }
 }
 
-/// Runs the command `mutants`. Its `--help` explains the exit codes.
+/// Runs the `mutants` command. Its `--help` explains the exit codes.
 ///
 /// # Errors
 ///
-/// If the command cannot listen for Ctrl-C.
+/// Fails if the Ctrl-C handler can't be installed.
 pub fn run(flags: &Mutants) -> anyhow::Result<ExitCode> {
-    // A mutant can panic at an assertion of a node. Here this is an expected result, so the panic prints nothing.
+    // A mutant may fail one of a node's assertions. That is an expected outcome here, so silence the panic messages.
     panic::set_hook(Box::new(|_| {}));
-    let code = match mutant(flags.mutant) {
+    let exit_code = match mutant_from_flag(flags.mutant) {
         Some(mutant) => Ok(single::run(flags, mutant)),
-        None => all(flags),
+        None => run_matrix(flags),
     };
     drop(panic::take_hook());
-    code
+    exit_code
 }
 
-fn layers(flags: &Mutants) -> Vec<Layer> {
-    let named = flags.layer.as_ref().and_then(ValueEnum::to_possible_value);
-    let is_selected = |layer: &Layer| named.as_ref().is_none_or(|named| named.get_name() == layer.name());
+/// Returns the layer that `--layer` names, or all layers if the flag is absent.
+fn selected_layers(flags: &Mutants) -> Vec<Layer> {
+    let requested = flags.layer.as_ref().and_then(ValueEnum::to_possible_value);
+    let is_selected = |layer: &Layer| requested.as_ref().is_none_or(|value| value.get_name() == layer.name());
     Layer::ALL.into_iter().filter(is_selected).collect()
 }
 
-const fn effort(flags: &Mutants) -> SeedBudget {
+const fn seed_budget(flags: &Mutants) -> SeedBudget {
     if flags.quick { SeedBudget::QUICK } else { SeedBudget::FULL }
 }
 
-/// Tests a mutant in the selected layers, for one row of the matrix.
-fn row(flags: &Mutants, mutant: Mutant) -> Row {
-    let mut row = Row { mutant, outcomes: Vec::new(), kill: None };
-    for layer in layers(flags) {
+/// Tests `mutant` in the selected layers and returns its row of the matrix.
+fn test_mutant(flags: &Mutants, mutant: Mutant) -> Row {
+    let mut row = Row { mutant, outcomes: Vec::new(), checker_result: None };
+    for layer in selected_layers(flags) {
         if layer == Layer::Checker {
-            row.kill = model_check_mutant(mutant, &mut |_| {}); // with the complete result, and not only the outcome
+            // Keep the model checker's detailed result as well as its outcome.
+            row.checker_result = paxos_mutants::model_check_mutant(mutant, &mut |_| {});
         }
-        let outcome = match &row.kill {
-            Some(kill) if layer == Layer::Checker => Outcome::from_counterexample(kill.counterexample.as_ref()),
-            _ => test_with_layer(mutant, layer, effort(flags)),
+        let outcome = match &row.checker_result {
+            Some(result) if layer == Layer::Checker => Outcome::from_counterexample(result.counterexample.as_ref()),
+            _ => test_with_layer(mutant, layer, seed_budget(flags)),
         };
         row.outcomes.push((layer, outcome));
     }
     row
 }
 
-fn all(flags: &Mutants) -> anyhow::Result<ExitCode> {
-    let layers = layers(flags);
+/// Tests all mutants and then the references, prints the results, and returns the exit code.
+fn run_matrix(flags: &Mutants) -> anyhow::Result<ExitCode> {
+    let layers = selected_layers(flags);
     if !flags.json {
-        introduce(&layers);
+        print_key_and_header(&layers);
     }
-    let (stop, mutants) = (stop_on_interrupt()?, Mutant::all().collect::<Vec<_>>());
-    // Text output shows its progress with each row. JSON output comes only at the end, so it needs a progress bar.
+
+    let stop = stop_on_interrupt()?;
+    let mutants = Mutant::all().collect::<Vec<_>>();
+    // The text output shows progress by printing each row. JSON is printed only at the end, so it needs a progress bar.
     let bar = bar("testing", "mutants", mutants.len() as u64, !flags.json);
-    let (mut rows, mut spared, mut dead) = (Vec::new(), Vec::new(), Vec::new());
+
+    let mut rows = Vec::new();
+    let mut reference_results = Vec::new();
+    let mut reference_failures = Vec::new();
     thread::scope(|scope| {
-        let show = |row: Row| {
+        // Test the mutants.
+        let on_row = |row: Row| {
             bar.inc(1);
             if !flags.json {
-                let brief = |(layer, outcome): &(Layer, Outcome)| cell(*layer, &words::brief(*layer, outcome));
-                let cells: Vec<String> = row.outcomes.iter().map(brief).collect();
+                let format_outcome =
+                    |(layer, outcome): &(Layer, Outcome)| format_cell(*layer, &outcome_text::summary(*layer, outcome));
+                let cells: Vec<String> = row.outcomes.iter().map(format_outcome).collect();
                 say(format!("{:<6} {}", row.mutant, cells.join("  ")).trim_end());
             }
             rows.push(row);
         };
-        map_in_parallel(scope, &mutants, &stop, |mutant| row(flags, *mutant), show);
+        map_in_parallel(scope, &mutants, &stop, |mutant| test_mutant(flags, *mutant), on_row);
         bar.finish_and_clear();
-        let kills: Vec<CheckerResult> = rows.iter().filter_map(|row| row.kill.clone()).collect();
+
+        // Test the references. The model checker runs as a one-item job so that Ctrl-C can interrupt the wait for it.
+        let checker_results: Vec<CheckerResult> = rows.iter().filter_map(|row| row.checker_result.clone()).collect();
         map_in_parallel(
             scope,
             &layers,
             &stop,
-            |layer| test_references(*layer, effort(flags)),
-            |found| dead.extend(found),
+            |layer| test_references(*layer, seed_budget(flags)),
+            |failures| reference_failures.extend(failures),
         );
-        map_in_parallel(scope, &[()], &stop, move |()| model_check_references(&kills), |found| spared = found);
-        dead.extend(spared.iter().filter(|spared| !spared.survived()).map(|spared| spared.scenario.to_string()));
-        let stopped = stop.load(Ordering::Relaxed);
-        verdict(flags, &rows, stopped, &spared, &dead);
-        let code = match (dead.is_empty() && rows.iter().all(Row::is_dead), stopped) {
-            (false, _) => 1,
-            (true, true) => UNDECIDED,
-            (true, false) => 0,
+        map_in_parallel(
+            scope,
+            &[()],
+            &stop,
+            move |()| model_check_references(&checker_results),
+            |results| reference_results = results,
+        );
+        let failed_searches = reference_results.iter().filter(|result| !result.survived());
+        reference_failures.extend(failed_searches.map(|result| result.scenario.to_string()));
+
+        let was_interrupted = stop.load(Ordering::Relaxed);
+        print_summary(flags, &rows, was_interrupted, &reference_results, &reference_failures);
+
+        let all_passed = reference_failures.is_empty() && rows.iter().all(Row::is_killed);
+        let exit_code = if !all_passed {
+            1
+        } else if was_interrupted {
+            UNDECIDED
+        } else {
+            0
         };
-        if stopped {
-            exit(code.into()); // running tests can take long, and their results are not needed
+        if was_interrupted {
+            exit(exit_code.into()); // don't wait for the tests that are still running, which can take a long time
         }
-        Ok(ExitCode::from(code))
+        Ok(ExitCode::from(exit_code))
     })
 }
 
 /// Prints the key to the matrix and its header. The key comes first because the rows take minutes to appear.
-fn introduce(layers: &[Layer]) {
+fn print_key_and_header(layers: &[Layer]) {
     say("Each row is a mutant, a version of a protocol with one deliberate bug. Each column is a layer of tests, and");
     say("each cell shows how that layer caught the bug:\n");
     for layer in layers {
-        say(format_args!("  {layer:<16} {}", words::key(*layer)));
+        say(format_args!("  {layer:<16} {}", outcome_text::column_key(*layer)));
     }
     say("\n`missed` means that the layer could have caught the bug but didn't, and `n/a` that it can't see the bug.\n");
-    let heads: Vec<String> = layers.iter().map(|layer| cell(*layer, layer.name())).collect();
-    say(format!("mutant {}", heads.join("  ")).trim_end());
+
+    let headings: Vec<String> = layers.iter().map(|layer| format_cell(*layer, layer.name())).collect();
+    say(format!("mutant {}", headings.join("  ")).trim_end());
 }
 
-fn verdict(flags: &Mutants, rows: &[Row], stopped: bool, spared: &[ReferenceResult], dead: &[String]) {
-    let killed = rows.iter().filter(|row| row.is_dead()).count();
+/// Prints the summary that follows the matrix. With `--json`, it prints all the results as one object instead.
+fn print_summary(
+    flags: &Mutants,
+    rows: &[Row],
+    was_interrupted: bool,
+    reference_results: &[ReferenceResult],
+    reference_failures: &[String],
+) {
+    let killed_count = rows.iter().filter(|row| row.is_killed()).count();
     if flags.json {
-        let rows: Vec<_> = rows.iter().map(Row::json).collect();
-        let survives = if stopped && dead.is_empty() { None } else { Some(dead.is_empty()) };
+        let rows: Vec<_> = rows.iter().map(Row::to_json).collect();
+        // After an interruption, it is unknown whether the references survive, unless one has already failed.
+        let references_survive =
+            if was_interrupted && reference_failures.is_empty() { None } else { Some(reference_failures.is_empty()) };
         return say(json!({
-            "killed": killed, "mutants": rows, "stopped": stopped, "reference_survives": survives,
-            "reference_dies_by": dead,
+            "killed": killed_count, "mutants": rows, "stopped": was_interrupted,
+            "reference_survives": references_survive, "reference_dies_by": reference_failures,
         }));
     }
-    let searched: usize = spared.iter().map(|spared| spared.result.progress.states).sum();
+
+    let searched_states: usize = reference_results.iter().map(|reference| reference.result.progress.states).sum();
     say("");
-    if 0 < searched {
+    if searched_states > 0 {
         say(format_args!(
             "The model checker also searched the correct protocols to the depth at which it catches the mutants: {} \
              states in {} simulated {}.",
-            output::grouped(searched),
-            spared.len(),
-            if spared.len() == 1 { "cluster" } else { "clusters" }
+            output::grouped(searched_states),
+            reference_results.len(),
+            if reference_results.len() == 1 { "cluster" } else { "clusters" }
         ));
     }
-    for how in dead {
-        say(format_args!("A correct protocol FAILED a test: {how}"));
+
+    for failure in reference_failures {
+        say(format_args!("A correct protocol FAILED a test: {failure}"));
     }
-    for row in rows.iter().filter(|row| !row.is_dead()) {
+    for row in rows.iter().filter(|row| !row.is_killed()) {
         say(format_args!("{} was MISSED by a layer that must catch it.", row.mutant));
     }
-    if stopped {
-        let all = Mutant::all().count();
+
+    if was_interrupted {
+        let total = Mutant::all().count();
         say(format_args!(
-            "Stopped after testing {} of {all} mutants and catching {killed}. Running the command again starts from \
-             the beginning.",
+            "Stopped after testing {} of {total} mutants and catching {killed_count}. Running the command again \
+             starts from the beginning.",
             rows.len()
         ));
     } else {
-        let passed = if dead.is_empty() { "passed" } else { "FAILED" };
+        let verdict = if reference_failures.is_empty() { "passed" } else { "FAILED" };
         let layer = if flags.layer.is_some() { "selected layer" } else { "layer" };
         say(format_args!(
-            "{killed} of {} mutants were caught by every {layer} that must catch them. The correct protocols \
-             {passed} the same tests.",
+            "{killed_count} of {} mutants were caught by every {layer} that must catch them. The correct protocols \
+             {verdict} the same tests.",
             rows.len()
         ));
     }
-    let paxos = output::called();
-    say(format_args!("help: to see one mutant's bug and the reason for each result, run `{paxos} mutants M2`"));
+
+    let program = output::called();
+    say(format_args!("help: to see one mutant's bug and the reason for each result, run `{program} mutants M2`"));
 }
 
-/// A cell of the matrix with the width of its column.
-fn cell(layer: Layer, text: &str) -> String {
+/// Pads or truncates `text` to the width of the layer's column.
+fn format_cell(layer: Layer, text: &str) -> String {
     let width = match layer {
         Layer::Unit => 48,
         Layer::Script => 58,
@@ -222,6 +276,7 @@ fn cell(layer: Layer, text: &str) -> String {
         Layer::Simulation => 36,
         Layer::Linearizability => 40,
     };
+
     let text: String = if text.chars().count() <= width {
         text.to_owned()
     } else {

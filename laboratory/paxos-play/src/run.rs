@@ -1,4 +1,4 @@
-//! The command `paxos play`: serves the page, and opens it in a browser.
+//! The `paxos play` command, which serves the interactive page and opens it in a browser.
 
 use std::process::ExitCode;
 
@@ -10,21 +10,27 @@ use paxos_text::{MAX_TEXT, read_file};
 
 use crate::OFFER;
 
-/// Runs the command until Ctrl-C.
+/// Serves the page until the user presses Ctrl-C. If `flags` names a script, the page starts with that script.
 ///
 /// # Errors
 ///
-/// If the port is in use, or if the program cannot handle Ctrl-C.
+/// Fails if the port is in use or the Ctrl-C handler can't be installed.
 pub fn run(flags: &Play) -> anyhow::Result<ExitCode> {
-    let script = match flags.script.as_ref().map(|file| read_file(file, MAX_TEXT).map_err(|error| (file, error))) {
+    let script = match &flags.script {
         None => None,
-        Some(Ok(script)) => Some(script),
-        Some(Err((file, error))) => return Ok(usage(format!("cannot read {}: {error}", file.display()))),
+        Some(file) => match read_file(file, MAX_TEXT) {
+            Ok(script) => Some(script),
+            Err(error) => return Ok(usage(format!("cannot read {}: {error}", file.display()))),
+        },
     };
-    if let Some(Err(problem)) = script.as_ref().map(|script| Replay::new(OFFER).show(script, Some(0), &[])) {
-        return Ok(usage(problem));
+
+    // Load the script without applying any commands, so that an invalid header is reported in the terminal.
+    if let Some(Err(error)) = script.as_ref().map(|script| Replay::new(OFFER).show(script, Some(0), &[])) {
+        return Ok(usage(error));
     }
-    let (stop, engine) = (stop_on_interrupt()?, Engine::new(OFFER, script.unwrap_or_default()));
-    serve(&flags.page, &stop, move |question, is_wanted| engine.respond(question, is_wanted))?;
+
+    let stop = stop_on_interrupt()?;
+    let engine = Engine::new(OFFER, script.unwrap_or_default());
+    serve(&flags.page, &stop, move |request, should_continue| engine.respond(request, should_continue))?;
     Ok(ExitCode::SUCCESS)
 }

@@ -1,5 +1,5 @@
-//! `paxos run` for scripts that only the laboratory can run: those of a mutant, of a store, of the log of the labs, and
-//! of a node and its disk.
+//! Implements `paxos run` for the scripts that need the laboratory. These involve a mutant (a protocol with one
+//! deliberate bug), a store, the replicated log from the labs, or a single node with its disk.
 
 use std::process::ExitCode;
 
@@ -16,71 +16,82 @@ use paxos_sim::{Happening, Invariant, Script};
 use paxos_text::lines;
 use serde_json::json;
 
-use crate::worlds::enter;
+use crate::worlds::run_in_world;
 
-/// Replays a script about a mutant, a store, or the disk of one node, and prints the run. `text` is the text of the
-/// script.
+/// Replays the script `text`, prints the run, and returns the command's exit code.
 ///
 /// # Errors
 ///
-/// If the script is not valid, or one of its commands is not possible.
-pub fn replay(run: &Run, text: &str) -> anyhow::Result<ExitCode> {
-    let name = run.file.display();
+/// Fails if the script is invalid or one of its commands isn't possible.
+pub fn replay(flags: &Run, text: &str) -> anyhow::Result<ExitCode> {
+    let file_name = flags.file.display();
     if is_disk_script(text) {
-        return disk(run, text);
+        return replay_disk_script(flags, text);
     }
-    let script = Script::parse(text).with_context(|| format!("{name}"))?;
-    // For a mutant of the store, the client history is checked too.
+    let script = Script::parse(text).with_context(|| format!("{file_name}"))?;
+
+    // Some of the store's bugs are visible only to clients, so their scripts need a check of the client history too.
     let mutant = script.header.mutant.as_deref().and_then(|name| name.parse::<Mutant>().ok());
     if let Some(mutant) =
         mutant.filter(|mutant| mutant.exposure() == Exposure::Clients && script.header.protocol != PROTOCOL)
     {
-        return clients(run, &script, mutant);
+        return replay_with_client_history(flags, &script, mutant);
     }
-    match enter(&script.header, run.correct, Replay { command: run, script: &script }) {
+
+    match run_in_world(&script.header, flags.correct, Replay { command: flags, script: &script }) {
         Ok(outcome) => outcome,
-        Err(problem) => Ok(usage(format!("{name}: {problem}"))),
+        Err(error) => Ok(usage(format!("{file_name}: {error}"))),
     }
 }
 
-/// Replays a script for a mutant of the store, and also checks the client history.
-fn clients(run: &Run, script: &Script, mutant: Mutant) -> anyhow::Result<ExitCode> {
+/// Replays a script for a mutant of the key-value store, and also checks that the client history is linearizable.
+fn replay_with_client_history(flags: &Run, script: &Script, mutant: Mutant) -> anyhow::Result<ExitCode> {
+    let active_mutant = if flags.correct { None } else { Some(mutant) };
+    let takes_snapshots = true;
+    let world = store_world(active_mutant, script.header.setting(), takes_snapshots);
+    let corrected_script = flags.correct.then(|| script.corrected(world.clone()));
+    let script = corrected_script.as_ref().unwrap_or(script);
+
+    // Replay the script twice: first to record the history, and then to print the run. An error in the first replay is
+    // ignored because the second one reports it, together with the steps that led to it.
     let mut history = History::default();
-    let world = store_world(Some(mutant).filter(|_| !run.correct), script.header.setting(), true);
-    let corrected = run.correct.then(|| script.corrected(world.clone()));
-    let script = corrected.as_ref().unwrap_or(script);
-    let mut watch = |happening: Happening<'_, WrongService>| history.record(&happening);
-    // If the script cannot be replayed, `run.replay` reports this below, together with the run before the error.
-    drop(script.replay(world.clone(), &mut watch));
-    let code = run.replay(script, world, &Invariant::ALL)?;
+    let mut observer = |happening: Happening<'_, WrongService>| history.record(&happening);
+    drop(script.replay(world.clone(), &mut observer));
+    let exit_code = flags.replay(script, world, &Invariant::ALL)?;
+
     match judge(&history.into_calls()).context("cannot check the script's client history")? {
-        Verdict::NotLinearizable(why) => {
-            on_stderr(format_args!("violated: linearizability\nnote: {why}"));
+        Verdict::NotLinearizable(explanation) => {
+            on_stderr(format_args!("violated: linearizability\nnote: {explanation}"));
             Ok(ExitCode::from(1))
         }
-        Verdict::Linearizable { .. } | Verdict::Undecided { .. } => Ok(code),
+        Verdict::Linearizable { .. } | Verdict::Undecided { .. } => Ok(exit_code),
     }
 }
 
-/// Replays the script of one node and its disk.
-fn disk(run: &Run, text: &str) -> anyhow::Result<ExitCode> {
-    let name = run.file.display();
+/// Replays a script for a single node and its disk. The exit code is 1 if the node forgets a promise or a vote.
+fn replay_disk_script(flags: &Run, text: &str) -> anyhow::Result<ExitCode> {
+    let file_name = flags.file.display();
     let mutant = lines(text).find_map(|(_, line)| {
         let mut words = line.split_whitespace();
         (words.next() == Some("mutant")).then(|| words.next().unwrap_or_default().parse::<Mutant>())
     });
-    let played = match mutant.transpose().and_then(|mutant| run_disk_commands(text, mutant)) {
-        Ok(played) => played,
-        Err(error) => return Ok(usage(format!("{name}: {error}"))),
+
+    let result = match mutant.transpose().and_then(|mutant| run_disk_commands(text, mutant)) {
+        Ok(result) => result,
+        Err(error) => return Ok(usage(format!("{file_name}: {error}"))),
     };
-    if run.json {
-        let violated: &[&str] = if played.lost_data { &["DurableBeforeVote"] } else { &[] };
-        say(json!({"script": played.text, "violated": violated}));
+
+    if flags.json {
+        let violated: &[&str] = if result.lost_data { &["DurableBeforeVote"] } else { &[] };
+        say(json!({"script": result.text, "violated": violated}));
     } else {
-        say(&played.text);
+        say(&result.text);
     }
-    match played.stuck_at_line {
-        Some(line) => bail!("{name}: line {line}: the current state of the node and its disk doesn't allow this step"),
-        None => Ok(ExitCode::from(u8::from(played.lost_data))),
+
+    match result.stuck_at_line {
+        Some(line) => {
+            bail!("{file_name}: line {line}: the current state of the node and its disk doesn't allow this step")
+        }
+        None => Ok(ExitCode::from(u8::from(result.lost_data))),
     }
 }

@@ -1,4 +1,5 @@
-//! "Find a run that violates one…": the model checker searches a small cluster.
+//! Runs the model checker on a small cluster for the page's "Find a run that violates one…" button, which looks for a
+//! run that violates an invariant.
 
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -9,64 +10,70 @@ use paxos_mutants::{Exposure, Layer, Mutant, Scenario, ScenarioResult, Search, f
 use paxos_sim::Invariant;
 use serde::Serialize;
 
-/// The result of a search.
+/// The result of a search, which the page receives as JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Searched {
-    /// The invariant that the search is about. `None` if it is about all of them, or if the mutant breaks none.
+    /// The invariant that the search tries to violate. `None` if it checks all of them, or if the mutant violates none.
     pub breaks: Option<&'static str>,
-    /// The small cluster, and what can happen in it.
+    /// A description of the searched cluster and of the events that can occur in it.
     pub cluster: String,
-    /// The number of different states that the search has found.
+    /// The number of distinct states found.
     pub states: usize,
-    /// All runs with this many steps were searched.
+    /// The search has covered all runs of up to this many steps.
     pub depth: usize,
-    /// Whether there are no longer runs, or the search has reached its limit.
+    /// Why the search is over. `None` if a deeper search could still find more.
     pub end: Option<End>,
-    /// The shortest run that violates an invariant, as a script. `None` if there is none.
+    /// The shortest run that violates an invariant, as a script, or `None` if none was found. With [`End::Written`],
+    /// this is the mutant's stored script.
     pub script: Option<String>,
-    /// Why the checker cannot find the mistake, if it cannot.
+    /// The reason why the model checker can't detect this mutant's bug, if it can't.
     pub blind: Option<&'static str>,
 }
 
-/// Why a search does not go on.
+/// The reason why a search is over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum End {
-    /// An invariant is violated.
+    /// The search found a run that violates an invariant.
     Found,
     /// The search has covered every run of this cluster.
     Complete,
-    /// There are more states than the page searches.
+    /// The search reached the page's limit on the number of states or, for a disk, on the number of steps.
     Limit,
-    /// The checker cannot find the mistake. A stored run shows it.
+    /// No search was run, because the model checker can't find this bug. A stored script shows it instead.
     Written,
 }
 
-/// Searches all runs of at most `depth` steps for one that violates an invariant. With a mutant, the cluster is the one
-/// in which its mistake can be seen.
+/// Searches all runs of at most `depth` steps for one that violates an invariant. Given a mutant (a protocol with one
+/// deliberate bug), it searches the cluster that is known to expose that bug.
 ///
-/// The search ends early if `is_wanted` returns false.
+/// The search stops early if `should_continue` returns false.
 ///
 /// # Errors
 ///
-/// If there is no such protocol or mutant.
+/// Fails if the protocol or the mutant is unknown.
 pub fn search(
     protocol: &str,
     mutant: Option<&str>,
     depth: usize,
-    is_wanted: &dyn Fn() -> bool,
+    should_continue: &dyn Fn() -> bool,
 ) -> Result<Searched, String> {
     let mutant = mutant.map(str::parse::<Mutant>).transpose()?;
     if protocol == "store" {
         return Ok(search_disk(mutant, depth));
     }
+
     let (scenario, invariants) = match mutant.map(Mutant::exposure) {
-        Some(Exposure::Search(scenario, breaks)) => (scenario, vec![breaks]),
-        None => (small(protocol).ok_or_else(|| format!("unknown protocol {protocol:?}"))?, Invariant::ALL.to_vec()),
-        Some(home) => {
-            let broken = mutant.and_then(Mutant::violated_invariant).map(Invariant::name);
+        Some(Exposure::Search(scenario, invariant)) => (scenario, vec![invariant]),
+        None => (
+            default_scenario(protocol).ok_or_else(|| format!("unknown protocol {protocol:?}"))?,
+            Invariant::ALL.to_vec(),
+        ),
+        Some(exposure) => {
+            // The model checker can't find this bug, so return the stored script.
+            let violated_invariant = mutant.and_then(Mutant::violated_invariant).map(Invariant::name);
             return Ok(Searched {
-                breaks: if home == Exposure::Clients { Some(LINEARIZABLE) } else { broken },
+                breaks: if exposure == Exposure::Clients { Some(LINEARIZABLE) } else { violated_invariant },
                 cluster: String::new(),
                 states: 0,
                 depth: 0,
@@ -76,15 +83,18 @@ pub fn search(
             });
         }
     };
-    let limits = Limits { invariants, depth, states: MOST_STATES, bytes: 1 << 30, ..Limits::default() };
+
+    let limits = Limits { invariants, depth, states: MAX_STATES, bytes: MAX_MEMORY_BYTES, ..Limits::default() };
     let stop = limits.stop.clone();
     let search = Search { scenario, mutant, limits };
-    let ScenarioResult { violation: violated, progress, is_exhaustive: exhausted } =
-        search.run(&mut |_| stop.store(!is_wanted(), Relaxed));
-    let end = match violated {
+    let ScenarioResult { violation, progress, is_exhaustive } =
+        search.run(&mut |_| stop.store(!should_continue(), Relaxed));
+
+    let end = match violation {
         Some(_) => Some(End::Found),
-        None if exhausted => Some(End::Complete),
-        None => (MOST_STATES <= progress.states + 1).then_some(End::Limit),
+        None if is_exhaustive => Some(End::Complete),
+        None if progress.states + 1 >= MAX_STATES => Some(End::Limit),
+        None => None,
     };
     Ok(Searched {
         breaks: mutant.and_then(Mutant::violated_invariant).map(Invariant::name),
@@ -92,34 +102,42 @@ pub fn search(
         states: progress.states,
         depth: progress.depth,
         end,
-        script: violated.map(|(_, shown)| shown.script),
+        script: violation.map(|(_, counterexample)| counterexample.script),
         blind: None,
     })
 }
 
-/// A small cluster with this protocol, or with the protocol of this store: the cluster of its first mutant.
-fn small(protocol: &str) -> Option<Scenario> {
+/// Returns a scenario that is small enough to search for `protocol` or, if that names a store, for the protocol beneath
+/// it. The scenario is borrowed from the protocol's first searchable mutant.
+fn default_scenario(protocol: &str) -> Option<Scenario> {
     let (entry, _) = find(protocol)?;
-    // The small log and the logs without a leader have no mutants, so they take the cluster of a related protocol.
-    let known = if entry.name == "small" { "multi" } else { entry.name.trim_start_matches("log-") };
+
+    // `paxos-small` and the leaderless logs have no mutants, so they use the scenario of a related protocol.
+    let protocol_with_mutants = if entry.name == "small" { "multi" } else { entry.name.trim_start_matches("log-") };
     let scenario = Mutant::all().find_map(|mutant| match mutant.exposure() {
-        Exposure::Search(scenario, _) if scenario.protocol == known => Some(scenario),
+        Exposure::Search(scenario, _) if scenario.protocol == protocol_with_mutants => Some(scenario),
         _ => None,
     });
     Some(Scenario { protocol: entry.name, ..scenario? })
 }
 
-/// Searches all runs of one node and its disk. A search of longer runs than [`LONGEST`] would take minutes.
+/// Searches the runs of a single node and its disk, up to `depth` steps but no further than [`MAX_DISK_DEPTH`].
 fn search_disk(mutant: Option<Mutant>, depth: usize) -> Searched {
-    let depth = depth.min(LONGEST);
-    let (path, states) = search_disk_runs(mutant, depth);
-    let script = path.zip(mutant).map(|(path, mutant)| format_disk_script("", mutant, &path));
-    let end = if script.is_some() { Some(End::Found) } else { (depth == LONGEST).then_some(End::Limit) };
-    let (breaks, cluster) = (Some(Invariant::DurableBeforeVote.name()), "one node and its disk".to_owned());
+    let depth = depth.min(MAX_DISK_DEPTH);
+    let (counterexample, states) = search_disk_runs(mutant, depth);
+    let script = counterexample.zip(mutant).map(|(events, mutant)| format_disk_script("", mutant, &events));
+    let end = if script.is_some() { Some(End::Found) } else { (depth == MAX_DISK_DEPTH).then_some(End::Limit) };
+
+    let breaks = Some(Invariant::DurableBeforeVote.name());
+    let cluster = "one node and its disk".to_owned();
     Searched { breaks, cluster, states, depth, end, script, blind: None }
 }
 
-/// The maximum number of steps in a search of one node and its disk.
-const LONGEST: usize = 7;
-/// The maximum number of states. A browser needs about a minute for them.
-const MOST_STATES: usize = 2_000_000;
+/// The maximum number of steps in a search of a node and its disk. A deeper search would take minutes.
+const MAX_DISK_DEPTH: usize = 7;
+
+/// The maximum number of states in a search of a cluster. A browser takes about a minute to explore this many.
+const MAX_STATES: usize = 2_000_000;
+
+/// The memory limit for a search of a cluster (1 GiB).
+const MAX_MEMORY_BYTES: usize = 1 << 30;

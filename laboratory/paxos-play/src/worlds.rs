@@ -1,4 +1,8 @@
-//! Creates the simulated cluster of a script or a recorded run, also for mutants.
+//! Creates the *world* (simulated cluster) that the header of a script or a recorded run describes.
+//!
+//! This extends `paxos_quick::worlds` with the mutants, which are protocols with one deliberate bug, and with the
+//! replicated log from the labs. Each world comes with a [`ProcessSpec`], the Rust source code that creates its nodes,
+//! so that a run can be exported as a test.
 
 use paxos_catalogue::{Options, acceptors};
 use paxos_lab_log::{Cluster, Node, PROTOCOL, Rules};
@@ -12,70 +16,90 @@ use paxos_sim::{Header, World};
 
 use crate::lab;
 
-/// Runs the operation `what` in the simulated cluster that `header` describes. `header` can name a mutant. With
-/// `correct`, this mutant follows all rules.
+/// Runs `task` on the simulated cluster that `header` describes. If the header names a mutant, `use_correct_rules`
+/// turns its bug off.
 ///
 /// # Errors
 ///
-/// If there is no such protocol or mutant, if it does not have one of the options, or if the mutant cannot run in a
-/// simulated cluster.
-pub fn enter<W: WorldTask>(header: &Header, correct: bool, what: W) -> Result<W::Output, String> {
+/// Fails if the protocol or the mutant is unknown, if the protocol doesn't support one of the header's options, or if
+/// the mutant can't run in a simulated cluster.
+pub fn run_in_world<W: WorldTask>(header: &Header, use_correct_rules: bool, task: W) -> Result<W::Output, String> {
     if header.protocol == PROTOCOL {
-        let (cluster, (named, _)) = (Cluster::of(header)?, lab::rules(header)?);
-        let rules = if correct { Rules::correct() } else { named };
+        let cluster = Cluster::of(header)?;
+        let (header_rules, _) = lab::rules(header)?;
+        let rules = if use_correct_rules { Rules::correct() } else { header_rules };
         let world = World::new(header.setting(), |id| Node::new(id, cluster, rules.clone()));
-        return Ok(what.run(|| world.clone(), &of_lab(header, correct)?));
+        return Ok(task.run(|| world.clone(), &lab_process_spec(header, use_correct_rules)?));
     }
+
     let Some(mutant) = header.mutant.as_deref().map(str::parse::<Mutant>).transpose()? else {
-        return worlds::run_in_world(header, what);
+        return worlds::run_in_world(header, task);
     };
-    let (protocol, setting) = (header.protocol.as_str(), header.setting());
+
+    let protocol = header.protocol.as_str();
+    let setting = header.setting();
     if mutant.protocol() != protocol {
         return Err(format!("{mutant} is a mutant of protocol {}, not {protocol}", mutant.protocol()));
     }
+
     let options = Options::of(header)?;
-    let wrong = Some(mutant).filter(|_| !correct);
-    let rule = wrong.map_or_else(|| "None::<Mutant>".to_owned(), |mutant| format!("Some(Mutant::{mutant})"));
+    let active_mutant = if use_correct_rules { None } else { Some(mutant) };
+    let mutant_code =
+        active_mutant.map_or_else(|| "None::<Mutant>".to_owned(), |mutant| format!("Some(Mutant::{mutant})"));
+
+    // Mutants of membership changes.
     if mutant.changes_members() {
-        let (quorums, log) = (acceptors(header)?, options.log);
-        let first = format!("quorums.rule().of(NodeSet::first({})).expect(\"quorums\")", quorums.members().len());
-        let make = format!("WrongLog::with_options({rule}, id, {first}, {log:?}).with_changes()");
-        let uses = vec!["paxos_multi::Options", "paxos_mutants::{Mutant, Subject, WrongLog}"];
-        let kind = if protocol == "raft" {
-            let make = format!("WrongRaft::new({rule}, id, {first}).with_changes()");
-            ProcessSpec::new(vec!["paxos_mutants::{Mutant, Subject, WrongRaft}"], "WrongRaft<String>", make)
+        let quorums = acceptors(header)?;
+        let log_options = options.log;
+        let quorums_code =
+            format!("quorums.rule().of(NodeSet::first({})).expect(\"quorums\")", quorums.members().len());
+        let constructor =
+            format!("WrongLog::with_options({mutant_code}, id, {quorums_code}, {log_options:?}).with_changes()");
+        let imports = vec!["paxos_multi::Options", "paxos_mutants::{Mutant, Subject, WrongLog}"];
+        let spec = if protocol == "raft" {
+            let constructor = format!("WrongRaft::new({mutant_code}, id, {quorums_code}).with_changes()");
+            ProcessSpec::new(vec!["paxos_mutants::{Mutant, Subject, WrongRaft}"], "WrongRaft<String>", constructor)
         } else {
-            ProcessSpec::new(uses, "WrongLog<String>", make)
+            ProcessSpec::new(imports, "WrongLog<String>", constructor)
         };
-        return Ok(visit(protocol, wrong, &options, TaskRunner::new(header, what, quorums, kind)));
+        return Ok(visit(protocol, active_mutant, &options, TaskRunner::new(header, task, quorums, spec)));
     }
-    if let Some((uses, process)) = paxos_mutants::rust_imports_and_type(protocol) {
-        let make = format!("{}::new({rule}, id, quorums)", process.trim_end_matches("<String>"));
-        let kind = ProcessSpec::new(uses.to_vec(), process, make);
+
+    // The other mutants of the protocols themselves.
+    if let Some((imports, process_type)) = paxos_mutants::rust_imports_and_type(protocol) {
+        let constructor = format!("{}::new({mutant_code}, id, quorums)", process_type.trim_end_matches("<String>"));
+        let spec = ProcessSpec::new(imports.to_vec(), process_type, constructor);
         return Ok(paxos_mutants::visit_wrong_replica(
             protocol,
-            wrong,
-            TaskRunner::new(header, what, setting.quorums, kind),
+            active_mutant,
+            TaskRunner::new(header, task, setting.quorums, spec),
         ));
     }
+
     if protocol != "kv" {
         return Err(format!("cannot run {mutant} in a simulated cluster\nhelp: see `{} mutants {mutant}`", called()));
     }
-    let options = "Options { pipeline: 2, batch_commands: 1, compact_after: 60, ..Options::default() }";
-    let make = format!("WrongService::new({rule}, id, quorums, {options})");
-    let uses = vec!["paxos_kv::Options", "paxos_mutants::{Mutant, WrongService}"];
-    Ok(what.run(|| store_world(wrong, setting, true), &ProcessSpec::new(uses, "WrongService", make)))
+
+    // Mutants of the key-value store.
+    let options_code = "Options { pipeline: 2, batch_commands: 1, compact_after: 60, ..Options::default() }";
+    let constructor = format!("WrongService::new({mutant_code}, id, quorums, {options_code})");
+    let imports = vec!["paxos_kv::Options", "paxos_mutants::{Mutant, WrongService}"];
+    let takes_snapshots = true;
+    let spec = ProcessSpec::new(imports, "WrongService", constructor);
+    Ok(task.run(|| store_world(active_mutant, setting, takes_snapshots), &spec))
 }
 
-/// The Rust code for a node of the log of the labs.
-fn of_lab(header: &Header, correct: bool) -> Result<ProcessSpec, String> {
-    let Cluster { first, alpha, .. } = Cluster::of(header)?;
-    let first = format!("NodeSet::first({})", first.len());
-    let rules = match &header.mutant {
-        Some(mutant) if !correct => format!("Rules::named({mutant:?}).expect(\"a mutant\").0"),
+/// Returns the Rust source code that creates a node of the log from the labs.
+fn lab_process_spec(header: &Header, use_correct_rules: bool) -> Result<ProcessSpec, String> {
+    let Cluster { first: initial_members, alpha, .. } = Cluster::of(header)?;
+    let members_code = format!("NodeSet::first({})", initial_members.len());
+    let rules_code = match &header.mutant {
+        Some(mutant) if !use_correct_rules => format!("Rules::named({mutant:?}).expect(\"a mutant\").0"),
         _ => "Rules::correct()".to_owned(),
     };
-    let make =
-        format!("Node::new(id, Cluster {{ nodes: quorums.members(), first: {first}, alpha: {alpha:?} }}, {rules})");
-    Ok(ProcessSpec::new(vec!["paxos_lab_log::{Cluster, Node, Rules}"], "Node", make))
+
+    let constructor = format!(
+        "Node::new(id, Cluster {{ nodes: quorums.members(), first: {members_code}, alpha: {alpha:?} }}, {rules_code})"
+    );
+    Ok(ProcessSpec::new(vec!["paxos_lab_log::{Cluster, Node, Rules}"], "Node", constructor))
 }

@@ -1,118 +1,133 @@
-//! Horizontal bars. Each bar has its name on its left and its number on its right, so readers need no legend.
+//! Draws horizontal bar charts. Each bar has its name on the left and its value on the right, so the chart doesn't need
+//! a legend. All lengths are in pixels.
 
 use crate::{
-    Bar, Bars,
-    canvas::{Anchor, Canvas, LEADING, NOTHING, SMALL, pixel},
-    frame::{Frame, level, name, widest},
-    legend::{hue, marker},
-    number::{drawable, interval, plain, short},
+    Bar, Bars, Series,
+    canvas::{Anchor, BASELINE_OFFSET, Canvas, LINE_SPACING, NO_DATA_MESSAGE, SMALL_FONT, format_px},
+    frame::{Frame, axis_title, horizontal_scale, max_label_width},
+    legend::{draw_marker, hue_class},
+    number::{format_compact, format_interval, format_plain, is_drawable},
     scale::{Scale, Start},
-    text::{BOLD, width, wrap},
+    text::{BOLD_FACTOR, width, wrap},
 };
 
-/// Draws the chart below the existing content, and returns the number of bars that could not be drawn completely.
-pub(crate) fn draw(canvas: &mut Canvas, bars: &Bars) -> usize {
-    let shown = |value: f64| drawable(value) && (!bars.y.log || value > 0.0);
-    let given: Vec<&Bar> = bars.series.iter().flat_map(|series| &series.bars).flatten().collect();
-    let has_place: Vec<&Bar> = given.iter().copied().filter(|bar| shown(bar.value)).collect();
+/// Draws the chart below the existing content, and returns the number of bars that couldn't be drawn completely.
+pub(crate) fn draw(canvas: &mut Canvas, chart: &Bars) -> usize {
+    let can_show = |value: f64| is_drawable(value) && (!chart.y.log || value > 0.0);
+    let all_bars: Vec<&Bar> = chart.series.iter().flat_map(|series| &series.bars).flatten().collect();
+    let visible_bars: Vec<&Bar> = all_bars.iter().copied().filter(|bar| can_show(bar.value)).collect();
     let values: Vec<f64> =
-        has_place.iter().flat_map(|bar| [bar.value, bar.low, bar.high, bar.theory.unwrap_or(bar.value)]).collect();
+        visible_bars.iter().flat_map(|bar| [bar.value, bar.low, bar.high, bar.theory.unwrap_or(bar.value)]).collect();
 
-    // On a wide page, a chart that would be higher than a screen continues in a second column.
-    let rows = bars.groups.len() * (bars.series.len() + 1);
-    let has_room = bars.series.iter().all(|series| width(&series.name, SMALL) < canvas.width / 6.0);
-    let columns = if canvas.is_wide() && has_room && rows > 24 && bars.series.len() > 1 { 2 } else { 1 };
-    let room = (canvas.width - GAP * (columns - 1) as f64) / columns as f64;
-    let blocks = blocks(bars, room);
-    let names = blocks.iter().flat_map(|block| &block.rows).flat_map(|row| &row.name);
-    let label = widest(&level(&bars.y, Start::Zero, &values, room)) / 2.0;
-    let before = names.map(|name| width(name, SMALL) + 8.0).fold(label, f64::max);
-    let behind = has_place.iter().map(|bar| width(&short(bar.value, 3), SMALL) + 12.0).fold(label, f64::max);
-    let scale = level(&bars.y, Start::Zero, &values, room - before - behind);
+    // On a wide page, a chart that would be taller than a screen continues in a second column.
+    let is_tall = chart.groups.len() * (chart.series.len() + 1) > MAX_ROWS_IN_ONE_COLUMN;
+    let has_short_names = chart.series.iter().all(|series| width(&series.name, SMALL_FONT) < canvas.width / 6.0);
+    let column_count = if canvas.is_wide() && has_short_names && is_tall && chart.series.len() > 1 { 2 } else { 1 };
+    let column_width = (canvas.width - COLUMN_GAP * (column_count - 1) as f64) / column_count as f64;
+    let blocks = group_into_blocks(chart, column_width);
 
-    canvas.paragraph("axis", SMALL, &name(&bars.y));
-    let top = canvas.height + 22.0;
-    for (column, blocks) in blocks.chunks(blocks.len().div_ceil(columns).max(1)).enumerate() {
-        let left = column as f64 * (room + GAP);
-        let bottom = top + blocks.iter().map(Block::height).sum::<f64>();
-        let frame = Frame { left: left + before, right: left + room - behind, top, bottom };
-        Column { frame, scale: &scale }.draw(canvas, blocks, left);
+    // The left margin holds the names and the right one holds the values. Both must also fit half of a tick label.
+    let name_lines = blocks.iter().flat_map(|block| &block.rows).flat_map(|row| &row.name_lines);
+    let min_margin = max_label_width(&horizontal_scale(&chart.y, Start::Zero, &values, column_width)) / 2.0;
+    let left_margin = name_lines.map(|line| width(line, SMALL_FONT) + 8.0).fold(min_margin, f64::max);
+    let value_widths = visible_bars.iter().map(|bar| width(&format_compact(bar.value, 3), SMALL_FONT) + 12.0);
+    let right_margin = value_widths.fold(min_margin, f64::max);
+    let scale = horizontal_scale(&chart.y, Start::Zero, &values, column_width - left_margin - right_margin);
+
+    canvas.paragraph("axis", SMALL_FONT, &axis_title(&chart.y));
+    let top = canvas.height + 22.0; // leave space for the tick labels
+    for (index, column_blocks) in blocks.chunks(blocks.len().div_ceil(column_count).max(1)).enumerate() {
+        let left = index as f64 * (column_width + COLUMN_GAP);
+        let bottom = top + column_blocks.iter().map(Block::height).sum::<f64>();
+        let frame = Frame { left: left + left_margin, right: left + column_width - right_margin, top, bottom };
+        Column { frame, scale: &scale }.draw(canvas, column_blocks, left);
         canvas.height = canvas.height.max(bottom + 6.0);
     }
-    if has_place.iter().any(|bar| bar.theory.is_some()) {
-        canvas.paragraph("note", SMALL, "The line across a bar is the expected value.");
+
+    if visible_bars.iter().any(|bar| bar.theory.is_some()) {
+        canvas.paragraph("note", SMALL_FONT, "The line across a bar is the expected value.");
     }
     if blocks.is_empty() {
-        canvas.paragraph("note", SMALL, NOTHING);
+        canvas.paragraph("note", SMALL_FONT, NO_DATA_MESSAGE);
     }
-    let is_whole =
-        |bar: &&&Bar| drawable(bar.low) && drawable(bar.high) && shown(bar.value) && bar.theory.is_none_or(shown);
-    given.len() - given.iter().filter(is_whole).count()
+
+    let is_complete = |bar: &Bar| {
+        is_drawable(bar.low) && is_drawable(bar.high) && can_show(bar.value) && bar.theory.is_none_or(can_show)
+    };
+    all_bars.iter().filter(|bar| !is_complete(bar)).count()
 }
 
-/// A heading with the bars below it.
+/// A heading and the bars below it.
 struct Block {
-    heading: Vec<String>,
+    heading_lines: Vec<String>,
     rows: Vec<Row>,
 }
 
-/// One bar with its name.
+/// One bar and its name.
 struct Row {
-    name: Vec<String>,
+    name_lines: Vec<String>,
     hue: u8,
+    /// `None` if there is no valid measurement.
     bar: Option<Bar>,
-    /// The text that appears when the pointer is on the bar.
     tooltip: String,
 }
 
-/// A block for each group, with a row for each series. If there is only one series, it is the only block, with a row
-/// for each group.
-fn blocks(bars: &Bars, room: f64) -> Vec<Block> {
-    let row = |name: &str, group: usize, series: &crate::Series| {
-        let bar = series.bars.get(group).copied().flatten();
-        let value = bar.as_ref().map_or(VOID.to_owned(), described);
-        let tooltip = match bars.groups[group].as_str() {
-            "" => format!("{}: {value}", series.name),
-            group => format!("{}, {group}: {value}", series.name),
+/// Creates a block for each group, with a row for each series. A chart with only one series instead becomes a single
+/// block with a row for each group.
+fn group_into_blocks(chart: &Bars, column_width: f64) -> Vec<Block> {
+    let new_row = |name: &str, group_index: usize, series: &Series| {
+        let bar = series.bars.get(group_index).copied().flatten();
+        let description = bar.as_ref().map_or(MISSING_BAR_TEXT.to_owned(), describe_bar);
+        let tooltip = match chart.groups[group_index].as_str() {
+            "" => format!("{}: {description}", series.name),
+            group => format!("{}, {group}: {description}", series.name),
         };
-        Row { name: wrap(name, SMALL, room * 0.4), hue: series.hue, bar, tooltip }
+        Row { name_lines: wrap(name, SMALL_FONT, column_width * MAX_NAME_SHARE), hue: series.hue, bar, tooltip }
     };
-    let heading = |name: &str| if name.is_empty() { Vec::new() } else { wrap(name, SMALL, room / BOLD) };
-    if let [only] = bars.series.as_slice() {
-        let rows = bars.groups.iter().enumerate().map(|(group, name)| row(name, group, only)).collect();
-        return vec![Block { heading: heading(&only.name), rows }];
+    let wrap_heading =
+        |name: &str| if name.is_empty() { Vec::new() } else { wrap(name, SMALL_FONT, column_width / BOLD_FACTOR) };
+
+    if let [series] = chart.series.as_slice() {
+        let rows = chart.groups.iter().enumerate().map(|(index, group)| new_row(group, index, series)).collect();
+        return vec![Block { heading_lines: wrap_heading(&series.name), rows }];
     }
-    let block = |(group, name): (usize, &String)| Block {
-        heading: heading(name),
-        rows: bars.series.iter().map(|series| row(&series.name, group, series)).collect(),
+
+    let new_block = |(index, group): (usize, &String)| Block {
+        heading_lines: wrap_heading(group),
+        rows: chart.series.iter().map(|series| new_row(&series.name, index, series)).collect(),
     };
-    bars.groups.iter().enumerate().map(block).collect()
+    chart.groups.iter().enumerate().map(new_block).collect()
 }
 
-fn described(bar: &Bar) -> String {
-    let theory = bar.theory.map_or(String::new(), |theory| format!("; expected: {}", plain(theory)));
-    format!("{}{}{theory}", plain(bar.value), interval(bar.low, bar.high))
+/// Formats a bar's value, interval and expected value for its tooltip.
+fn describe_bar(bar: &Bar) -> String {
+    let expected = bar.theory.map_or(String::new(), |theory| format!("; expected: {}", format_plain(theory)));
+    format!("{}{}{expected}", format_plain(bar.value), format_interval(bar.low, bar.high))
 }
 
 impl Block {
+    /// Returns the block's height, including the padding that [`Column::draw`] puts around the heading and below the
+    /// rows.
     fn height(&self) -> f64 {
-        self.heading.len() as f64 * SMALL * LEADING + 6.0 + self.rows.iter().map(Row::height).sum::<f64>() + 8.0
+        let heading_height = self.heading_lines.len() as f64 * SMALL_FONT * LINE_SPACING + 6.0;
+        heading_height + self.rows.iter().map(Row::height).sum::<f64>() + 8.0
     }
 }
 
 impl Row {
     fn height(&self) -> f64 {
-        self.name.len() as f64 * SMALL * LEADING + 2.0
+        self.name_lines.len() as f64 * SMALL_FONT * LINE_SPACING + 2.0
     }
 }
 
-/// A column of the chart, which has its own axis.
+/// One column of the chart. Each column draws its own copy of the axis.
 struct Column<'a> {
     frame: Frame,
     scale: &'a Scale,
 }
 
 impl Column<'_> {
+    /// Draws the axis and `blocks`. The headings start at `left`, the left edge of the column.
     fn draw(&self, canvas: &mut Canvas, blocks: &[Block], left: f64) {
         let Frame { top, bottom, .. } = self.frame;
         for (value, label) in &self.scale.ticks {
@@ -120,18 +135,21 @@ impl Column<'_> {
             canvas.line("grid", (x, top), (x, bottom));
             canvas.text("tick", (x, top - 6.0), Anchor::Middle, label);
         }
-        let base = self.frame.x(self.scale, self.scale.base());
-        canvas.line("base", (base, top), (base, bottom));
+        let origin_x = self.frame.x(self.scale, self.scale.bar_origin());
+        canvas.line("base", (origin_x, top), (origin_x, bottom));
+
         let mut y = top;
         for block in blocks {
             y += 4.0;
-            for line in &block.heading {
-                y += SMALL * LEADING;
-                canvas.text("strong halo", (left, y - SMALL * 0.35), Anchor::Start, line);
+            for line in &block.heading_lines {
+                y += SMALL_FONT * LINE_SPACING;
+                canvas.text("strong halo", (left, y - SMALL_FONT * BASELINE_OFFSET), Anchor::Start, line);
             }
             y += 2.0;
+
             for row in &block.rows {
-                canvas.small_lines("", (self.frame.left - 8.0, y + SMALL + 1.0), Anchor::End, &row.name);
+                let name_position = (self.frame.left - 8.0, y + SMALL_FONT + 1.0);
+                canvas.small_text_lines("", name_position, Anchor::End, &row.name_lines);
                 self.draw_row(canvas, row, y + row.height() / 2.0);
                 y += row.height();
             }
@@ -139,47 +157,60 @@ impl Column<'_> {
         }
     }
 
-    fn draw_row(&self, canvas: &mut Canvas, row: &Row, middle: f64) {
-        let base = self.frame.x(self.scale, self.scale.base());
-        let Some(bar) = row.bar.filter(|bar| self.scale.holds(bar.value)) else {
-            let why = if row.bar.is_none() { VOID } else { "left out" };
-            canvas.text("note halo", (self.frame.left + 6.0, middle + SMALL * 0.35), Anchor::Start, why);
+    /// Draws a bar with its interval, its expected value and its label, all centred vertically on `y`.
+    fn draw_row(&self, canvas: &mut Canvas, row: &Row, y: f64) {
+        let text_y = y + SMALL_FONT * BASELINE_OFFSET;
+        let Some(bar) = row.bar.filter(|bar| self.scale.can_show(bar.value)) else {
+            let reason = if row.bar.is_none() { MISSING_BAR_TEXT } else { "left out" };
+            canvas.text("note halo", (self.frame.left + 6.0, text_y), Anchor::Start, reason);
             return;
         };
-        let x = |value: f64| if self.scale.holds(value) { self.frame.x(self.scale, value) } else { self.frame.left };
-        let end = x(bar.value);
+
+        // A logarithmic axis has no zero, so a bar's length would be meaningless. There, a thin line leads to a marker.
+        let to_x =
+            |value: f64| if self.scale.can_show(value) { self.frame.x(self.scale, value) } else { self.frame.left };
+        let origin_x = self.frame.x(self.scale, self.scale.bar_origin());
+        let end_x = to_x(bar.value);
         if self.scale.log {
-            canvas.line(&format!("whisker {}", hue(row.hue)), (base, middle), (end, middle));
+            canvas.line(&format!("whisker {}", hue_class(row.hue)), (origin_x, y), (end_x, y));
         } else {
-            let (place, size) = ((base.min(end), middle - 6.0), ((base - end).abs(), 12.0));
-            canvas.rectangle(&format!("bar {}", hue(row.hue)), place, size, &row.tooltip);
+            let top_left = (origin_x.min(end_x), y - BAR_HEIGHT / 2.0);
+            let size = ((origin_x - end_x).abs(), BAR_HEIGHT);
+            canvas.rectangle(&format!("bar {}", hue_class(row.hue)), top_left, size, &row.tooltip);
         }
-        let mut free = base.max(end) + if self.scale.log { 9.0 } else { 5.0 };
-        if drawable(bar.low) && drawable(bar.high) && bar.low != bar.high {
-            let (low, high) = (x(bar.low), x(bar.high));
-            let caps = [low, high].map(|x| format!("M{} {}v6", pixel(x), pixel(middle - 3.0)));
-            canvas.seamed("interval", &format!("M{} {}H{}{}", pixel(low), pixel(middle), pixel(high), caps.concat()));
-            free = free.max(low.max(high) + 5.0);
+
+        // The label follows the bar. It moves further right to avoid the interval and the line of the expected value.
+        let label = format_compact(bar.value, 3);
+        let mut label_x = origin_x.max(end_x) + if self.scale.log { 9.0 } else { 5.0 };
+        if is_drawable(bar.low) && is_drawable(bar.high) && bar.low != bar.high {
+            let (low_x, high_x) = (to_x(bar.low), to_x(bar.high));
+            let caps = [low_x, high_x].map(|x| format!("M{} {}v6", format_px(x), format_px(y - 3.0)));
+            let path = format!("M{} {}H{}{}", format_px(low_x), format_px(y), format_px(high_x), caps.concat());
+            canvas.outlined_path("interval", &path);
+            label_x = label_x.max(low_x.max(high_x) + 5.0);
         }
-        let value = short(bar.value, 3);
-        if let Some(theory) = bar.theory.filter(|theory| self.scale.holds(*theory)).map(x) {
-            canvas.seamed("theory", &format!("M{} {}v14", pixel(theory), pixel(middle - 7.0)));
-            // The number is at the end of its bar. If the line of the expected value would cross the number, the number
-            // is on the right of this line.
-            if (free - 4.0..free + width(&value, SMALL) + 3.0).contains(&theory) {
-                free = theory + 5.0;
+        if let Some(theory_x) = bar.theory.filter(|theory| self.scale.can_show(*theory)).map(to_x) {
+            canvas.outlined_path("theory", &format!("M{} {}v14", format_px(theory_x), format_px(y - 7.0)));
+            if (label_x - 4.0..label_x + width(&label, SMALL_FONT) + 3.0).contains(&theory_x) {
+                label_x = theory_x + 5.0;
             }
         }
+
         if self.scale.log {
-            // A logarithmic axis has no zero, so a length would have no meaning. The position of a marker shows the
-            // value.
-            marker(canvas, row.hue, (end, middle), 1.0, &row.tooltip);
+            draw_marker(canvas, row.hue, (end_x, y), 1.0, &row.tooltip);
         }
-        canvas.text("halo", (free, middle + SMALL * 0.35), Anchor::Start, &value);
+        canvas.text("halo", (label_x, text_y), Anchor::Start, &label);
     }
 }
 
-const VOID: &str = "void, or not run";
+/// The text in place of a bar whose run failed a validity check or never took place.
+const MISSING_BAR_TEXT: &str = "void, or not run";
 
-/// The distance between two columns.
-const GAP: f64 = 28.0;
+/// The number of rows, including headings, beyond which a chart may be split into two columns.
+const MAX_ROWS_IN_ONE_COLUMN: usize = 24;
+
+/// The fraction of a column's width beyond which a bar's name is wrapped.
+const MAX_NAME_SHARE: f64 = 0.4;
+
+const BAR_HEIGHT: f64 = 12.0;
+const COLUMN_GAP: f64 = 28.0;

@@ -1,182 +1,221 @@
-//! Draws lines over two axes of numbers.
+//! Draws line charts, with their intervals, markers, events and legend. All lengths are in pixels.
 
 use crate::{
     Curve, Curves, Line, Point,
-    canvas::{Anchor, Canvas, NOTHING, SMALL, pixel},
-    frame::{Frame, level, name, upright, widest},
-    labels::{Trace, flags, name_directly},
-    legend::{hue, legend, marker},
-    number::{drawable, interval, plain},
+    canvas::{Anchor, Canvas, NO_DATA_MESSAGE, SMALL_FONT, format_px},
+    frame::{Frame, axis_title, horizontal_scale, max_label_width, vertical_scale},
+    labels::{Trace, draw_curve_names, draw_event_labels},
+    legend::{draw_legend, draw_marker, hue_class},
+    number::{format_interval, format_plain, is_drawable},
     scale::{Scale, Start},
 };
 
-/// Draws the chart below the existing content, and returns the number of points that could not be drawn completely.
-pub(crate) fn draw(canvas: &mut Canvas, curves: &Curves) -> usize {
-    let shown = |log: bool, value: f64| drawable(value) && (!log || value > 0.0);
-    let points: Vec<&Point> = curves.curves.iter().flat_map(|curve| &curve.points).collect();
-    let (has_place, omitted): (Vec<&Point>, Vec<&Point>) =
-        points.into_iter().partition(|point| shown(curves.x.log, point.x) && shown(curves.y.log, point.y));
-    let xs: Vec<f64> = has_place.iter().map(|point| point.x).chain(curves.marks.iter().map(|mark| mark.x)).collect();
-    let ys: Vec<f64> = has_place.iter().flat_map(|point| [point.y, point.low, point.high]).collect();
+/// Draws the chart below the existing content, and returns the number of points that couldn't be drawn completely.
+pub(crate) fn draw(canvas: &mut Canvas, chart: &Curves) -> usize {
+    let can_show = |is_log: bool, value: f64| is_drawable(value) && (!is_log || value > 0.0);
+    let points: Vec<&Point> = chart.curves.iter().flat_map(|curve| &curve.points).collect();
+    let (visible_points, omitted_points): (Vec<&Point>, Vec<&Point>) =
+        points.into_iter().partition(|point| can_show(chart.x.log, point.x) && can_show(chart.y.log, point.y));
+    let x_values: Vec<f64> =
+        visible_points.iter().map(|point| point.x).chain(chart.marks.iter().map(|mark| mark.x)).collect();
+    let y_values: Vec<f64> = visible_points.iter().flat_map(|point| [point.y, point.low, point.high]).collect();
 
-    canvas.paragraph("axis", SMALL, &name(&curves.y));
+    // Lay out the frame. Its margins must fit the y axis's labels, and the half of an x label that may overhang it.
+    canvas.paragraph("axis", SMALL_FONT, &axis_title(&chart.y));
     let height = if canvas.is_wide() { 320.0 } else { 260.0 };
-    let y = upright(&curves.y, Start::Near, &ys, height);
-    let beyond = widest(&level(&curves.x, Start::Near, &xs, canvas.width)) / 2.0;
-    let (left, right) = (beyond.max(widest(&y) + 8.0), canvas.width - beyond.max(6.0));
-    let x = level(&curves.x, Start::Near, &xs, right - left);
+    let y_scale = vertical_scale(&chart.y, Start::NearData, &y_values, height);
+    let overhang = max_label_width(&horizontal_scale(&chart.x, Start::NearData, &x_values, canvas.width)) / 2.0;
+    let left = overhang.max(max_label_width(&y_scale) + 8.0);
+    let right = canvas.width - overhang.max(6.0);
+    let x_scale = horizontal_scale(&chart.x, Start::NearData, &x_values, right - left);
     let top = canvas.height + 8.0;
-    let mut plot = Plot { frame: Frame { left, right, top, bottom: top + height }, x, y };
-    let marks: Vec<_> = curves.marks.iter().filter(|mark| plot.x.holds(mark.x)).collect();
-    let events: Vec<_> = marks.iter().map(|mark| (plot.frame.x(&plot.x, mark.x), mark.text.as_str())).collect();
-    let above = flags(canvas, top, &events);
-    plot.frame.top += above;
-    plot.frame.bottom += above;
+    let mut plot = Plot { frame: Frame { left, right, top, bottom: top + height }, x_scale, y_scale };
 
-    plot.frame.draw_upright_axis(canvas, &plot.y);
-    plot.frame.draw_level_axis(canvas, &plot.x, &curves.x);
-    let events: Vec<f64> = events.into_iter().map(|(x, _)| x).collect();
-    for x in &events {
+    // Label the events, and move the frame down to make space for their labels.
+    let marks = chart.marks.iter().filter(|mark| plot.x_scale.can_show(mark.x));
+    let events: Vec<_> = marks.map(|mark| (plot.frame.x(&plot.x_scale, mark.x), mark.text.as_str())).collect();
+    let labels_height = draw_event_labels(canvas, top, &events);
+    plot.frame.top += labels_height;
+    plot.frame.bottom += labels_height;
+
+    plot.frame.draw_y_axis(canvas, &plot.y_scale);
+    plot.frame.draw_x_axis(canvas, &plot.x_scale, &chart.x);
+    let event_xs: Vec<f64> = events.into_iter().map(|(x, _)| x).collect();
+    for x in &event_xs {
         canvas.line("event", (*x, plot.frame.top), (*x, plot.frame.bottom));
     }
-    // Intervals are behind all lines, and lines are behind all markers.
-    let (traces, without): (Vec<Trace<'_>>, Vec<usize>) = curves.curves.iter().map(|curve| plot.trace(curve)).unzip();
-    traces.iter().for_each(|trace| plot.draw_intervals(canvas, trace));
-    let order = beneath(&traces);
-    for (trace, beneath) in traces.iter().zip(&order) {
-        draw_line(canvas, trace, *beneath);
+
+    // Draw in three passes, so that all intervals are behind all lines, and all lines are behind all markers.
+    let (traces, omitted_intervals): (Vec<Trace<'_>>, Vec<usize>) =
+        chart.curves.iter().map(|curve| plot.trace(curve)).unzip();
+    for trace in &traces {
+        plot.draw_intervals(canvas, trace);
     }
-    for (trace, beneath) in traces.iter().zip(&order) {
-        plot.draw_markers(canvas, trace, *beneath, curves);
+    let cover_counts = count_covering_traces(&traces);
+    for (trace, cover_count) in traces.iter().zip(&cover_counts) {
+        draw_line(canvas, trace, *cover_count);
     }
-    name_directly(canvas, &plot.frame, &traces, &events);
-    if has_place.is_empty() {
-        let middle = ((plot.frame.left + plot.frame.right) / 2.0, (plot.frame.top + plot.frame.bottom) / 2.0);
-        canvas.text("axis", middle, Anchor::Middle, NOTHING);
+    for (trace, cover_count) in traces.iter().zip(&cover_counts) {
+        plot.draw_markers(canvas, trace, *cover_count, chart);
     }
-    legend(canvas, &curves.curves);
-    if order.iter().any(|beneath| *beneath > 0) {
-        canvas.paragraph("note", SMALL, "Where lines coincide, the line behind is drawn wider.");
+
+    draw_curve_names(canvas, &plot.frame, &traces, &event_xs);
+    if visible_points.is_empty() {
+        let centre = ((plot.frame.left + plot.frame.right) / 2.0, (plot.frame.top + plot.frame.bottom) / 2.0);
+        canvas.text("axis", centre, Anchor::Middle, NO_DATA_MESSAGE);
     }
-    omitted.len() + without.iter().sum::<usize>()
+    draw_legend(canvas, &chart.curves);
+    if cover_counts.iter().any(|count| *count > 0) {
+        canvas.paragraph("note", SMALL_FONT, "Where lines coincide, the line behind is drawn wider.");
+    }
+
+    omitted_points.len() + omitted_intervals.iter().sum::<usize>()
 }
 
-/// For each line, the number of later lines that would hide it.
-fn beneath(lines: &[Trace<'_>]) -> Vec<usize> {
-    let hides = |line: &Trace<'_>, later: &&Trace<'_>| {
-        ![line.curve.line, later.curve.line].contains(&Line::Theory) && line.coincides_with(later)
+/// For each trace, counts the later traces that would hide it. The dashed lines of computed values are ignored.
+fn count_covering_traces(traces: &[Trace<'_>]) -> Vec<usize> {
+    let is_covered_by = |trace: &Trace<'_>, later: &Trace<'_>| {
+        ![trace.curve.line, later.curve.line].contains(&Line::Theory) && trace.coincides_with(later)
     };
-    let count = |(index, line)| lines[index + 1..].iter().filter(|later| hides(line, later)).count();
-    lines.iter().enumerate().map(count).collect()
+    let cover_count = |(index, trace)| traces[index + 1..].iter().filter(|later| is_covered_by(trace, later)).count();
+    traces.iter().enumerate().map(cover_count).collect()
 }
 
-/// A frame with its axes.
+/// The plot area and the scales that map values into it.
 struct Plot {
     frame: Frame,
-    x: Scale,
-    y: Scale,
+    x_scale: Scale,
+    y_scale: Scale,
 }
 
 impl Plot {
-    /// The positions of a curve, and the number of its intervals that cannot be drawn.
+    /// Converts a curve to canvas coordinates. Also returns how many of its visible points have an interval that can't
+    /// be drawn.
     fn trace<'a>(&self, curve: &'a Curve) -> (Trace<'a>, usize) {
-        let place = |point: &Point| {
-            let has_place = self.x.holds(point.x) && self.y.holds(point.y);
-            has_place.then(|| (self.frame.x(&self.x, point.x), self.frame.y(&self.y, point.y)))
+        let to_position = |point: &Point| {
+            let is_visible = self.x_scale.can_show(point.x) && self.y_scale.can_show(point.y);
+            is_visible.then(|| (self.frame.x(&self.x_scale, point.x), self.frame.y(&self.y_scale, point.y)))
         };
-        let places: Vec<_> = curve.points.iter().map(place).collect();
-        let shown = places.iter().zip(&curve.points).filter_map(|(place, point)| Some((place.as_ref()?.0, point)));
-        let intervals: Vec<_> = shown.clone().filter_map(|(x, point)| self.interval(x, point)).collect();
-        let omitted = shown.count() - intervals.len();
-        (Trace { curve, places, intervals }, omitted)
+        let positions: Vec<_> = curve.points.iter().map(to_position).collect();
+
+        let visible_points =
+            positions.iter().zip(&curve.points).filter_map(|(position, point)| position.map(|(x, _)| (x, point)));
+        let intervals: Vec<_> = visible_points.clone().filter_map(|(x, point)| self.place_interval(x, point)).collect();
+        let omitted_intervals = visible_points.count() - intervals.len();
+        (Trace { curve, positions, intervals }, omitted_intervals)
     }
 
-    /// The position of an interval: that of its point, its lower end and its upper end. An interval that begins below a
-    /// logarithmic axis is drawn from the bottom of the frame.
-    fn interval(&self, x: f64, point: &Point) -> Option<(f64, f64, f64)> {
-        let foot = if self.y.holds(point.low) { self.frame.y(&self.y, point.low) } else { self.frame.bottom };
-        (drawable(point.low) && self.y.holds(point.high)).then(|| (x, foot, self.frame.y(&self.y, point.high)))
+    /// Returns the canvas coordinates `(x, low, high)` of a point's interval, if it can be drawn. On a logarithmic
+    /// axis, a lower bound that isn't positive is drawn at the bottom of the frame.
+    fn place_interval(&self, x: f64, point: &Point) -> Option<(f64, f64, f64)> {
+        if !is_drawable(point.low) || !self.y_scale.can_show(point.high) {
+            return None;
+        }
+        let low =
+            if self.y_scale.can_show(point.low) { self.frame.y(&self.y_scale, point.low) } else { self.frame.bottom };
+        Some((x, low, self.frame.y(&self.y_scale, point.high)))
     }
 
-    /// Draws intervals as whiskers, or as a band if there is no room between the points.
+    /// Draws a curve's intervals as error bars, or as a shaded band if its points are too dense or it has steps.
     fn draw_intervals(&self, canvas: &mut Canvas, Trace { curve, intervals, .. }: &Trace<'_>) {
-        let colour = hue(curve.hue);
         if intervals.iter().all(|(_, low, high)| low == high) {
             return;
         }
-        if self.has_room(curve) {
+
+        let colour = hue_class(curve.hue);
+        if self.has_separate_points(curve) {
             for (x, low, high) in intervals.iter().filter(|(_, low, high)| low != high) {
-                let caps = [low, high].map(|y| format!("M{} {}h6", pixel(x - 3.0), pixel(*y)));
-                let stem = format!("M{} {}V{}", pixel(*x), pixel(*low), pixel(*high));
+                let caps = [low, high].map(|y| format!("M{} {}h6", format_px(x - 3.0), format_px(*y)));
+                let stem = format!("M{} {}V{}", format_px(*x), format_px(*low), format_px(*high));
                 canvas.path(&format!("whisker {colour}"), &format!("{stem}{}", caps.concat()), "");
             }
         } else {
-            let upper = intervals.iter().map(|(x, _, high)| (*x, *high));
-            let lower = intervals.iter().rev().map(|(x, low, _)| (*x, *low));
-            canvas.path(&format!("band {colour}"), &joined(upper.chain(lower).map(Some), false), "");
+            let upper_edge = intervals.iter().map(|(x, _, high)| (*x, *high));
+            let lower_edge = intervals.iter().rev().map(|(x, low, _)| (*x, *low));
+            let outline = path_through(upper_edge.chain(lower_edge).map(Some), false);
+            canvas.path(&format!("band {colour}"), &outline, "");
         }
     }
 
-    /// Draws a marker at each measured point. If the markers would touch, or the line has steps, only a few markers
-    /// show to which curve the line belongs.
-    fn draw_markers(&self, canvas: &mut Canvas, Trace { curve, places, .. }: &Trace<'_>, beneath: usize, all: &Curves) {
+    /// Draws a marker at each measured point. If the markers would touch or the line has steps, it draws only a few,
+    /// which is enough to identify the curve. Markers grow with `cover_count`, just like the line.
+    fn draw_markers(
+        &self,
+        canvas: &mut Canvas,
+        Trace { curve, positions, .. }: &Trace<'_>,
+        cover_count: usize,
+        chart: &Curves,
+    ) {
         if curve.line == Line::Theory {
             return;
         }
-        let at_each = curve.line == Line::Measured && self.has_room(curve);
-        let apart = (self.frame.right - self.frame.left) / 4.0;
-        let size = 1.0 + 0.4 * beneath.min(WIDEST) as f64;
-        // Curves that coincide have their markers at different positions.
-        let mut next = self.frame.left + apart * f64::from(curve.hue % 10) / 10.0;
-        for (place, point) in places.iter().zip(&curve.points) {
-            let Some(place) = *place else { continue };
-            if at_each || next <= place.0 {
-                next = place.0 + apart;
-                marker(canvas, curve.hue, place, size, &tooltip(curve, point, all));
+        let marks_every_point = curve.line == Line::Measured && self.has_separate_points(curve);
+        let spacing = (self.frame.right - self.frame.left) / 4.0;
+        let size = 1.0 + 0.4 * cover_count.min(MAX_WIDENING_STEPS) as f64;
+
+        // Stagger the first marker by hue, so that curves that coincide have their markers in different places.
+        let mut next_marker_x = self.frame.left + spacing * f64::from(curve.hue % 10) / 10.0;
+        for (position, point) in positions.iter().zip(&curve.points) {
+            let Some((x, y)) = *position else { continue };
+            if marks_every_point || x >= next_marker_x {
+                next_marker_x = x + spacing;
+                draw_marker(canvas, curve.hue, (x, y), size, &tooltip(curve, point, chart));
             }
         }
     }
 
-    fn has_room(&self, curve: &Curve) -> bool {
-        curve.line != Line::Steps && curve.points.len() as f64 * 12.0 <= self.frame.right - self.frame.left
+    /// Returns whether each point of `curve` can be drawn on its own, which takes enough space and a line without
+    /// steps.
+    fn has_separate_points(&self, curve: &Curve) -> bool {
+        curve.line != Line::Steps && curve.points.len() as f64 * MIN_POINT_SPACING <= self.frame.right - self.frame.left
     }
 }
 
-fn draw_line(canvas: &mut Canvas, Trace { curve, places, .. }: &Trace<'_>, beneath: usize) {
+/// Draws a curve's line. It gets wider for each of the `cover_count` later lines that would otherwise hide it.
+fn draw_line(canvas: &mut Canvas, Trace { curve, positions, .. }: &Trace<'_>, cover_count: usize) {
     let dashes = if curve.line == Line::Theory { " dashes" } else { "" };
-    let path = joined(places.iter().copied(), curve.line == Line::Steps);
-    canvas.path(&format!("line{dashes} under{} {}", beneath.min(WIDEST), hue(curve.hue)), &path, "");
+    let class = format!("line{dashes} under{} {}", cover_count.min(MAX_WIDENING_STEPS), hue_class(curve.hue));
+    let path = path_through(positions.iter().copied(), curve.line == Line::Steps);
+    canvas.path(&class, &path, "");
 }
 
-/// The text that appears when the pointer is on a point.
-fn tooltip(curve: &Curve, point: &Point, curves: &Curves) -> String {
-    let (x, y) = (plain(point.x), plain(point.y));
-    let interval = interval(point.low, point.high);
-    format!("{}\n{}: {x}\n{}: {y}{interval}", curve.name, name(&curves.x), name(&curves.y))
+/// Returns the text that appears when the pointer hovers over a point.
+fn tooltip(curve: &Curve, point: &Point, chart: &Curves) -> String {
+    let (x, y) = (format_plain(point.x), format_plain(point.y));
+    let interval = format_interval(point.low, point.high);
+    format!("{}\n{}: {x}\n{}: {y}{interval}", curve.name, axis_title(&chart.x), axis_title(&chart.y))
 }
 
-/// Joins positions to a path, which is interrupted where a position is missing. A position that looks the same as the
-/// one before is left out, unless the path ends there.
-fn joined(places: impl Iterator<Item = Option<(f64, f64)>>, steps: bool) -> String {
+/// Builds an SVG path through `positions`, with a gap at each `None`. It skips a position that is within half a pixel
+/// of the previous one, unless the line ends there.
+fn path_through(positions: impl Iterator<Item = Option<(f64, f64)>>, has_steps: bool) -> String {
     let mut path = String::new();
-    let mut last: Option<(f64, f64)> = None;
-    let mut places = places.peekable();
-    while let Some(place) = places.next() {
-        let Some((x, y)) = place else {
-            last = None;
+    let mut previous: Option<(f64, f64)> = None;
+    let mut positions = positions.peekable();
+    while let Some(position) = positions.next() {
+        let Some((x, y)) = position else {
+            previous = None;
             continue;
         };
-        let more = matches!(places.peek(), Some(Some(_)));
-        path += &match last {
-            None => format!("M{} {}", pixel(x), pixel(y)),
-            Some(last) if more && (last.0 - x).abs() < 0.5 && (last.1 - y).abs() < 0.5 => continue,
-            Some(_) if steps => format!("H{}V{}", pixel(x), pixel(y)),
-            Some(_) => format!("L{} {}", pixel(x), pixel(y)),
+
+        let line_continues = matches!(positions.peek(), Some(Some(_)));
+        let is_near = |(other_x, other_y): (f64, f64)| (other_x - x).abs() < 0.5 && (other_y - y).abs() < 0.5;
+        if line_continues && previous.is_some_and(is_near) {
+            continue;
+        }
+
+        path += &match previous {
+            None => format!("M{} {}", format_px(x), format_px(y)),
+            Some(_) if has_steps => format!("H{}V{}", format_px(x), format_px(y)),
+            Some(_) => format!("L{} {}", format_px(x), format_px(y)),
         };
-        last = Some((x, y));
+        previous = Some((x, y));
     }
     path
 }
 
-/// A line is drawn wider for each later line that would hide it, but at most this many times.
-const WIDEST: usize = 3;
+/// The maximum number of times that a hidden line is widened. `plot.css` has the classes `under1` to `under3` for this.
+const MAX_WIDENING_STEPS: usize = 3;
+
+/// The average width that each point needs in order to get its own marker and error bar.
+const MIN_POINT_SPACING: f64 = 12.0;

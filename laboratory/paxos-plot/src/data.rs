@@ -1,47 +1,60 @@
-//! The data of a figure as tables, for readers who prefer numbers or cannot see the drawing.
+//! Converts a figure's data to tables, for readers who prefer numbers or can't see the drawing.
 
-use crate::{Bars, Chart, Curves, Figure, Table, frame::name, number::plain};
+use crate::{Bars, Chart, Curve, Curves, Figure, Table, frame::axis_title, number::format_plain};
 
 impl Figure {
-    /// The numbers of the figure, as tables. If a curve has more than 100 points, its table has only some of them, and
-    /// says so.
-    pub fn data(&self) -> Vec<Table> {
+    /// Returns the figure's numbers as tables. The table for a curve with more than 100 points lists only a sample of
+    /// them, and its caption says so.
+    pub fn data_tables(&self) -> Vec<Table> {
         match &self.chart {
-            Chart::Curves(curves) => of_curves(curves),
-            Chart::Bars(bars) => vec![of_bars(bars)],
+            Chart::Curves(chart) => curve_tables(chart),
+            Chart::Bars(chart) => vec![bar_table(chart)],
         }
     }
 }
 
-fn of_curves(curves: &Curves) -> Vec<Table> {
-    let tables = curves.curves.iter().map(|curve| {
-        let every = curve.points.len().div_ceil(MOST).max(1);
-        let last = curve.points.len().saturating_sub(1);
-        let shown = curve.points.iter().enumerate().filter(|(index, _)| index % every == 0 || *index == last);
-        let caption = match every {
+/// Returns a table for each curve, followed by a table of the chart's events if it has any.
+fn curve_tables(chart: &Curves) -> Vec<Table> {
+    let curve_table = |curve: &Curve| {
+        let stride = curve.points.len().div_ceil(MAX_TABLE_POINTS).max(1);
+        let last_index = curve.points.len().saturating_sub(1);
+        let sample = curve.points.iter().enumerate().filter(|(index, _)| index % stride == 0 || *index == last_index);
+        let caption = match stride {
             1 => curve.name.clone(),
-            _ => format!("{}: one in every {every} of its {} points, plus the last", curve.name, curve.points.len()),
+            _ => format!("{}: one in every {stride} of its {} points, plus the last", curve.name, curve.points.len()),
         };
+
+        // The two columns for the bounds appear only if some point has an interval.
         let has_intervals = curve.points.iter().any(|point| point.low != point.high);
-        let columns = if has_intervals { 4 } else { 2 };
-        let head =
-            [name(&curves.x), name(&curves.y), "lower bound".to_owned(), "upper bound".to_owned()][..columns].to_vec();
-        let rows = shown.map(|(_, it)| [it.x, it.y, it.low, it.high].map(plain)[..columns].to_vec()).collect();
-        Table { caption, head, rows }
-    });
-    let events = curves.marks.iter().map(|mark| vec![plain(mark.x), mark.text.clone()]).collect::<Vec<_>>();
-    let events = Table { caption: "Events".to_owned(), head: vec![name(&curves.x), "event".to_owned()], rows: events };
-    tables.chain((!events.rows.is_empty()).then_some(events)).collect()
+        let column_count = if has_intervals { 4 } else { 2 };
+        let headings = [axis_title(&chart.x), axis_title(&chart.y), "lower bound".to_owned(), "upper bound".to_owned()];
+        let rows = sample
+            .map(|(_, point)| [point.x, point.y, point.low, point.high].map(format_plain)[..column_count].to_vec())
+            .collect();
+        Table { caption, head: headings[..column_count].to_vec(), rows }
+    };
+    let mut tables: Vec<Table> = chart.curves.iter().map(curve_table).collect();
+
+    if !chart.marks.is_empty() {
+        let head = vec![axis_title(&chart.x), "event".to_owned()];
+        let rows = chart.marks.iter().map(|mark| vec![format_plain(mark.x), mark.text.clone()]).collect();
+        tables.push(Table { caption: "Events".to_owned(), head, rows });
+    }
+    tables
 }
 
-fn of_bars(bars: &Bars) -> Table {
-    let head = ["", "series", &name(&bars.y), "lower bound", "upper bound", "expected"].map(str::to_owned).to_vec();
+/// Returns a table with a row for each combination of group and series.
+fn bar_table(chart: &Bars) -> Table {
+    let head =
+        ["", "series", &axis_title(&chart.y), "lower bound", "upper bound", "expected"].map(str::to_owned).to_vec();
+
     let mut rows = Vec::new();
-    for (index, group) in bars.groups.iter().enumerate() {
-        for series in &bars.series {
+    for (index, group) in chart.groups.iter().enumerate() {
+        for series in &chart.series {
             let numbers = match series.bars.get(index).copied().flatten() {
                 Some(bar) => {
-                    [plain(bar.value), plain(bar.low), plain(bar.high), bar.theory.map(plain).unwrap_or_default()]
+                    let expected = bar.theory.map(format_plain).unwrap_or_default();
+                    [format_plain(bar.value), format_plain(bar.low), format_plain(bar.high), expected]
                 }
                 None => ["void, or not run", "", "", ""].map(str::to_owned),
             };
@@ -51,5 +64,5 @@ fn of_bars(bars: &Bars) -> Table {
     Table { caption: String::new(), head, rows }
 }
 
-/// The maximum number of points in a table, apart from the last point of the curve.
-const MOST: usize = 100;
+/// The maximum number of points in a curve's table, not counting the curve's last point.
+const MAX_TABLE_POINTS: usize = 100;

@@ -1,147 +1,154 @@
-//! The content of a figure, as data. This module does not draw.
+//! The data types that describe a figure: its text, its axes, and its curves or bars. Other modules draw them.
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// A figure of a report, with its texts.
+/// A chart together with its title and caption.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Figure {
-    /// The name of its file and its anchor, such as `s1-3-nodes`.
+    /// The identifier used for the figure's file name and its HTML anchor, such as `s1-3-nodes`.
     pub name: String,
-    /// Its title, such as "Throughput and latency, 3 nodes".
+    /// The title, such as "Throughput and latency, 3 nodes".
     pub title: String,
-    /// One sentence that explains what the figure shows.
+    /// A one-sentence summary of what the figure shows.
     pub says: String,
-    /// The lines of its caption, for example about seeds, intervals and durability.
+    /// The lines of the caption, for example about seeds, intervals and durability.
     pub notes: Vec<String>,
-    /// The command that creates it. Empty if there is none.
+    /// The command that reproduces the figure, or an empty string if there is none.
     pub command: String,
-    /// The data and the kind of drawing.
+    /// The chart and its data.
     pub chart: Chart,
 }
 
 impl Figure {
-    /// A figure without notes and without a command.
-    pub fn new(name: &str, title: &str, says: &str, chart: Chart) -> Self {
-        let (notes, command) = (Vec::new(), String::new());
-        Self { name: name.into(), title: title.into(), says: says.into(), notes, command, chart }
+    /// Creates a figure with no notes and no command.
+    pub fn new(name: &str, title: &str, summary: &str, chart: Chart) -> Self {
+        Self {
+            name: name.into(),
+            title: title.into(),
+            says: summary.into(),
+            notes: Vec::new(),
+            command: String::new(),
+            chart,
+        }
     }
 }
 
-/// The kinds of drawings.
+/// A chart of either supported kind.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(from = "StoredChart")]
 pub enum Chart {
-    /// Lines over two axes of numbers.
+    /// A line chart.
     Curves(Curves),
-    /// Horizontal bars in named groups.
+    /// A bar chart.
     Bars(Bars),
 }
 
 impl Chart {
-    /// Removes all values that were computed and not measured.
-    pub fn without_theory(&mut self) {
+    /// Removes the theoretical curves and expected values, leaving only the measurements.
+    pub fn remove_theory(&mut self) {
         match self {
             Self::Curves(chart) => chart.curves.retain(|curve| curve.line != Line::Theory),
             Self::Bars(chart) => {
-                let bars = chart.series.iter_mut().flat_map(|series| series.bars.iter_mut().flatten());
-                bars.for_each(|bar| bar.theory = None);
+                for bar in chart.series.iter_mut().flat_map(|series| series.bars.iter_mut().flatten()) {
+                    bar.theory = None;
+                }
             }
         }
     }
 }
 
-/// An axis of numbers, or of names.
+/// The label and scale of an axis.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Axis {
-    /// What it shows, such as "latency, 99th percentile".
+    /// The quantity on the axis, such as "latency, 99th percentile".
     pub label: String,
-    /// Its unit, such as "ms". Empty for a plain count or for names.
+    /// The unit, such as "ms". It is empty for a plain count or for names.
     pub unit: String,
-    /// Whether the scale is logarithmic. Values that are not above zero are then left out, and the figure says how
-    /// many.
+    /// Whether the scale is logarithmic. If so, zero and negative values are omitted, and a note below the chart says
+    /// how many.
     pub log: bool,
-    /// Whether a linear axis of curves begins at zero, even if most of it is then empty.
+    /// Whether a linear axis in a line chart always includes zero, even if that leaves most of it empty.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub zero: bool,
 }
 
 impl Axis {
-    /// An axis with this label and unit. `log` is true for a logarithmic scale.
+    /// Creates an axis with the given label and unit. Its scale is logarithmic if `log` is true.
     pub fn new(label: &str, unit: &str, log: bool) -> Self {
         Self { label: label.into(), unit: unit.into(), log, zero: false }
     }
 }
 
-/// Lines over two axes of numbers.
+/// A line chart: one or more curves over two numeric axes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Curves {
-    /// The axis from left to right.
+    /// The horizontal axis.
     pub x: Axis,
-    /// The axis from bottom to top.
+    /// The vertical axis.
     pub y: Axis,
-    /// The curves, in the order of the legend.
+    /// The curves, in the order in which the legend lists them.
     pub curves: Vec<Curve>,
-    /// Events at certain `x` values.
+    /// The events to mark along the horizontal axis.
     pub marks: Vec<Mark>,
 }
 
-/// A vertical line with a text, such as "leader killed".
+/// An event such as "leader killed", drawn as a labelled vertical line.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Mark {
     /// The `x` value of the event.
     #[serde(deserialize_with = "number")]
     pub x: f64,
-    /// The text beside the line.
+    /// The label beside the line.
     pub text: String,
 }
 
-/// One line of [`Curves`].
+/// One curve of a line chart.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Curve {
-    /// Its name in the legend.
+    /// The name shown in the legend.
     pub name: String,
-    /// The number of its colour and marker. Use the same number for the same protocol in all figures. There are ten
-    /// colours, so number 10 has the same colour as number 0.
+    /// The index of the curve's colour and marker shape. Give a protocol the same hue in all figures. There are ten
+    /// hues, so hue 10 looks the same as hue 0.
     pub hue: u8,
-    /// How its points are connected.
+    /// The style of the line.
     pub line: Line,
-    /// Its points, connected in this order.
+    /// The points, in the order in which they are connected.
     pub points: Vec<Point>,
 }
 
-/// How the points of a curve are connected.
+/// The style in which a curve is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Line {
-    /// Markers with intervals, connected by a solid line, for measured values.
+    /// A solid line with markers and intervals, for measured values.
     Measured,
     /// A dashed line without markers, for computed values.
     Theory,
-    /// Steps, for a timeline or an empirical distribution. A value holds until the next point.
+    /// A step function, for a timeline or an empirical distribution. Each value holds until the next point.
     Steps,
 }
 
-/// A point and its interval in `y`.
+/// A data point, with an interval around its `y` value.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Point {
-    /// Its position on the horizontal axis.
+    /// The value on the horizontal axis.
     #[serde(deserialize_with = "number")]
     pub x: f64,
-    /// Its position on the vertical axis.
+    /// The value on the vertical axis.
     #[serde(deserialize_with = "number")]
     pub y: f64,
-    /// The lower end of the interval, or `y` if there is none.
+    /// The lower bound of the interval, or `y` if there is no interval.
     #[serde(deserialize_with = "number")]
     pub low: f64,
-    /// The upper end of the interval, or `y` if there is none.
+    /// The upper bound of the interval, or `y` if there is no interval.
     #[serde(deserialize_with = "number")]
     pub high: f64,
 }
 
-/// Horizontal bars in named groups.
+/// A bar chart: horizontal bars in named groups.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Bars {
-    /// The axis of the values.
+    /// The value axis, which is drawn horizontally despite its name.
     pub y: Axis,
     /// The names of the groups.
     pub groups: Vec<String>,
@@ -149,28 +156,28 @@ pub struct Bars {
     pub series: Vec<Series>,
 }
 
-/// The bars of one colour, one for each group.
+/// A set of bars that share a name and a colour, with one bar in each group.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Series {
-    /// Its name, which is beside each of its bars. If the chart has only one series, the name is the heading.
+    /// The name shown beside each of these bars. If the chart has only one series, this is its heading instead.
     pub name: String,
-    /// The number of its colour, like [`Curve::hue`].
+    /// The index of the colour, as in [`Curve::hue`].
     pub hue: u8,
-    /// One bar for each group, in the order of the groups. `None` means that there was no run for this bar, or that its
-    /// run is void.
+    /// One bar for each group, in the same order as the groups. `None` means that there was no run for this bar, or
+    /// that the run is *void* because it failed a validity check.
     pub bars: Vec<Option<Bar>>,
 }
 
 /// A bar with its interval and its expected value.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Bar {
-    /// Its length, or on a logarithmic axis the position of its marker.
+    /// The measured value. It sets the bar's length or, on a logarithmic axis, the position of its marker.
     #[serde(deserialize_with = "number")]
     pub value: f64,
-    /// The lower end of the interval, or `value` if there is none.
+    /// The lower bound of the interval, or `value` if there is no interval.
     #[serde(deserialize_with = "number")]
     pub low: f64,
-    /// The upper end of the interval, or `value` if there is none.
+    /// The upper bound of the interval, or `value` if there is no interval.
     #[serde(deserialize_with = "number")]
     pub high: f64,
     /// The expected value, drawn as a line across the bar.
@@ -178,18 +185,20 @@ pub struct Bar {
 }
 
 impl Point {
-    /// A point without an interval.
+    /// Creates a point without an interval.
     pub fn exact(x: f64, y: f64) -> Self {
         Self { x, y, low: y, high: y }
     }
 }
 
-/// Reads `null` as NaN. JSON has no NaN and no infinity, so a report contains `null` instead of them.
-fn number<'de, D: Deserializer<'de>>(from: D) -> Result<f64, D::Error> {
-    Ok(Option::deserialize(from)?.unwrap_or(f64::NAN))
+/// Deserialises a float, reading `null` as NaN. JSON can't represent NaN or infinity, so a saved report has `null` in
+/// their place.
+fn number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<f64, D::Error> {
+    Ok(Option::deserialize(deserializer)?.unwrap_or(f64::NAN))
 }
 
-/// A chart in a report that was saved earlier. Old reports have heat maps.
+/// A chart as it appears in a saved report. Older reports may contain a heat map (`Grid`), which [`Chart`] doesn't
+/// support.
 #[derive(Deserialize)]
 enum StoredChart {
     Curves(Curves),
@@ -197,7 +206,7 @@ enum StoredChart {
     Grid { y: Axis, columns: Vec<String>, rows: Vec<String>, panels: Vec<Panel>, unit: String },
 }
 
-/// A heat map with its values, by row and then by column.
+/// One panel of a heat map. Its cells are indexed by row and then by column.
 #[derive(Deserialize)]
 struct Panel {
     title: String,
@@ -205,19 +214,21 @@ struct Panel {
 }
 
 impl From<StoredChart> for Chart {
-    /// Each cell of a heat map becomes a bar.
+    /// Converts a heat map to a bar chart, with a series for each panel and a group for each cell. Other charts are
+    /// unchanged.
     fn from(stored: StoredChart) -> Self {
         let (y, columns, rows, panels, unit) = match stored {
             StoredChart::Curves(curves) => return Self::Curves(curves),
             StoredChart::Bars(bars) => return Self::Bars(bars),
             StoredChart::Grid { y, columns, rows, panels, unit } => (y, columns, rows, panels, unit),
         };
+
         let groups = rows.iter().flat_map(|row| columns.iter().map(move |column| format!("{row}, {column}"))).collect();
-        let bar = |value| Bar { value, low: value, high: value, theory: None };
+        let exact_bar = |value| Bar { value, low: value, high: value, theory: None };
         let series = (0..).zip(panels).map(|(hue, Panel { title, cells })| Series {
             name: title,
             hue,
-            bars: cells.into_iter().flatten().map(|cell| cell.map(bar)).collect(),
+            bars: cells.into_iter().flatten().map(|cell| cell.map(exact_bar)).collect(),
         });
         Self::Bars(Bars { y: Axis::new(&y.label, &unit, false), groups, series: series.collect() })
     }

@@ -1,11 +1,12 @@
-//! A report as one HTML file, for a screen of any width and for print.
+//! Renders a report as a single HTML file that works in print and on screens of any width.
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use crate::{Chart, Figure, Report, Section, Table, palette::styles, svg::readable};
+use crate::{Chart, Figure, Report, Section, Table, palette::styles, svg::strip_control_characters};
 
 impl Report {
-    /// The report as one HTML file. It contains all styles and figures, and needs no scripts and no network.
+    /// Renders the report as a single HTML file. The file contains all its styles and figures, and needs neither
+    /// JavaScript nor a network connection.
     pub fn html(&self) -> String {
         let page = html! {
             (DOCTYPE)
@@ -25,102 +26,106 @@ impl Report {
                                 dl { @for (name, value) in &self.facts { dt { (name) } dd { (value) } } }
                             }
                         }
-                        (contents(&self.sections))
-                        main { @for section in &self.sections { (of_section(section)) } }
+                        (render_contents(&self.sections))
+                        main { @for section in &self.sections { (render_section(section)) } }
                     }
                 }
             }
         };
-        readable(&page.into_string())
+        strip_control_characters(&page.into_string())
     }
 }
 
-fn contents(sections: &[Section]) -> Markup {
-    let link = |name: &str, text: &str| html! { a href=(format!("#{}", anchor(name))) { (text) } };
-    let figures =
+/// Renders the table of contents, which links to every section and figure.
+fn render_contents(sections: &[Section]) -> Markup {
+    let link = |name: &str, text: &str| html! { a href=(format!("#{}", anchor_id(name))) { (text) } };
+    let figure_list =
         |figures: &[Figure]| html! { ul { @for figure in figures { li { (link(&figure.name, &figure.title)) } } } };
-    let entry = |Section { name, heading, figures: own, .. }: &Section| {
-        html! { li { (link(name, heading)) @if !own.is_empty() { (figures(own)) } } }
+    let entry = |Section { name, heading, figures, .. }: &Section| {
+        html! { li { (link(name, heading)) @if !figures.is_empty() { (figure_list(figures)) } } }
     };
     html! { nav aria-label="Contents" { ul { @for section in sections { (entry(section)) } } } }
 }
 
-fn of_section(section: &Section) -> Markup {
+fn render_section(section: &Section) -> Markup {
     html! {
-        section id=(anchor(&section.name)) {
+        section id=(anchor_id(&section.name)) {
             h2 { (section.heading) }
             @for text in &section.text { p { (text) } }
-            @for table in &section.tables { (of_table(table)) }
-            @for figure in &section.figures { (of_figure(figure)) }
+            @for table in &section.tables { (render_table(table)) }
+            @for figure in &section.figures { (render_figure(figure)) }
         }
     }
 }
 
-fn of_figure(figure: &Figure) -> Markup {
-    let anchor = anchor(&figure.name);
-    let data = figure.data();
-    let kind = match figure.chart {
+/// Renders a figure with its caption, followed by a collapsed section with its data.
+fn render_figure(figure: &Figure) -> Markup {
+    let anchor = anchor_id(&figure.name);
+    let tables = figure.data_tables();
+    let chart_class = match figure.chart {
         Chart::Curves(_) => "curves",
         Chart::Bars(_) => "bars",
     };
+
     html! {
         figure id=(anchor) {
             div class="whole" {
                 h3 { a href=(format!("#{anchor}")) { (figure.title) } }
                 p { (figure.says) }
-                (figure.inline())
+                (figure.inline_svgs())
                 figcaption { @for note in &figure.notes { p { (note) } } }
                 @if !figure.command.is_empty() { pre { code { (figure.command) } } }
             }
             details {
                 summary { "Data for this figure" }
-                div class={ "data " (kind) } { @for table in &data { (of_table(table)) } }
+                div class={ "data " (chart_class) } { @for table in &tables { (render_table(table)) } }
             }
         }
     }
 }
 
-fn of_table(table: &Table) -> Markup {
-    let class = |column: usize| is_of_numbers(table, column).then_some("number");
+fn render_table(table: &Table) -> Markup {
+    let column_class = |column: usize| is_numeric_column(table, column).then_some("number");
     html! {
         div class="scroll" tabindex="0" {
             table {
                 @if !table.caption.is_empty() { caption { (table.caption) } }
                 thead { tr { @for (column, cell) in table.head.iter().enumerate() {
-                    th scope="col" class=[class(column)] { (cell) }
+                    th scope="col" class=[column_class(column)] { (cell) }
                 } } }
                 tbody { @for row in &table.rows { tr { @for (column, cell) in row.iter().enumerate() {
-                    td class=[verdict(cell).or(class(column))] { (cell) }
+                    td class=[verdict_class(cell).or(column_class(column))] { (cell) }
                 } } } }
             }
         }
     }
 }
 
-/// Whether all cells of a column are numbers. A number may have a unit, and may be a range. Empty cells and verdicts
-/// are ignored. A sentence that begins with a number is not a number.
-fn is_of_numbers(table: &Table, column: usize) -> bool {
+/// Returns whether a column holds only numbers, each of which may be a range or have a unit. Empty cells and verdicts
+/// (see [`verdict_class`]) are ignored, and a sentence that starts with a number doesn't count as one.
+fn is_numeric_column(table: &Table, column: usize) -> bool {
     let cells = table.rows.iter().filter_map(|row| row.get(column));
-    let mut cells = cells.filter(|cell| !cell.is_empty() && verdict(cell).is_none()).peekable();
+    let mut cells = cells.filter(|cell| !cell.is_empty() && verdict_class(cell).is_none()).peekable();
     let is_number = |cell: &String| {
-        let first = cell.trim_start_matches(|sign| "-−+<>≤≥~ ".contains(sign)).chars().next();
-        first.is_some_and(|first| first.is_ascii_digit()) && cell.split_whitespace().count() < SENTENCE
+        let first_char = cell.trim_start_matches(|sign| "-−+<>≤≥~ ".contains(sign)).chars().next();
+        first_char.is_some_and(|c| c.is_ascii_digit()) && cell.split_whitespace().count() < MIN_SENTENCE_WORDS
     };
     cells.peek().is_some() && cells.all(is_number)
 }
 
-/// A cell with this many words or more is a sentence.
-const SENTENCE: usize = 6;
+/// A cell with at least this many words is treated as a sentence.
+const MIN_SENTENCE_WORDS: usize = 6;
 
-/// The verdict in a cell, if there is one. "no, 3 lost" is a verdict, and "no disk" is not.
-fn verdict(cell: &str) -> Option<&'static str> {
-    let (word, rest) = cell.split_at(cell.find(|letter: char| !letter.is_alphanumeric()).unwrap_or(cell.len()));
-    let goes_on = rest.trim_start().starts_with(char::is_alphanumeric);
-    let verdict = ["yes", "no", "void"].into_iter().find(|verdict| word.eq_ignore_ascii_case(verdict))?;
-    (verdict == "void" || !goes_on).then_some(verdict)
+/// Returns the CSS class that colours a cell's verdict: `yes`, `no` or `void`. A `yes` or `no` counts only if no other
+/// word follows it directly, so "no, 3 lost" is a verdict but "no disk" isn't.
+fn verdict_class(cell: &str) -> Option<&'static str> {
+    let (first_word, rest) = cell.split_at(cell.find(|c: char| !c.is_alphanumeric()).unwrap_or(cell.len()));
+    let is_followed_by_word = rest.trim_start().starts_with(char::is_alphanumeric);
+    let verdict = ["yes", "no", "void"].into_iter().find(|verdict| first_word.eq_ignore_ascii_case(verdict))?;
+    (verdict == "void" || !is_followed_by_word).then_some(verdict)
 }
 
-/// Converts a name to an anchor, which must not contain spaces.
-fn anchor(name: &str) -> String {
+/// Converts a name to an HTML `id`, which must not contain spaces.
+fn anchor_id(name: &str) -> String {
     name.split_whitespace().collect::<Vec<_>>().join("-")
 }

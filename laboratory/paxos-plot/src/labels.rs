@@ -1,208 +1,253 @@
-//! The labels in a chart: the texts of events above the plot, and the names of curves beside the curves. Labels do not
-//! cover each other, and names do not cover a curve.
+//! Places the labels of a line chart: event labels above the plot area, and each curve's name beside the curve.
+//!
+//! Labels never overlap each other, and a name never covers a curve. All lengths are in pixels.
 
 use crate::{
     Curve, Line,
-    canvas::{Anchor, Canvas, LEADING, SMALL},
+    canvas::{Anchor, Canvas, LINE_SPACING, SMALL_FONT},
     frame::Frame,
-    legend::hue,
-    text::{BOLD, width, wrap},
+    legend::hue_class,
+    text::{BOLD_FACTOR, width, wrap},
 };
 
-/// The text of an event, and the area that it needs.
-struct Flag {
-    /// The horizontal position of the event.
+/// The label of an event. It is attached to the event's vertical line, like a flag on a pole.
+struct EventLabel {
+    /// The position of the event's line.
     x: f64,
-    /// Whether the text is on the right of this position.
-    after: bool,
+    is_right_of_line: bool,
     left: f64,
     right: f64,
-    /// The distance of the text from the frame below it.
-    foot: f64,
+    /// The distance from the top of the plot area up to the bottom of the label.
+    bottom_offset: f64,
     lines: Vec<String>,
 }
 
-/// Writes the texts of events above a frame that begins at `top`. Returns the distance by which the frame must move
-/// down.
-pub(crate) fn flags(canvas: &mut Canvas, top: f64, events: &[(f64, &str)]) -> f64 {
-    let flag = |(x, text): &(f64, &str)| {
-        let room = canvas.width - x - 4.0;
-        let after = room >= 70.0;
-        let lines = wrap(text, SMALL, if after { room.min(200.0) } else { x.min(200.0) });
-        let wide = lines.iter().map(|line| width(line, SMALL)).fold(0.0, f64::max);
-        let left = if after { x + 4.0 } else { x - 4.0 - wide };
-        Flag { x: *x, after, left, right: left + wide, foot: 0.0, lines }
+/// Draws the labels of `events`, which are pairs of a horizontal position and a text, starting at `top`. Returns the
+/// height that they occupy, by which the caller must move the plot area down.
+pub(crate) fn draw_event_labels(canvas: &mut Canvas, top: f64, events: &[(f64, &str)]) -> f64 {
+    // A label goes to the right of its line if there is enough space, and otherwise to the left.
+    let new_label = |(x, text): &(f64, &str)| {
+        let space_on_right = canvas.width - x - EVENT_LABEL_GAP;
+        let is_right_of_line = space_on_right >= MIN_SPACE_FOR_EVENT_LABEL;
+        let space = if is_right_of_line { space_on_right } else { *x };
+        let lines = wrap(text, SMALL_FONT, space.min(MAX_EVENT_LABEL_WIDTH));
+        let label_width = lines.iter().map(|line| width(line, SMALL_FONT)).fold(0.0, f64::max);
+        let left = if is_right_of_line { x + EVENT_LABEL_GAP } else { x - EVENT_LABEL_GAP - label_width };
+        EventLabel { x: *x, is_right_of_line, left, right: left + label_width, bottom_offset: 0.0, lines }
     };
-    // Each event has a vertical line with its text beside it, like a flag on a pole. The text is on the right of the
-    // line if there is room. A text that would cover another one is placed above it. The texts nearest to the edge are
-    // placed first, so that no line crosses a text on the same side.
-    let (mut after, mut before): (Vec<_>, Vec<_>) = events.iter().map(flag).partition(|flag| flag.after);
-    after.sort_by(|a, b| b.x.total_cmp(&a.x));
-    before.sort_by(|a, b| a.x.total_cmp(&b.x));
-    let mut flags: Vec<Flag> = Vec::new();
-    for mut flag in after.into_iter().chain(before) {
-        let (from, to) = flag.reach();
-        let beneath = flags.iter().filter(|other| other.reach().0 < to && from < other.reach().1);
-        flag.foot = beneath.map(Flag::head).fold(0.0, f64::max);
-        flags.push(flag);
+    let (mut right_labels, mut left_labels): (Vec<_>, Vec<_>) =
+        events.iter().map(new_label).partition(|label| label.is_right_of_line);
+
+    // Stack each label on top of those that it would overlap. Placing the labels nearest the edge first ensures that no
+    // line crosses a label that points the same way as its own.
+    right_labels.sort_by(|a, b| b.x.total_cmp(&a.x));
+    left_labels.sort_by(|a, b| a.x.total_cmp(&b.x));
+    let mut placed_labels: Vec<EventLabel> = Vec::new();
+    for mut label in right_labels.into_iter().chain(left_labels) {
+        let (start, end) = label.horizontal_extent();
+        let overlapping = placed_labels.iter().filter(|other| {
+            let (other_start, other_end) = other.horizontal_extent();
+            other_start < end && start < other_end
+        });
+        label.bottom_offset = overlapping.map(EventLabel::top_offset).fold(0.0, f64::max);
+        placed_labels.push(label);
     }
-    let above = flags.iter().map(Flag::head).fold(0.0, f64::max);
-    for flag in &flags {
-        canvas.line("event", (flag.x, top + above - flag.head()), (flag.x, top + above));
+
+    let total_height = placed_labels.iter().map(EventLabel::top_offset).fold(0.0, f64::max);
+    let plot_top = top + total_height;
+    for label in &placed_labels {
+        canvas.line("event", (label.x, plot_top - label.top_offset()), (label.x, plot_top));
     }
-    for flag in &flags {
-        canvas.small_lines("halo", (flag.left, top + above - flag.head() + SMALL), Anchor::Start, &flag.lines);
+    for label in &placed_labels {
+        let position = (label.left, plot_top - label.top_offset() + SMALL_FONT);
+        canvas.small_text_lines("halo", position, Anchor::Start, &label.lines);
     }
-    above
+    total_height
 }
 
-impl Flag {
-    /// The horizontal range that the flag needs, including its line.
-    fn reach(&self) -> (f64, f64) {
+impl EventLabel {
+    /// Returns the horizontal range that the label and its line occupy, with a small margin.
+    fn horizontal_extent(&self) -> (f64, f64) {
         (self.x.min(self.left) - 2.0, self.x.max(self.right) + 2.0)
     }
 
-    fn head(&self) -> f64 {
-        self.foot + self.lines.len() as f64 * SMALL * LEADING + 3.0
+    /// Returns the distance from the top of the plot area up to the top of the label.
+    fn top_offset(&self) -> f64 {
+        self.bottom_offset + self.lines.len() as f64 * SMALL_FONT * LINE_SPACING + 3.0
     }
 }
 
-/// A curve with its positions on the canvas. It may get its name beside it.
+/// A curve converted to canvas coordinates.
 pub(crate) struct Trace<'a> {
     pub(crate) curve: &'a Curve,
-    /// The position of each point. `None` for a point that has no position.
-    pub(crate) places: Vec<Option<(f64, f64)>>,
-    /// The position of each interval: that of its point, its lower end and its upper end.
+    /// The position of each point, or `None` if the point can't be drawn.
+    pub(crate) positions: Vec<Option<(f64, f64)>>,
+    /// The coordinates `(x, low, high)` of each interval that can be drawn.
     pub(crate) intervals: Vec<(f64, f64, f64)>,
 }
 
 impl Trace<'_> {
-    /// Whether `other` covers more than three quarters of the points of this line. If `other` is drawn later, it hides
-    /// this line.
+    /// Returns whether `other` passes over more than three quarters of a sample of this trace's points. If so, drawing
+    /// `other` later would hide this trace.
     pub(crate) fn coincides_with(&self, other: &Self) -> bool {
-        let strokes = other.strokes();
+        let other_segments = other.segments();
         let is_hidden = |(x, y): &&(f64, f64)| {
-            let near = Frame { left: x - 1.5, right: x + 1.5, top: y - 1.5, bottom: y + 1.5 };
-            strokes.iter().any(|stroke| near.is_crossed(stroke))
+            let surroundings = Frame { left: x - 1.5, right: x + 1.5, top: y - 1.5, bottom: y + 1.5 };
+            other_segments.iter().any(|segment| surroundings.is_crossed_by(segment))
         };
-        let points: Vec<_> = self.places.iter().flatten().collect();
-        let looked_at = || points.iter().copied().step_by(points.len().div_ceil(PLACES).max(1));
-        4 * looked_at().filter(is_hidden).count() > 3 * looked_at().count()
+
+        let points: Vec<_> = self.positions.iter().flatten().collect();
+        let sample = || points.iter().copied().step_by(points.len().div_ceil(MAX_SAMPLED_POINTS).max(1));
+        4 * sample().filter(is_hidden).count() > 3 * sample().count()
     }
 
-    /// The parts of the line.
-    fn strokes(&self) -> Vec<Stroke> {
-        let mut strokes: Vec<Stroke> = self.places.iter().flatten().map(|place| [*place, *place]).collect();
-        for pair in self.places.windows(2) {
-            let [Some(from), Some(to)] = [pair[0], pair[1]] else { continue };
-            let corner = if self.curve.line == Line::Steps { (to.0, from.1) } else { from };
-            strokes.extend([[from, corner], [corner, to]]);
+    /// Returns the straight segments of the line, plus a segment of length zero for each point.
+    fn segments(&self) -> Vec<Segment> {
+        let mut segments: Vec<Segment> = self.positions.iter().flatten().map(|point| [*point, *point]).collect();
+        for pair in self.positions.windows(2) {
+            let [Some(from @ (_, from_y)), Some(to @ (to_x, _))] = [pair[0], pair[1]] else { continue };
+            let corner = if self.curve.line == Line::Steps { (to_x, from_y) } else { from };
+            segments.extend([[from, corner], [corner, to]]);
         }
-        strokes
+        segments
     }
 }
 
-/// A straight part of a line.
-type Stroke = [(f64, f64); 2];
+/// The two end points of a straight line.
+type Segment = [(f64, f64); 2];
 
-/// Writes the names of lines beside them. Each name must be nearer to its own line than to any other. If one name has
-/// no room, no name is written, because readers would look for the missing one. A single line gets no name either. The
-/// legend always has all names.
-pub(crate) fn name_directly(canvas: &mut Canvas, frame: &Frame, lines: &[Trace<'_>], events: &[f64]) {
-    let mut taken: Vec<(Frame, &Curve)> = Vec::new();
-    // No name may cover a line or an interval.
-    let with_strokes = |line: &Trace<'_>| {
-        let whiskers = line.intervals.iter().map(|(x, low, high)| [(*x, *low), (*x, *high)]);
-        (line.curve.hue, line.strokes().into_iter().chain(whiskers).collect::<Vec<_>>())
+/// Writes each curve's name beside it, keeping the name further away from all other curves.
+///
+/// If any name doesn't fit, none is written, because readers would search for the missing one. A single name isn't
+/// written either. In both cases, the legend still lists every curve.
+pub(crate) fn draw_curve_names(canvas: &mut Canvas, frame: &Frame, traces: &[Trace<'_>], event_xs: &[f64]) {
+    // A name must not cover a line or an interval. Collect the segments of both, together with their hue.
+    let to_obstacle = |trace: &Trace<'_>| {
+        let error_bars = trace.intervals.iter().map(|(x, low, high)| [(*x, *low), (*x, *high)]);
+        (trace.curve.hue, trace.segments().into_iter().chain(error_bars).collect::<Vec<_>>())
     };
-    let all: Vec<_> = lines.iter().map(with_strokes).collect();
-    // A theoretical curve needs no name if there is a measured curve of the same colour.
-    let is_theory = |line: &Trace<'_>| line.curve.line == Line::Theory;
-    let has_twin = |line: &Trace<'_>| lines.iter().any(|it| !is_theory(it) && it.curve.hue == line.curve.hue);
-    for Trace { curve, places, .. } in lines.iter().filter(|line| !is_theory(line) || !has_twin(line)) {
-        let wide = width(&curve.name, SMALL) * BOLD;
-        let free = |area: &Frame| {
-            let clear = |(hue, strokes): &(u8, Vec<Stroke>)| {
-                let area = area.grown(if *hue == curve.hue { 3.0 } else { 11.0 });
-                !strokes.iter().any(|stroke| area.is_crossed(stroke))
+    let obstacles: Vec<_> = traces.iter().map(to_obstacle).collect();
+
+    // A theoretical curve doesn't need a name if there is a measured curve in the same colour.
+    let is_theory = |trace: &Trace<'_>| trace.curve.line == Line::Theory;
+    let has_measured_curve = |hue: u8| traces.iter().any(|trace| !is_theory(trace) && trace.curve.hue == hue);
+    let traces_to_name = traces.iter().filter(|trace| !is_theory(trace) || !has_measured_curve(trace.curve.hue));
+
+    let mut placed_names: Vec<(Frame, &Curve)> = Vec::new();
+    for Trace { curve, positions, .. } in traces_to_name {
+        let is_free = |area: &Frame| {
+            let is_clear_of = |(hue, segments): &(u8, Vec<Segment>)| {
+                let clearance = if *hue == curve.hue { OWN_CURVE_CLEARANCE } else { OTHER_CURVE_CLEARANCE };
+                let padded_area = area.padded(clearance);
+                !segments.iter().any(|segment| padded_area.is_crossed_by(segment))
             };
             area.is_within(frame)
-                && !events.iter().any(|x| area.left - 4.0 < *x && *x < area.right + 4.0)
-                && !taken.iter().any(|(other, _)| area.grown(4.0).meets(other))
-                && all.iter().all(clear)
+                && !event_xs.iter().any(|x| area.left - LABEL_CLEARANCE < *x && *x < area.right + LABEL_CLEARANCE)
+                && !placed_names.iter().any(|(other, _)| area.padded(LABEL_CLEARANCE).overlaps(other))
+                && obstacles.iter().all(is_clear_of)
         };
-        // The last point is tried first.
-        let points: Vec<_> = places.iter().flatten().collect();
-        let tried = points.iter().rev().step_by(points.len().div_ceil(PLACES).max(1));
-        let Some(area) = tried.flat_map(|place| around(**place, wide)).find(free) else { return };
-        taken.push((area, curve));
+
+        // Try a sample of the curve's points, starting with the last.
+        let name_width = width(&curve.name, SMALL_FONT) * BOLD_FACTOR;
+        let points: Vec<_> = positions.iter().flatten().collect();
+        let sample = points.iter().rev().step_by(points.len().div_ceil(MAX_SAMPLED_POINTS).max(1));
+        let Some(area) = sample.flat_map(|point| candidate_areas(**point, name_width)).find(is_free) else { return };
+        placed_names.push((area, curve));
     }
-    if taken.len() > 1 {
-        for (area, Curve { name, hue: number, .. }) in taken {
-            canvas.text(&format!("name {}", hue(*number)), (area.left, area.bottom - 2.0), Anchor::Start, name);
+
+    if placed_names.len() > 1 {
+        for (area, Curve { name, hue, .. }) in placed_names {
+            canvas.text(&format!("name {}", hue_class(*hue)), (area.left, area.bottom - 2.0), Anchor::Start, name);
         }
     }
 }
 
-/// The areas around a point in which a name can be placed: on its right, above it, below it and on its left.
-fn around((x, y): (f64, f64), wide: f64) -> [Frame; 6] {
-    let area = |left: f64, top: f64| Frame { left, right: left + wide, top, bottom: top + SMALL };
-    let (above, below) = (y - 9.0 - SMALL, y + 9.0);
+/// Returns the areas around a point where a name could go, in order of preference: to the right, above, below and to
+/// the left.
+fn candidate_areas((x, y): (f64, f64), name_width: f64) -> [Frame; 6] {
+    let area = |left: f64, top: f64| Frame { left, right: left + name_width, top, bottom: top + SMALL_FONT };
+    let above = y - 9.0 - SMALL_FONT;
+    let below = y + 9.0;
     [
-        area(x + 10.0, y - SMALL / 2.0),
-        area(x - wide / 2.0, above),
-        area(x - wide, above),
+        area(x + 10.0, y - SMALL_FONT / 2.0),
+        area(x - name_width / 2.0, above),
+        area(x - name_width, above),
         area(x, below),
-        area(x - wide / 2.0, below),
-        area(x - wide - 10.0, y - SMALL / 2.0),
+        area(x - name_width / 2.0, below),
+        area(x - name_width - 10.0, y - SMALL_FONT / 2.0),
     ]
 }
 
-/// A frame is also the area of a text.
+/// Geometry for using a [`Frame`] as the bounding box of a label.
 impl Frame {
-    fn grown(&self, by: f64) -> Self {
-        Self { left: self.left - by, right: self.right + by, top: self.top - by, bottom: self.bottom + by }
+    fn padded(&self, padding: f64) -> Self {
+        Self {
+            left: self.left - padding,
+            right: self.right + padding,
+            top: self.top - padding,
+            bottom: self.bottom + padding,
+        }
     }
 
-    fn is_within(&self, frame: &Self) -> bool {
-        let (wide, high) = ((frame.left + 2.0, frame.right), (frame.top, frame.bottom));
-        wide.0 <= self.left && self.right <= wide.1 && high.0 <= self.top && self.bottom <= high.1
+    /// Returns whether this box lies inside `outer` and keeps a small distance from its left edge.
+    fn is_within(&self, outer: &Self) -> bool {
+        self.left >= outer.left + 2.0
+            && self.right <= outer.right
+            && self.top >= outer.top
+            && self.bottom <= outer.bottom
     }
 
-    fn meets(&self, other: &Self) -> bool {
+    fn overlaps(&self, other: &Self) -> bool {
         self.left < other.right && other.left < self.right && self.top < other.bottom && other.top < self.bottom
     }
 
-    /// Whether a stroke crosses this area. Each pair of opposite sides cuts off a part of the stroke. The stroke
-    /// crosses the area if anything is left.
-    fn is_crossed(&self, [(x1, y1), (x2, y2)]: &Stroke) -> bool {
-        let (mut enters, mut leaves) = (0.0, 1.0);
-        for (from, along, low, high) in [(*x1, x2 - x1, self.left, self.right), (*y1, y2 - y1, self.top, self.bottom)] {
-            if along == 0.0 {
-                if from < low || high < from {
+    /// Returns whether a segment touches this box. The segment is clipped against each pair of opposite sides in turn
+    /// (the Liang-Barsky algorithm), and touches the box if any of it remains.
+    fn is_crossed_by(&self, [(x1, y1), (x2, y2)]: &Segment) -> bool {
+        // The remaining part of the segment, as fractions of its length.
+        let (mut entry, mut exit) = (0.0, 1.0);
+        for (start, delta, low, high) in [(*x1, x2 - x1, self.left, self.right), (*y1, y2 - y1, self.top, self.bottom)]
+        {
+            if delta == 0.0 {
+                // The segment is parallel to these two sides, so it must lie between them.
+                if start < low || start > high {
                     return false;
                 }
                 continue;
             }
-            let (a, b) = ((low - from) / along, (high - from) / along);
-            enters = a.min(b).max(enters);
-            leaves = a.max(b).min(leaves);
+
+            let (at_low, at_high) = ((low - start) / delta, (high - start) / delta);
+            entry = at_low.min(at_high).max(entry);
+            exit = at_low.max(at_high).min(exit);
         }
-        enters <= leaves
+        entry <= exit
     }
 }
 
-/// The maximum number of points of a line that are tried.
-const PLACES: usize = 24;
+/// The distance between an event's line and its label.
+const EVENT_LABEL_GAP: f64 = 4.0;
+
+/// The space that an event's label needs in order to go to the right of its line.
+const MIN_SPACE_FOR_EVENT_LABEL: f64 = 70.0;
+
+const MAX_EVENT_LABEL_WIDTH: f64 = 200.0;
+
+// How far a curve's name stays from its own curve, from other curves, and from other names and event lines.
+const OWN_CURVE_CLEARANCE: f64 = 3.0;
+const OTHER_CURVE_CLEARANCE: f64 = 11.0;
+const LABEL_CLEARANCE: f64 = 4.0;
+
+/// The maximum number of a curve's points to examine when placing its name or checking whether it is hidden.
+const MAX_SAMPLED_POINTS: usize = 24;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_stroke_crosses_an_area_or_passes_it() {
+    fn only_segments_that_touch_a_box_cross_it() {
         let area = Frame { left: 10.0, right: 20.0, top: 10.0, bottom: 20.0 };
-        for (stroke, crosses) in [
+        for (segment, expected) in [
             ([(0.0, 15.0), (30.0, 15.0)], true),
             ([(0.0, 0.0), (30.0, 30.0)], true),
             ([(12.0, 12.0), (13.0, 13.0)], true),
@@ -211,7 +256,7 @@ mod tests {
             ([(0.0, 5.0), (30.0, 5.0)], false),
             ([(15.0, 15.0), (15.0, 15.0)], true),
         ] {
-            assert_eq!(area.is_crossed(&stroke), crosses, "{stroke:?}");
+            assert_eq!(area.is_crossed_by(&segment), expected, "{segment:?}");
         }
     }
 }

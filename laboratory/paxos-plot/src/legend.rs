@@ -1,79 +1,95 @@
-//! Colours, markers and the legend, with which readers distinguish the series.
+//! Draws the markers and the legend, which let readers tell the series of a chart apart.
+//!
+//! Each series has a *hue*, an index that selects both its colour and the shape of its marker. Lengths are in pixels.
 
 use crate::{
     Curve, Line,
-    canvas::{Anchor, Canvas, LEADING, SMALL, pixel},
+    canvas::{Anchor, BASELINE_OFFSET, Canvas, LINE_SPACING, SMALL_FONT, format_px},
     text::{width, wrap},
 };
 
-/// The number of series that readers can distinguish.
-pub(crate) const HUES: usize = 10;
+/// The number of distinct hues. Larger hues wrap around.
+pub(crate) const HUE_COUNT: usize = 10;
 
-/// The CSS class with the colour of a hue.
-pub(crate) fn hue(hue: u8) -> String {
-    format!("h{}", usize::from(hue) % HUES)
+/// Returns the CSS class that sets a hue's colour.
+pub(crate) fn hue_class(hue: u8) -> String {
+    format!("h{}", usize::from(hue) % HUE_COUNT)
 }
 
-/// Draws the marker of a hue. The usual size is 1. The first five hues have solid markers, and the other five have
-/// hollow ones. So readers can distinguish all ten without colours.
-pub(crate) fn marker(canvas: &mut Canvas, number: u8, (x, y): (f64, f64), size: f64, tooltip: &str) {
-    let index = usize::from(number) % HUES;
-    let shape = SHAPES[index % SHAPES.len()];
+/// Draws a hue's marker centred on a point. A `size` of 1 is the normal size.
+///
+/// The first five hues have solid markers and the other five have hollow ones, so all ten differ even without colour.
+pub(crate) fn draw_marker(canvas: &mut Canvas, hue: u8, (x, y): (f64, f64), size: f64, tooltip: &str) {
+    let index = usize::from(hue) % HUE_COUNT;
+    let shape = MARKER_SHAPES[index % MARKER_SHAPES.len()];
     let corners: Vec<_> =
-        shape.iter().map(|(dx, dy)| format!("{} {}", pixel(x + size * dx), pixel(y + size * dy))).collect();
+        shape.iter().map(|(dx, dy)| format!("{} {}", format_px(x + size * dx), format_px(y + size * dy))).collect();
+
     let path = match corners.as_slice() {
-        // Two corners are the ends of the diameter of a circle.
+        // A shape with two corners is a circle, drawn as two arcs between the ends of its diameter.
         [left, right] => {
-            let arc = format!("A{0} {0} 0 1 1 ", pixel(size * 4.0));
+            let arc = format!("A{0} {0} 0 1 1 ", format_px(size * CIRCLE_RADIUS));
             format!("M{left}{arc}{right}{arc}{left}Z")
         }
         corners => format!("M{}Z", corners.join("L")),
     };
-    let fill = if index < SHAPES.len() { "solid" } else { "hollow" };
-    canvas.path(&format!("{fill} {}", hue(number)), &path, tooltip);
+
+    let fill = if index < MARKER_SHAPES.len() { "solid" } else { "hollow" };
+    canvas.path(&format!("{fill} {}", hue_class(hue)), &path, tooltip);
 }
 
-/// Draws the legend in columns below the chart.
-pub(crate) fn legend(canvas: &mut Canvas, curves: &[Curve]) {
-    let Some(widest) = curves.iter().map(|curve| width(&curve.name, SMALL)).reduce(f64::max) else { return };
-    // With more than three curves, long names are broken into lines, so that there are at least two columns.
-    let fewest = if curves.len() > 3 { 2.0 } else { 1.0 };
-    let room = widest.min((canvas.width + GAP) / fewest - SAMPLE - GAP).ceil();
-    let columns = ((canvas.width + GAP) / (SAMPLE + room + GAP)).floor().max(1.0) as usize;
-    let columns = curves.len().div_ceil(curves.len().div_ceil(columns));
+/// Draws the legend below the chart, arranging its entries in columns.
+pub(crate) fn draw_legend(canvas: &mut Canvas, curves: &[Curve]) {
+    let Some(widest_name) = curves.iter().map(|curve| width(&curve.name, SMALL_FONT)).reduce(f64::max) else { return };
+
+    // With more than three curves, wrap long names so that at least two columns fit.
+    let min_columns = if curves.len() > 3 { 2.0 } else { 1.0 };
+    let name_width = widest_name.min((canvas.width + COLUMN_GAP) / min_columns - SWATCH_WIDTH - COLUMN_GAP).ceil();
+    let column_width = SWATCH_WIDTH + name_width + COLUMN_GAP;
+
+    // Use as few rows as possible, and then as few columns as those rows need.
+    let max_columns = ((canvas.width + COLUMN_GAP) / column_width).floor().max(1.0) as usize;
+    let row_count = curves.len().div_ceil(max_columns);
+    let column_count = curves.len().div_ceil(row_count);
+
     canvas.height += 10.0;
-    for row in curves.chunks(columns) {
-        let mut lines = 1;
+    for row in curves.chunks(column_count) {
+        let mut line_count = 1;
         for (column, curve) in row.iter().enumerate() {
-            let (x, y) = (column as f64 * (SAMPLE + room + GAP), canvas.height + SMALL * 0.7);
-            sample(canvas, curve, (x, y));
-            let name = wrap(&curve.name, SMALL, room);
-            canvas.small_lines("", (x + SAMPLE, y + SMALL * 0.35), Anchor::Start, &name);
-            lines = lines.max(name.len());
+            let (x, y) = (column as f64 * column_width, canvas.height + SMALL_FONT * 0.7);
+            draw_swatch(canvas, curve, (x, y));
+
+            let name_lines = wrap(&curve.name, SMALL_FONT, name_width);
+            let name_position = (x + SWATCH_WIDTH, y + SMALL_FONT * BASELINE_OFFSET);
+            canvas.small_text_lines("", name_position, Anchor::Start, &name_lines);
+            line_count = line_count.max(name_lines.len());
         }
-        canvas.height += lines as f64 * SMALL * LEADING + 4.0;
+        canvas.height += line_count as f64 * SMALL_FONT * LINE_SPACING + 4.0;
     }
 }
 
-/// Draws the sample before a name. It looks like the curve in the chart.
-fn sample(canvas: &mut Canvas, curve: &Curve, (x, y): (f64, f64)) {
+/// Draws the short line and marker that show a curve's style in the legend.
+fn draw_swatch(canvas: &mut Canvas, curve: &Curve, (x, y): (f64, f64)) {
     let dashes = if curve.line == Line::Theory { " dashes" } else { "" };
-    canvas.line(&format!("line{dashes} {}", hue(curve.hue)), (x, y), (x + 26.0, y));
+    canvas.line(&format!("line{dashes} {}", hue_class(curve.hue)), (x, y), (x + SWATCH_LINE_LENGTH, y));
     if curve.line != Line::Theory {
-        marker(canvas, curve.hue, (x + 13.0, y), 1.0, "");
+        draw_marker(canvas, curve.hue, (x + SWATCH_LINE_LENGTH / 2.0, y), 1.0, "");
     }
 }
 
-/// Circle, square, triangle, diamond, and triangle on its tip. All look about equally large.
-const SHAPES: [&[(f64, f64)]; HUES / 2] = [
-    &[(-4.0, 0.0), (4.0, 0.0)],
+/// The corners of each marker relative to its centre: a circle, a square, a triangle, a diamond and an inverted
+/// triangle. The sizes are chosen so that all of them look about equally large.
+const MARKER_SHAPES: [&[(f64, f64)]; HUE_COUNT / 2] = [
+    &[(-CIRCLE_RADIUS, 0.0), (CIRCLE_RADIUS, 0.0)],
     &[(-3.5, -3.5), (3.5, -3.5), (3.5, 3.5), (-3.5, 3.5)],
     &[(0.0, -5.0), (4.7, 3.5), (-4.7, 3.5)],
     &[(0.0, -5.2), (5.2, 0.0), (0.0, 5.2), (-5.2, 0.0)],
     &[(0.0, 5.0), (4.7, -3.5), (-4.7, -3.5)],
 ];
 
-/// The width of a sample.
-const SAMPLE: f64 = 34.0;
-/// The distance between two columns.
-const GAP: f64 = 18.0;
+const CIRCLE_RADIUS: f64 = 4.0;
+const COLUMN_GAP: f64 = 18.0;
+const SWATCH_LINE_LENGTH: f64 = 26.0;
+
+/// The width of a swatch, including the space before the name.
+const SWATCH_WIDTH: f64 = 34.0;

@@ -1,50 +1,50 @@
-//! The content of a report, as data: sections of text, tables and figures.
+//! The data types that describe a report: sections of text, tables and figures. `html.rs` renders them.
 
 use serde::{Deserialize, Serialize};
 
 use crate::Figure;
 
-/// A report, which becomes one HTML file.
+/// A report, which [`Report::html`] renders as a single HTML file.
 ///
-/// You can save it as JSON and write the same HTML again later. For identical bytes, the JSON parser must return each
-/// number exactly as it was written (`serde_json` does this with its feature `float_roundtrip`).
+/// You can save a report as JSON and render it again later. To get identical bytes, the JSON parser must restore each
+/// number exactly, which `serde_json` does with its `float_roundtrip` feature.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Report {
-    /// Its title.
+    /// The report's title.
     pub title: String,
-    /// The first paragraphs, with the main results.
+    /// The opening paragraphs, which state the main results.
     pub lead: Vec<String>,
-    /// The conditions of the measurement as names and values, such as machine, load, seeds and commit.
+    /// The conditions of the measurement, such as the machine, load, seeds and commit, as pairs of a name and a value.
     pub facts: Vec<(String, String)>,
-    /// The sections, in the order of the table of contents.
+    /// The sections, in the order in which they appear.
     pub sections: Vec<Section>,
 }
 
 /// A section of a report.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Section {
-    /// Its anchor, such as "latency".
+    /// The identifier used for the section's HTML anchor, such as "latency".
     pub name: String,
-    /// Its heading.
+    /// The heading, which also appears in the table of contents.
     pub heading: String,
-    /// Its paragraphs.
+    /// The paragraphs below the heading.
     pub text: Vec<String>,
-    /// Its tables, below the text.
+    /// The tables, which follow the text.
     pub tables: Vec<Table>,
-    /// Its figures, below the tables.
+    /// The figures, which follow the tables.
     pub figures: Vec<Figure>,
 }
 
-/// A table of words and numbers.
+/// A table of text and numbers.
 ///
-/// Some cells also get a colour: cells with `yes` or `no`, alone or before a comma, a colon or a bracket, and cells
-/// that begin with `void`. Columns of numbers are aligned to the right.
+/// Columns of numbers are right-aligned. A cell is coloured if it holds a verdict: `yes` or `no`, either alone or
+/// followed by a comma, colon or bracket, or any text that starts with `void` (an invalid run).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Table {
-    /// Its caption.
+    /// The caption, which may be empty.
     pub caption: String,
-    /// The names of its columns.
+    /// The column headings.
     pub head: Vec<String>,
-    /// Its rows, each with a cell for each column.
+    /// The rows, each with one cell per column.
     pub rows: Vec<Vec<String>>,
 }

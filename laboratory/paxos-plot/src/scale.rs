@@ -1,175 +1,206 @@
-//! An axis of numbers: its range, the position of each value, and the values that are written beside it.
+//! Chooses the range and the ticks of a linear or logarithmic axis, and maps values to positions along it.
 
 use crate::{
     Axis,
-    number::{decade, drawable, labels, scientific, short},
+    number::{decimal_exponent, format_compact, format_ticks, from_scientific, is_drawable},
 };
 
-/// An axis with room for all values that it was created for.
+/// The range and ticks of an axis. The range includes every drawable value that the scale was created for.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Scale {
-    from: f64,
-    to: f64,
+    min: f64,
+    max: f64,
     pub(crate) log: bool,
-    /// The values with a label, and their labels.
+    /// The value and label of each tick, in increasing order.
     pub(crate) ticks: Vec<(f64, String)>,
-    /// Fainter lines between the ticks, which show that the steps of a logarithmic axis are not equal.
-    pub(crate) between: Vec<f64>,
+    /// The values of the faint, unlabelled grid lines that show the uneven spacing of a logarithmic axis.
+    pub(crate) minor_ticks: Vec<f64>,
 }
 
-/// Where an axis begins.
+/// Where an axis starts.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Start {
-    /// At zero, because the axis shows lengths. A logarithmic axis has no zero, so it begins below the lowest value.
+    /// At zero, as the lengths of bars require. A logarithmic axis has no zero, so it starts below the lowest value.
     Zero,
-    /// At zero if at most half of the axis is then empty, and otherwise near the lowest value.
-    Near,
+    /// Near the lowest value, or at zero if that leaves at most half of the axis empty.
+    NearData,
 }
 
 impl Scale {
-    /// Creates an axis for `values`. It has as many ticks as possible: `fits` decides whether their labels have enough
-    /// distance from each other.
-    pub(crate) fn new(axis: &Axis, start: Start, values: &[f64], fits: impl Fn(&Self) -> bool) -> Self {
-        let shown = |value: &&f64| drawable(**value) && (!axis.log || **value > 0.0);
-        let low = values.iter().filter(shown).copied().reduce(f64::min);
-        let high = values.iter().filter(shown).copied().reduce(f64::max);
+    /// Creates a scale for `values` with as many ticks as possible. `labels_fit` decides whether a candidate's labels
+    /// are far enough apart.
+    pub(crate) fn new(axis: &Axis, start: Start, values: &[f64], labels_fit: impl Fn(&Self) -> bool) -> Self {
+        let can_show = |value: &&f64| is_drawable(**value) && (!axis.log || **value > 0.0);
+        let low = values.iter().filter(can_show).copied().reduce(f64::min);
+        let high = values.iter().filter(can_show).copied().reduce(f64::max);
         let (low, high) = low.zip(high).unwrap_or(if axis.log { (1.0, 10.0) } else { (0.0, 1.0) });
-        let whole = values.iter().filter(shown).all(|value| value.fract() == 0.0);
-        let linear = if axis.zero { Start::Zero } else { start };
-        let of = |most| {
-            if axis.log { Self::log(low, high, start, most) } else { Self::linear(low, high, linear, whole, most) }
+
+        let all_integers = values.iter().filter(can_show).all(|value| value.fract() == 0.0);
+        let linear_start = if axis.zero { Start::Zero } else { start };
+        let candidate = |max_ticks| {
+            if axis.log {
+                Self::logarithmic(low, high, start, max_ticks)
+            } else {
+                Self::linear(low, high, linear_start, all_integers, max_ticks)
+            }
         };
-        (3..=MOST_TICKS).rev().map(of).find(|scale| fits(scale)).unwrap_or_else(|| of(2))
+        (3..=MAX_TICKS).rev().map(candidate).find(|scale| labels_fit(scale)).unwrap_or_else(|| candidate(2))
     }
 
-    /// The position of a value, from 0 at the beginning of the axis to 1 at its end.
-    pub(crate) fn at(&self, value: f64) -> f64 {
-        let along = |value: f64| if self.log { libm::log10(value) } else { value };
-        (along(value) - along(self.from)) / (along(self.to) - along(self.from))
+    /// Returns the position of `value` along the axis, from 0 at its start to 1 at its end.
+    pub(crate) fn normalise(&self, value: f64) -> f64 {
+        let transform = |value: f64| if self.log { libm::log10(value) } else { value };
+        (transform(value) - transform(self.min)) / (transform(self.max) - transform(self.min))
     }
 
-    /// Whether a value can be drawn on this axis.
-    pub(crate) fn holds(&self, value: f64) -> bool {
-        drawable(value) && (!self.log || value > 0.0)
+    /// Returns whether this kind of axis can represent `value`. It doesn't check that the value is in range.
+    pub(crate) fn can_show(&self, value: f64) -> bool {
+        is_drawable(value) && (!self.log || value > 0.0)
     }
 
-    /// The value at which bars begin.
-    pub(crate) fn base(&self) -> f64 {
-        if self.log { self.from } else { 0.0 }
+    /// Returns the value at which bars start.
+    pub(crate) fn bar_origin(&self) -> f64 {
+        if self.log { self.min } else { 0.0 }
     }
 
-    fn linear(mut low: f64, mut high: f64, start: Start, whole: bool, most: usize) -> Self {
+    /// Creates a linear scale whose ticks are 1, 2 or 5 times a power of ten apart.
+    fn linear(mut low: f64, mut high: f64, start: Start, all_integers: bool, max_ticks: usize) -> Self {
+        // Extend the range to zero if `start` calls for it.
         if start == Start::Zero || low.abs() <= high.abs() / 2.0 && low > 0.0 {
             low = low.min(0.0);
         }
         if start == Start::Zero || high.abs() <= low.abs() / 2.0 && high < 0.0 {
             high = high.max(0.0);
         }
-        // A single value, or values that differ only by rounding errors, get an axis that begins at zero and ends
-        // beyond them.
-        let size = low.abs().max(high.abs());
-        if high - low <= size * 1e-9 {
-            (low, high) = if size == 0.0 { (0.0, 1.0) } else { (low.min(0.0) * 1.5, high.max(0.0) * 1.5) };
+
+        // If the values are equal apart from rounding errors, the axis runs from zero to some way beyond them.
+        let magnitude = low.abs().max(high.abs());
+        if high - low <= magnitude * 1e-9 {
+            (low, high) = if magnitude == 0.0 { (0.0, 1.0) } else { (low.min(0.0) * 1.5, high.max(0.0) * 1.5) };
         }
-        // An axis of whole numbers has no fractions, because half a node would have no meaning. But an axis from 0 to 1
-        // probably shows shares, so it has fractions.
-        let least = if whole && high - low > 1.0 { 1.0 } else { 0.0 };
-        let step = steps_from(high - low)
-            .find(|step| *step >= least && (high / step).ceil() - (low / step).floor() < most as f64);
-        let step = step.expect("a large step needs only two ticks");
-        // The axis ends at a tick, unless most of the last step would be empty.
-        let (first, last) = ((low / step + SPARE).floor() as i64, (high / step - SPARE).ceil() as i64);
-        let ticks: Vec<f64> = (first..=last).map(|count| multiple(count, step)).collect();
-        let named = ticks.iter().copied().zip(labels(&ticks, step)).collect();
-        let (from, to) = (low.min(ticks[0]), high.max(ticks[ticks.len() - 1]));
-        Self { from, to, log: false, ticks: named, between: Vec::new() }
+
+        // Integer data gets integer ticks, because half a node would be meaningless. The exception is an axis from 0 to
+        // 1, which probably shows proportions.
+        let min_step = if all_integers && high - low > 1.0 { 1.0 } else { 0.0 };
+        let step = candidate_steps(high - low)
+            .find(|step| *step >= min_step && (high / step).ceil() - (low / step).floor() < max_ticks as f64)
+            .expect("a large step needs only two ticks");
+
+        // Each end of the axis is at a tick, unless most of the outermost step would then be empty.
+        let first_index = (low / step + MAX_OVERHANG).floor() as i64;
+        let last_index = (high / step - MAX_OVERHANG).ceil() as i64;
+        let tick_values: Vec<f64> = (first_index..=last_index).map(|index| exact_multiple(index, step)).collect();
+        Self {
+            min: low.min(tick_values[0]),
+            max: high.max(tick_values[tick_values.len() - 1]),
+            log: false,
+            ticks: tick_values.iter().copied().zip(format_ticks(&tick_values, step)).collect(),
+            minor_ticks: Vec::new(),
+        }
     }
 
-    fn log(low: f64, high: f64, start: Start, most: usize) -> Self {
-        let (first, last) = (decade(low) - 1, decade(high) + 1);
-        let all = |digits: &[i64]| -> Vec<f64> {
-            (first..=last).flat_map(|power| digits.iter().map(move |digit| scientific(*digit, power))).collect()
+    /// Creates a logarithmic scale over the narrowest suitable range whose ends are 1, 2 or 5 times a power of ten.
+    fn logarithmic(low: f64, high: f64, start: Start, max_ticks: usize) -> Self {
+        let first_exponent = decimal_exponent(low) - 1;
+        let last_exponent = decimal_exponent(high) + 1;
+        let in_each_decade = |digits: &[i64]| -> Vec<f64> {
+            (first_exponent..=last_exponent)
+                .flat_map(|exponent| digits.iter().map(move |digit| from_scientific(*digit, exponent)))
+                .collect()
         };
-        // The narrowest range around the values that begins and ends with 1, 2 or 5 times a power of ten. The shortest
-        // bar must be visible, and a single value must not be at the edge.
-        let frame = all(&[1, 2, 5]);
-        let (may_begin, may_end) = (start == Start::Near && low < high, low < high);
-        let from = frame.iter().rfind(|tick| **tick < low || may_begin && **tick == low).copied();
-        let from = from.expect("the first decade is below");
-        let to = frame.iter().find(|tick| high < **tick || may_end && **tick == high).copied();
-        let to = to.expect("the last decade is above");
-        let inside =
-            |ticks: Vec<f64>| -> Vec<f64> { ticks.into_iter().filter(|tick| (from..=to).contains(tick)).collect() };
-        let few = |ticks: &Vec<f64>| ticks.len() <= most;
-        let sparse =
-            (1..).map(|every| inside(all(&[1])).into_iter().filter(|tick| decade(*tick) % every == 0).collect());
-        let ticks = [inside(frame.clone()), inside(all(&[1, 3]))].into_iter().chain(sparse).find(few);
-        let ticks = ticks.expect("a large distance needs only a few ticks");
-        let ticks = if ticks.len() < 2 { vec![from, to] } else { ticks };
-        let between = if last - first <= 7 { inside(all(&[1, 2, 3, 4, 5, 6, 7, 8, 9])) } else { Vec::new() };
-        let between = between.into_iter().filter(|line| !ticks.contains(line)).collect();
-        let named = ticks.into_iter().map(|tick| (tick, short(tick, 3))).collect();
-        Self { from, to, log: true, ticks: named, between }
+
+        // Choose the range. The shortest bar must remain visible, and a single value must not lie on the edge.
+        let round_values = in_each_decade(&[1, 2, 5]);
+        let may_start_at_low = start == Start::NearData && low < high;
+        let may_end_at_high = low < high;
+        let min = round_values.iter().rfind(|value| **value < low || may_start_at_low && **value == low).copied();
+        let min = min.expect("the first decade is below");
+        let max = round_values.iter().find(|value| **value > high || may_end_at_high && **value == high).copied();
+        let max = max.expect("the last decade is above");
+        let in_range =
+            |values: Vec<f64>| -> Vec<f64> { values.into_iter().filter(|value| (min..=max).contains(value)).collect() };
+
+        // Use the densest ticks that fit: 1, 2 and 5 in each decade, then 1 and 3, and then every nth power of ten.
+        let dense_choices = [in_range(round_values.clone()), in_range(in_each_decade(&[1, 3]))];
+        let sparse_choices = (1..).map(|stride| {
+            in_range(in_each_decade(&[1])).into_iter().filter(|tick| decimal_exponent(*tick) % stride == 0).collect()
+        });
+        let tick_values = dense_choices.into_iter().chain(sparse_choices).find(|ticks| ticks.len() <= max_ticks);
+        let tick_values = tick_values.expect("a large distance needs only a few ticks");
+        let tick_values = if tick_values.len() < 2 { vec![min, max] } else { tick_values };
+
+        // Add minor ticks only if the axis spans few decades.
+        let mut minor_ticks = Vec::new();
+        if last_exponent - first_exponent <= 7 {
+            minor_ticks = in_range(in_each_decade(&[1, 2, 3, 4, 5, 6, 7, 8, 9]));
+            minor_ticks.retain(|value| !tick_values.contains(value));
+        }
+
+        let ticks = tick_values.into_iter().map(|value| (value, format_compact(value, 3))).collect();
+        Self { min, max, log: true, ticks, minor_ticks }
     }
 }
 
-/// 1, 2 and 5 times the powers of ten. The first values are far smaller than `span`.
-fn steps_from(span: f64) -> impl Iterator<Item = f64> {
-    (decade(span) - 2..).flat_map(|power| [1, 2, 5].map(|digit| scientific(digit, power)))
+/// Returns 1, 2 and 5 times each power of ten in increasing order, starting far below `span`.
+fn candidate_steps(span: f64) -> impl Iterator<Item = f64> {
+    (decimal_exponent(span) - 2..).flat_map(|exponent| [1, 2, 5].map(|digit| from_scientific(digit, exponent)))
 }
 
-/// A multiple of a step, without the rounding errors of a multiplication.
-fn multiple(count: i64, step: f64) -> f64 {
-    let power = decade(step);
-    scientific(count * (step / scientific(1, power)).round() as i64, power)
+/// Returns `count * step` without the rounding error of a floating-point multiplication.
+fn exact_multiple(count: i64, step: f64) -> f64 {
+    let exponent = decimal_exponent(step);
+    from_scientific(count * (step / from_scientific(1, exponent)).round() as i64, exponent)
 }
 
-const MOST_TICKS: usize = 9;
+const MAX_TICKS: usize = 9;
 
-/// If less than this part of the last step is used, the axis ends before this step does.
-const SPARE: f64 = 0.2;
+/// How far the data may extend beyond the outermost tick, as a fraction of a step, before the axis gets another tick.
+const MAX_OVERHANG: f64 = 0.2;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn ticks(log: bool, start: Start, values: &[f64]) -> Vec<String> {
+    /// Creates a scale with at most seven ticks, checks that it includes all drawable values, and returns its labels.
+    fn tick_labels(log: bool, start: Start, values: &[f64]) -> Vec<String> {
         let axis = Axis { log, ..Axis::default() };
         let scale = Scale::new(&axis, start, values, |scale| scale.ticks.len() <= 7);
-        for value in values.iter().filter(|value| scale.holds(**value)) {
-            assert!((-1e-9..=1.0 + 1e-9).contains(&scale.at(*value)), "{value} is not on {scale:?}");
+        for value in values.iter().filter(|value| scale.can_show(**value)) {
+            assert!((-1e-9..=1.0 + 1e-9).contains(&scale.normalise(*value)), "{value} is not on {scale:?}");
         }
         scale.ticks.into_iter().map(|(_, label)| label).collect()
     }
 
     #[test]
-    fn an_axis_has_the_steps_that_its_values_need() {
-        use Start::{Near, Zero};
-        for (log, start, values, expected) in [
-            // Equal steps are one, two or five.
-            (false, Near, &[3.0, 97.0][..], "0 20 40 60 80 100"),
-            (false, Near, &[0.0, 1.0], "0 0.2 0.4 0.6 0.8 1.0"),
-            (false, Near, &[100.0, 104.0], "100 101 102 103 104"),
-            (false, Near, &[-30.0, 20.0], "-30 -20 -10 0 10 20"),
-            // Lengths begin at zero.
+    fn ticks_suit_the_range_of_the_values() {
+        use Start::{NearData, Zero};
+        for (is_log, start, values, expected) in [
+            // Linear steps are 1, 2 or 5 times a power of ten.
+            (false, NearData, &[3.0, 97.0][..], "0 20 40 60 80 100"),
+            (false, NearData, &[0.0, 1.0], "0 0.2 0.4 0.6 0.8 1.0"),
+            (false, NearData, &[100.0, 104.0], "100 101 102 103 104"),
+            (false, NearData, &[-30.0, 20.0], "-30 -20 -10 0 10 20"),
+            // An axis for bars includes zero.
             (false, Zero, &[100.0, 104.0], "0 20 40 60 80 100"),
             (false, Zero, &[-104.0, -100.0], "-100 -80 -60 -40 -20 0"),
-            // An axis of whole numbers has no fractions.
-            (false, Near, &[3.0, 5.0], "3 4 5"),
-            (false, Near, &[3.5, 5.0], "3.5 4.0 4.5 5.0"),
-            // Logarithmic steps are as fine as there is room.
-            (true, Near, &[1.0, 100.0], "1 2 5 10 20 50 100"),
-            (true, Near, &[0.3, 4000.0], "1 10 100 1k"),
-            (true, Near, &[0.0, 3.0, 4.0], "2 5"),
-            // An axis can have one value or none.
-            (false, Near, &[4.0], "0 1 2 3 4 5 6"),
-            (false, Near, &[0.0], "0 0.2 0.4 0.6 0.8 1.0"),
+            // Integer data gets integer ticks.
+            (false, NearData, &[3.0, 5.0], "3 4 5"),
+            (false, NearData, &[3.5, 5.0], "3.5 4.0 4.5 5.0"),
+            // Logarithmic ticks are as dense as the limit allows.
+            (true, NearData, &[1.0, 100.0], "1 2 5 10 20 50 100"),
+            (true, NearData, &[0.3, 4000.0], "1 10 100 1k"),
+            (true, NearData, &[0.0, 3.0, 4.0], "2 5"),
+            // A single value still gets a range.
+            (false, NearData, &[4.0], "0 1 2 3 4 5 6"),
+            (false, NearData, &[0.0], "0 0.2 0.4 0.6 0.8 1.0"),
             (true, Zero, &[10.0], "5 10 20"),
         ] {
-            assert_eq!(ticks(log, start, values).join(" "), expected, "{values:?}");
+            assert_eq!(tick_labels(is_log, start, values).join(" "), expected, "{values:?}");
         }
-        assert_eq!(ticks(true, Near, &[1e-9, 1e9]).len(), 7);
-        assert_eq!(ticks(false, Near, &[f64::NAN]).len(), 6);
-        assert_eq!(ticks(true, Near, &[]).len(), 4);
+
+        // Very wide ranges and missing data also get ticks.
+        assert_eq!(tick_labels(true, NearData, &[1e-9, 1e9]).len(), 7);
+        assert_eq!(tick_labels(false, NearData, &[f64::NAN]).len(), 6);
+        assert_eq!(tick_labels(true, NearData, &[]).len(), 4);
     }
 }

@@ -286,7 +286,7 @@ fn latency_by_region_figure(name: &str, results: &Results) -> Option<Figure> {
 
     let mut chart =
         Chart::Bars(regions::latency_bars(Axis::new("mean latency", "ms", false), &one_series_per_row(results)));
-    chart.without_theory(); // the theory doesn't account for the disks or reads that a user may have added
+    chart.remove_theory(); // the theory doesn't account for the disks or reads that a user may have added
     let figure = Figure::new(name, "Latency by region", "Each group shows the clients in one region.", chart);
     Some(annotate(figure, results.clone(), &[Quantity::Mean]))
 }

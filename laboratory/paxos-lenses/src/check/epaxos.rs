@@ -6,7 +6,7 @@ use std::{path::Path, process::ExitCode};
 use paxos_catalogue::{Options, acceptors};
 use paxos_epaxos::{CommandId, Note, Request};
 use paxos_mutants::Mutant;
-use paxos_play::{mutants::mutant, worlds::visit};
+use paxos_play::{mutants::mutant_from_flag, worlds::visit};
 use paxos_process::NodeId;
 use paxos_quick::{flags::check::Epaxos, output::invalid};
 use paxos_sim::{Bounds, Script};
@@ -17,7 +17,7 @@ use super::ExhaustiveSearch;
 /// Builds the cluster's configuration and its requests from the flags, and runs the search.
 pub(super) fn run(flags: &Epaxos) -> anyhow::Result<ExitCode> {
     let mut setting = flags.setting().map_err(invalid)?;
-    let mut mutant = mutant(flags.mutant);
+    let mut mutant = mutant_from_flag(flags.mutant);
     let mut options = Options::default();
     let mut requests = Vec::new();
     let mut start_script = None;

@@ -1,4 +1,4 @@
-//! `paxos mutants NAME`: shows one mutant's script and its result in each layer of tests.
+//! `paxos mutants NAME`: shows the script that exposes one mutant's bug, and the outcome in each layer (kind of test).
 //!
 //! `cargo paxos` runs this command in an unoptimised program, where a full search can take many minutes. By default,
 //! the command therefore shortens the searches of simulated clusters, and says so in each row:
@@ -13,7 +13,7 @@
 use std::{process::ExitCode, time::Duration};
 
 use paxos_mutants::{
-    Exposure, Layer, Mutant, Outcome, SeedBudget, checker, failure_with_seed, replay_with_mutant, test_with_layer,
+    Exposure, Layer, Mutant, Outcome, SeedBudget, failure_with_seed, replay_with_mutant, test_with_layer,
 };
 use paxos_quick::{
     flags::mutants::Mutants,
@@ -22,14 +22,14 @@ use paxos_quick::{
 };
 use paxos_sim::Script;
 
-use super::{Row, effort, layers, words};
+use super::{Row, outcome_text, seed_budget, selected_layers};
 
 /// Lines of the form `MUTANT LAYER SEED`, with the first seed that kills the mutant in that layer.
 const KNOWN_SEEDS: &str = include_str!("../../../paxos-mutants/seeds.txt");
 
 /// The number of seeds to try in a layer that is allowed to miss the mutant. Without optimisation, they take about a
 /// second.
-const SAMPLE: SeedBudget = SeedBudget { decisions: 500, logs: 25, stores: 15, others: 25 };
+const SAMPLE_BUDGET: SeedBudget = SeedBudget { decisions: 500, logs: 25, stores: 15, others: 25 };
 
 /// The model checker reports its progress only every few seconds, so its progress line also redraws itself.
 const REDRAW_INTERVAL: Duration = Duration::from_millis(500);
@@ -46,48 +46,52 @@ pub(super) fn run(flags: &Mutants, mutant: Mutant) -> ExitCode {
     }
 
     let may_shorten = flags.layer.is_none() && !flags.json;
-    let mut row = Row { mutant, outcomes: Vec::new(), kill: None };
+    let mut row = Row { mutant, outcomes: Vec::new(), checker_result: None };
     let mut suggested_layer = None;
-    for layer in layers(flags) {
-        let shortened = if may_shorten { shorten(mutant, layer, effort(flags)) } else { None };
-        let is_shortened = shortened.is_some();
-        let outcome = shortened.unwrap_or_else(|| search(&mut row, layer, effort(flags)));
+    for layer in selected_layers(flags) {
+        let shortened_outcome = if may_shorten { run_shortened(mutant, layer, seed_budget(flags)) } else { None };
+        let is_shortened = shortened_outcome.is_some();
+        let outcome = shortened_outcome.unwrap_or_else(|| run_in_full(&mut row, layer, seed_budget(flags)));
 
         // The advice at the end uses an undecided layer as its example, if there is one.
         if is_shortened && (suggested_layer.is_none() || !outcome.is_killed()) {
             suggested_layer = Some(layer);
         }
         if !flags.json {
-            let verdict = if is_shortened && !outcome.is_killed() { "undecided" } else { words::verdict(&outcome) };
-            let shortcut = match layer {
+            let verdict =
+                if is_shortened && !outcome.is_killed() { "undecided" } else { outcome_text::verdict(&outcome) };
+            let shortcut_note = match layer {
                 _ if !is_shortened || !mutant.must_be_killed_by(layer) => "",
                 Layer::Checker => " (a counterexample saved from an earlier search)",
                 _ => " (a seed saved from an earlier search)",
             };
-            say(format_args!("{layer:<16} {verdict:<9} {}{shortcut}", words::details(mutant, layer, &outcome)));
+            say(format_args!(
+                "{layer:<16} {verdict:<9} {}{shortcut_note}",
+                outcome_text::details(mutant, layer, &outcome)
+            ));
         }
         row.outcomes.push((layer, outcome));
     }
 
     if let Some(layer) = suggested_layer {
-        let quick = if flags.quick { " --quick" } else { "" };
+        let quick_flag = if flags.quick { " --quick" } else { "" };
         say(
             "\nnote: a full search can take many minutes, so this command replays known runs or tries only a few seeds",
         );
         say(format_args!(
-            "help: to run a full search, select its layer: `{} mutants {mutant}{quick} --layer {layer}`",
+            "help: to run a full search, select its layer: `{} mutants {mutant}{quick_flag} --layer {layer}`",
             called()
         ));
     }
     if flags.json {
-        say(row.json());
+        say(row.to_json());
     }
-    ExitCode::from(u8::from(!row.is_dead()))
+    ExitCode::from(u8::from(!row.is_killed()))
 }
 
 /// Replays a known run or tries a few seeds in place of a layer's search. Returns `None` if the layer has to run in
 /// full, either because it has no long search or because the known run no longer kills the mutant.
-fn shorten(mutant: Mutant, layer: Layer, effort: SeedBudget) -> Option<Outcome> {
+fn run_shortened(mutant: Mutant, layer: Layer, budget: SeedBudget) -> Option<Outcome> {
     match layer {
         _ if layer.blind_to(mutant).is_some() => None,
         Layer::Unit | Layer::Script => None,
@@ -95,58 +99,68 @@ fn shorten(mutant: Mutant, layer: Layer, effort: SeedBudget) -> Option<Outcome> 
         Layer::Simulation | Layer::Linearizability if mutant.must_be_killed_by(layer) => {
             rerun_known_seed(mutant, layer)
         }
-        Layer::Simulation | Layer::Linearizability => Some(sample(mutant, layer, effort)),
+        Layer::Simulation | Layer::Linearizability => Some(try_first_seeds(mutant, layer, budget)),
     }
 }
 
+/// Replays the mutant's stored script in place of a model checker search. Returns `None` if the script doesn't fail.
 fn replay_counterexample(mutant: Mutant) -> Option<Outcome> {
     // The other mutants' scripts weren't found by the model checker.
     let Exposure::Search(..) = mutant.exposure() else { return None };
-    replay_with_mutant(mutant, mutant.script(), true).ok()?.failure?;
+    let inject_bug = true;
+    replay_with_mutant(mutant, mutant.script(), inject_bug).ok()?.failure?;
 
     let script = Script::parse(mutant.script()).ok()?;
     let (_, choices) = script.texts();
     Some(Outcome::Dies(format!("{} choices", choices.len())))
 }
 
+/// Runs the seed that [`KNOWN_SEEDS`] lists for this mutant and layer. Returns `None` if there is no such seed or it no
+/// longer kills the mutant.
 fn rerun_known_seed(mutant: Mutant, layer: Layer) -> Option<Outcome> {
     let prefix = format!("{mutant} {layer} ");
     let seed = KNOWN_SEEDS.lines().find_map(|line| line.strip_prefix(&prefix)?.parse().ok())?;
     try_seed(seed, mutant, layer).map(Outcome::Dies)
 }
 
-fn sample(mutant: Mutant, layer: Layer, effort: SeedBudget) -> Outcome {
-    let outcome = test_with_layer(mutant, layer, SAMPLE);
+/// Tries only the seeds in [`SAMPLE_BUDGET`]. If the mutant survives, the outcome says how many seeds a full search
+/// has.
+fn try_first_seeds(mutant: Mutant, layer: Layer, full_budget: SeedBudget) -> Outcome {
+    let outcome = test_with_layer(mutant, layer, SAMPLE_BUDGET);
     if outcome.is_killed() {
         return outcome;
     }
-    let [tried, total] = [SAMPLE, effort].map(|effort| grouped(effort.seeds(mutant, layer) as usize));
+
+    let [tried, total] = [SAMPLE_BUDGET, full_budget].map(|budget| grouped(budget.seeds(mutant, layer) as usize));
     Outcome::Survives(format!("not caught by the first {tried} of {total} seeds"))
 }
 
 /// Runs a layer in full, with a progress bar for a search. Stores the model checker's detailed result in `row`.
-fn search(row: &mut Row, layer: Layer, effort: SeedBudget) -> Outcome {
+fn run_in_full(row: &mut Row, layer: Layer, budget: SeedBudget) -> Outcome {
     let mutant = row.mutant;
     match layer {
         Layer::Checker if matches!(mutant.exposure(), Exposure::Search(..)) => {
             let bar = styled_bar("searching: {human_pos} states after {elapsed}", 0, false);
             bar.enable_steady_tick(REDRAW_INTERVAL);
-            row.kill = model_check_mutant(mutant, &mut |progress| bar.set_position(progress.states as u64));
+            row.checker_result =
+                paxos_mutants::model_check_mutant(mutant, &mut |progress| bar.set_position(progress.states as u64));
             bar.finish_and_clear();
-            Outcome::from_counterexample(row.kill.as_ref().and_then(|kill| kill.counterexample.as_ref()))
+            Outcome::from_counterexample(row.checker_result.as_ref().and_then(|result| result.counterexample.as_ref()))
         }
         Layer::Simulation | Layer::Linearizability if layer.blind_to(mutant).is_none() => {
-            let seeds = effort.seeds(mutant, layer);
-            let bar = styled_bar("searching {bar:30} {human_pos}/{human_len} seeds, at most {eta} to go", seeds, false);
-            let death = bar.wrap_iter(0..seeds).find_map(|seed| try_seed(seed, mutant, layer));
+            let seed_count = budget.seeds(mutant, layer);
+            let bar =
+                styled_bar("searching {bar:30} {human_pos}/{human_len} seeds, at most {eta} to go", seed_count, false);
+            let failure = bar.wrap_iter(0..seed_count).find_map(|seed| try_seed(seed, mutant, layer));
             bar.finish_and_clear();
-            death.map_or_else(|| Outcome::Survives(format!("{seeds} seeds")), Outcome::Dies)
+            failure.map_or_else(|| Outcome::Survives(format!("{seed_count} seeds")), Outcome::Dies)
         }
-        _ => test_with_layer(mutant, layer, effort),
+        _ => test_with_layer(mutant, layer, budget),
     }
 }
 
 /// Describes how `seed` kills the mutant, or returns `None` if it doesn't.
 fn try_seed(seed: u64, mutant: Mutant, layer: Layer) -> Option<String> {
-    failure_with_seed(seed, mutant, true, layer).map(|how| format!("seed {seed}: {how}"))
+    let inject_bug = true;
+    failure_with_seed(seed, mutant, inject_bug, layer).map(|failure| format!("seed {seed}: {failure}"))
 }
