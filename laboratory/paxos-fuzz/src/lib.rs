@@ -31,8 +31,8 @@
 //! - Paxos trusts the nodes in its cluster, so the targets don't send a process forged messages from those nodes. The
 //!   only exception is `parts`, which sends forged snapshot parts.
 
-// The header filter of `paxos-etcd`. With a dependency on that crate, the first build of the laboratory would include
-// the whole gRPC server.
+// The HTTP/2 header filter from `paxos-etcd`. It is included by path, because a dependency on that crate would add the
+// whole gRPC server to the laboratory's first build.
 #[path = "../../../crates/paxos-etcd/src/frames.rs"]
 mod frames;
 #[path = "../../../crates/paxos-etcd/src/headers.rs"]
@@ -42,5 +42,5 @@ mod runner;
 mod targets;
 
 pub use mutator::Mutator;
-pub use runner::{Crash, Progress, attempt, fuzz};
+pub use runner::{Crash, Progress, fuzz, try_input};
 pub use targets::{Seed, Target};

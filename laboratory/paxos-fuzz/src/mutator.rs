@@ -1,89 +1,101 @@
-//! Creates new inputs from old ones. The same seed gives the same inputs.
+//! Generates fuzzing inputs by randomly mutating existing ones. The same seed always produces the same inputs.
 //!
-//! The mutator knows only two things about the formats: lengths and counters are little-endian numbers, and data
-//! consists of parts, one after the other. It often sets a number to a limit of its range, because mistakes are most
-//! likely there.
+//! The mutator makes only two assumptions about data formats: lengths and counters are little-endian integers, and data
+//! is a sequence of parts. It often sets an integer to a boundary value, because that is where bugs are most likely.
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-/// Creates inputs from other inputs, with random changes that a seed selects.
+/// A seeded generator that derives new inputs from existing ones.
 #[derive(Clone, Debug)]
 pub struct Mutator {
     rng: ChaCha8Rng,
-    longest: usize,
+    max_input_bytes: usize,
 }
 
 impl Mutator {
-    /// Creates a mutator for inputs of at most `longest` bytes.
+    /// Creates a mutator whose inputs are at most `max_input_bytes` long.
     #[must_use]
-    pub fn new(seed: u64, longest: usize) -> Self {
-        Self { rng: ChaCha8Rng::seed_from_u64(seed), longest }
+    pub fn new(seed: u64, max_input_bytes: usize) -> Self {
+        Self { rng: ChaCha8Rng::seed_from_u64(seed), max_input_bytes }
     }
 
-    /// Returns one of `inputs` with one to eight changes. In rare cases, and if there are no `inputs`, returns random
-    /// bytes.
+    /// Returns one of `inputs` with one to eight mutations applied. Occasionally, or if `inputs` is empty, it returns
+    /// random bytes instead.
     pub fn next(&mut self, inputs: &[Vec<u8>]) -> Vec<u8> {
         if inputs.is_empty() || self.rng.random_ratio(1, 64) {
-            let length = self.rng.random_range(0..=self.longest.min(256));
+            let length = self.rng.random_range(0..=self.max_input_bytes.min(256));
             return (0..length).map(|_| self.rng.random()).collect();
         }
-        let mut bytes = self.one_of(inputs).clone();
+
+        let mut bytes = self.pick_input(inputs).clone();
         for _ in 0..self.rng.random_range(1..=8) {
-            self.change(&mut bytes, inputs);
+            self.mutate(&mut bytes, inputs);
         }
-        bytes.truncate(self.longest);
+        bytes.truncate(self.max_input_bytes);
         bytes
     }
 
-    fn one_of<'a>(&mut self, inputs: &'a [Vec<u8>]) -> &'a Vec<u8> {
+    fn pick_input<'a>(&mut self, inputs: &'a [Vec<u8>]) -> &'a Vec<u8> {
         &inputs[self.rng.random_range(0..inputs.len())]
     }
 
-    fn change(&mut self, bytes: &mut Vec<u8>, inputs: &[Vec<u8>]) {
-        let at = self.rng.random_range(0..=bytes.len());
-        let length = self.rng.random_range(0..=(bytes.len() - at).min(64));
+    /// Applies one random mutation to a range of up to 64 bytes.
+    fn mutate(&mut self, bytes: &mut Vec<u8>, inputs: &[Vec<u8>]) {
+        let offset = self.rng.random_range(0..=bytes.len());
+        let length = self.rng.random_range(0..=(bytes.len() - offset).min(64));
+
         match self.rng.random_range(0..9) {
-            0 => bytes.truncate(at),
-            1 => drop(bytes.drain(at..at + length)),
-            2 => bytes.extend_from_within(at..at + length),
+            // Truncate the input.
+            0 => bytes.truncate(offset),
+            // Delete the range.
+            1 => drop(bytes.drain(offset..offset + length)),
+            // Append a copy of the range.
+            2 => bytes.extend_from_within(offset..offset + length),
+            // Duplicate the range in place.
             3 => {
-                let piece = bytes[at..at + length].to_vec();
-                bytes.splice(at..at, piece).for_each(drop);
+                let duplicate = bytes[offset..offset + length].to_vec();
+                bytes.splice(offset..offset, duplicate).for_each(drop);
             }
-            4 => bytes[at..at + length].fill(0),
-            // A part of another input: this mixes the records of two logs, or two versions of a format.
+            // Zero the range.
+            4 => bytes[offset..offset + length].fill(0),
+            // Replace the range with part of another input, to mix the records of two logs or two versions of a format.
             5 => {
-                let other = self.one_of(inputs).clone();
-                let from = self.rng.random_range(0..=other.len());
-                bytes.splice(at..at + length, other[from..].iter().take(256).copied()).for_each(drop);
+                let other_input = self.pick_input(inputs).clone();
+                let start = self.rng.random_range(0..=other_input.len());
+                bytes.splice(offset..offset + length, other_input[start..].iter().take(256).copied()).for_each(drop);
             }
-            6 => self.number(bytes, at),
-            7 => bytes.insert(at, self.rng.random()),
+            6 => self.mutate_integer(bytes, offset),
+            // Insert a random byte.
+            7 => bytes.insert(offset, self.rng.random()),
+            // Flip one bit.
             _ => {
-                if let Some(byte) = bytes.get_mut(at) {
+                if let Some(byte) = bytes.get_mut(offset) {
                     *byte ^= 1 << self.rng.random_range(0..8);
                 }
             }
         }
     }
 
-    /// Replaces a number of 1, 2, 4 or 8 bytes by a limit or a power of two, or changes it by 1.
-    fn number(&mut self, bytes: &mut [u8], at: usize) {
+    /// Treats 1, 2, 4 or 8 bytes at `offset` as an integer, and either sets it to a boundary value or a power of two,
+    /// or changes it by 1.
+    fn mutate_integer(&mut self, bytes: &mut [u8], offset: usize) {
         let width = 1 << self.rng.random_range(0..4);
-        let Some(place) = bytes.get_mut(at..at + width) else { return };
-        let mut number = [0; 8];
-        number[..width].copy_from_slice(place);
-        let was = u64::from_le_bytes(number);
-        let top = u64::MAX >> (64 - 8 * width);
-        let now = match self.rng.random_range(0..6) {
+        let Some(field) = bytes.get_mut(offset..offset + width) else { return };
+        let mut padded = [0; 8];
+        padded[..width].copy_from_slice(field);
+        let old_value = u64::from_le_bytes(padded);
+        let max_value = u64::MAX >> (64 - 8 * width);
+
+        let new_value = match self.rng.random_range(0..6) {
             0 => 0,
-            1 => top,
-            2 => top / 2,
+            1 => max_value,
+            2 => max_value / 2,
             3 => 1 << self.rng.random_range(0..8 * width),
-            4 => was.wrapping_add(1),
-            _ => was.wrapping_sub(1),
+            4 => old_value.wrapping_add(1),
+            _ => old_value.wrapping_sub(1),
         };
-        place.copy_from_slice(&now.to_le_bytes()[..width]);
+
+        field.copy_from_slice(&new_value.to_le_bytes()[..width]);
     }
 }

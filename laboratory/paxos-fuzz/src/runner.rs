@@ -1,4 +1,4 @@
-//! Runs a target until it fails, or until the caller stops it.
+//! The fuzzing loop, which feeds inputs to a target until one fails or the caller stops it.
 
 use std::{
     panic::catch_unwind,
@@ -12,59 +12,66 @@ use crate::{Mutator, Target};
 /// The progress of a fuzzing run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
-    /// The number of inputs so far.
+    /// The number of inputs tested so far.
     pub executions: u64,
-    /// The time so far.
-    pub took: Duration,
+    /// The time since the run started.
+    pub elapsed: Duration,
 }
 
 impl Progress {
-    /// Inputs per second.
+    /// Returns the average number of inputs tested per second.
     #[must_use]
     pub fn per_second(&self) -> f64 {
-        self.executions as f64 / self.took.as_secs_f64().max(1e-9)
+        self.executions as f64 / self.elapsed.as_secs_f64().max(1e-9)
     }
 }
 
-/// An input for which a rule does not hold.
+/// An input that made a target panic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Crash {
-    /// The input.
+    /// The failing input.
     pub input: Vec<u8>,
-    /// The message of the panic.
-    pub what: String,
+    /// The panic message.
+    pub message: String,
 }
 
-/// Runs a target on one input.
+/// Runs a target on one input, catching any panic.
 ///
 /// # Errors
 ///
-/// The message of the panic, if there was one.
-pub fn attempt(target: &Target, input: &[u8]) -> Result<(), String> {
+/// Returns the panic message if the target panics.
+pub fn try_input(target: &Target, input: &[u8]) -> Result<(), String> {
     catch_unwind(|| target.run(input)).map_err(|panic| panic_message(&*panic).to_owned())
 }
 
-/// Runs a target on its seeds, and then on inputs that are created from them. The random numbers for these inputs come
-/// from `seed`. After each input, `goes_on` decides whether to continue.
+/// Runs a target on its seed inputs, and then on random mutations of them. `rng_seed` determines the mutations. After
+/// each input, `should_continue` decides whether to test another.
 ///
 /// # Errors
 ///
-/// The first input for which a rule does not hold.
-pub fn fuzz(target: &Target, seed: u64, mut goes_on: impl FnMut(Progress) -> bool) -> Result<Progress, Box<Crash>> {
-    let seeds: Vec<Vec<u8>> = (target.seeds)().into_iter().map(|(_, bytes)| bytes).collect();
-    let mut mutator = Mutator::new(seed, target.longest);
-    let (mut executions, start) = (0, Instant::now());
+/// Returns the first input that makes the target panic.
+pub fn fuzz(
+    target: &Target,
+    rng_seed: u64,
+    mut should_continue: impl FnMut(Progress) -> bool,
+) -> Result<Progress, Box<Crash>> {
+    let seed_inputs: Vec<Vec<u8>> = (target.seeds)().into_iter().map(|(_, bytes)| bytes).collect();
+    let mut mutator = Mutator::new(rng_seed, target.max_input_bytes);
+    let mut executions = 0;
+    let start = Instant::now();
+
     loop {
-        let input = match usize::try_from(executions).ok().and_then(|nth| seeds.get(nth)) {
-            Some(seed) => seed.clone(),
-            None => mutator.next(&seeds),
+        let input = match usize::try_from(executions).ok().and_then(|index| seed_inputs.get(index)) {
+            Some(seed_input) => seed_input.clone(),
+            None => mutator.next(&seed_inputs),
         };
-        if let Err(what) = attempt(target, &input) {
-            return Err(Box::new(Crash { input, what }));
+        if let Err(message) = try_input(target, &input) {
+            return Err(Box::new(Crash { input, message }));
         }
+
         executions += 1;
-        let progress = Progress { executions, took: start.elapsed() };
-        if !goes_on(progress) {
+        let progress = Progress { executions, elapsed: start.elapsed() };
+        if !should_continue(progress) {
             return Ok(progress);
         }
     }

@@ -1,4 +1,8 @@
-//! A client finds its cluster and the leader, as in `paxos-kv/src/client`.
+//! A simulated client, which finds its cluster and that cluster's leader, as in `paxos-kv/src/client`.
+//!
+//! To decide which cluster to trust, a client runs a *survey*: one round of handshakes with all its configured
+//! addresses. If it later switches to another cluster, it starts a new *era*, in which its old sessions and connections
+//! are no longer valid.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,204 +18,253 @@ use paxos_kv::{Ask, Query, Reply};
 use paxos_process::NodeId;
 
 use crate::{
+    checker::{Cluster, DocumentedLimit},
     clock::ms,
-    judge::{Cluster, Limit},
     mutant,
     node::{Addresses, Server},
-    world::{DESK, Miss, World},
+    world::{CLIENT_MACHINE, ConnectError, World},
 };
 
+/// A client of the key-value store. It is used by simulated users, by the operator's tools and by starting nodes.
 pub(crate) struct Client {
     pub(crate) world: Rc<World>,
+    /// The machine on which the client runs.
     machine: String,
-    pub(crate) view: ClusterView<String>,
-    /// The belief of a tool.
-    bound: Option<TrustedCluster>,
+    pub(crate) cluster_view: ClusterView<String>,
+    /// The only cluster that a tool may connect to. `None` for other clients.
+    trusted_cluster: Option<TrustedCluster>,
+    /// The open connection to each node, and the era in which it was opened.
     connections: BTreeMap<NodeId, (Rc<Server>, Era)>,
-    search: LeaderSearch,
-    /// Only for the judge: the clusters that have had enough of the answers in a survey. `None` while no node had a
-    /// cluster ID.
-    entitled: Option<BTreeSet<Cluster>>,
+    leader_search: LeaderSearch,
+    /// The clusters that the client may rightly trust, because they sent enough of the responses in a survey. `None` as
+    /// long as no node has had a cluster ID. Only the checks use this.
+    legitimate_clusters: Option<BTreeSet<Cluster>>,
 }
 
-/// The final answer to a request.
-pub(crate) struct Answer {
+/// The final response to a request, along with the node that sent it.
+pub(crate) struct Response {
     pub(crate) reply: Reply,
     pub(crate) server: Rc<Server>,
     pub(crate) era: Era,
 }
 
 impl Client {
-    pub(crate) fn new(world: &Rc<World>, machine: &str, given: Addresses) -> Self {
-        let search = LeaderSearch::starting_at(*given.keys().next().expect("a client has an address"));
+    pub(crate) fn new(world: &Rc<World>, machine: &str, addresses: Addresses) -> Self {
+        let leader_search = LeaderSearch::starting_at(*addresses.keys().next().expect("a client has an address"));
         Self {
             world: Rc::clone(world),
             machine: machine.into(),
-            view: ClusterView::new(given),
-            bound: None,
+            cluster_view: ClusterView::new(addresses),
+            trusted_cluster: None,
             connections: BTreeMap::new(),
-            search,
-            entitled: None,
+            leader_search,
+            legitimate_clusters: None,
         }
     }
 
-    /// The client of a tool whose user means this `cluster`. `None` if it believes no cluster.
-    pub(crate) async fn of_tool(world: &Rc<World>, given: &Addresses, cluster: Cluster) -> Option<Self> {
-        let mut client =
-            Self { view: ClusterView::with_bound_key(given.clone()), ..Self::new(world, DESK, given.clone()) };
-        let survey =
-            client.survey(Survey::for_tool(given.keys().copied(), world.now(), world.now() + DEADLINE), None).await;
-        client.bound = Some(mutant::belief_of_tool(world.setup.mutant, survey.trusted_cluster().ok()?));
-        if client.entitled.iter().flatten().any(|other| *other != cluster) {
-            world.judge.end_at(Limit::ToolMeetsStrangers);
+    /// Creates the client for a tool that the operator aims at `intended_cluster`. Returns `None` if its survey doesn't
+    /// find a cluster to trust.
+    pub(crate) async fn for_tool(world: &Rc<World>, addresses: &Addresses, intended_cluster: Cluster) -> Option<Self> {
+        let mut client = Self {
+            cluster_view: ClusterView::with_bound_key(addresses.clone()),
+            ..Self::new(world, CLIENT_MACHINE, addresses.clone())
+        };
+        let survey = client
+            .run_survey(Survey::for_tool(addresses.keys().copied(), world.now(), world.now() + REQUEST_TIMEOUT), None)
+            .await;
+        client.trusted_cluster = Some(mutant::trusted_cluster(world.setup.mutant, survey.trusted_cluster().ok()?));
+
+        if client.legitimate_clusters.iter().flatten().any(|other| *other != intended_cluster) {
+            world.checker.end_beyond_limit(DocumentedLimit::ToolMeetsOtherCluster);
         }
-        client.entitled = Some([cluster].into());
+        client.legitimate_clusters = Some([intended_cluster].into());
         Some(client)
     }
 
-    /// Asks one node after the other until the leader answers. A write names the era of its `session`.
-    pub(crate) async fn ask(&mut self, ask: Ask, session: Option<Era>) -> Option<Answer> {
-        let deadline = self.world.now() + DEADLINE;
-        let mut pause = ms(4);
+    /// Sends a request to one node after another until the leader responds, or returns `None` after
+    /// [`REQUEST_TIMEOUT`]. A write passes the era of its session, and is abandoned if the client switches to another
+    /// cluster.
+    pub(crate) async fn request_from_leader(&mut self, request: Ask, session_era: Option<Era>) -> Option<Response> {
+        let deadline = self.world.now() + REQUEST_TIMEOUT;
+        let mut backoff = ms(4);
+
         while self.world.now() < deadline {
-            let node = self.search.next_node();
-            let server = self.connection(node).await;
-            let era = self.view.era();
-            if session.is_some_and(|session| {
-                mutant::fate(self.world.setup.mutant, WriteAction::decide(session, era, true)) != WriteAction::Send
-            }) {
-                self.world.judge.count("sessions ended with their cluster");
-                return None;
+            let node = self.leader_search.next_node();
+            let server = self.connect(node).await;
+            let era = self.cluster_view.era();
+            if let Some(session_era) = session_era {
+                let may_have_executed = true;
+                let action = WriteAction::decide(session_era, era, may_have_executed);
+                if mutant::write_action(self.world.setup.mutant, action) != WriteAction::Send {
+                    self.world.checker.count("sessions ended with their cluster");
+                    return None;
+                }
             }
+
             let reply = match &server {
-                Some(server) => self.ask_on(server, ask.clone()).await,
+                Some(server) => self.send_once(server, request.clone()).await,
                 None => None,
             };
             match reply.zip(server) {
                 Some((Reply::NotLeader { leader }, server)) => {
+                    // Fetch the members, since the client may not know the leader's address yet.
                     if leader.is_some() {
-                        self.ask_on(&server, Ask::Members).await;
+                        self.send_once(&server, Ask::Members).await;
                     }
-                    self.search.on_failure(node, leader, self.view.nodes());
+                    self.leader_search.on_failure(node, leader, self.cluster_view.nodes());
                 }
-                None | Some((Reply::Unknown, _)) => self.search.on_failure(node, None, self.view.nodes()),
+                None | Some((Reply::Unknown, _)) => {
+                    self.leader_search.on_failure(node, None, self.cluster_view.nodes())
+                }
                 Some((Reply::Busy, _)) => {}
                 Some((reply, server)) => {
-                    self.search.on_success();
-                    return Some(self.accept(reply, server));
+                    self.leader_search.on_success();
+                    return Some(self.accept_reply(reply, server));
                 }
             }
-            self.world.clock.sleep(pause).await;
-            pause = ms(250).min(2 * pause);
+
+            self.world.clock.sleep(backoff).await;
+            backoff = ms(250).min(2 * backoff);
         }
         None
     }
 
-    /// Every node answers requests about the members. So a read finds the leader first.
-    pub(crate) async fn ask_about_members(&mut self, ask: Ask) -> Option<Answer> {
-        let deadline = self.world.now() + DEADLINE;
+    /// Sends a membership request to the leader. Any node would respond to such a request, so the client first finds
+    /// the leader with a read.
+    pub(crate) async fn query_membership(&mut self, request: Ask) -> Option<Response> {
+        let deadline = self.world.now() + REQUEST_TIMEOUT;
         while self.world.now() < deadline {
-            let read = self.ask(Ask::Read(Query::Get { key: [].as_slice().into() }), None).await?;
-            if let Some(reply) = self.ask_on(&read.server, ask.clone()).await {
-                return Some(Answer { reply, ..read });
+            let read_response =
+                self.request_from_leader(Ask::Read(Query::Get { key: [].as_slice().into() }), None).await?;
+            if let Some(reply) = self.send_once(&read_response.server, request.clone()).await {
+                return Some(Response { reply, ..read_response });
             }
         }
         None
     }
 
-    /// Asks once, on a [`connection`](Self::connection).
-    pub(crate) async fn ask_on(&mut self, server: &Server, ask: Ask) -> Option<Reply> {
-        let reply = self.world.ask(&self.machine, server, ask, ATTEMPT).await;
+    /// Sends a request once, to a node returned by [`connect`](Self::connect). Drops the connection if there is no
+    /// reply.
+    pub(crate) async fn send_once(&mut self, server: &Server, request: Ask) -> Option<Reply> {
+        let reply = self.world.send_request(&self.machine, server, request, ATTEMPT_TIMEOUT).await;
         match &reply {
-            Some(Reply::Members(report)) => self.view.update_members(report, self.view.era()),
+            Some(Reply::Members(report)) => self.cluster_view.update_members(report, self.cluster_view.era()),
             Some(_) => {}
             None => _ = self.connections.remove(&server.node.id),
         }
         reply
     }
 
-    /// The client takes this reply for one of its own cluster.
-    pub(crate) fn accept(&mut self, reply: Reply, server: Rc<Server>) -> Answer {
+    /// Accepts a reply as coming from the client's own cluster, and fails the run if the client shouldn't have trusted
+    /// the sender.
+    pub(crate) fn accept_reply(&mut self, reply: Reply, server: Rc<Server>) -> Response {
         let cluster = server.node.cluster;
-        if !self.entitled.get_or_insert_with(|| [cluster].into()).contains(&cluster) {
-            let caller = if self.bound.is_some() { "tool" } else { "client" };
-            self.world.judge.complain(format!(
-                "a {caller} mistook a response from {cluster} at {} for one from its own cluster",
+        if !self.legitimate_clusters.get_or_insert_with(|| [cluster].into()).contains(&cluster) {
+            let client_kind = if self.trusted_cluster.is_some() { "tool" } else { "client" };
+            self.world.checker.fail_with_message(format!(
+                "a {client_kind} mistook a response from {cluster} at {} for one from its own cluster",
                 server.address
             ));
         }
-        Answer { reply, server, era: self.view.era() }
+        Response { reply, server, era: self.cluster_view.era() }
     }
 
-    /// A connection of the current era.
-    pub(crate) async fn connection(&mut self, node: NodeId) -> Option<Rc<Server>> {
-        let era = self.view.era();
-        if let Some((server, _)) = self.connections.get(&node).filter(|(it, its)| *its == era && !it.has_ended.get()) {
+    /// Returns a connection to `node` for the current era, reusing an open one if possible.
+    pub(crate) async fn connect(&mut self, node: NodeId) -> Option<Rc<Server>> {
+        let era = self.cluster_view.era();
+        if let Some((server, connection_era)) = self.connections.get(&node)
+            && *connection_era == era
+            && !server.has_stopped.get()
+        {
             return Some(Rc::clone(server));
         }
-        if self.view.needs_survey() {
-            let survey = self.survey(self.survey_for(node), None).await;
-            self.view.choose_cluster(&survey).ok()?;
+
+        if self.cluster_view.needs_survey() {
+            let survey = self.run_survey(self.new_survey(node), None).await;
+            self.cluster_view.choose_cluster(&survey).ok()?;
         }
-        for address in self.view.addresses(node) {
-            let reached = self.world.call(&self.machine, &address, ATTEMPT).await.ok().filter(|it| it.node.id == node);
-            let Some(server) =
-                reached.filter(|it| self.bound.iter().all(|belief| belief.check_for_client(&it.claim()).is_ok()))
-            else {
-                self.view.on_connect_failure(node, &address, era);
+
+        for address in self.cluster_view.addresses(node) {
+            let reached = self
+                .world
+                .connect(&self.machine, &address, ATTEMPT_TIMEOUT)
+                .await
+                .ok()
+                .filter(|server| server.node.id == node);
+            let Some(server) = reached.filter(|server| {
+                self.trusted_cluster.iter().all(|trusted| trusted.check_for_client(&server.cluster_claim()).is_ok())
+            }) else {
+                self.cluster_view.on_connect_failure(node, &address, era);
                 continue;
             };
-            let Err(refusal) = self.view.admit(node, &address, &server.claim(), era) else {
+
+            let Err(rejection) = self.cluster_view.admit(node, &address, &server.cluster_claim(), era) else {
                 self.connections.insert(node, (Rc::clone(&server), era));
                 return Some(server);
             };
-            if refusal.needs_survey {
-                let survey = self.survey(self.survey_for(node), Some(self.view.configured_addresses().len())).await;
-                self.view.switch_if_replaced(&survey, era);
+            if rejection.needs_survey {
+                let survey =
+                    self.run_survey(self.new_survey(node), Some(self.cluster_view.configured_addresses().len())).await;
+                self.cluster_view.switch_if_replaced(&survey, era);
             }
         }
         None
     }
 
-    fn survey_for(&self, node: NodeId) -> Survey<NodeId> {
+    fn new_survey(&self, node: NodeId) -> Survey<NodeId> {
         Survey::for_client(
-            self.view.configured_addresses().keys().copied(),
+            self.cluster_view.configured_addresses().keys().copied(),
             node,
-            ATTEMPT,
+            ATTEMPT_TIMEOUT,
             self.world.now(),
-            self.world.now() + DEADLINE,
+            self.world.now() + REQUEST_TIMEOUT,
         )
     }
 
-    /// The manual lets the client believe a cluster with more than half of `total` answers, or else of those that it
-    /// gets.
-    async fn survey(&mut self, mut survey: Survey<NodeId>, total: Option<usize>) -> Survey<NodeId> {
+    /// Runs a survey, and records which cluster the documentation allows the client to trust as a result. If
+    /// `address_count` is given, that cluster must respond at more than half of that many addresses. Otherwise it must
+    /// send more than half of the responses that arrive.
+    async fn run_survey(&mut self, mut survey: Survey<NodeId>, address_count: Option<usize>) -> Survey<NodeId> {
         let world = &self.world;
-        world.clock.sleep(4 * world.delay()).await;
-        let mut calls: Vec<_> =
-            self.view.configured_addresses().iter().map(|(node, at)| (*node, world.reach(&self.machine, at))).collect();
-        calls.retain(|(_, reached)| reached.as_ref().err() != Some(&Miss::Silent));
-        calls.sort_by_cached_key(|_| world.random());
-        let mut votes = Vec::new();
-        for (node, reached) in calls {
-            let server = reached.ok().filter(|it| it.node.id == node);
-            votes.extend(
-                server.iter().filter(|it| !it.memory.borrow().known.cluster_id().is_empty()).map(|it| it.node.cluster),
-            );
+        // The handshakes take two round trips.
+        world.clock.sleep(4 * world.random_delay()).await;
+
+        // Every address that doesn't time out produces a result, in random order.
+        let mut attempts: Vec<_> = self
+            .cluster_view
+            .configured_addresses()
+            .iter()
+            .map(|(node, address)| (*node, world.try_reach(&self.machine, address)))
+            .collect();
+        attempts.retain(|(_, reached)| reached.as_ref().err() != Some(&ConnectError::TimedOut));
+        attempts.sort_by_cached_key(|_| world.random());
+
+        let mut responding_clusters = Vec::new();
+        for (node, reached) in attempts {
+            let server = reached.ok().filter(|server| server.node.id == node);
+            if let Some(server) = &server
+                && !server.memory.borrow().known_ids.cluster_id().is_empty()
+            {
+                responding_clusters.push(server.node.cluster);
+            }
             if survey.wait_deadline().is_some() {
-                survey.record_result(node, server.map(|it| it.claim()), world.now());
+                survey.record_result(node, server.map(|server| server.cluster_claim()), world.now());
             }
         }
-        if self.entitled.is_some() || (total.is_none() && !votes.is_empty()) {
-            let wins =
-                |cluster: &&Cluster| total.unwrap_or(votes.len()) < 2 * votes.iter().filter(|it| it == cluster).count();
-            self.entitled.get_or_insert_default().extend(votes.iter().find(wins));
+
+        if self.legitimate_clusters.is_some() || (address_count.is_none() && !responding_clusters.is_empty()) {
+            let survey_size = address_count.unwrap_or(responding_clusters.len());
+            let has_majority = |cluster: &&Cluster| {
+                2 * responding_clusters.iter().filter(|other| other == cluster).count() > survey_size
+            };
+            self.legitimate_clusters.get_or_insert_default().extend(responding_clusters.iter().find(has_majority));
         }
+
         world.clock.sleep(survey.wait_deadline().unwrap_or_default().saturating_sub(world.now())).await;
         survey
     }
 }
 
-// These are the defaults of a real client.
-pub(crate) const DEADLINE: Duration = ms(10_000);
-const ATTEMPT: Duration = ms(1_000);
+// A real client's default timeouts for a whole request and for a single attempt.
+pub(crate) const REQUEST_TIMEOUT: Duration = ms(10_000);
+const ATTEMPT_TIMEOUT: Duration = ms(1_000);

@@ -1,7 +1,8 @@
-//! Virtual time, and the tasks that wait in it.
+//! A single-threaded async executor that runs in virtual time.
 //!
-//! Each thread of a real node, client or operator is a task here, so that its code reads from top to bottom. Only one
-//! task runs at a time, in the order of the agenda. So a seed always gives the same run.
+//! Each thread of a real node, client or operator becomes an async task here, so that its code reads from top to
+//! bottom. Only one task runs at a time, in the order of the scheduled wake-ups, so a seed always produces the same
+//! run.
 
 use std::{
     cell::{Cell, RefCell},
@@ -15,104 +16,111 @@ use std::{
 
 use paxos_sim::timed::Agenda;
 
-/// The time and the tasks of one run.
+/// The virtual time and the tasks of one run.
 #[derive(Default)]
 pub(crate) struct Clock {
     now: Cell<Duration>,
-    agenda: RefCell<Agenda<Task>>,
-    /// A task that has ended, or that runs now, is `None`.
-    tasks: RefCell<Vec<Option<Work>>>,
-    current: Cell<Task>,
+    /// The scheduled wake-ups, ordered by time.
+    agenda: RefCell<Agenda<TaskId>>,
+    /// The future of each task, or `None` if the task has finished or is currently being polled.
+    tasks: RefCell<Vec<Option<TaskFuture>>>,
+    current_task: Cell<TaskId>,
 }
 
-type Work = Pin<Box<dyn Future<Output = ()>>>;
+type TaskFuture = Pin<Box<dyn Future<Output = ()>>>;
 
-/// The name of a task.
+/// Identifies a task.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Task(usize);
+pub(crate) struct TaskId {
+    index: usize,
+}
 
 impl Clock {
     pub(crate) fn now(&self) -> Duration {
         self.now.get()
     }
 
-    pub(crate) fn spawn(&self, work: impl Future<Output = ()> + 'static) -> Task {
-        let task = Task(self.tasks.borrow().len());
-        self.tasks.borrow_mut().push(Some(Box::pin(work)));
-        self.wake(task, self.now());
+    pub(crate) fn spawn(&self, future: impl Future<Output = ()> + 'static) -> TaskId {
+        let task = TaskId { index: self.tasks.borrow().len() };
+        self.tasks.borrow_mut().push(Some(Box::pin(future)));
+        self.schedule_wake_up(task, self.now());
         task
     }
 
-    /// Ends another task where it waits.
-    pub(crate) fn cancel(&self, task: Task) {
-        self.tasks.borrow_mut()[task.0] = None;
+    /// Cancels a task other than the current one, at the point where it is waiting.
+    pub(crate) fn cancel(&self, task: TaskId) {
+        self.tasks.borrow_mut()[task.index] = None;
     }
 
-    /// Ends all tasks. They refer to their world, so its memory is not freed without this call.
+    /// Cancels all tasks. They hold references to the world that owns this clock, so without this call its memory would
+    /// leak.
     pub(crate) fn cancel_all(&self) {
         self.tasks.take();
     }
 
-    /// Whether another task still runs.
-    pub(crate) fn runs(&self, task: Task) -> bool {
-        self.tasks.borrow()[task.0].is_some()
+    /// Whether a task other than the current one is still running.
+    pub(crate) fn is_running(&self, task: TaskId) -> bool {
+        self.tasks.borrow()[task.index].is_some()
     }
 
-    /// Runs the next task until it waits again.
+    /// Advances the time to the next wake-up, and runs that task until it waits again.
     pub(crate) fn step(&self) {
-        let (at, task) = self.agenda.borrow_mut().next_before(u64::MAX).expect("every waiting task has a deadline");
-        self.now.set(Duration::from_nanos(at));
-        self.current.set(task);
-        let Some(mut work) = self.tasks.borrow_mut()[task.0].take() else { return };
-        if work.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
-            self.tasks.borrow_mut()[task.0] = Some(work);
+        let (wake_nanos, task) =
+            self.agenda.borrow_mut().next_before(u64::MAX).expect("every waiting task has a deadline");
+        self.now.set(Duration::from_nanos(wake_nanos));
+        self.current_task.set(task);
+
+        let Some(mut future) = self.tasks.borrow_mut()[task.index].take() else { return };
+        if future.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
+            self.tasks.borrow_mut()[task.index] = Some(future);
         }
     }
 
-    pub(crate) async fn sleep(&self, time: Duration) {
-        self.wait(self.now() + time, || None::<()>).await;
+    pub(crate) async fn sleep(&self, duration: Duration) {
+        self.wait_for(self.now() + duration, || None::<()>).await;
     }
 
-    /// A mailbox that the current task reads.
-    pub(crate) fn mailbox<T>(&self) -> Rc<Mailbox<T>> {
-        Rc::new(Mailbox { reader: self.current.get(), items: RefCell::default() })
+    /// Creates a mailbox for the current task to read.
+    pub(crate) fn new_mailbox<T>(&self) -> Rc<Mailbox<T>> {
+        Rc::new(Mailbox { reader: self.current_task.get(), items: RefCell::default() })
     }
 
-    /// Lets `item` arrive at the time `at`.
-    pub(crate) fn post<T>(&self, to: &Mailbox<T>, at: Duration, item: T) {
-        let mut items = to.items.borrow_mut();
-        let place = items.partition_point(|(other, _)| *other <= at);
-        items.insert(place, (at, item));
-        self.wake(to.reader, at);
+    /// Schedules `item` to arrive in `mailbox` at the time `arrival`.
+    pub(crate) fn post<T>(&self, mailbox: &Mailbox<T>, arrival: Duration, item: T) {
+        let mut items = mailbox.items.borrow_mut();
+        let position = items.partition_point(|(other_arrival, _)| *other_arrival <= arrival);
+        items.insert(position, (arrival, item));
+        self.schedule_wake_up(mailbox.reader, arrival);
     }
 
-    /// The next item that has arrived.
-    pub(crate) fn take<T>(&self, from: &Mailbox<T>) -> Option<T> {
-        from.items.borrow_mut().pop_front_if(|(at, _)| *at <= self.now()).map(|(_, item)| item)
+    /// Returns the next item that has already arrived, without waiting.
+    pub(crate) fn try_receive<T>(&self, mailbox: &Mailbox<T>) -> Option<T> {
+        mailbox.items.borrow_mut().pop_front_if(|(arrival, _)| *arrival <= self.now()).map(|(_, item)| item)
     }
 
-    /// Waits for the next item, but not beyond `deadline`.
-    pub(crate) async fn receive<T>(&self, from: &Mailbox<T>, deadline: Duration) -> Option<T> {
-        self.wait(deadline, || self.take(from)).await
+    /// Waits for the next item, or returns `None` at `deadline`.
+    pub(crate) async fn receive<T>(&self, mailbox: &Mailbox<T>, deadline: Duration) -> Option<T> {
+        self.wait_for(deadline, || self.try_receive(mailbox)).await
     }
 
-    async fn wait<T>(&self, deadline: Duration, mut result: impl FnMut() -> Option<T>) -> Option<T> {
-        self.wake(self.current.get(), deadline);
-        poll_fn(|_| match result() {
+    /// Suspends the current task until `poll` returns a value or `deadline` passes.
+    async fn wait_for<T>(&self, deadline: Duration, mut poll: impl FnMut() -> Option<T>) -> Option<T> {
+        self.schedule_wake_up(self.current_task.get(), deadline);
+        poll_fn(|_| match poll() {
             None if self.now() < deadline => Poll::Pending,
             result => Poll::Ready(result),
         })
         .await
     }
 
-    fn wake(&self, task: Task, at: Duration) {
-        self.agenda.borrow_mut().enter(at.max(self.now()).as_nanos() as u64, task);
+    fn schedule_wake_up(&self, task: TaskId, time: Duration) {
+        self.agenda.borrow_mut().enter(time.max(self.now()).as_nanos() as u64, task);
     }
 }
 
-/// Items on their way to a task, each with the time of its arrival.
+/// A queue of items that are in flight to a task, ordered by their arrival times.
 pub(crate) struct Mailbox<T> {
-    reader: Task,
+    reader: TaskId,
     items: RefCell<VecDeque<(Duration, T)>>,
 }
 

@@ -3,33 +3,33 @@
 //!
 //! `paxos-sim` runs each protocol in a single cluster whose nodes already know their identities. Here, a node has only
 //! its options, its files and some addresses, and any cluster might respond at those addresses. `paxos-host` makes all
-//! the decisions, and this crate replaces the threads, sockets and files that carry them out.
+//! the decisions, and this crate replaces the threads, sockets and files that act on them.
 //!
 //! Read the files in this order:
 //!
-//! - `setup.rs` defines a run, and `judge.rs` contains the checks applied to it.
+//! - `setup.rs` defines a run, and `checker.rs` contains the checks applied to it.
 //! - `operator.rs` drives the run by playing the operator, while the clients in `users.rs` read and write concurrently.
-//! - `node.rs` holds a node's state. `life.rs` starts the node, `links.rs` connects it, `driver.rs` runs its replica
-//!   (`replica.rs`), and `answers.rs` responds to its clients.
+//! - `node.rs` holds a node's state. `lifecycle.rs` starts the node, `links.rs` connects it, `driver.rs` runs its
+//!   replica (`replica.rs`), and `requests.rs` responds to its clients.
 //! - `client.rs` finds the leader, and `tools.rs` implements the operator's commands.
 //! - `world.rs` simulates the network, and `clock.rs` provides virtual time.
-//! - `mutant.rs` reverts three bug fixes.
+//! - `mutant.rs` reverts three bug fixes, to test that the simulation finds those bugs.
 
-mod answers;
+mod checker;
 mod client;
 mod clock;
 mod driver;
-mod judge;
-mod life;
+mod lifecycle;
 mod links;
 mod mutant;
 mod node;
 mod operator;
 mod replica;
+mod requests;
 mod setup;
+mod text;
 mod tools;
 mod users;
-mod wording;
 mod world;
 
 use std::{
@@ -37,25 +37,28 @@ use std::{
     rc::Rc,
 };
 
-pub use judge::{BEYOND_A_LIMIT, Outcome};
+pub use checker::{BEYOND_A_LIMIT, Outcome};
 pub use mutant::Mutant;
 use paxos_sim::timed::Violation;
 pub use setup::{FAULTS, Setup};
 
-/// Simulates one run.
+/// Simulates one run, until the operator has finished, a check fails or a documented limit is exceeded.
 #[must_use]
 pub fn simulate(setup: Setup) -> Outcome {
     let world = Rc::new(world::World::new(setup));
-    let operator = world.clock.spawn(operator::work(Rc::clone(&world)));
-    let ended = catch_unwind(AssertUnwindSafe(|| {
-        while world.clock.runs(operator) && !world.judge.has_decided() {
+    let operator_task = world.clock.spawn(operator::run(Rc::clone(&world)));
+
+    let result = catch_unwind(AssertUnwindSafe(|| {
+        while world.clock.is_running(operator_task) && !world.checker.has_verdict() {
             world.clock.step();
         }
     }));
-    if let Err(panic) = ended {
-        let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref().copied());
-        world.judge.fail(Violation::Panicked(text.unwrap_or("no message").into()));
+
+    if let Err(panic) = result {
+        let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref().copied());
+        world.checker.fail(Violation::Panicked(message.unwrap_or("no message").into()));
     }
+
     world.clock.cancel_all();
-    world.judge.outcome()
+    world.checker.take_outcome()
 }

@@ -1,4 +1,5 @@
-//! The connection from a node to one peer, as in `paxos-node/src/link`.
+//! The simulated connection from a node to one of its peers, as in `paxos-node/src/link`. After every successful
+//! handshake, this file also checks that the two nodes were right to accept each other.
 
 use std::{rc::Rc, time::Duration};
 
@@ -9,139 +10,182 @@ use paxos_host::{
 use paxos_process::{NodeId, NodeSet};
 
 use crate::{
+    checker::DocumentedLimit,
     clock::ms,
-    judge::Limit,
     node::{Connection, Input, Memory, Server},
     world::World,
 };
 
-/// Connects to `peer`, and again after each failure, until it has left the cluster.
-pub(crate) async fn keep(world: Rc<World>, server: Rc<Server>, peer: NodeId) {
-    let mut pause = SHORTEST_PAUSE;
-    while !server.has_left(peer, world.now()) {
-        if let Some(other) = connect(&world, &server, peer).await {
-            let connection = Connection { number: world.random(), to: Rc::downgrade(&other), arrival: world.now() };
-            server.memory.borrow_mut().connections.0.insert(peer, connection);
-            until_closed(&world, &server, &other).await;
-            server.memory.borrow_mut().connections.0.remove(&peer);
-            pause = SHORTEST_PAUSE;
+/// Keeps a connection to `peer` open, reconnecting with exponential backoff, until the peer has left the cluster.
+pub(crate) async fn maintain_connection(world: Rc<World>, server: Rc<Server>, peer: NodeId) {
+    let mut backoff = MIN_BACKOFF;
+    while !server.has_left_cluster(peer, world.now()) {
+        if let Some(peer_server) = connect(&world, &server, peer).await {
+            let connection =
+                Connection { id: world.random(), peer_server: Rc::downgrade(&peer_server), last_arrival: world.now() };
+            server.memory.borrow_mut().connections.by_peer.insert(peer, connection);
+            receive_heartbeats(&world, &server, &peer_server).await;
+            server.memory.borrow_mut().connections.by_peer.remove(&peer);
+            backoff = MIN_BACKOFF;
         }
-        world.clock.sleep(world.some_time(pause / 2..=pause)).await;
-        pause = LONGEST_PAUSE.min(2 * pause);
+
+        world.clock.sleep(world.random_duration(backoff / 2..=backoff)).await;
+        backoff = MAX_BACKOFF.min(2 * backoff);
     }
 }
 
+/// Tries each of the peer's addresses, and returns the first server that completes the handshake.
 async fn connect(world: &World, server: &Rc<Server>, peer: NodeId) -> Option<Rc<Server>> {
     if !handshake(world, server, &mut server.memory.borrow_mut()).may_connect(peer) {
         return None;
     }
-    let routes = server.memory.borrow().roster.addresses_to_try(peer);
-    for address in routes.into_iter().filter(|address| *address != server.address) {
-        let Ok(other) = world.call(&server.address, &address, CONNECT_TIMEOUT).await else { continue };
-        let met = handshake(world, server, &mut server.memory.borrow_mut()).connect_in_memory(
+
+    let addresses = server.memory.borrow().roster.addresses_to_try(peer);
+    for address in addresses.into_iter().filter(|address| *address != server.address) {
+        let Ok(peer_server) = world.connect(&server.address, &address, CONNECT_TIMEOUT).await else { continue };
+        let handshake_result = handshake(world, server, &mut server.memory.borrow_mut()).connect_in_memory(
             peer,
-            &mut handshake(world, &other, &mut other.memory.borrow_mut()),
+            &mut handshake(world, &peer_server, &mut peer_server.memory.borrow_mut()),
             NodeSet::EMPTY,
         );
-        [server, &other].iter().for_each(|it| world.clock.post(&it.inbox, world.now(), Input::News));
-        if met.is_ok() {
-            server.memory.borrow_mut().roster.on_connected(peer, address);
-            let both = [(server, &other), (&other, server)];
-            both.iter().for_each(|(one, other)| judge(world, one, other));
-            both.iter().for_each(|(one, other)| _ = one.node.disk.borrow_mut().history.met.insert(other.node.id));
-            return Some(other);
+        for endpoint in [server, &peer_server] {
+            world.clock.post(&endpoint.inbox, world.now(), Input::StateChanged);
         }
-        world.judge.count("handshakes refused");
+
+        if handshake_result.is_ok() {
+            server.memory.borrow_mut().roster.on_connected(peer, address);
+            let directions = [(server, &peer_server), (&peer_server, server)];
+            for (local, remote) in directions {
+                check_handshake(world, local, remote);
+            }
+            for (local, remote) in directions {
+                local.node.disk.borrow_mut().history.peers_met.insert(remote.node.id);
+            }
+            return Some(peer_server);
+        }
+        world.checker.count("handshakes refused");
     }
     None
 }
 
+/// Prepares `server`'s side of a handshake.
 fn handshake<'a>(
     world: &World,
     server: &'a Server,
     memory: &'a mut Memory,
 ) -> Handshake<'a, String, InMemoryDirectory> {
     Handshake {
-        identity: Identity { node: server.node.id, cluster: "", membership: &server.identity, protocol: "" },
-        known_ids: Some(&mut memory.known),
+        identity: Identity { node: server.node.id, cluster: "", membership: &server.membership_text, protocol: "" },
+        known_ids: Some(&mut memory.known_ids),
         roster: Some(&mut memory.roster),
-        pasts: &mut memory.pasts,
-        uptime: world.now() - server.started,
+        pasts: &mut memory.past_tracker,
+        uptime: world.now() - server.started_at,
         notices: Vec::new(),
     }
 }
 
-/// Checks that `peer` was right to accept `server`.
-fn judge(world: &World, server: &Server, peer: &Server) {
+/// Checks that `peer` was right to accept `server`. If it wasn't, the run either fails or, if the nodes couldn't have
+/// known, ends at a documented limit.
+fn check_handshake(world: &World, server: &Server, peer: &Server) {
     let node = &server.node;
-    let [own, its] = [server, peer].map(|it| it.node.disk.borrow().history);
+    let [history, peer_history] = [server, peer].map(|endpoint| endpoint.node.disk.borrow().history);
+
     if node.cluster != peer.node.cluster {
         if may_be_misled(world, server) || may_be_misled(world, peer) {
-            world.judge.end_at(Limit::NodeMeetsStranger);
+            world.checker.end_beyond_limit(DocumentedLimit::EmptyNodeMeetsOtherCluster);
         } else {
-            world.judge.complain(format!("{node} connected to {}, which belongs to a different cluster", peer.node));
+            world
+                .checker
+                .fail_with_message(format!("{node} connected to {}, which belongs to a different cluster", peer.node));
         }
-    } else if let Some(past) = own.old_past {
-        if peer.memory.borrow().evidence.pasts.get(&node.id).is_some_and(|seen| past.lacks(*seen).is_some()) {
-            world.judge.complain(format!(
+    } else if let Some(copy_past) = history.old_copy_past {
+        if peer
+            .memory
+            .borrow()
+            .observations
+            .peer_pasts
+            .get(&node.id)
+            .is_some_and(|latest_past| copy_past.lacks(*latest_past).is_some())
+        {
+            world.checker.fail_with_message(format!(
                 "{node} kept running on an outdated copy although {} knows of its newer data",
                 peer.node
             ));
         } else {
-            world.judge.end_at(Limit::UnseenOldCopy);
+            world.checker.end_beyond_limit(DocumentedLimit::UndetectedOldCopy);
         }
-    } else if own.has_founded && own.met.is_empty() && its.has_founded && !its.met.contains(node.id) {
-        let has_wrong_members =
-            server.memory.borrow().membership.founding_members().quorums != world.judge.first(node.cluster);
-        if own.replaces_lost || has_wrong_members {
-            world.judge.end_at(Limit::FalseFounders);
+    } else if history.is_founder
+        && history.peers_met.is_empty()
+        && peer_history.is_founder
+        && !peer_history.peers_met.contains(node.id)
+    {
+        let has_wrong_members = server.memory.borrow().membership_tracker.founding_members().quorums
+            != world.checker.initial_members(node.cluster);
+        if history.replaces_lost_disk || has_wrong_members {
+            world.checker.end_beyond_limit(DocumentedLimit::UndetectedFalseFounder);
         }
     }
 }
 
-/// Whether a node has no data, and its `--peers` lead to another cluster, or have led to no node that accepts it.
+/// Whether a node could join the wrong cluster through no fault of its own. This is the case if it has no data, and its
+/// `--peers` either lead to another cluster or haven't led to any node that accepts it.
 fn may_be_misled(world: &World, server: &Server) -> bool {
-    let given = &server.memory.borrow().evidence.given;
-    let others = given.iter().filter(|(id, _)| **id != server.node.id);
-    let reached = others.filter_map(|(id, at)| world.reach(&server.address, at).ok().filter(|it| it.node.id == *id));
-    let (own, strangers): (Vec<_>, Vec<_>) = reached.partition(|it| it.node.cluster == server.node.cluster);
-    let has_no_peer =
-        server.started + OWN_PEERS_ONLY_PERIOD <= world.now() || own.iter().all(|it| it.identity != server.identity);
+    let configured_peers = &server.memory.borrow().observations.configured_peers;
+    let other_nodes = configured_peers.iter().filter(|(id, _)| **id != server.node.id);
+    let reachable_servers = other_nodes
+        .filter_map(|(id, address)| world.try_reach(&server.address, address).ok().filter(|peer| peer.node.id == *id));
+    let (own_cluster_servers, foreign_servers): (Vec<_>, Vec<_>) =
+        reachable_servers.partition(|peer| peer.node.cluster == server.node.cluster);
+
+    let has_no_usable_peer = world.now() >= server.started_at + OWN_PEERS_ONLY_PERIOD
+        || own_cluster_servers.iter().all(|peer| peer.membership_text != server.membership_text);
     let disk = server.node.disk.borrow();
-    let is_alone = disk.history.met.is_empty();
-    (is_alone && has_no_peer) || ((is_alone || disk.log.content().are_unused()) && !strangers.is_empty())
+    let has_met_no_peer = disk.history.peers_met.is_empty();
+    (has_met_no_peer && has_no_usable_peer)
+        || ((has_met_no_peer || disk.log.classify_records().are_unused()) && !foreign_servers.is_empty())
 }
 
-/// Receives the heartbeats of the peer, with its past.
-async fn until_closed(world: &World, server: &Server, peer: &Server) {
-    let is_confirmed = || server.memory.borrow().roster.presence().is_confirmed;
-    // A peer that does not call may need a hello which confirms the new address of this node.
-    let mut unconfirmed = (!is_confirmed()).then(|| world.now());
-    let mut heard = world.now();
+/// Receives the peer's heartbeats until the connection closes. Each heartbeat carries the peer's *past*, a summary of
+/// what it is known to have stored.
+async fn receive_heartbeats(world: &World, server: &Server, peer: &Server) {
+    let is_address_confirmed = || server.memory.borrow().roster.presence().is_confirmed;
+    let mut last_unconfirmed_at = (!is_address_confirmed()).then(|| world.now());
+    let mut last_heartbeat_at = world.now();
+
     loop {
-        world.clock.sleep(HEARTBEAT).await;
+        world.clock.sleep(HEARTBEAT_INTERVAL).await;
         let now = world.now();
-        unconfirmed = unconfirmed.map(|last| if is_confirmed() { last } else { now });
-        let is_missed = unconfirmed.is_some_and(|last| last + CALLBACK_TIMEOUT <= now)
+
+        // If the peer doesn't call back, it may need a new handshake that confirms this node's new address.
+        if last_unconfirmed_at.is_some() && !is_address_confirmed() {
+            last_unconfirmed_at = Some(now);
+        }
+        let needs_new_handshake = last_unconfirmed_at.is_some_and(|time| now >= time + CALLBACK_TIMEOUT)
             && !server.memory.borrow().roster.callers().contains(peer.node.id);
-        if is_missed || heard + LONGEST_SILENCE <= now || server.has_left(peer.node.id, now) {
-            return;
-        } else if world.is_silent(&server.address, &peer.address) {
-            continue;
-        } else if peer.has_ended.get() || peer.has_left(server.node.id, now) {
+        let has_timed_out = now >= last_heartbeat_at + SILENCE_TIMEOUT;
+        if needs_new_handshake || has_timed_out || server.has_left_cluster(peer.node.id, now) {
             return;
         }
-        heard = now;
-        let past = peer.memory.borrow().pasts.proved_past();
+
+        // While traffic is dropped, the node can't notice that the peer has closed the connection.
+        if world.drops_traffic(&server.address, &peer.address) {
+            continue;
+        }
+        if peer.has_stopped.get() || peer.has_left_cluster(server.node.id, now) {
+            return;
+        }
+
+        last_heartbeat_at = now;
+        let past = peer.memory.borrow().past_tracker.proved_past();
         let mut memory = server.memory.borrow_mut();
-        memory.pasts.on_receive(peer.node.id, past);
-        memory.evidence.pasts.insert(peer.node.id, past);
+        memory.past_tracker.on_receive(peer.node.id, past);
+        memory.observations.peer_pasts.insert(peer.node.id, past);
     }
 }
 
-// These are the times of a real link.
-pub(crate) const LONGEST_SILENCE: Duration = ms(4_000);
-const HEARTBEAT: Duration = ms(50);
+// The same timings as on a real link.
+pub(crate) const SILENCE_TIMEOUT: Duration = ms(4_000);
+const HEARTBEAT_INTERVAL: Duration = ms(50);
 const CONNECT_TIMEOUT: Duration = ms(2_000);
-const SHORTEST_PAUSE: Duration = ms(20);
-const LONGEST_PAUSE: Duration = ms(1_000);
+const MIN_BACKOFF: Duration = ms(20);
+const MAX_BACKOFF: Duration = ms(1_000);

@@ -1,4 +1,5 @@
-//! Three mistakes that the host once had. Each is a wrapper around a rule of `paxos-host`.
+//! *Mutants* that reintroduce three bugs that the host once had, to test that the simulation finds them. Each function
+//! here overrides a decision of `paxos-host` if its mutant is enabled.
 
 use paxos_host::{
     change_gate::ChangeGate,
@@ -6,28 +7,43 @@ use paxos_host::{
 };
 use paxos_members::Members;
 
-/// A repair that is taken back.
+/// A bug that can be reintroduced into the host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutant {
-    /// The leader keeps the time of only one waiting change of members.
-    OneMeasurement,
-    /// A client accepts the ID of a new cluster, and keeps its session.
-    KeptSession,
-    /// A tool compares no cluster IDs.
-    TrustingTool,
+    /// The leader remembers the request time of only one waiting membership change, so two changes keep restarting each
+    /// other's wait.
+    TracksOnlyOneChange,
+    /// A client switches to a new cluster's ID, but keeps its session from the old cluster.
+    ClientKeepsSession,
+    /// A tool doesn't compare cluster IDs.
+    ToolIgnoresClusterId,
 }
 
-/// Prepares `gate` for a request. `last` is the change of the request before.
-pub(crate) fn before_gate(mutant: Option<Mutant>, gate: &mut ChangeGate, last: &mut Option<Members>, next: &Members) {
-    if mutant == Some(Mutant::OneMeasurement) && last.replace(next.clone()).as_ref() != Some(next) {
-        *gate = ChangeGate::default();
+/// With [`Mutant::TracksOnlyOneChange`], resets `change_gate` whenever the requested change differs from the previous
+/// one.
+pub(crate) fn before_gate_check(
+    mutant: Option<Mutant>,
+    change_gate: &mut ChangeGate,
+    last_requested_change: &mut Option<Members>,
+    next_members: &Members,
+) {
+    if mutant == Some(Mutant::TracksOnlyOneChange)
+        && last_requested_change.replace(next_members.clone()).as_ref() != Some(next_members)
+    {
+        *change_gate = ChangeGate::default();
     }
 }
 
-pub(crate) fn fate(mutant: Option<Mutant>, right: WriteAction) -> WriteAction {
-    if mutant == Some(Mutant::KeptSession) { WriteAction::Send } else { right }
+/// With [`Mutant::ClientKeepsSession`], sends a write even if its session belongs to another cluster.
+pub(crate) fn write_action(mutant: Option<Mutant>, correct_action: WriteAction) -> WriteAction {
+    if mutant == Some(Mutant::ClientKeepsSession) { WriteAction::Send } else { correct_action }
 }
 
-pub(crate) fn belief_of_tool(mutant: Option<Mutant>, right: TrustedCluster) -> TrustedCluster {
-    if mutant == Some(Mutant::TrustingTool) { TrustedCluster::from_claim(&ClusterClaim(None)) } else { right }
+/// With [`Mutant::ToolIgnoresClusterId`], makes a tool forget the ID of the cluster that it trusts.
+pub(crate) fn trusted_cluster(mutant: Option<Mutant>, correct_cluster: TrustedCluster) -> TrustedCluster {
+    if mutant == Some(Mutant::ToolIgnoresClusterId) {
+        TrustedCluster::from_claim(&ClusterClaim(None))
+    } else {
+        correct_cluster
+    }
 }

@@ -1,4 +1,5 @@
-//! The state of a node: its options, its data directory, and its memory while it runs.
+//! The state of a simulated node: its command line ([`Flags`]), its data directory ([`Disk`]) and, while it is running,
+//! its [`Server`] and [`Memory`].
 
 use std::{
     cell::{Cell, RefCell},
@@ -24,73 +25,77 @@ use paxos_process::{NodeId, NodeSet, Past};
 use paxos_quorums::{Quorums, Rule};
 
 use crate::{
-    clock::{Mailbox, Task},
-    judge::Cluster,
+    checker::Cluster,
+    clock::{Mailbox, TaskId},
     replica::{Log, Packet, Replica},
 };
 
 /// The address of each node. An address is the name of a machine, such as `m3`.
 pub(crate) type Addresses = BTreeMap<NodeId, String>;
 
-/// A node, whether it runs or not.
+/// A node, whether or not it is running.
 pub(crate) struct Node {
     pub(crate) cluster: Cluster,
     pub(crate) id: NodeId,
     pub(crate) disk: RefCell<Disk>,
-    /// The task of its process, from its start to its exit.
-    pub(crate) life: Cell<Option<Task>>,
-    /// Why its last process has ended by itself.
-    pub(crate) exit: RefCell<Option<Exit>>,
+    /// The task that runs the node, from its launch until it exits or is killed.
+    pub(crate) task: Cell<Option<TaskId>>,
+    /// Why the node last exited, if it did so by itself.
+    pub(crate) exit_reason: RefCell<Option<ExitReason>>,
 }
 
-/// The command line of a node.
+/// A node's command-line options.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Flags {
+    /// Whether the node is started with `--new-cluster`, `--join` or neither.
     pub(crate) intent: Intent,
-    /// Includes the node itself.
+    /// The addresses in `--peers`, including the node's own.
     pub(crate) peers: Addresses,
-    pub(crate) rule: Rule,
+    pub(crate) quorum_rule: Rule,
     pub(crate) expects_data: bool,
 }
 
-/// A data directory.
+/// A node's data directory.
 #[derive(Clone, Default)]
 pub(crate) struct Disk {
-    /// The first members in the identity of the log. `None` if there is no log.
-    pub(crate) identity: Option<String>,
+    /// The initial members for which the log was created, as text. `None` if there is no log.
+    pub(crate) log_identity: Option<String>,
     pub(crate) log: Log,
-    pub(crate) has_founding_mark: bool,
-    pub(crate) second_cluster: Option<String>,
-    pub(crate) members: Option<MembersFile>,
-    /// While the node runs, the newest ones are in [`Memory::known`].
-    pub(crate) files: InMemoryDirectory,
-    pub(crate) history: History,
+    pub(crate) has_founding_marker: bool,
+    /// The contents of the `second-cluster` file, which says that the node has wrongly created a cluster on its own.
+    pub(crate) second_cluster_marker: Option<String>,
+    pub(crate) members_file: Option<MembersFile>,
+    /// The files with the data IDs, the cluster ID and the old-copy marker. While the node is running, their latest
+    /// contents are in [`Memory::known_ids`].
+    pub(crate) id_files: InMemoryDirectory,
+    pub(crate) history: DiskHistory,
 }
 
-/// The file `members.toml`.
+/// The contents of `members.toml`.
 #[derive(Clone)]
 pub(crate) struct MembersFile {
     pub(crate) stored: StoredMembers,
-    pub(crate) changes: u64,
+    /// The number of the latest membership change that the file reflects.
+    pub(crate) change_number: u64,
     pub(crate) peers: Addresses,
 }
 
-/// What the judge and the operator know about a directory. No decision of a node uses this.
+/// What the checks and the operator know about a data directory. The node itself never uses this information.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct History {
-    /// The peers with which it has had a connection.
-    pub(crate) met: NodeSet,
-    /// Whether it began as that of a first member of a new cluster.
-    pub(crate) has_founded: bool,
-    /// Whether it replaces a lost one, and no recovery has ended since.
-    pub(crate) replaces_lost: bool,
-    /// Its past, if it is an old copy.
-    pub(crate) old_past: Option<Past>,
+pub(crate) struct DiskHistory {
+    /// The peers that the node has connected to while using this directory.
+    pub(crate) peers_met: NodeSet,
+    /// Whether the directory was created for an initial member of a new cluster.
+    pub(crate) is_founder: bool,
+    /// Whether the directory replaces a lost one, and the node hasn't finished recovering yet.
+    pub(crate) replaces_lost_disk: bool,
+    /// If the directory is an old copy, the node's past (what it had stored) when the copy was taken.
+    pub(crate) old_copy_past: Option<Past>,
 }
 
-/// Why a process ends by itself.
+/// Why a node exits by itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Exit {
+pub(crate) enum ExitReason {
     Refused(Box<Refusal>),
     InvalidOptions,
     AddressInUse,
@@ -98,130 +103,137 @@ pub(crate) enum Exit {
     OldCopy,
 }
 
-/// A node from the moment at which it listens, until it ends or starts again.
+/// A node that is listening at its address. A server lasts until the node exits or goes through start-up again.
 pub(crate) struct Server {
     pub(crate) node: Rc<Node>,
     pub(crate) address: String,
-    /// The first members, as it names them in a handshake.
-    pub(crate) identity: String,
-    pub(crate) started: Duration,
+    /// The initial members, as the node describes them in a handshake.
+    pub(crate) membership_text: String,
+    pub(crate) started_at: Duration,
     pub(crate) inbox: Rc<Mailbox<Input>>,
     pub(crate) memory: RefCell<Memory>,
-    /// The tasks that end with it.
-    pub(crate) tasks: RefCell<Vec<Task>>,
-    pub(crate) has_ended: Cell<bool>,
+    /// The background tasks, which are cancelled when the server stops.
+    pub(crate) tasks: RefCell<Vec<TaskId>>,
+    pub(crate) has_stopped: Cell<bool>,
 }
 
-/// What reaches the thread of the process.
+/// An input to a node's event loop.
 pub(crate) enum Input {
     Message(NodeId, Packet),
-    Ask(Ask, Caller),
-    /// Another task has changed the memory.
-    News,
+    Request(Ask, ResponseMailbox),
+    /// Another task has changed the node's [`Memory`], so the loop must check whether to stop.
+    StateChanged,
 }
 
-/// Where a client waits for its answer. It gets `None` if the connection is closed.
-pub(crate) type Caller = Rc<Mailbox<Option<Reply>>>;
+/// The mailbox in which a client waits for its response. It receives `None` if the connection is closed.
+pub(crate) type ResponseMailbox = Rc<Mailbox<Option<Reply>>>;
 
-/// What a node loses when it ends.
+/// A running node's in-memory state, which is lost when the node stops.
 pub(crate) struct Memory {
     pub(crate) replica: Box<dyn Replica>,
-    pub(crate) known: KnownIds<InMemoryDirectory>,
+    pub(crate) known_ids: KnownIds<InMemoryDirectory>,
     pub(crate) roster: Roster<String>,
-    pub(crate) pasts: PastTracker,
-    pub(crate) membership: MembershipTracker,
-    pub(crate) meter: ReadinessMeter,
-    pub(crate) gate: ChangeGate,
-    /// Only for a mutant.
-    pub(crate) last_change: Option<Members>,
-    pub(crate) strays: MisaddressedNodes,
+    pub(crate) past_tracker: PastTracker,
+    pub(crate) membership_tracker: MembershipTracker,
+    pub(crate) readiness_meter: ReadinessMeter,
+    pub(crate) change_gate: ChangeGate,
+    /// The most recently requested membership change. Only a mutant uses it.
+    pub(crate) last_requested_change: Option<Members>,
+    pub(crate) misaddressed_nodes: MisaddressedNodes,
+    /// A peer whose status contradicts this node's initial members, if the watchdog has found one.
     pub(crate) contradiction: Option<PeerStatus>,
     pub(crate) connections: Connections,
-    /// When the connections with each removed node end.
-    pub(crate) farewells: BTreeMap<NodeId, Duration>,
-    /// The open requests by their tokens.
-    pub(crate) callers: BTreeMap<u64, Caller>,
-    pub(crate) next_token: u64,
-    pub(crate) evidence: Evidence,
+    /// For each removed node, the time at which its connections are closed.
+    pub(crate) removal_deadlines: BTreeMap<NodeId, Duration>,
+    /// The client requests that are waiting for a reply, by token.
+    pub(crate) pending_requests: BTreeMap<u64, ResponseMailbox>,
+    pub(crate) last_token: u64,
+    pub(crate) observations: Observations,
 }
 
-/// What the judge knows about a running node. No decision of the node uses this.
+/// What the checks have observed about a running node. The node itself never uses this information.
 #[derive(Default)]
-pub(crate) struct Evidence {
-    /// Its `--peers`.
-    pub(crate) given: Addresses,
-    /// The past of each peer in its last heartbeat.
-    pub(crate) pasts: BTreeMap<NodeId, Past>,
-    /// When the last message of each peer has arrived.
-    pub(crate) heard: BTreeMap<NodeId, Duration>,
-    /// When each change was first requested.
-    pub(crate) requested: BTreeMap<Members, Duration>,
+pub(crate) struct Observations {
+    /// The addresses with which the node was started.
+    pub(crate) configured_peers: Addresses,
+    /// The past that each peer reported in its last heartbeat.
+    pub(crate) peer_pasts: BTreeMap<NodeId, Past>,
+    /// When the last message from each peer arrived.
+    pub(crate) last_received_at: BTreeMap<NodeId, Duration>,
+    /// When each membership change was first requested.
+    pub(crate) first_requested_at: BTreeMap<Members, Duration>,
 }
 
-/// The connections that a node has opened, and on which it sends.
+/// A node's outgoing connections, on which it sends its messages.
 #[derive(Default)]
-pub(crate) struct Connections(pub(crate) BTreeMap<NodeId, Connection>);
+pub(crate) struct Connections {
+    pub(crate) by_peer: BTreeMap<NodeId, Connection>,
+}
 
 pub(crate) struct Connection {
-    pub(crate) number: u64,
-    pub(crate) to: Weak<Server>,
-    /// When the last message arrives. No later one overtakes it.
-    pub(crate) arrival: Duration,
+    /// A random number that distinguishes this connection from earlier ones to the same peer.
+    pub(crate) id: u64,
+    pub(crate) peer_server: Weak<Server>,
+    /// The arrival time of the last message sent. Later messages can't overtake it.
+    pub(crate) last_arrival: Duration,
 }
 
 impl Connections {
     pub(crate) fn peers(&self) -> NodeSet {
-        self.0.keys().copied().collect()
+        self.by_peer.keys().copied().collect()
     }
 
-    pub(crate) fn links(&self) -> LinkStats {
-        LinkStats { connections: self.0.iter().map(|(peer, it)| (*peer, it.number)).collect(), ..LinkStats::default() }
+    pub(crate) fn link_stats(&self) -> LinkStats {
+        let connection_ids = self.by_peer.iter().map(|(peer, connection)| (*peer, connection.id)).collect();
+        LinkStats { connections: connection_ids, ..LinkStats::default() }
     }
 }
 
 impl Server {
-    /// The cluster ID in its handshake with a client.
-    pub(crate) fn claim(&self) -> ClusterClaim {
-        ClusterClaim(Some(self.memory.borrow().known.cluster_id().clone()))
+    /// Returns the cluster ID that the node sends to a client in the handshake.
+    pub(crate) fn cluster_claim(&self) -> ClusterClaim {
+        ClusterClaim(Some(self.memory.borrow().known_ids.cluster_id().clone()))
     }
 
-    /// Whether the connections with this removed node have ended.
-    pub(crate) fn has_left(&self, node: NodeId, now: Duration) -> bool {
-        self.memory.borrow().farewells.get(&node).is_some_and(|end| *end <= now)
+    /// Whether `node` has been removed and its grace period is over, so that its connections are closed.
+    pub(crate) fn has_left_cluster(&self, node: NodeId, now: Duration) -> bool {
+        self.memory.borrow().removal_deadlines.get(&node).is_some_and(|deadline| *deadline <= now)
     }
 }
 
 impl Disk {
     pub(crate) fn lose_log(&mut self) {
-        self.identity = None;
+        self.log_identity = None;
         self.log = Log::default();
-        self.history.has_founded = false;
+        self.history.is_founder = false;
     }
 
-    /// Like `update_members` in `paxos-server`: an older change replaces no address.
-    pub(crate) fn store_members(&mut self, first: Quorums, now: &Configuration) {
-        let stored = StoredMembers { initial_members: first, removed: NodeSet::EMPTY };
-        let file = self.members.get_or_insert(MembersFile { stored, changes: 0, peers: Addresses::new() });
-        if file.changes < now.members.number {
-            file.changes = now.members.number;
-            file.peers.clone_from(&now.members.addresses);
+    /// Updates `members.toml`, like `update_members` in `paxos-server`. An older change never overwrites the addresses.
+    pub(crate) fn store_members(&mut self, initial_members: Quorums, configuration: &Configuration) {
+        let stored = StoredMembers { initial_members, removed: NodeSet::EMPTY };
+        let file = self.members_file.get_or_insert(MembersFile { stored, change_number: 0, peers: Addresses::new() });
+
+        if file.change_number < configuration.members.number {
+            file.change_number = configuration.members.number;
+            file.peers.clone_from(&configuration.members.addresses);
         }
-        file.stored.removed = file.stored.removed.union(now.may_stop());
+
+        file.stored.removed = file.stored.removed.union(configuration.may_stop());
         file.peers.retain(|node, _| !file.stored.removed.contains(*node));
     }
 }
 
 impl fmt::Display for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.cluster == Cluster(0) { self.id.fmt(f) } else { write!(f, "{} of {}", self.id, self.cluster) }
+        if self.cluster.index == 0 { self.id.fmt(f) } else { write!(f, "{} of {}", self.id, self.cluster) }
     }
 }
 
 impl fmt::Display for Flags {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "--peers {}", list(&self.peers))?;
-        if self.rule != Rule::Majority {
-            write!(f, " --quorums '{}'", self.rule)?;
+        write!(f, "--peers {}", format_addresses(&self.peers))?;
+        if self.quorum_rule != Rule::Majority {
+            write!(f, " --quorums '{}'", self.quorum_rule)?;
         }
         f.write_str(if self.expects_data { " --expect-data" } else { "" })?;
         f.write_str(match self.intent {
@@ -232,8 +244,8 @@ impl fmt::Display for Flags {
     }
 }
 
-/// The reason, without its details.
-impl fmt::Display for Exit {
+/// Describes the reason briefly, leaving out its details.
+impl fmt::Display for ExitReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::InvalidOptions => "its options are invalid",
@@ -262,7 +274,7 @@ impl fmt::Display for Exit {
     }
 }
 
-/// Addresses as on a command line.
-pub(crate) fn list(addresses: &Addresses) -> String {
-    Vec::from_iter(addresses.iter().map(|(node, at)| format!("{}={at}", node.0))).join(",")
+/// Formats addresses as they appear on a command line, such as `1=m1,2=m2`.
+pub(crate) fn format_addresses(addresses: &Addresses) -> String {
+    Vec::from_iter(addresses.iter().map(|(NodeId(id), address)| format!("{id}={address}"))).join(",")
 }

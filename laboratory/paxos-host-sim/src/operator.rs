@@ -1,5 +1,7 @@
-//! The story of a run. The operator creates a cluster, and takes random steps: faults, slips and changes of members.
-//! Then the faults end, and the operator repairs the cluster as the manual says.
+//! The simulated operator, who drives a run.
+//!
+//! The operator creates a cluster and then takes random steps: injecting faults, making mistakes and changing the
+//! membership. When the fault period is over, the operator repairs the cluster by following the documentation.
 
 mod changes;
 mod clusters;
@@ -19,81 +21,86 @@ use rand::{
 use rand_chacha::ChaCha8Rng;
 
 use crate::{
-    clock::{Task, ms},
-    judge::Cluster,
-    life,
-    node::{Addresses, Flags, MembersFile, Node, list},
+    checker::Cluster,
+    clock::{TaskId, ms},
+    lifecycle,
+    node::{Addresses, Flags, MembersFile, Node, format_addresses},
     tools::{Change, Tool},
     world::World,
 };
 
-/// The whole work of the operator.
-pub(crate) async fn work(world: Rc<World>) {
+/// Plays the operator from the start of a run to its end.
+pub(crate) async fn run(world: Rc<World>) {
     let mut operator = Operator::new(&world);
     operator.create_cluster();
-    for number in 1.. {
-        // Each step has its own random numbers, so that a run with fewer kinds of faults keeps its other steps.
-        operator.rng = stream(world.setup.seed, number);
-        let longest = *[ms(30), ms(500), ms(2_000), ms(2_000)].choose(&mut operator.rng).expect("there are pauses");
-        world.clock.sleep(operator.rng.random_range(ms(0)..longest)).await;
-        if world.setup.failing <= world.now() {
+
+    for step_number in 1.. {
+        // Each step has its own random stream, so that disabling one kind of fault doesn't change the other steps.
+        operator.rng = step_rng(world.setup.seed, step_number);
+        let max_delay = *[ms(30), ms(500), ms(2_000), ms(2_000)].choose(&mut operator.rng).expect("there are pauses");
+        world.clock.sleep(operator.rng.random_range(ms(0)..max_delay)).await;
+        if world.now() >= world.setup.fault_period {
             break;
         }
-        operator.step().await;
+        operator.take_random_step().await;
     }
-    operator.finish().await;
+
+    operator.finish_run().await;
 }
 
+/// The operator's state: the nodes that have been set up, and the commands that are in progress.
 struct Operator {
     world: Rc<World>,
     rng: ChaCha8Rng,
-    /// The cluster that the operator cares for.
+    /// The cluster that the operator currently maintains.
     cluster: Cluster,
     /// The addresses with which this cluster was created.
-    first: Addresses,
-    /// All nodes that were ever set up for it.
-    nodes: BTreeMap<NodeId, Installation>,
-    /// The nodes of other clusters, each with its machine.
-    strangers: Vec<(String, Rc<Node>)>,
-    machines: usize,
-    /// The commands that change the members, and the changes that have not ended yet.
-    commands: Vec<Task>,
-    open: Rc<RefCell<Vec<Change>>>,
-    /// When the network was last cut.
-    last_cut: Duration,
+    initial_addresses: Addresses,
+    /// All nodes that have ever been set up for this cluster.
+    installations: BTreeMap<NodeId, Installation>,
+    /// The nodes of other clusters, each with the name of its machine.
+    foreign_nodes: Vec<(String, Rc<Node>)>,
+    machine_count: usize,
+    /// The tasks that run membership commands in the background.
+    command_tasks: Vec<TaskId>,
+    /// The membership changes that have been neither made nor permanently rejected.
+    pending_changes: Rc<RefCell<Vec<Change>>>,
+    /// When a network link was last cut.
+    last_cut_at: Duration,
 }
 
-/// A node on its machine.
+/// A node as it is installed on its machine.
 struct Installation {
     node: Rc<Node>,
-    /// The options in its service file.
+    /// The options in the node's service file, with which it is normally started.
     flags: Flags,
-    /// Whether it was last started with other options.
-    has_slipped: bool,
-    /// Whether it never runs again.
+    /// Whether the node was last started with options that differ from its service file.
+    has_wrong_flags: bool,
+    /// Whether the node is permanently down.
     is_dead: bool,
-    /// An earlier `members.toml`.
-    old_members: Option<MembersFile>,
+    /// An earlier version of the node's `members.toml`, which the operator may restore by mistake.
+    old_members_file: Option<MembersFile>,
 }
 
+/// A step that the operator can take during the fault period.
 #[derive(Clone, Copy)]
 enum Step {
     Fault(Kind),
     Heal,
-    StartStopped,
-    WrongOptions,
-    OldMembers,
-    OldCopy,
-    Change,
-    Move,
-    CreateAgain,
-    SecondCluster,
+    StartStoppedNodes,
+    StartWithWrongFlags,
+    RestoreOldMembersFile,
+    StartFromOldCopy,
+    ChangeMembers,
+    MoveMember,
+    RecreateCluster,
+    CreateSecondCluster,
     Backup,
-    TryTolerance,
+    CheckTolerance,
 }
 
-/// Each step with its share.
-const STEPS: [(Step, u32); 18] = [
+/// The steps, each with its relative probability.
+const STEP_WEIGHTS: [(Step, u32); 18] = [
     (Step::Fault(Kind::Crashed), 12),
     (Step::Fault(Kind::AllCrashed), 3),
     (Step::Fault(Kind::Replaced), 10),
@@ -102,105 +109,113 @@ const STEPS: [(Step, u32); 18] = [
     (Step::Fault(Kind::OneWay), 3),
     (Step::Fault(Kind::Halves), 2),
     (Step::Heal, 14),
-    (Step::StartStopped, 16),
-    (Step::WrongOptions, 10),
-    (Step::OldMembers, 4),
-    (Step::OldCopy, 4),
-    (Step::Change, 16),
-    (Step::Move, 2),
-    (Step::CreateAgain, 2),
-    (Step::SecondCluster, 4),
+    (Step::StartStoppedNodes, 16),
+    (Step::StartWithWrongFlags, 10),
+    (Step::RestoreOldMembersFile, 4),
+    (Step::StartFromOldCopy, 4),
+    (Step::ChangeMembers, 16),
+    (Step::MoveMember, 2),
+    (Step::RecreateCluster, 2),
+    (Step::CreateSecondCluster, 4),
     (Step::Backup, 8),
-    (Step::TryTolerance, 6),
+    (Step::CheckTolerance, 6),
 ];
 
 impl Operator {
     fn new(world: &Rc<World>) -> Self {
-        let mut rng = stream(world.setup.seed, 0);
-        let grows_from_one = rng.random_bool(0.1) && 0 < world.setup.spare;
-        let founders = if grows_from_one { NodeSet::first(1) } else { world.setup.first.members() };
-        let first: Addresses = founders.iter().map(|node| (node, format!("m{}", node.0))).collect();
+        let mut rng = step_rng(world.setup.seed, 0);
+        let grows_from_one = rng.random_bool(0.1) && world.setup.spare_members > 0;
+        let founders = if grows_from_one { NodeSet::first(1) } else { world.setup.initial_members.members() };
+        let initial_addresses: Addresses = founders.iter().map(|node| (node, format!("m{}", node.0))).collect();
+
         Self {
             world: Rc::clone(world),
             rng,
-            cluster: Cluster(0),
-            machines: first.len(),
-            first,
-            nodes: BTreeMap::new(),
-            strangers: Vec::new(),
-            commands: Vec::new(),
-            open: Rc::default(),
-            last_cut: Duration::ZERO,
+            cluster: Cluster { index: 0 },
+            machine_count: initial_addresses.len(),
+            initial_addresses,
+            installations: BTreeMap::new(),
+            foreign_nodes: Vec::new(),
+            command_tasks: Vec::new(),
+            pending_changes: Rc::default(),
+            last_cut_at: Duration::ZERO,
         }
     }
 
-    /// Takes a random step. `None` if the run does not allow it, or if it is impossible now.
-    async fn step(&mut self) -> Option<()> {
+    /// Takes a random step. Returns `None` if the setup disables that step or it isn't currently possible.
+    async fn take_random_step(&mut self) -> Option<()> {
         let setup = &self.world.setup;
-        match STEPS.choose_weighted(&mut self.rng, |(_, share)| *share).expect("there are steps").0 {
-            Step::Fault(kind) if setup.faults.contains(&kind) => self.fault(kind)?,
+        let &(chosen_step, _) =
+            STEP_WEIGHTS.choose_weighted(&mut self.rng, |(_, weight)| *weight).expect("there are steps");
+        match chosen_step {
+            Step::Fault(kind) if setup.faults.contains(&kind) => self.inject_fault(kind)?,
             Step::Heal => self.heal(),
-            Step::StartStopped => self.start_stopped(),
-            Step::WrongOptions if setup.has_slips => {
-                let node = self.pick(self.living())?;
-                self.start_wrongly(node);
+            Step::StartStoppedNodes => self.start_stopped_nodes(),
+            Step::StartWithWrongFlags if setup.has_operator_mistakes => {
+                let node = self.pick_node(self.surviving_nodes())?;
+                self.start_with_wrong_flags(node);
             }
-            Step::OldMembers if setup.has_slips => self.swap_members_file()?,
-            Step::OldCopy if setup.has_old_copies => self.start_old_copy().await?,
-            Step::Change if 0 < setup.spare => self.change_members()?,
-            Step::Move if 0 < setup.spare => self.move_member()?,
-            Step::CreateAgain if setup.has_other_clusters => self.create_again(),
-            Step::SecondCluster if setup.has_other_clusters => self.create_second_cluster()?,
+            Step::RestoreOldMembersFile if setup.has_operator_mistakes => self.restore_old_members_file()?,
+            Step::StartFromOldCopy if setup.has_old_copies => self.start_from_old_copy().await?,
+            Step::ChangeMembers if setup.spare_members > 0 => self.change_members()?,
+            Step::MoveMember if setup.spare_members > 0 => self.move_member()?,
+            Step::RecreateCluster if setup.has_other_clusters => self.recreate_cluster(),
+            Step::CreateSecondCluster if setup.has_other_clusters => self.create_second_cluster()?,
             Step::Backup => {
-                let tool = self.any_tool();
-                self.tell(format_args!("backup --to {}", list(&tool.given)));
+                let tool = self.possibly_outdated_tool();
+                self.log(format_args!("backup --to {}", format_addresses(&tool.addresses)));
                 tool.backup().await?;
             }
-            Step::TryTolerance => self.try_tolerance().await?,
+            Step::CheckTolerance => self.check_tolerance().await?,
             _ => return None,
         }
         Some(())
     }
 
-    fn tell(&self, step: impl Display) {
-        self.world.judge.tell(step);
+    fn log(&self, line: impl Display) {
+        self.world.checker.log(line);
     }
 
-    fn pick(&mut self, nodes: NodeSet) -> Option<NodeId> {
+    fn pick_node(&mut self, nodes: NodeSet) -> Option<NodeId> {
         nodes.iter().choose(&mut self.rng)
     }
 
-    fn members(&self) -> Configuration {
-        self.world.judge.members(self.cluster)
+    /// Returns the cluster's latest chosen configuration.
+    fn configuration(&self) -> Configuration {
+        self.world.checker.configuration(self.cluster)
     }
 
-    fn installation(&mut self, node: NodeId) -> &mut Installation {
-        self.nodes.get_mut(&node).expect("the operator has set up this node")
+    fn installation_mut(&mut self, node: NodeId) -> &mut Installation {
+        self.installations.get_mut(&node).expect("the operator has set up this node")
     }
 
-    fn those(&self, condition: impl Fn(&Installation) -> bool) -> NodeSet {
-        self.nodes.values().filter(|it| condition(it)).map(|it| it.node.id).collect()
+    fn nodes_where(&self, predicate: impl Fn(&Installation) -> bool) -> NodeSet {
+        self.installations
+            .values()
+            .filter(|installation| predicate(installation))
+            .map(|installation| installation.node.id)
+            .collect()
     }
 
-    /// The nodes that can still be started, also removed ones.
-    fn living(&self) -> NodeSet {
-        self.those(|it| !it.is_dead)
+    /// Returns the nodes that aren't permanently down, including any that have been removed from the cluster.
+    fn surviving_nodes(&self) -> NodeSet {
+        self.nodes_where(|installation| !installation.is_dead)
     }
 
-    fn running(&self) -> NodeSet {
-        self.those(|it| it.node.life.get().is_some())
+    fn running_nodes(&self) -> NodeSet {
+        self.nodes_where(|installation| installation.node.task.get().is_some())
     }
 
-    /// The nodes that are dead, or lack some of their data.
-    fn damaged(&self) -> NodeSet {
-        self.those(|it| {
-            let history = it.node.disk.borrow().history;
-            it.is_dead || history.replaces_lost || history.old_past.is_some()
+    /// Returns the nodes that are permanently down or are missing some of their data.
+    fn damaged_nodes(&self) -> NodeSet {
+        self.nodes_where(|installation| {
+            let history = installation.node.disk.borrow().history;
+            installation.is_dead || history.replaces_lost_disk || history.old_copy_past.is_some()
         })
     }
 
     fn address(&self, node: NodeId) -> String {
-        self.nodes[&node].flags.peers[&node].clone()
+        self.installations[&node].flags.peers[&node].clone()
     }
 
     fn addresses(&self, nodes: NodeSet) -> Addresses {
@@ -208,65 +223,74 @@ impl Operator {
     }
 
     fn new_machine(&mut self) -> String {
-        self.machines += 1;
-        format!("m{}", self.machines)
+        self.machine_count += 1;
+        format!("m{}", self.machine_count)
     }
 
-    /// A tool with the addresses of the living members.
+    /// Returns a tool that is configured with the addresses of the surviving members.
     fn tool(&self) -> Tool {
-        let given = self.addresses(self.members().nodes().intersection(self.living()));
+        let addresses = self.addresses(self.configuration().nodes().intersection(self.surviving_nodes()));
         Tool {
             world: Rc::clone(&self.world),
             cluster: self.cluster,
-            given: if given.is_empty() { self.first.clone() } else { given },
+            addresses: if addresses.is_empty() { self.initial_addresses.clone() } else { addresses },
         }
     }
 
-    /// A tool whose addresses may be outdated.
-    fn any_tool(&mut self) -> Tool {
-        let given = if self.rng.random_bool(0.2) { self.first.clone() } else { self.addresses(self.members().nodes()) };
-        Tool { given, ..self.tool() }
+    /// Returns a tool whose addresses may be outdated.
+    fn possibly_outdated_tool(&mut self) -> Tool {
+        let addresses = if self.rng.random_bool(0.2) {
+            self.initial_addresses.clone()
+        } else {
+            self.addresses(self.configuration().nodes())
+        };
+        Tool { addresses, ..self.tool() }
     }
 
-    fn stop(&self, node: NodeId) {
-        let node = &self.nodes[&node].node;
-        if node.life.get().is_some() {
-            self.tell(format_args!("kill {node}"));
-            life::kill(&self.world, node);
+    fn kill(&self, id: NodeId) {
+        let node = &self.installations[&id].node;
+        if node.task.get().is_some() {
+            self.log(format_args!("kill {node}"));
+            lifecycle::kill(&self.world, node);
         }
     }
 
-    /// Starts or restarts a node with its service file.
+    /// Starts or restarts a node with the options in its service file.
     fn start(&mut self, node: NodeId) {
-        self.start_with(node, self.nodes[&node].flags.clone());
+        self.start_with_flags(node, self.installations[&node].flags.clone());
     }
 
-    fn start_with(&mut self, id: NodeId, flags: Flags) {
-        self.installation(id).has_slipped = flags != self.nodes[&id].flags;
-        let node = &self.nodes[&id].node;
-        let note = if self.nodes[&id].has_slipped { "   # differs from its service file" } else { "" };
-        self.tell(format_args!("{} {node} {flags}{note}", if node.life.get().is_some() { "restart" } else { "start" }));
-        life::kill(&self.world, node);
-        life::launch(&self.world, node, flags);
+    fn start_with_flags(&mut self, id: NodeId, flags: Flags) {
+        self.installation_mut(id).has_wrong_flags = flags != self.installations[&id].flags;
+        let node = &self.installations[&id].node;
+        let note = if self.installations[&id].has_wrong_flags { "   # differs from its service file" } else { "" };
+        self.log(format_args!("{} {node} {flags}{note}", if node.task.get().is_some() { "restart" } else { "start" }));
+
+        lifecycle::kill(&self.world, node);
+        lifecycle::launch(&self.world, node, flags);
     }
 
-    /// Starts all nodes that are down, unless they know that they were removed.
-    fn start_stopped(&mut self) {
-        let ended = self.those(|it| it.node.exit.borrow().is_some()).intersection(self.members().may_stop());
-        self.living().difference(self.running()).difference(ended).iter().for_each(|node| self.start(node));
+    /// Starts all surviving nodes that are down, except removed nodes that have exited by themselves.
+    fn start_stopped_nodes(&mut self) {
+        let retired_nodes = self
+            .nodes_where(|installation| installation.node.exit_reason.borrow().is_some())
+            .intersection(self.configuration().may_stop());
+        for node in self.surviving_nodes().difference(self.running_nodes()).difference(retired_nodes) {
+            self.start(node);
+        }
     }
 }
 
 impl Installation {
     fn new(cluster: Cluster, id: NodeId, flags: Flags) -> Self {
-        let node = Rc::new(Node { cluster, id, disk: RefCell::default(), life: None.into(), exit: None.into() });
-        Self { node, flags, has_slipped: false, is_dead: false, old_members: None }
+        let node = Rc::new(Node { cluster, id, disk: RefCell::default(), task: None.into(), exit_reason: None.into() });
+        Self { node, flags, has_wrong_flags: false, is_dead: false, old_members_file: None }
     }
 }
 
-/// The world and `paxos-sweep` use the streams below 100.
-fn stream(seed: u64, step: u64) -> ChaCha8Rng {
+/// Creates the random number generator for one step. The world and `paxos-sweep` use the streams below 100.
+fn step_rng(seed: u64, step_number: u64) -> ChaCha8Rng {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    rng.set_stream(100 + step);
+    rng.set_stream(100 + step_number);
     rng
 }

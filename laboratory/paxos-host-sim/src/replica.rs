@@ -1,5 +1,6 @@
-//! The process of a node, with its timers and its log. This file hides the protocol, so that all others are compiled
-//! once.
+//! A simulated node's replica: the protocol's state machine (its *process*), together with its timers and its log.
+//!
+//! The [`Replica`] trait hides the protocol's types, so that the rest of the crate is compiled only once.
 
 use std::{any::Any, collections::BTreeMap, convert::Infallible, mem, rc::Rc, time::Duration};
 
@@ -15,82 +16,89 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::setup::Setup;
 
-/// The key-value store on Multi-Paxos or Raft.
+/// A replica of the key-value store, running either Multi-Paxos or Raft.
 pub(crate) trait Replica {
-    /// Handles the timers that are due, and `events`.
-    fn turn(&mut self, events: Vec<Event<Packet, Infallible, Request>>, now: Duration, log: &mut Log) -> Turn;
+    /// Runs one *turn*: handles any expired timers and then `events`, and returns the effects.
+    fn turn(&mut self, events: Vec<Event<Packet, Infallible, Request>>, now: Duration, log: &mut Log) -> TurnEffects;
+    /// Returns when the next timer expires or the current slow sync finishes.
     fn next_timer(&self) -> Option<Duration>;
     fn configuration(&self) -> &Configuration;
     fn report(&self) -> Report;
     fn knows_leader(&self) -> bool;
+    /// Returns what this replica knows that `node` has stored.
     fn past(&self, node: NodeId) -> Past;
+    /// Returns something that the replica has discovered to be missing from its own data, if anything.
     fn missing_past(&self) -> Option<MissingPast>;
 }
 
-/// A message, and what the host reads in it.
+/// A type-erased protocol message, along with the facts that the host extracts from it.
 #[derive(Clone)]
 pub(crate) struct Packet {
     message: Rc<dyn Any>,
+    /// What the message proves that its sender has stored.
     pub(crate) past: Past,
+    /// The first slot that the sender doesn't know to be chosen, if the message says so.
     pub(crate) chosen: Option<Slot>,
+    /// The first slot that the sender may be missing, if the message is a reply to a leader.
     pub(crate) progress: Option<Slot>,
 }
 
-/// The effects of a turn, apart from those on the log and the timers.
+/// The effects of a turn, except those on the log and the timers.
 #[derive(Default)]
-pub(crate) struct Turn {
+pub(crate) struct TurnEffects {
     pub(crate) sends: Vec<(NodeSet, Packet)>,
     pub(crate) outputs: Vec<Output>,
-    /// Whether a recovery from a lost disk goes on, if a record has shown this.
-    pub(crate) recovers: Option<bool>,
+    /// `Some(true)` if a record in this turn started a recovery from a lost disk, and `Some(false)` if one finished it.
+    pub(crate) is_recovering: Option<bool>,
 }
 
-/// The records of a node.
+/// A node's simulated write-ahead log.
 #[derive(Clone, Default)]
 pub(crate) struct Log {
-    /// Each with whether it begins a recovery.
+    /// The type-erased records, each with a flag that says whether it starts a recovery.
     records: Vec<(Rc<dyn Any>, bool)>,
-    synced: usize,
-    /// Whether a slow sync runs, during which the process goes on.
+    /// The number of records that are durable.
+    synced_len: usize,
+    /// Whether a slow sync is in progress. The process keeps running in the meantime.
     is_syncing: bool,
-    /// The file `chosen` of Raft.
+    /// The contents of Raft's `chosen` file: the position up to which the log is chosen.
     bookmark: Option<Rc<dyn Any>>,
 }
 
 impl Log {
-    pub(crate) fn content(&self) -> Records {
-        Records::classify(&self.records, |(_, recovers)| *recovers)
+    pub(crate) fn classify_records(&self) -> Records {
+        Records::classify(&self.records, |(_, starts_recovery)| *starts_recovery)
     }
 
-    /// Returns whether a slow sync was running.
+    /// Discards the unsynced records, as a crash would. Returns whether a slow sync was in progress.
     pub(crate) fn lose_unsynced(&mut self) -> bool {
-        self.records.truncate(self.synced);
+        self.records.truncate(self.synced_len);
         mem::take(&mut self.is_syncing)
     }
 
     fn push<R: StoreNode>(&mut self, record: R::Record) {
-        let recovers = R::recovers(&record) == Some(true);
-        self.records.push((Rc::new(record), recovers));
+        let starts_recovery = R::recovers(&record) == Some(true);
+        self.records.push((Rc::new(record), starts_recovery));
     }
 }
 
-/// Creates a process as `paxos-server` does.
-pub(crate) struct Recipe<'a> {
+/// Builds a replica in the same way as `paxos-server`, and replays its log.
+pub(crate) struct ReplicaBuilder<'a> {
     pub(crate) node: NodeId,
-    pub(crate) first: Quorums,
-    pub(crate) is_lost: bool,
+    pub(crate) initial_members: Quorums,
+    pub(crate) has_lost_data: bool,
     pub(crate) log: &'a mut Log,
     pub(crate) seed: u64,
     pub(crate) has_slow_disk: bool,
 }
 
-impl Recipe<'_> {
-    pub(crate) fn create(self, setup: &Setup) -> Box<dyn Replica> {
+impl ReplicaBuilder<'_> {
+    pub(crate) fn build(self, setup: &Setup) -> Box<dyn Replica> {
         enter_with::<Store, _, _>(setup.protocol.world(), &setup.options, self).expect("the protocol has a log")
     }
 }
 
-impl Visitor<String> for Recipe<'_> {
+impl Visitor<String> for ReplicaBuilder<'_> {
     type Output = Box<dyn Replica>;
 
     fn tuning(&self) -> Tuning {
@@ -98,74 +106,101 @@ impl Visitor<String> for Recipe<'_> {
     }
 
     fn store<R: StoreNode>(self, make: impl Make<R>) -> Self::Output {
-        let Self { node, first, is_lost, log, seed, has_slow_disk } = self;
-        let mut process = make(node, first);
-        if is_lost {
+        let Self { node, initial_members, has_lost_data, log, seed, has_slow_disk } = self;
+        let mut process = make(node, initial_members);
+        if has_lost_data {
             process = process.without_memory(seed).expect("the protocol can recover from a lost disk");
         }
-        let bookmark = log.bookmark.iter().filter(|_| !log.records.is_empty()).map(typed);
-        process = bookmark.fold(process, R::with_bookmark);
-        log.records.iter().for_each(|(record, _)| process.replay(typed(record)));
-        (log.synced, log.is_syncing) = (log.records.len(), false);
-        Box::new(Typed {
+
+        if let Some(bookmark) = &log.bookmark
+            && !log.records.is_empty()
+        {
+            process = process.with_bookmark(downcast(bookmark));
+        }
+        for (record, _) in &log.records {
+            process.replay(downcast(record));
+        }
+        log.synced_len = log.records.len();
+        log.is_syncing = false;
+
+        Box::new(TypedReplica {
             process,
             timers: BTreeMap::new(),
             rng: ChaCha8Rng::seed_from_u64(seed),
-            last_turn: Duration::ZERO,
+            last_turn_at: Duration::ZERO,
             has_slow_disk,
-            held: None,
+            slow_sync: None,
         })
     }
 }
 
-struct Typed<R: StoreNode> {
+/// The [`Replica`] for the protocol `R`.
+struct TypedReplica<R: StoreNode> {
     process: R,
+    /// The deadline of each running timer.
     timers: BTreeMap<R::Timer, Duration>,
     rng: ChaCha8Rng,
-    /// A node that is idle for a moment syncs the records for which no vote waits.
-    last_turn: Duration,
+    /// When the previous turn took place. A node that is briefly idle syncs the records that no vote is waiting for.
+    last_turn_at: Duration,
     has_slow_disk: bool,
-    /// During a slow sync: its end, and the votes that wait for it. It also covers the records that are written
-    /// meanwhile.
-    held: Option<(Duration, Vec<Outgoing<R::Message>>)>,
+    /// The slow sync in progress, if any: when it finishes, and the votes that are waiting for it. It also covers any
+    /// records that are written in the meantime.
+    slow_sync: Option<(Duration, Vec<Outgoing<R::Message>>)>,
 }
 
-impl<R: StoreNode> Replica for Typed<R> {
-    fn turn(&mut self, events: Vec<Event<Packet, Infallible, Request>>, now: Duration, log: &mut Log) -> Turn {
-        let Self { process, timers, rng, last_turn, has_slow_disk, held } = self;
-        if mem::replace(last_turn, now) + QUIET <= now && held.is_none() {
-            log.synced = log.records.len();
+impl<R: StoreNode> Replica for TypedReplica<R> {
+    fn turn(&mut self, events: Vec<Event<Packet, Infallible, Request>>, now: Duration, log: &mut Log) -> TurnEffects {
+        let Self { process, timers, rng, last_turn_at, has_slow_disk, slow_sync } = self;
+        let previous_turn_at = mem::replace(last_turn_at, now);
+        if now >= previous_turn_at + QUIET && slow_sync.is_none() {
+            log.synced_len = log.records.len();
         }
+
         let mut batch: Vec<_> =
-            timers.extract_if(.., |_, at| *at <= now).map(|(timer, _)| Event::Timeout(timer)).collect();
+            timers.extract_if(.., |_, deadline| *deadline <= now).map(|(timer, _)| Event::Timeout(timer)).collect();
         batch.extend(events.into_iter().map(|event| match event {
             Event::Start => Event::Start,
-            Event::Receive { from, message } => Event::Receive { from, message: typed(&message.message) },
+            Event::Receive { from, message } => Event::Receive { from, message: downcast(&message.message) },
             Event::Request(request) => Event::Request(request),
         }));
         let mut out = Effects::new();
         process.step_all(batch, &mut out);
-        let leads = || process.counters().is_some_and(|status| status.leads);
-        if held.is_none() && *has_slow_disk && !out.sends_after_sync.is_empty() && leads() {
-            *held = Some((now + rng.random_range(Duration::ZERO..SLOWEST_SYNC), Vec::new()));
+
+        // A leader with a slow disk holds its votes back until a sync of random length has finished.
+        let is_leader = || process.counters().is_some_and(|status| status.leads);
+        if slow_sync.is_none() && *has_slow_disk && !out.sends_after_sync.is_empty() && is_leader() {
+            *slow_sync = Some((now + rng.random_range(Duration::ZERO..MAX_SYNC_DURATION), Vec::new()));
         }
-        held.iter_mut().for_each(|(_, votes)| votes.append(&mut out.sends_after_sync));
-        out.sends_after_sync.extend(held.take_if(|(end, _)| *end <= now).into_iter().flat_map(|(_, votes)| votes));
-        log.is_syncing = held.is_some();
-        let mut around = Around::<R> { log, timers, rng, now, turn: Turn::default() };
-        let Ok(()) = turn(process, [], &mut out, &mut around);
-        let turn = around.turn;
+        if let Some((_, votes)) = slow_sync {
+            votes.append(&mut out.sends_after_sync);
+        }
+        if let Some((_, votes)) = slow_sync.take_if(|(finishes_at, _)| *finishes_at <= now) {
+            out.sends_after_sync.extend(votes);
+        }
+        log.is_syncing = slow_sync.is_some();
+
+        // The process has already handled the events, so this call only executes their effects.
+        let mut environment = TurnEnvironment::<R> { log, timers, rng, now, effects: TurnEffects::default() };
+        let Ok(()) = turn(process, [], &mut out, &mut environment);
+        let effects = environment.effects;
         log.bookmark = process.bookmark().map(|bookmark| Rc::new(bookmark) as _).or(log.bookmark.take());
-        if held.is_none() && LONG_LOG < log.records.len() && rng.random_ratio(1, TURNS_PER_CHECKPOINT) {
+
+        // Occasionally compact a long log into a checkpoint.
+        if slow_sync.is_none()
+            && log.records.len() > CHECKPOINT_THRESHOLD_RECORDS
+            && rng.random_ratio(1, TURNS_PER_CHECKPOINT)
+        {
             log.records.clear();
-            process.checkpoint().into_iter().for_each(|record| log.push::<R>(record));
-            log.synced = log.records.len();
+            for record in process.checkpoint() {
+                log.push::<R>(record);
+            }
+            log.synced_len = log.records.len();
         }
-        turn
+        effects
     }
 
     fn next_timer(&self) -> Option<Duration> {
-        self.timers.values().chain(self.held.iter().map(|(end, _)| end)).min().copied()
+        self.timers.values().chain(self.slow_sync.iter().map(|(finishes_at, _)| finishes_at)).min().copied()
     }
 
     fn configuration(&self) -> &Configuration {
@@ -189,16 +224,16 @@ impl<R: StoreNode> Replica for Typed<R> {
     }
 }
 
-/// Everything around the process during one turn. A sync takes no time.
-struct Around<'a, R: StoreNode> {
+/// Executes the effects of one turn on the simulated log and timers, and collects the rest. Its syncs take no time.
+struct TurnEnvironment<'a, R: StoreNode> {
     log: &'a mut Log,
     timers: &'a mut BTreeMap<R::Timer, Duration>,
     rng: &'a mut ChaCha8Rng,
     now: Duration,
-    turn: Turn,
+    effects: TurnEffects,
 }
 
-impl<R: StoreNode> Environment<R> for Around<'_, R> {
+impl<R: StoreNode> Environment<R> for TurnEnvironment<'_, R> {
     type Error = Infallible;
 
     fn send(&mut self, messages: &mut Vec<Outgoing<R::Message>>) {
@@ -209,24 +244,24 @@ impl<R: StoreNode> Environment<R> for Around<'_, R> {
                 progress: R::progress_in(&message),
                 message: Rc::new(message),
             };
-            self.turn.sends.push((to, packet));
+            self.effects.sends.push((to, packet));
         }
     }
 
     fn deliver(&mut self, outputs: &mut Vec<Output>) {
-        self.turn.outputs.append(outputs);
+        self.effects.outputs.append(outputs);
     }
 
     fn append(&mut self, records: &mut Vec<R::Record>) -> Result<(), Infallible> {
         for record in records.drain(..) {
-            self.turn.recovers = R::recovers(&record).or(self.turn.recovers);
+            self.effects.is_recovering = R::recovers(&record).or(self.effects.is_recovering);
             self.log.push::<R>(record);
         }
         Ok(())
     }
 
     fn sync(&mut self) -> Result<(), Infallible> {
-        self.log.synced = self.log.records.len();
+        self.log.synced_len = self.log.records.len();
         Ok(())
     }
 
@@ -242,13 +277,14 @@ impl<R: StoreNode> Environment<R> for Around<'_, R> {
     }
 }
 
-fn typed<T: Clone + 'static>(value: &Rc<dyn Any>) -> T {
+/// Recovers a type-erased message, record or bookmark.
+fn downcast<T: Clone + 'static>(value: &Rc<dyn Any>) -> T {
     value.downcast_ref::<T>().expect("all nodes of a run have the same protocol").clone()
 }
 
-/// The longest sync of a slow disk.
-const SLOWEST_SYNC: Duration = Duration::from_millis(300);
-/// A log with more records is long.
-const LONG_LOG: usize = 20;
-/// On average, a long log is replaced by a checkpoint after this many turns.
+/// The longest time that a slow disk takes to sync.
+const MAX_SYNC_DURATION: Duration = Duration::from_millis(300);
+/// A log with more records than this may be replaced with a checkpoint.
+const CHECKPOINT_THRESHOLD_RECORDS: usize = 20;
+/// The average number of turns after which such a log is replaced.
 const TURNS_PER_CHECKPOINT: u32 = 500;

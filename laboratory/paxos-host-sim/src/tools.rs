@@ -1,4 +1,5 @@
-//! The commands of the operator: they change the members, take a backup, and show which nodes can vote.
+//! Simulated versions of the operator's command-line tools, which change the membership, take a backup, and show which
+//! nodes can vote.
 
 use std::{fmt, rc::Rc, time::Duration};
 
@@ -12,118 +13,140 @@ use paxos_members::{Configuration, Goal};
 use paxos_process::{NodeId, NodeSet};
 
 use crate::{
-    client::{Client, DEADLINE},
+    checker::Cluster,
+    client::{Client, REQUEST_TIMEOUT},
     clock::ms,
-    judge::Cluster,
-    node::{Addresses, Memory, Server, list},
-    users::{judge_read, read_all},
+    node::{Addresses, Memory, Server, format_addresses},
+    users::{check_read_response, read_all_request},
     world::World,
 };
 
-/// A command of the operator, who means this `cluster`, and has a `cluster.toml` with the `given` addresses.
+/// The context in which the operator runs a command.
 pub(crate) struct Tool {
     pub(crate) world: Rc<World>,
+    /// The cluster that the operator intends to address.
     pub(crate) cluster: Cluster,
-    pub(crate) given: Addresses,
+    /// The addresses in the operator's `cluster.toml`.
+    pub(crate) addresses: Addresses,
 }
 
-/// The arguments of `paxos members`.
+/// A membership change, as requested with `paxos members`.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Change {
-    To(Goal),
+    /// Adds, removes or replaces a member.
+    Members(Goal),
+    /// Gives members new addresses.
     Move(Addresses),
 }
 
-/// What `paxos members` prints.
+/// The cluster status that `paxos members` prints.
 pub(crate) struct Overview {
-    pub(crate) members: Configuration,
+    pub(crate) configuration: Configuration,
     pub(crate) leader: NodeId,
     pub(crate) can_vote: NodeSet,
-    pub(crate) tolerated: usize,
+    /// The number of voters that may fail.
+    pub(crate) fault_tolerance: usize,
 }
 
 impl Tool {
-    /// Changes the members, and asks for no further change after `limit`.
-    pub(crate) async fn change(&self, change: &Change, limit: Duration) -> Result<(), ChangeFailure> {
+    /// Performs a membership change, which may take several proposals. No more are made once `timeout` has elapsed.
+    pub(crate) async fn change_members(&self, change: &Change, timeout: Duration) -> Result<(), ChangeFailure> {
         let world = &self.world;
         let no_leader = || ChangeFailure::NotDone("no leader responded".into());
-        let mut client = Client::of_tool(world, &self.given, self.cluster).await.ok_or_else(no_leader)?;
-        let begin = world.now();
-        let mut course = ChangeOperation::new(limit, DEADLINE);
-        let mut moving = None;
+        let mut client = Client::for_tool(world, &self.addresses, self.cluster).await.ok_or_else(no_leader)?;
+
+        let started_at = world.now();
+        let mut operation = ChangeOperation::new(timeout, REQUEST_TIMEOUT);
+        let mut move_planner = None;
         let mut step = Step::FetchMembers;
         loop {
             step = match step {
-                Step::FetchMembers => match client.ask_about_members(Ask::Members).await.map(|it| (it.reply, it.era)) {
-                    Some((Reply::Members(report), era)) => course.on_report(*report, era),
-                    _ => course.on_failure(no_leader()),
-                },
+                Step::FetchMembers => {
+                    match client.query_membership(Ask::Members).await.map(|response| (response.reply, response.era)) {
+                        Some((Reply::Members(report), era)) => operation.on_report(*report, era),
+                        _ => operation.on_failure(no_leader()),
+                    }
+                }
                 Step::Plan(report) => {
                     let plan = match change {
-                        Change::To(goal) => plan_towards(goal, &report.configuration),
-                        Change::Move(to) => {
-                            moving.get_or_insert_with(|| MovePlanner::new(to.clone())).plan(&report.configuration)
-                        }
+                        Change::Members(goal) => plan_towards(goal, &report.configuration),
+                        Change::Move(addresses) => move_planner
+                            .get_or_insert_with(|| MovePlanner::new(addresses.clone()))
+                            .plan(&report.configuration),
                     };
-                    course.on_plan(plan, world.now() - begin)
+                    operation.on_plan(plan, world.now() - started_at)
                 }
                 Step::Propose { leader, next, .. } => {
-                    let answer = match client.connection(leader).await {
+                    let outcome = match client.connect(leader).await {
                         None => ProposalOutcome::NotDone,
-                        Some(server) => match client.ask_on(&server, Ask::Change(next.into())).await {
+                        Some(server) => match client.send_once(&server, Ask::Change(next.into())).await {
                             Some(Reply::Members(report)) => ProposalOutcome::Chosen(*report),
                             Some(Reply::Objection(objection)) => ProposalOutcome::Rejected(objection),
                             Some(Reply::Busy | Reply::NotLeader { .. }) => ProposalOutcome::NotDone,
                             _ => ProposalOutcome::Unknown,
                         },
                     };
-                    course.on_proposal_outcome(answer, world.now() - begin)
+                    operation.on_proposal_outcome(outcome, world.now() - started_at)
                 }
-                Step::Wait { delay: time, .. } => {
-                    world.clock.sleep(time).await;
-                    course.resume()
+                Step::Wait { delay, .. } => {
+                    world.clock.sleep(delay).await;
+                    operation.resume()
                 }
                 Step::Finish(result) => return result.map(drop),
             };
         }
     }
 
-    /// Reads all writes from the leader among the nodes that answer. `None` if there is no leader.
+    /// Simulates a backup by reading all writes from the leader among the responding nodes, and checks the result.
+    /// Returns `None` if there is no leader.
     pub(crate) async fn backup(&self) -> Option<()> {
-        let before = self.world.judge.acknowledged();
-        let mut client = Client::of_tool(&self.world, &self.given, self.cluster).await?;
-        let (_, leader) = inspect(&mut client).await;
-        let server = client.connection(leader?).await?;
-        let reply = client.ask_on(&server, read_all()).await.filter(|reply| matches!(reply, Reply::Found(_)))?;
-        judge_read(&self.world, &before, &client.accept(reply, server));
-        self.world.judge.count("backups");
+        let counts_at_start = self.world.checker.acknowledged_counts();
+        let mut client = Client::for_tool(&self.world, &self.addresses, self.cluster).await?;
+
+        let (_, leader) = query_nodes(&mut client).await;
+        let server = client.connect(leader?).await?;
+        let reply =
+            client.send_once(&server, read_all_request()).await.filter(|reply| matches!(reply, Reply::Found(_)))?;
+
+        check_read_response(&self.world, &counts_at_start, &client.accept_reply(reply, server));
+        self.world.checker.count("backups");
         Some(())
     }
 
-    /// `None` if no leader with a quorum answers.
+    /// Queries the nodes' readiness and summarises it. Returns `None` if no leader with a quorum responds.
     pub(crate) async fn overview(&self) -> Option<Overview> {
         let world = &self.world;
-        let (servers, newest) = inspect(&mut Client::of_tool(world, &self.given, self.cluster).await?).await;
-        let report = |server: &Rc<Server>| {
-            let Memory { meter, connections, .. } = &mut *server.memory.borrow_mut();
-            (server.node.id, meter.readiness(world.now(), &connections.links()))
+        let (servers, newest_leader) =
+            query_nodes(&mut Client::for_tool(world, &self.addresses, self.cluster).await?).await;
+
+        let readiness_of = |server: &Rc<Server>| {
+            let Memory { readiness_meter, connections, .. } = &mut *server.memory.borrow_mut();
+            (server.node.id, readiness_meter.readiness(world.now(), &connections.link_stats()))
         };
-        let begin = world.now();
-        while world.now() < begin + DEADLINE {
-            let reports: overview::Reports = servers.iter().filter(|it| !it.has_ended.get()).map(report).collect();
-            if reports
+
+        // Poll until the verdict on every follower is final.
+        let started_at = world.now();
+        while world.now() < started_at + REQUEST_TIMEOUT {
+            let reports: overview::Reports =
+                servers.iter().filter(|server| !server.has_stopped.get()).map(readiness_of).collect();
+            let is_final = reports
                 .values()
-                .flat_map(|it| it.followers.values())
-                .all(|verdict| is_settled(*verdict, world.now() - begin))
-            {
-                let leader = overview::working_leader(&reports, newest)?;
-                let members = reports[&leader].members.clone()?;
-                let can_vote = members
+                .flat_map(|readiness| readiness.followers.values())
+                .all(|verdict| is_settled(*verdict, world.now() - started_at));
+            if is_final {
+                let leader = overview::working_leader(&reports, newest_leader)?;
+                let configuration = reports[&leader].members.clone()?;
+                let can_vote = configuration
                     .nodes()
                     .iter()
                     .filter(|node| overview::obstacle(&reports, Some(leader), *node).is_none())
                     .collect();
-                return Some(Overview { tolerated: tolerated(&members, can_vote)?, members, leader, can_vote });
+                return Some(Overview {
+                    fault_tolerance: tolerated(&configuration, can_vote)?,
+                    configuration,
+                    leader,
+                    can_vote,
+                });
             }
             world.clock.sleep(ms(50)).await;
         }
@@ -131,31 +154,35 @@ impl Tool {
     }
 }
 
-/// The nodes that answer, and the leader among them.
-async fn inspect(client: &mut Client) -> (Vec<Rc<Server>>, Option<NodeId>) {
+/// Requests every node's status. Returns the nodes that respond, and the newest leader among them.
+async fn query_nodes(client: &mut Client) -> (Vec<Rc<Server>>, Option<NodeId>) {
     let mut servers = Vec::new();
     let mut claimants = Vec::new();
-    for node in client.view.nodes() {
-        let Some(server) = client.connection(node).await else { continue };
-        if let Some(Reply::Status(status)) = client.ask_on(&server, Ask::Status).await {
-            claimants.extend(status.leads.then_some((status.ballot, node)));
+    for node in client.cluster_view.nodes() {
+        let Some(server) = client.connect(node).await else { continue };
+        if let Some(Reply::Status(status)) = client.send_once(&server, Ask::Status).await {
+            if status.leads {
+                claimants.push((status.ballot, node));
+            }
             servers.push(server);
         }
     }
     (servers, tool::newest_leader(claimants))
 }
 
+/// Formats the change as a command line.
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Goal { joins, leaves, only_learns, .. } = match self {
-            Self::Move(addresses) => return write!(f, "members move {}", list(addresses)),
-            Self::To(goal) => goal,
+            Self::Move(addresses) => return write!(f, "members move {}", format_addresses(addresses)),
+            Self::Members(goal) => goal,
         };
-        let new = list(&joins.iter().cloned().collect());
+
+        let new_address = format_addresses(&joins.iter().cloned().collect());
         match leaves {
-            Some(old) if joins.is_some() => write!(f, "members replace {} {new}", old.0),
-            Some(old) => write!(f, "members remove {}", old.0),
-            None => write!(f, "members add {new}{}", if *only_learns { " --learner" } else { "" }),
+            Some(NodeId(old_id)) if joins.is_some() => write!(f, "members replace {old_id} {new_address}"),
+            Some(NodeId(old_id)) => write!(f, "members remove {old_id}"),
+            None => write!(f, "members add {new_address}{}", if *only_learns { " --learner" } else { "" }),
         }
     }
 }

@@ -1,4 +1,5 @@
-//! What all tasks of a run share: the clock, the judge, the random numbers and the network.
+//! The simulated world that all tasks in a run share: the clock, the checker, the random number generator and the
+//! network.
 
 use std::{
     cell::RefCell,
@@ -13,38 +14,39 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use crate::{
+    checker::Checker,
     clock::Clock,
-    judge::Judge,
     node::{Input, Node, Server},
     setup::Setup,
 };
 
+/// The shared state of one run.
 pub(crate) struct World {
     pub(crate) setup: Setup,
     pub(crate) clock: Rc<Clock>,
-    pub(crate) judge: Judge,
-    /// The node that listens at each address.
+    pub(crate) checker: Checker,
+    /// The server that is listening at each address.
     pub(crate) servers: RefCell<BTreeMap<String, Rc<Server>>>,
-    /// Connections from the first address to the second one deliver nothing.
-    pub(crate) cuts: RefCell<BTreeSet<(String, String)>>,
-    /// The machines that hang.
-    pub(crate) paused: RefCell<BTreeSet<String>>,
+    /// The links that drop all traffic, as `(from, to)` addresses.
+    pub(crate) cut_links: RefCell<BTreeSet<(String, String)>>,
+    /// The machines that are currently hung.
+    pub(crate) paused_machines: RefCell<BTreeSet<String>>,
     rng: RefCell<ChaCha8Rng>,
-    /// The longest delay of a message.
-    slowest: Duration,
+    /// The maximum network delay of a message in this run.
+    max_delay: Duration,
 }
 
-/// Why there is no connection.
+/// Why a connection attempt fails.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Miss {
-    /// No node listens. The caller learns this at once.
+pub(crate) enum ConnectError {
+    /// No node is listening at the address. The caller finds out immediately.
     Refused,
-    /// The caller waits until its time is over.
-    Silent,
+    /// The traffic is dropped, so the caller waits until its timeout expires.
+    TimedOut,
 }
 
-/// The machine of the clients and of the operator.
-pub(crate) const DESK: &str = "desk";
+/// The machine on which the users and the operator's tools run.
+pub(crate) const CLIENT_MACHINE: &str = "desk";
 
 impl World {
     pub(crate) fn new(setup: Setup) -> Self {
@@ -52,12 +54,12 @@ impl World {
         let clock = Rc::<Clock>::default();
         Self {
             setup,
-            judge: Judge::new(Rc::clone(&clock)),
+            checker: Checker::new(Rc::clone(&clock)),
             clock,
             servers: RefCell::default(),
-            cuts: RefCell::default(),
-            paused: RefCell::default(),
-            slowest: Duration::from_micros([200, 2_000, 20_000][rng.random_range(0..3)]),
+            cut_links: RefCell::default(),
+            paused_machines: RefCell::default(),
+            max_delay: Duration::from_micros([200, 2_000, 20_000][rng.random_range(0..3)]),
             rng: rng.into(),
         }
     }
@@ -70,47 +72,61 @@ impl World {
         self.rng.borrow_mut().random()
     }
 
-    pub(crate) fn some_time(&self, range: RangeInclusive<Duration>) -> Duration {
+    pub(crate) fn random_duration(&self, range: RangeInclusive<Duration>) -> Duration {
         self.rng.borrow_mut().random_range(range)
     }
 
-    /// The time that the next message needs.
-    pub(crate) fn delay(&self) -> Duration {
-        self.some_time(self.slowest / 4..=self.slowest)
+    /// Picks a random network delay for one message.
+    pub(crate) fn random_delay(&self) -> Duration {
+        self.random_duration(self.max_delay / 4..=self.max_delay)
     }
 
     pub(crate) fn is_cut(&self, from: &str, to: &str) -> bool {
-        self.cuts.borrow().iter().any(|cut| cut.0 == from && cut.1 == to)
+        self.cut_links.borrow().iter().any(|(source, target)| source == from && target == to)
     }
 
-    pub(crate) fn is_silent(&self, from: &str, to: &str) -> bool {
-        self.is_cut(from, to) || [from, to].iter().any(|machine| self.paused.borrow().contains(*machine))
+    /// Whether traffic from `from` to `to` is lost, because the link is cut or either machine is paused.
+    pub(crate) fn drops_traffic(&self, from: &str, to: &str) -> bool {
+        self.is_cut(from, to) || [from, to].iter().any(|machine| self.paused_machines.borrow().contains(*machine))
     }
 
-    /// The node that a call would reach now.
-    pub(crate) fn reach(&self, from: &str, to: &str) -> Result<Rc<Server>, Miss> {
-        if self.is_silent(from, to) {
-            Err(Miss::Silent)
+    /// Returns the server that a connection attempt would reach right now, without taking any virtual time.
+    pub(crate) fn try_reach(&self, from: &str, to: &str) -> Result<Rc<Server>, ConnectError> {
+        if self.drops_traffic(from, to) {
+            Err(ConnectError::TimedOut)
         } else {
-            self.servers.borrow().get(to).cloned().ok_or(Miss::Refused)
+            self.servers.borrow().get(to).cloned().ok_or(ConnectError::Refused)
         }
     }
 
-    /// The same, with the time that it takes.
-    pub(crate) async fn call(&self, from: &str, to: &str, limit: Duration) -> Result<Rc<Server>, Miss> {
-        self.clock.sleep(if self.is_silent(from, to) { limit } else { 4 * self.delay() }).await;
-        self.reach(from, to)
+    /// Like [`try_reach`](Self::try_reach), but first waits for two round trips, or for `timeout` if the traffic is
+    /// dropped.
+    pub(crate) async fn connect(&self, from: &str, to: &str, timeout: Duration) -> Result<Rc<Server>, ConnectError> {
+        self.clock.sleep(if self.drops_traffic(from, to) { timeout } else { 4 * self.random_delay() }).await;
+        self.try_reach(from, to)
     }
 
-    /// Sends one request. `None` if there is no answer within `limit`.
-    pub(crate) async fn ask(&self, from: &str, server: &Server, ask: Ask, limit: Duration) -> Option<Reply> {
-        let caller = self.clock.mailbox();
+    /// Sends one request and waits for the reply. Returns `None` if the connection closes or no reply arrives within
+    /// `timeout`.
+    pub(crate) async fn send_request(
+        &self,
+        from: &str,
+        server: &Server,
+        request: Ask,
+        timeout: Duration,
+    ) -> Option<Reply> {
+        let response_mailbox = self.clock.new_mailbox();
         if !self.is_cut(from, &server.address) {
-            self.clock.post(&server.inbox, self.now() + self.delay(), Input::Ask(ask, Rc::clone(&caller)));
+            self.clock.post(
+                &server.inbox,
+                self.now() + self.random_delay(),
+                Input::Request(request, Rc::clone(&response_mailbox)),
+            );
         }
-        self.clock.receive(&caller, self.now() + limit).await?
+        self.clock.receive(&response_mailbox, self.now() + timeout).await?
     }
 
+    /// Returns the node's server, if it is currently listening.
     pub(crate) fn server_of(&self, node: &Rc<Node>) -> Option<Rc<Server>> {
         self.servers.borrow().values().find(|server| Rc::ptr_eq(&server.node, node)).cloned()
     }

@@ -13,7 +13,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use paxos_fuzz::{Crash, Progress, Target, attempt, fuzz};
+use paxos_fuzz::{Crash, Progress, Target, fuzz, try_input};
 use paxos_quick::{
     checks::counted,
     flags::fuzz::Fuzz,
@@ -28,7 +28,7 @@ use crate::reporting::run_until_failure;
 pub(crate) fn run(flags: &Fuzz) -> anyhow::Result<ExitCode> {
     if flags.list {
         for target in &Target::ALL {
-            let Target { name, about, .. } = target;
+            let Target { name, description: about, .. } = target;
             tell(flags.json, &json!({"target": name, "about": about}), format!("{name:<12} {about}"));
         }
         return Ok(ExitCode::SUCCESS);
@@ -52,7 +52,7 @@ pub(crate) fn run(flags: &Fuzz) -> anyhow::Result<ExitCode> {
 /// Runs `target` once on the input in `file`, and prints whether it failed.
 fn replay_input(flags: &Fuzz, target: &Target, file: &Path) -> anyhow::Result<ExitCode> {
     let input = fs::read(file).map_err(|error| invalid(format_args!("cannot read {}: {error}", file.display())))?;
-    let result = attempt(target, &input);
+    let result = try_input(target, &input);
 
     let name = target.name;
     let failure = result.as_ref().err();
@@ -70,12 +70,12 @@ fn fuzz_target(flags: &Fuzz, target: &Target, stop: &Arc<AtomicBool>) -> anyhow:
     let result = fuzz(target, flags.seed, |progress| {
         // Update the progress bar only occasionally.
         if progress.executions.is_multiple_of(256) {
-            bar.set_position(progress.took.as_secs());
+            bar.set_position(progress.elapsed.as_secs());
             let inputs = grouped(progress.executions as usize);
             let rate = progress.per_second();
             bar.set_message(format!("{inputs} inputs, {rate:.0} per second"));
         }
-        progress.took < time_limit && !stop.load(Relaxed)
+        progress.elapsed < time_limit && !stop.load(Relaxed)
     });
     bar.finish_and_clear();
 
@@ -84,7 +84,7 @@ fn fuzz_target(flags: &Fuzz, target: &Target, stop: &Arc<AtomicBool>) -> anyhow:
         Err(crash) => return report_failure(flags, target, &crash).map(|()| 1),
     };
 
-    let Progress { executions, took: elapsed } = progress;
+    let Progress { executions, elapsed } = progress;
     let name = target.name;
     let stopped_early = elapsed < time_limit;
     let seconds = elapsed.as_secs_f64();
@@ -103,7 +103,7 @@ fn fuzz_target(flags: &Fuzz, target: &Target, stop: &Arc<AtomicBool>) -> anyhow:
 }
 
 /// Saves the failing input, and prints the failure with a command that reproduces it.
-fn report_failure(flags: &Fuzz, target: &Target, Crash { input, what: failure }: &Crash) -> anyhow::Result<()> {
+fn report_failure(flags: &Fuzz, target: &Target, Crash { input, message: failure }: &Crash) -> anyhow::Result<()> {
     let file = flags.crashes.join(format!("crash-{}-{}", target.name, flags.seed));
     let path = file.display();
     fs::create_dir_all(&flags.crashes)
@@ -157,7 +157,7 @@ mod tests {
         assert_eq!(fuzz_target(&flags, &FAILING_TARGET, &Arc::default()).unwrap(), 1);
         let file = crash_directory.join("crash-fails-5");
         let input = fs::read(&file).expect("the input was saved");
-        assert_eq!(attempt(&FAILING_TARGET, &input), Err("there is a seven".to_owned()));
+        assert_eq!(try_input(&FAILING_TARGET, &input), Err("there is a seven".to_owned()));
 
         assert_eq!(
             replay_input(&flags, &FAILING_TARGET, &file).unwrap(),
@@ -176,7 +176,7 @@ mod tests {
         fs::write(&file, "").unwrap();
         let Command { fuzz: flags } = Command::parse_from(["fuzz", "--crashes", file.to_str().unwrap()]);
 
-        let crash = Crash { input: vec![b'a', 7], what: "there is a seven".to_owned() };
+        let crash = Crash { input: vec![b'a', 7], message: "there is a seven".to_owned() };
         let error = format!("{:#}", report_failure(&flags, &FAILING_TARGET, &crash).unwrap_err());
         assert!(error.contains(r#"cannot save the failing input "a\x07" to "#), "{error}");
     }

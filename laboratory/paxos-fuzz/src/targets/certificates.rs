@@ -1,22 +1,24 @@
-//! The certificates in a file of a node, as DER.
+//! Fuzzes the reader for a node's X.509 certificates. The input is a sequence of DER-encoded certificates.
 //!
-//! - A date that is printed and read again is the same.
-//! - rustls finds the same dates in a certificate, and no name of the loopback address that our reader misses.
+//! Properties:
+//!
+//! - A date is unchanged after it is formatted and parsed again.
+//! - rustls finds the same dates in a certificate, and doesn't find any loopback name that our reader misses.
 //! - No chain contains a certificate twice.
 //!
-//! The reader is private, so `paxos-node` checks these rules itself. The seeds come from `openssl`, and contain no
-//! private key.
+//! The reader is private, so `paxos-node` checks these properties itself. The seeds were created with `openssl` and
+//! don't contain a private key.
 
 use paxos_node::check_certificates;
 
 use super::Seed;
 
-pub(super) fn run(bytes: &[u8]) {
+pub(super) fn fuzz(bytes: &[u8]) {
     let _ = check_certificates(bytes);
 }
 
 pub(super) fn seeds() -> Vec<Seed> {
-    let seeds: Vec<Seed> = stored!("certificates": "node", "chain", "version-1");
-    assert!(seeds.iter().all(|(_, der)| 0 < check_certificates(der)), "a seed is not a certificate");
+    let seeds: Vec<Seed> = corpus_seeds!("certificates": "node", "chain", "version-1");
+    assert!(seeds.iter().all(|(_, der)| check_certificates(der) > 0), "a seed is not a certificate");
     seeds
 }

@@ -1,36 +1,41 @@
-//! A client history, and the result of its check.
+//! Fuzzes the parser for client histories, and the linearizability checker.
 //!
-//! Rules:
+//! Properties:
 //!
-//! - A history is read or refused. Reading, writing and reading it again gives the same history.
-//! - The check finishes, or gives up when it reaches its memory limit.
-//! - If the check finishes, its result does not depend on the order of the lines.
+//! - A history is either parsed or rejected. A parsed history is unchanged after it is written and parsed again.
+//! - The checker either finishes, or gives up when it reaches its memory limit.
+//! - If the checker finishes, its verdict doesn't depend on the order of the lines.
 
 use paxos_judge::{Verdict, judge_within, read_history, write_history};
 
 use super::Seed;
 
-pub(super) fn run(bytes: &[u8]) {
+pub(super) fn fuzz(bytes: &[u8]) {
     let Ok(history) = read_history(bytes) else { return };
+
     let mut written = Vec::new();
     write_history(&history, &mut written).expect("writing to memory never fails");
-    let again = read_history(written.as_slice()).expect("the written history can be read");
-    assert_eq!(again, history, "the history changed when it was written and read back");
-    let verdict = judge_within(&history, MOST_BYTES);
-    let turned: Vec<_> = history.into_iter().rev().collect();
-    match (verdict, judge_within(&turned, MOST_BYTES)) {
+    let reparsed = read_history(written.as_slice()).expect("the written history can be read");
+    assert_eq!(reparsed, history, "the history changed when it was written and read back");
+
+    let verdict = judge_within(&history, MAX_CHECKER_MEMORY_BYTES);
+    let reversed_history: Vec<_> = history.into_iter().rev().collect();
+    match (verdict, judge_within(&reversed_history, MAX_CHECKER_MEMORY_BYTES)) {
         (Err(_), Err(_)) => {} // the errors can differ if several operations overlap
-        (Ok(one), Ok(other)) => {
-            let (one, other) = (word(&one), word(&other));
-            assert!(one.is_none() || other.is_none() || one == other, "the verdict depends on the order of the lines");
+        (Ok(forward), Ok(reversed)) => {
+            let (forward, reversed) = (is_linearizable(&forward), is_linearizable(&reversed));
+            assert!(
+                forward.is_none() || reversed.is_none() || forward == reversed,
+                "the verdict depends on the order of the lines"
+            );
         }
-        (one, other) => panic!("the verdict depends on the order of the lines: {one:?}, {other:?}"),
+        (forward, reversed) => panic!("the verdict depends on the order of the lines: {forward:?}, {reversed:?}"),
     }
 }
 
-/// Whether the history is linearizable. `None` if the check has given up. With another order of the lines, it may
-/// finish.
-fn word(verdict: &Verdict) -> Option<bool> {
+/// Returns whether the history is linearizable, or `None` if the checker gave up. It may still finish if the lines are
+/// in a different order.
+fn is_linearizable(verdict: &Verdict) -> Option<bool> {
     match verdict {
         Verdict::Linearizable { .. } => Some(true),
         Verdict::NotLinearizable(_) => Some(false),
@@ -38,8 +43,8 @@ fn word(verdict: &Verdict) -> Option<bool> {
     }
 }
 
-const MOST_BYTES: usize = 1 << 20;
+const MAX_CHECKER_MEMORY_BYTES: usize = 1 << 20;
 
 pub(super) fn seeds() -> Vec<Seed> {
-    stored!("history": "linearizable", "stale-read", "overlaps-itself", "no-history")
+    corpus_seeds!("history": "linearizable", "stale-read", "overlaps-itself", "no-history")
 }

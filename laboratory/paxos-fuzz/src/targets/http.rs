@@ -1,31 +1,38 @@
-//! A request to the HTTP server of the metrics and of `paxos play`.
+//! Fuzzes the request parser of the HTTP server, which serves the metrics and `paxos play`.
 //!
-//! - The result does not depend on how the stream is cut.
-//! - The content has the announced length, and no more than the server allows.
-//! - The path has no query, and the names of the headers have small letters.
-//! - A request is refused only with a status that blames the client.
+//! Properties:
+//!
+//! - The result is the same however the stream is split into chunks.
+//! - The body has the declared length and doesn't exceed the server's limit.
+//! - The path has no query string, and header names are lowercase.
+//! - A rejected request always gets a client error status (4xx).
 
 use paxos_node::{heard_by_http_server, http::Request};
 
-use super::{Seed, read_in_pieces, seed};
+use super::{Seed, read_in_chunks, seed};
 
-pub(super) fn run(bytes: &[u8]) {
-    for longest in [0, 64] {
-        let checked = |request: Request<'_>| {
-            check(&request, longest);
+pub(super) fn fuzz(bytes: &[u8]) {
+    for max_body_bytes in [0, 64] {
+        let check_and_unpack = |request: Request<'_>| {
+            check_request(&request, max_body_bytes);
             (request.method, request.path, request.headers, request.body)
         };
-        let read = |piece| heard_by_http_server(bytes, piece, longest).map(|request| request.map(checked));
-        if let Some(Err(status)) = read_in_pieces(1 + bytes.len() % 61, read) {
+        let parse = |chunk_size| {
+            heard_by_http_server(bytes, chunk_size, max_body_bytes).map(|request| request.map(check_and_unpack))
+        };
+
+        // Derive the chunk size from the input's length, so that it varies between inputs.
+        if let Some(Err(status)) = read_in_chunks(1 + bytes.len() % 61, parse) {
             assert!(status.starts_with('4'), "the request was rejected with {status} instead of a 4xx status");
         }
     }
 }
 
-fn check(request: &Request<'_>, longest: usize) {
-    let announced = request.headers.get("content-length").filter(|_| 0 < longest);
-    assert_eq!(announced.map_or(Ok(0), |length| length.parse()), Ok(request.body.len()));
-    assert!(request.body.len() <= longest);
+fn check_request(request: &Request<'_>, max_body_bytes: usize) {
+    // With a limit of 0, the body must be empty whatever length the request declares.
+    let declared_length = request.headers.get("content-length").filter(|_| max_body_bytes > 0);
+    assert_eq!(declared_length.map_or(Ok(0), |length| length.parse()), Ok(request.body.len()));
+    assert!(request.body.len() <= max_body_bytes);
     assert!(!request.method.is_empty() && !request.path.is_empty() && !request.path.contains('?'));
     assert!(request.headers.keys().all(|name| *name == name.to_lowercase()));
 }

@@ -1,88 +1,111 @@
-//! The frames of a client of the coordination service, as they pass the header filter of `paxos-etcd`.
+//! Fuzzes the header filter in `paxos-etcd`, which rewrites a client's HTTP/2 frames before the `h2` crate sees them.
 //!
-//! - What the crate h2 gets does not depend on how the stream is cut.
-//! - The filter returns its output in short portions, and holds no more bytes than it has got.
-//! - The headers of each request arrive in one frame that h2 accepts. Another decoder can read them without a table,
-//!   and they contain only printable characters.
+//! Properties:
+//!
+//! - The filter's output is the same however the stream is split into chunks.
+//! - Each call produces a bounded amount of output, and the filter never buffers more bytes than it has received.
+//! - Each request's headers are passed on in a single frame that `h2` accepts. An independent HPACK decoder can read
+//!   them without a dynamic table, and they contain only printable characters.
 
 use httlib_hpack::{Decoder, Encoder};
 use prost::bytes::Bytes;
 
-use super::{Seed, read_in_pieces, seed};
+use super::{Seed, read_in_chunks, seed};
 use crate::frames::{Frames, TURN};
 
-pub(super) fn run(bytes: &[u8]) {
+pub(super) fn fuzz(bytes: &[u8]) {
     let stream = [PREFACE, bytes].concat();
-    let Some(passed) = read_in_pieces(1 + bytes.len() % 61, |piece| filtered(&stream, piece)) else { return };
-    let mut rest = passed.strip_prefix(PREFACE).expect("the filter should pass the preface unchanged");
-    while let Some((&[a, b, c, kind, flags, ..], after)) = rest.split_first_chunk::<9>() {
-        let length = u32::from_be_bytes([0, a, b, c]) as usize;
+    // Derive the chunk size from the input's length, so that it varies between inputs.
+    let Some(output) = read_in_chunks(1 + bytes.len() % 61, |chunk_size| run_filter(&stream, chunk_size)) else {
+        return;
+    };
+
+    // Each frame starts with a 9-byte header: a 24-bit length, the type, the flags and the stream ID.
+    let mut rest = output.strip_prefix(PREFACE).expect("the filter should pass the preface unchanged");
+    while let Some((&[high, middle, low, kind, flags, ..], after_header)) = rest.split_first_chunk::<9>() {
+        let length = u32::from_be_bytes([0, high, middle, low]) as usize;
         if kind == HEADERS {
             assert_eq!(flags & !END_STREAM, END_HEADERS);
-            check_headers(after.get(..length).expect("the filter should pass only complete headers"));
+            check_headers(after_header.get(..length).expect("the filter should pass only complete headers"));
         }
-        rest = after.get(length..).unwrap_or_default();
+        rest = after_header.get(length..).unwrap_or_default();
     }
 }
 
-/// What h2 gets, unless the filter closes the connection.
-fn filtered(stream: &[u8], piece: usize) -> Option<Vec<u8>> {
-    let mut frames = Frames::new();
-    let mut passed = Vec::new();
-    for piece in stream.chunks(piece) {
-        let mut bytes = Bytes::copy_from_slice(piece);
-        while !bytes.is_empty() {
-            let mut portion = Vec::new();
-            frames.translate(&mut bytes, &mut portion).ok()?;
-            assert!(portion.len() < 2 * TURN && frames.held() <= stream.len());
-            passed.extend(portion);
+/// Passes `stream` through the filter in chunks. Returns the output, or `None` if the filter closes the connection.
+fn run_filter(stream: &[u8], chunk_size: usize) -> Option<Vec<u8>> {
+    let mut filter = Frames::new();
+    let mut output = Vec::new();
+
+    for chunk in stream.chunks(chunk_size) {
+        let mut unread = Bytes::copy_from_slice(chunk);
+        while !unread.is_empty() {
+            let mut new_output = Vec::new();
+            filter.translate(&mut unread, &mut new_output).ok()?;
+            assert!(new_output.len() < 2 * TURN && filter.held() <= stream.len());
+            output.extend(new_output);
         }
     }
-    assert!(!frames.has_request() || PREFACE.len() < passed.len());
-    Some(passed)
+
+    assert!(!filter.has_request() || output.len() > PREFACE.len());
+    Some(output)
 }
 
+/// Checks an HPACK header block that the filter has produced.
 fn check_headers(block: &[u8]) {
-    assert!(block.len() <= LONGEST_FRAME);
+    assert!(block.len() <= MAX_PAYLOAD_BYTES);
+
     let mut fields = Vec::new();
     Decoder::with_dynamic_size(0)
         .decode(&mut block.to_vec(), &mut fields)
         .expect("the filtered headers should be valid HPACK");
+
     let is_printable = |text: &[u8]| text.iter().all(|byte| (b' '..=b'~').contains(byte));
     assert!(fields.iter().all(|(name, value, _)| is_printable(name) && is_printable(value)));
-    // Names with a colon must come first (RFC 9113, §8.3).
+    // Pseudo-headers, whose names start with a colon, must come first (RFC 9113, §8.3).
     assert!(fields.is_sorted_by_key(|(name, ..)| !name.starts_with(b":")));
 }
 
 pub(super) fn seeds() -> Vec<Seed> {
     let mut encoder = Encoder::default();
-    let mut encoded = |flags: u8| {
+    let mut encode_headers = |flags: u8| {
         let mut block = Vec::new();
-        for (name, value) in CALL {
+        for (name, value) in GRPC_HEADERS {
             encoder.encode((Vec::from(name), Vec::from(value), flags), &mut block).expect("a field is short");
         }
         block
     };
-    let plain = encoded(0);
-    let compressed = Encoder::HUFFMAN_NAME | Encoder::HUFFMAN_VALUE | Encoder::WITH_INDEXING | Encoder::BEST_FORMAT;
-    let first = encoded(compressed);
-    let repeated = encoded(compressed);
-    let call = |block: &[u8]| [frame(HEADERS, END_HEADERS, block), frame(DATA, END_STREAM, &[0; 5])].concat();
-    let padded = [&[2, 0, 0, 0, 0, 9], &plain[..20], &[0, 0]].concat();
-    let continued = [frame(HEADERS, PADDED | PRIORITY, &padded), frame(CONTINUATION, END_HEADERS, &plain[20..])];
+
+    let plain_block = encode_headers(0);
+    let compression = Encoder::HUFFMAN_NAME | Encoder::HUFFMAN_VALUE | Encoder::WITH_INDEXING | Encoder::BEST_FORMAT;
+    // The first block adds the headers to the dynamic table, and the second one refers to them.
+    let first_block = encode_headers(compression);
+    let second_block = encode_headers(compression);
+
+    let grpc_call = |block: &[u8]| [frame(HEADERS, END_HEADERS, block), frame(DATA, END_STREAM, &[0; 5])].concat();
+    // The payload has a padding length of 2, five bytes of priority, the start of the block, and the padding.
+    let padded = [&[2, 0, 0, 0, 0, 9], &plain_block[..20], &[0, 0]].concat();
+    let continued = [frame(HEADERS, PADDED | PRIORITY, &padded), frame(CONTINUATION, END_HEADERS, &plain_block[20..])];
+
     vec![
-        seed("plain", [frame(SETTINGS, 0, &[]), call(&plain), frame(DATA, 0, &[])].concat()),
-        seed("with-table", [call(&first), call(&repeated)].concat()),
-        seed("smaller-table", [call(&first), call(&[0x3f, 0x21, 0xbe]), call(&[0x20, 0x83])].concat()),
+        seed("plain", [frame(SETTINGS, 0, &[]), grpc_call(&plain_block), frame(DATA, 0, &[])].concat()),
+        seed("with-table", [grpc_call(&first_block), grpc_call(&second_block)].concat()),
+        // The hand-written blocks shrink the dynamic table to 64 and then to 0 bytes, and each has one indexed header.
+        seed(
+            "smaller-table",
+            [grpc_call(&first_block), grpc_call(&[0x3f, 0x21, 0xbe]), grpc_call(&[0x20, 0x83])].concat(),
+        ),
         seed("continued", continued.concat()),
     ]
 }
 
+/// Encodes an HTTP/2 frame on stream 1.
 fn frame(kind: u8, flags: u8, payload: &[u8]) -> Vec<u8> {
     [&(payload.len() as u32).to_be_bytes()[1..], &[kind, flags, 0, 0, 0, 1], payload].concat()
 }
 
-const CALL: [(&str, &str); 6] = [
+/// The headers of a gRPC call to etcd's `Put` method.
+const GRPC_HEADERS: [(&str, &str); 6] = [
     (":method", "POST"),
     (":path", "/etcdserverpb.KV/Put"),
     (":authority", "n1:2379,n2:2379"),
@@ -90,15 +113,20 @@ const CALL: [(&str, &str); 6] = [
     ("grpc-timeout", "5S"),
     ("hasleader", "true"),
 ];
+
+/// The bytes with which a client starts every HTTP/2 connection.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// The longest payload that every receiver must accept (RFC 9113, §4.2).
-const LONGEST_FRAME: usize = 16 << 10;
-// Kinds of frames.
+
+/// The largest payload that every receiver must accept (RFC 9113, §4.2).
+const MAX_PAYLOAD_BYTES: usize = 16 << 10;
+
+// Frame types.
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
 const SETTINGS: u8 = 4;
 const CONTINUATION: u8 = 9;
-// Flags.
+
+// Frame flags.
 const END_STREAM: u8 = 1;
 const END_HEADERS: u8 = 4;
 const PADDED: u8 = 8;

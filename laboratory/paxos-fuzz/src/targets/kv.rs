@@ -1,59 +1,66 @@
-//! The data of the store: a batch of commands in a slot of the log, and a snapshot. No node has checked the content of
-//! a batch before it was chosen. A snapshot comes from another node or from the disk.
+//! Fuzzes the key-value store with its two kinds of external data: batches of commands from the log, and snapshots. No
+//! node validates a batch before it is chosen, and a snapshot comes from another node or from disk.
 //!
-//! Rules for a batch:
+//! Properties of a batch:
 //!
-//! - Each command has one outcome, and so do bytes that are not a command.
-//! - If all commands can be read, writing them gives the same bytes.
-//! - A node that restores a snapshot and applies the commands after it has the same state as a node that has applied
-//!   all commands.
-//! - Formatting a batch as text does not panic.
+//! - Each command produces exactly one outcome, and so do bytes that aren't a valid command.
+//! - If all commands can be decoded, re-encoding them gives the same bytes.
+//! - A node that restores a snapshot and applies the later commands ends up in the same state as a node that has
+//!   applied all commands.
+//! - Formatting a batch as text doesn't panic.
 //!
-//! Rules for a snapshot. The target reads the bytes twice: as they are, and with the correct hash at the end. A fuzzer
-//! would hardly ever find this hash.
+//! Properties of a snapshot:
 //!
-//! - If a snapshot can be restored, a new snapshot of this state has the same bytes: every state has only one encoding.
-//! - The store can apply commands to every state that it has restored.
+//! - If a snapshot can be restored, taking a new snapshot gives the same bytes, so every state has exactly one
+//!   encoding.
+//! - The store can apply commands to any state that it has restored.
 
 use paxos_kv::{Batch, Command, Failure, Machine, Outcome, RestoreError};
 use paxos_messages::{Bytes, multi::Entry};
 
-use super::{Seed, commands_of, encoded, seed};
+use super::{Seed, encode, parse_commands, seed};
 
-pub(super) fn batch(bytes: &[u8]) {
+pub(super) fn fuzz_batch(bytes: &[u8]) {
     let batch = Batch::from(Bytes::from(bytes));
     assert!(batch.is_empty() || !batch.to_string().is_empty());
-    let read: Vec<_> = batch.commands().collect();
-    let whole: Result<Vec<Command<&[u8]>>, Failure> = read.iter().cloned().collect();
-    if let Ok(commands) = whole {
-        let owned: Vec<Command> = commands.iter().map(owned).collect();
-        assert_eq!(Batch::of(&owned), batch, "re-encoding the decoded commands produced different bytes");
+
+    let decoded: Vec<_> = batch.commands().collect();
+    let all_commands: Result<Vec<Command<&[u8]>>, Failure> = decoded.iter().cloned().collect();
+    if let Ok(commands) = all_commands {
+        let owned_commands: Vec<Command> = commands.iter().map(to_owned_command).collect();
+        assert_eq!(Batch::of(&owned_commands), batch, "re-encoding the decoded commands produced different bytes");
     }
+
+    // Applying the batch must report exactly the commands that couldn't be decoded as unreadable.
     let entry = Entry::Command(batch.clone());
-    let (mut machine, mut outcomes) = (Machine::new(), Vec::new());
+    let mut machine = Machine::new();
+    let mut is_unreadable = Vec::new();
     machine.apply(machine.applied(), &entry, |outcome| {
-        outcomes.push(matches!(outcome, Outcome::Failed(Failure::Unreadable)));
+        is_unreadable.push(matches!(outcome, Outcome::Failed(Failure::Unreadable)));
     });
-    assert_eq!(outcomes, read.iter().map(Result::is_err).collect::<Vec<_>>());
-    let mut other = Machine::restore(&machine.snapshot()).expect("the snapshot was just created");
-    assert!(other == machine, "restoring a snapshot produced a different state");
-    for machine in [&mut machine, &mut other] {
+    assert_eq!(is_unreadable, decoded.iter().map(Result::is_err).collect::<Vec<_>>());
+
+    // A machine that is restored from a snapshot must behave like the original.
+    let mut restored = Machine::restore(&machine.snapshot()).expect("the snapshot was just created");
+    assert!(restored == machine, "restoring a snapshot produced a different state");
+    for machine in [&mut machine, &mut restored] {
         machine.apply(machine.applied(), &entry, drop);
     }
     assert!(
-        other == machine && other.digest() == machine.digest(),
+        restored == machine && restored.digest() == machine.digest(),
         "two nodes applied the same commands but have different states"
     );
 }
 
-/// A copy of the command that owns its bytes. Both have the same encoding in a message.
-fn owned(command: &Command<&[u8]>) -> Command {
-    paxos_codec::decode(&encoded(command)).expect("the command was just encoded")
+/// Converts a borrowed command into one that owns its bytes, using the fact that both have the same encoding.
+fn to_owned_command(command: &Command<&[u8]>) -> Command {
+    paxos_codec::decode(&encode(command)).expect("the command was just encoded")
 }
 
 pub(super) fn batch_seeds() -> Vec<Seed> {
-    // In a message, the length of the batch comes first. Here it is left out.
-    let batch = |texts: &[&str]| encoded(&Batch::of(&commands_of(texts)))[8..].to_vec();
+    // An encoded batch starts with its 8-byte length, which isn't part of this target's input.
+    let encode_batch = |texts: &[&str]| encode(&Batch::of(&parse_commands(texts)))[8..].to_vec();
+
     let every_operation = [
         "open 7",
         "do 1.0.0 put k v",
@@ -64,20 +71,24 @@ pub(super) fn batch_seeds() -> Vec<Seed> {
         "do 1.5.2 range % - 4294967295",
         "do 1.6.3 delete k",
     ];
-    let last = format!("do 1.{0}.{0} delete k", u64::MAX);
+    let max_sequence_command = format!("do 1.{0}.{0} delete k", u64::MAX);
+
     vec![
-        seed("every-operation", batch(&every_operation)),
-        seed("open", batch(&["open 7"])),
-        seed("numbers-that-end", batch(&["open 7", &last])),
-        seed("as-far-ahead-as-may-be", batch(&["open 7", "do 1.1023.511 put k v"])),
+        seed("every-operation", encode_batch(&every_operation)),
+        seed("open", encode_batch(&["open 7"])),
+        seed("numbers-that-end", encode_batch(&["open 7", &max_sequence_command])),
+        seed("as-far-ahead-as-may-be", encode_batch(&["open 7", "do 1.1023.511 put k v"])),
         seed("no-command", &b"\xff"[..]),
     ]
 }
 
-pub(super) fn state(body: &[u8]) {
+/// Tries to restore `body` twice: as it is, and with the correct hash appended, which a fuzzer would almost never find
+/// by chance.
+pub(super) fn fuzz_snapshot(body: &[u8]) {
     if let Ok(machine) = Machine::restore(&Bytes::from(body)) {
         assert_eq!(machine.snapshot().as_slice(), body, "re-encoding the restored snapshot produced different bytes");
     }
+
     let snapshot = Machine::sealed(body.to_vec());
     let mut machine = match Machine::restore(&snapshot) {
         Ok(machine) => machine,
@@ -86,47 +97,56 @@ pub(super) fn state(body: &[u8]) {
         }
     };
     assert_eq!(machine.snapshot(), snapshot, "re-encoding the restored snapshot produced different bytes");
-    let (digest, sessions) = (machine.digest(), machine.sessions());
-    assert_eq!(Machine::restore(&snapshot).map(|again| again.digest()), Ok(digest));
-    let mut outcomes = 0;
-    machine.apply(machine.applied(), &Entry::Command(Batch::of(&three_appends())), |_| outcomes += 1);
-    assert_eq!(outcomes, three_appends().len());
+
+    let digest = machine.digest();
+    let session_count = machine.sessions();
+    assert_eq!(Machine::restore(&snapshot).map(|restored| restored.digest()), Ok(digest));
+
+    let mut outcome_count = 0;
+    machine.apply(machine.applied(), &Entry::Command(Batch::of(&sample_commands())), |_| outcome_count += 1);
+    assert_eq!(outcome_count, sample_commands().len());
     assert!(
-        sessions <= machine.sessions() && machine.digest() != digest,
+        session_count <= machine.sessions() && machine.digest() != digest,
         "the commands should have added or replaced a session"
     );
 }
 
-fn three_appends() -> Vec<Command> {
-    commands_of(&["open 7", "do 1.0.0 append k x", "do 1.1.0 append k x", "do 2.5.0 append k x"])
+/// Returns commands that open a session and then append to a key three times.
+fn sample_commands() -> Vec<Command> {
+    parse_commands(&["open 7", "do 1.0.0 append k x", "do 1.1.0 append k x", "do 2.5.0 append k x"])
 }
 
-pub(super) fn state_seeds() -> Vec<Seed> {
+pub(super) fn snapshot_seeds() -> Vec<Seed> {
     let mut machine = Machine::new();
-    let empty = body(&machine);
+    let empty = snapshot_body(&machine);
     for _ in 0..2 {
-        machine.apply(machine.applied(), &Entry::Command(Batch::of(&three_appends())), drop);
+        machine.apply(machine.applied(), &Entry::Command(Batch::of(&sample_commands())), drop);
     }
-    let full = body(&machine);
-    // The same sessions in another order would be a second encoding of the same state.
-    let mut turned = full.clone();
-    let ids = 8 + 2 + 4 * 8;
-    turned[ids..ids + 8].copy_from_slice(&2_u64.to_le_bytes());
-    let mut old = empty.clone();
-    old[18..26].copy_from_slice(&u64::MAX.to_le_bytes());
-    let mut far = empty.clone();
-    far[10..18].copy_from_slice(&u64::MAX.to_le_bytes());
+    let two_sessions = snapshot_body(&machine);
+
+    // A snapshot starts with 8 magic bytes, a 2-byte version and four `u64`s, followed by the sessions. Overwrite the
+    // first session's ID to break their order, since another order would be a second encoding of the same state.
+    let mut out_of_order = two_sessions.clone();
+    let first_id_offset = 8 + 2 + 4 * 8;
+    out_of_order[first_id_offset..first_id_offset + 8].copy_from_slice(&2_u64.to_le_bytes());
+
+    // The first two `u64`s are the numbers of applied slots and commands.
+    let mut max_commands = empty.clone();
+    max_commands[18..26].copy_from_slice(&u64::MAX.to_le_bytes());
+    let mut max_slots = empty.clone();
+    max_slots[10..18].copy_from_slice(&u64::MAX.to_le_bytes());
+
     vec![
         seed("empty", empty),
-        seed("two-sessions", full),
-        seed("sessions-out-of-order", turned),
-        seed("as-many-commands-as-there-are-numbers", old),
-        seed("as-many-slots-as-there-are-numbers", far),
+        seed("two-sessions", two_sessions),
+        seed("sessions-out-of-order", out_of_order),
+        seed("as-many-commands-as-there-are-numbers", max_commands),
+        seed("as-many-slots-as-there-are-numbers", max_slots),
     ]
 }
 
-/// A snapshot without its hash.
-fn body(machine: &Machine) -> Vec<u8> {
+/// Returns the machine's snapshot without the hash at its end.
+fn snapshot_body(machine: &Machine) -> Vec<u8> {
     let snapshot = machine.snapshot();
     snapshot.as_slice()[..snapshot.len() - 8].to_vec()
 }

@@ -1,36 +1,43 @@
-//! The connection between a node and its caller, which is a client or a peer. The caller sends a hello and a proof, and
-//! the node sends a greeting and an admission. Then requests, messages and answers follow.
+//! Fuzzes both ends of the connection between a node and its *caller*, which is a client or a peer.
 //!
-//! Rules for all of them:
+//! The connection starts with a handshake: the caller sends a `Hello`, and the node replies with a challenge. If the
+//! cluster has a key, the caller then sends a proof, and the node admits or rejects it. Requests, peer messages and
+//! responses follow. `paxos-node/src/link/hello.rs` describes the handshake's wire format.
 //!
-//! - The result does not depend on the pieces in which the bytes arrive: the reader finds the same number of values,
-//!   and the same error.
-//! - A request or an answer that is read and written again is the same.
-//! - No input makes the reader use more memory than the limit of the target, even if a short frame announces long data.
+//! Properties of all three targets:
 //!
-//! Rules for the handshake:
+//! - However the stream is split into chunks, the reader finds the same number of values and the same error.
+//! - Re-encoding a decoded request or response gives the same bytes.
+//! - The reader stays within the target's memory limit, even if a short frame declares a large length.
 //!
-//! - A node with a cluster key never admits a caller without this key, whatever the caller sends. The error for this
-//!   caller names neither the cluster nor its members.
-//! - A client with a cluster key never accepts a node without this key.
+//! Properties of the handshake:
+//!
+//! - A node with a cluster key never admits a caller without that key, whatever the caller sends. The error message
+//!   reveals neither the cluster's name nor its members.
+//! - A client with a cluster key never accepts a node without that key.
 
 use paxos_kv::{Ask, Batch, Failure, Found, Outcome, Page, Reply, SessionId, Written};
 use paxos_messages::{Ballot, Bytes, Slot, multi::Message};
 use paxos_node::{Heard, Identity, Key, heard_by_client, heard_by_node};
 use paxos_process::NodeId;
 
-use super::{Seed, ask, encoded, encoded_seeds, framed, pieces, read_in_pieces, reads_back, seed};
+use super::{Seed, encode, encode_seeds, length_prefixed, parse_request, read_in_chunks, round_trip, seed, to_frames};
 
-pub(super) fn hello(input: &[u8]) {
-    let (own, key) = (own(), Key::from_bytes([7; 32]));
-    for stream in [input, &framed(input)] {
-        read_in_pieces(5, |piece| node(&own, None, stream, piece));
-        let heard = node(&own, Some(&key), stream, 100);
-        assert!(!heard.admitted && heard.values == 0, "a caller without the key was admitted: {heard:?}");
-        let told = heard.wrong.unwrap_or_default();
-        let is_revealed = told.contains(&own.cluster) || told.contains(&own.membership);
-        assert!(!is_revealed, "a caller without the key was told {told:?}");
-        read_in_pieces(5, |piece| heard_by_client::<Reply>(None, stream, piece));
+pub(super) fn fuzz_handshake(input: &[u8]) {
+    let identity = node_identity();
+    let key = Key::from_bytes([7; 32]);
+
+    for stream in [input, &to_frames(input)] {
+        // The input comes from a caller and is read by a node.
+        read_in_chunks(5, |chunk_size| feed_node(&identity, None, stream, chunk_size));
+        let outcome = feed_node(&identity, Some(&key), stream, 100);
+        assert!(!outcome.admitted && outcome.values == 0, "a caller without the key was admitted: {outcome:?}");
+        let rejection = outcome.wrong.unwrap_or_default();
+        let reveals_cluster = rejection.contains(&identity.cluster) || rejection.contains(&identity.membership);
+        assert!(!reveals_cluster, "a caller without the key was told {rejection:?}");
+
+        // The input comes from a node and is read by a client.
+        read_in_chunks(5, |chunk_size| heard_by_client::<Reply>(None, stream, chunk_size));
         assert!(
             !heard_by_client::<Reply>(Some(&key), stream, 100).admitted,
             "a client accepted a node without the key"
@@ -38,58 +45,75 @@ pub(super) fn hello(input: &[u8]) {
     }
 }
 
-fn node(own: &Identity, key: Option<&Key>, stream: &[u8], piece: usize) -> Heard {
-    heard_by_node::<Message<Batch>, Ask>(own, key, stream, piece)
+/// Feeds `stream` in chunks to a node that is accepting a connection.
+fn feed_node(identity: &Identity, key: Option<&Key>, stream: &[u8], chunk_size: usize) -> Heard {
+    heard_by_node::<Message<Batch>, Ask>(identity, key, stream, chunk_size)
 }
 
-/// The identity of the node. No error message contains its names by chance, so the target notices if one reveals them.
-fn own() -> Identity {
-    let (cluster, membership, protocol) = ("zebra-cluster".into(), "{n1,n2} 2 of 2".into(), "words/1".into());
+/// Returns the identity of the node under test. Its names are too unusual to appear in an error message by chance, so
+/// the target can tell when a message reveals them.
+fn node_identity() -> Identity {
+    let cluster = "zebra-cluster".into();
+    let membership = "{n1,n2} 2 of 2".into();
+    let protocol = "words/1".into();
     Identity { node: NodeId(1), cluster, membership, protocol }
 }
 
-/// The payload of the hello from a client, or from the peer n2. The version must be the same as in `hello.rs` of
-/// `paxos-node`, which a test checks.
-fn greeting(peer: bool, keyed: bool) -> Vec<u8> {
+/// Encodes the `Hello` of a client or of the peer n2. It uses version 7 of the handshake, which has no extension
+/// fields. The `requests` target fails if nodes stop accepting this version.
+fn encode_hello(is_peer: bool, has_key: bool) -> Vec<u8> {
     const VERSION: u16 = 7;
-    let own = own();
-    let head = (VERSION, &own.cluster, keyed, [9_u8; 32]);
-    if peer {
-        encoded(&(head, 0_u32, NodeId(2), NodeId(1), &own.membership, &own.protocol))
+    let identity = node_identity();
+    let nonce = [9_u8; 32];
+    let common_fields = (VERSION, &identity.cluster, has_key, nonce);
+
+    // The next field is the caller's role: 0 for a peer and 1 for a client.
+    if is_peer {
+        encode(&(common_fields, 0_u32, NodeId(2), NodeId(1), &identity.membership, &identity.protocol))
     } else {
-        encoded(&(head, 1_u32))
+        encode(&(common_fields, 1_u32))
     }
 }
 
-pub(super) fn hello_seeds() -> Vec<Seed> {
-    let proof = encoded(&[3_u8; 32]);
-    let keyed = encoded(&(0_u32, NodeId(1), 1_u8, [3_u8; 32], [4_u8; 32]));
-    let admission = encoded(&Ok::<(), String>(()));
+// Names for the arguments of `encode_hello`.
+const PEER: bool = true;
+const CLIENT: bool = false;
+const WITH_KEY: bool = true;
+const WITHOUT_KEY: bool = false;
+
+pub(super) fn handshake_seeds() -> Vec<Seed> {
+    let proof = encode(&[3_u8; 32]);
+    // `Ok`, the node's ID, a flag that says that it has a key, its nonce and its proof.
+    let challenge_with_key = encode(&(0_u32, NodeId(1), 1_u8, [3_u8; 32], [4_u8; 32]));
+    let admission = encode(&Ok::<(), String>(()));
+
     vec![
-        seed("client", pieces(&[greeting(false, false)])),
-        seed("client-with-key", pieces(&[greeting(false, true), proof.clone()])),
-        seed("peer", pieces(&[greeting(true, false)])),
-        seed("peer-with-key", pieces(&[greeting(true, true), proof])),
-        seed("welcome", pieces(&[welcome()])),
-        seed("challenge", pieces(&[keyed, admission])),
-        seed("refusal", pieces(&[encoded(&Err::<(), _>("no"))])),
-        seed("another-version", pieces(&[vec![9, 0, 1, 2, 3]])),
+        seed("client", length_prefixed(&[encode_hello(CLIENT, WITHOUT_KEY)])),
+        seed("client-with-key", length_prefixed(&[encode_hello(CLIENT, WITH_KEY), proof.clone()])),
+        seed("peer", length_prefixed(&[encode_hello(PEER, WITHOUT_KEY)])),
+        seed("peer-with-key", length_prefixed(&[encode_hello(PEER, WITH_KEY), proof])),
+        seed("welcome", length_prefixed(&[challenge_without_key()])),
+        seed("challenge", length_prefixed(&[challenge_with_key, admission])),
+        seed("refusal", length_prefixed(&[encode(&Err::<(), _>("no"))])),
+        seed("another-version", length_prefixed(&[vec![9, 0, 1, 2, 3]])),
     ]
 }
 
-pub(super) fn asks(input: &[u8]) {
-    reads_back::<(u64, Ask)>(input);
-    let own = own();
-    for peer in [false, true] {
-        let greeting = framed(&pieces(&[greeting(peer, false)]));
-        let stream = [greeting, framed(input)].concat();
-        let heard = read_in_pieces(11, |piece| node(&own, None, &stream, piece));
-        assert!(heard.admitted, "a valid handshake was rejected: {heard:?}");
+/// Feeds the input to a node after a valid handshake, once as a client's requests and once as a peer's messages.
+pub(super) fn fuzz_requests(input: &[u8]) {
+    round_trip::<(u64, Ask)>(input);
+
+    let identity = node_identity();
+    for is_peer in [CLIENT, PEER] {
+        let hello = to_frames(&length_prefixed(&[encode_hello(is_peer, WITHOUT_KEY)]));
+        let stream = [hello, to_frames(input)].concat();
+        let outcome = read_in_chunks(11, |chunk_size| feed_node(&identity, None, &stream, chunk_size));
+        assert!(outcome.admitted, "a valid handshake was rejected: {outcome:?}");
     }
 }
 
-pub(super) fn ask_seeds() -> Vec<Seed> {
-    let asks = [
+pub(super) fn request_seeds() -> Vec<Seed> {
+    let requests = [
         ("open", "open 7"),
         ("put", "do 1.0.0 put k v"),
         ("swap", "do 1.1.0 cas k v w"),
@@ -98,28 +122,33 @@ pub(super) fn ask_seeds() -> Vec<Seed> {
         ("range", "stale range a z 9"),
         ("status", "status"),
     ];
-    let payloads: Vec<_> = (1_u64..).zip(asks).map(|(id, (_, text))| encoded(&(id, ask(text)))).collect();
-    let mut seeds: Vec<_> = asks.iter().zip(&payloads).map(|((name, _), bytes)| seed(name, bytes.as_slice())).collect();
-    seeds.push(seed("seven-in-a-frame", pieces(&[payloads.concat()])));
-    seeds.push(seed("seven-frames", pieces(&payloads)));
+
+    let payloads: Vec<_> = (1_u64..).zip(requests).map(|(id, (_, text))| encode(&(id, parse_request(text)))).collect();
+    let mut seeds: Vec<_> =
+        requests.iter().zip(&payloads).map(|((name, _), bytes)| seed(name, bytes.as_slice())).collect();
+    seeds.push(seed("seven-in-a-frame", length_prefixed(&[payloads.concat()])));
+    seeds.push(seed("seven-frames", length_prefixed(&payloads)));
+
     let prepare = Message::<Batch>::Prepare { ballot: Ballot { round: 1, node: NodeId(2) }, from: Slot(0) };
-    seeds.push(seed("prepare", pieces(&[encoded(&prepare)])));
+    seeds.push(seed("prepare", length_prefixed(&[encode(&prepare)])));
     seeds
 }
 
-pub(super) fn answers(input: &[u8]) {
-    reads_back::<Reply>(input);
-    let stream = [framed(&pieces(&[welcome()])), framed(input)].concat();
-    let heard = read_in_pieces(11, |piece| heard_by_client::<Reply>(None, &stream, piece));
-    assert!(heard.admitted, "a valid greeting was rejected: {heard:?}");
+/// Feeds the input to a client as a node's responses, after a valid handshake.
+pub(super) fn fuzz_responses(input: &[u8]) {
+    round_trip::<Reply>(input);
+
+    let stream = [to_frames(&length_prefixed(&[challenge_without_key()])), to_frames(input)].concat();
+    let outcome = read_in_chunks(11, |chunk_size| heard_by_client::<Reply>(None, &stream, chunk_size));
+    assert!(outcome.admitted, "a valid greeting was rejected: {outcome:?}");
 }
 
-/// The greeting of n1, which has no cluster key.
-fn welcome() -> Vec<u8> {
-    encoded(&(0_u32, NodeId(1), 0_u8))
+/// Encodes the challenge with which n1 accepts a `Hello` if it has no cluster key.
+fn challenge_without_key() -> Vec<u8> {
+    encode(&(0_u32, NodeId(1), 0_u8))
 }
 
-pub(super) fn answer_seeds() -> Vec<Seed> {
+pub(super) fn response_seeds() -> Vec<Seed> {
     let bytes = |text: &str| Bytes::from(text.as_bytes());
     let page = Page { entries: vec![(bytes("k"), bytes("v")), (bytes("l"), bytes("w"))], next: Some(bytes("m")) };
     let replies = [
@@ -130,12 +159,16 @@ pub(super) fn answer_seeds() -> Vec<Seed> {
         ("not-leader", Reply::NotLeader { leader: Some(NodeId(2)) }),
         ("failed", Reply::Failed(Failure::StoreFull)),
     ];
-    let mut seeds = encoded_seeds(&replies);
-    let answers = |(id, (_, reply)): (u64, &(&str, Reply))| encoded(&(0_u32, id, reply));
-    seeds.push(seed("all-in-frames", pieces(&(1..).zip(&replies).map(answers).collect::<Vec<_>>())));
-    seeds.push(seed("busy", pieces(&[encoded(&(1_u32, 5_u64))])));
-    seeds.push(seed("withheld", pieces(&[encoded(&(4_u32, 5_u64))])));
-    seeds.push(seed("farewell", pieces(&[encoded(&(3_u32, "bye"))])));
+
+    let mut seeds = encode_seeds(&replies);
+
+    // On a connection, each response starts with its kind: 0 is a reply, 1 is "busy", 3 closes the connection and 4 is
+    // a withheld reply. The request's ID or the reason for closing follows.
+    let encode_response = |(id, (_, reply)): (u64, &(&str, Reply))| encode(&(0_u32, id, reply));
+    seeds.push(seed("all-in-frames", length_prefixed(&(1..).zip(&replies).map(encode_response).collect::<Vec<_>>())));
+    seeds.push(seed("busy", length_prefixed(&[encode(&(1_u32, 5_u64))])));
+    seeds.push(seed("withheld", length_prefixed(&[encode(&(4_u32, 5_u64))])));
+    seeds.push(seed("farewell", length_prefixed(&[encode(&(3_u32, "bye"))])));
     seeds
 }
 
@@ -144,12 +177,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_caller_with_a_valid_hello_is_admitted_by_a_node_without_a_key() {
-        let admitted = |peer| node(&own(), None, &framed(&pieces(&[greeting(peer, false)])), 3);
-        for heard in [admitted(false), admitted(true)] {
-            assert_eq!(heard, Heard { admitted: true, ..Heard::default() });
+    fn valid_hello_is_admitted_unless_the_node_requires_a_key() {
+        let connect = |is_peer| {
+            let hello = to_frames(&length_prefixed(&[encode_hello(is_peer, WITHOUT_KEY)]));
+            feed_node(&node_identity(), None, &hello, 3)
+        };
+        for outcome in [connect(CLIENT), connect(PEER)] {
+            assert_eq!(outcome, Heard { admitted: true, ..Heard::default() });
         }
-        let told = node(&own(), Some(&Key::from_bytes([7; 32])), &framed(&hello_seeds()[1].1), 3).wrong;
-        assert_eq!(told.as_deref(), Some("the caller does not have the cluster key"));
+
+        let key = Key::from_bytes([7; 32]);
+        let (_, client_with_invalid_proof) = &handshake_seeds()[1];
+        let rejection = feed_node(&node_identity(), Some(&key), &to_frames(client_with_invalid_proof), 3).wrong;
+        assert_eq!(rejection.as_deref(), Some("the caller does not have the cluster key"));
     }
 }

@@ -1,10 +1,10 @@
-//! Messages between nodes, and the records in their logs: for one decision, and for the logs of Multi-Paxos and Raft.
+//! Fuzzes the decoding of messages between nodes and of log records, for Basic Paxos, Multi-Paxos and Raft.
 //!
-//! Rules:
+//! Properties:
 //!
-//! - If bytes can be read as a message or a record, writing it gives the same bytes.
-//! - Formatting it as text does not panic.
-//! - Every message has a phase.
+//! - If the input decodes as a message or a record, re-encoding it gives the same bytes.
+//! - Formatting the decoded value as text doesn't panic.
+//! - Every message belongs to a named protocol phase.
 
 use std::sync::Arc;
 
@@ -17,92 +17,105 @@ use paxos_messages::{
 use paxos_process::NodeId;
 use paxos_raft::{Message as raft, Position, Term};
 
-use super::{Seed, encoded_seeds, shows};
+use super::{Seed, encode_seeds, round_trip_and_format};
 
-pub(super) fn messages(bytes: &[u8]) {
+pub(super) fn fuzz_messages(bytes: &[u8]) {
     let phases = [
-        shows::<single::Message<String>>(bytes).map(|message| message.phase()),
-        shows::<Message<Batch>>(bytes).map(|message| message.phase()),
-        shows::<paxos_raft::Message<Batch>>(bytes).map(|message| message.phase()),
+        round_trip_and_format::<single::Message<String>>(bytes).map(|message| message.phase()),
+        round_trip_and_format::<Message<Batch>>(bytes).map(|message| message.phase()),
+        round_trip_and_format::<paxos_raft::Message<Batch>>(bytes).map(|message| message.phase()),
     ];
     assert!(phases.iter().flatten().all(|phase| !phase.name().is_empty()));
 }
 
-pub(super) fn records(bytes: &[u8]) {
-    shows::<single::Record<String>>(bytes);
-    shows::<Record<Batch>>(bytes);
-    shows::<paxos_raft::Record<Batch>>(bytes);
+pub(super) fn fuzz_records(bytes: &[u8]) {
+    round_trip_and_format::<single::Record<String>>(bytes);
+    round_trip_and_format::<Record<Batch>>(bytes);
+    round_trip_and_format::<paxos_raft::Record<Batch>>(bytes);
 }
 
 const BALLOT: Ballot = Ballot { round: 3, node: NodeId(2) };
 
-fn entry() -> Entry<Batch> {
+fn sample_entry() -> Entry<Batch> {
     Entry::Command(Batch::from(Bytes::from(&b"\0\x07\0\0\0\0\0\0\0"[..])))
 }
 
-fn proposals() -> Proposals<Batch> {
-    Proposals::new(Slot(2), BALLOT, [entry(), Entry::Noop]).expect("two proposals")
+fn sample_proposals() -> Proposals<Batch> {
+    Proposals::new(Slot(2), BALLOT, [sample_entry(), Entry::Noop]).expect("two proposals")
 }
 
-fn part() -> SnapshotPart {
+fn sample_snapshot_part() -> SnapshotPart {
     SnapshotPart { upto: Slot(9), total: 3, offset: 0, part: Bytes::from(&b"abc"[..]) }
 }
 
 pub(super) fn message_seeds() -> Vec<Seed> {
-    let (ballot, value, from, chosen) = (BALLOT, entry(), Slot(2), Slot(1));
+    let ballot = BALLOT;
+    let value = sample_entry();
+    let from = Slot(2);
+    let chosen = Slot(1);
     let accepted = Some(Vote { ballot, value: value.clone() });
-    let log = [
+    let multi_messages = [
         ("prepare", Message::Prepare { ballot, from }),
         ("promise", Message::Promise { ballot, from, until: Until::Next(Slot(5)), chosen, accepted }),
         ("accept", Message::Accept { ballot, slot: from, value: value.clone(), chosen }),
         ("accepted", Message::Accepted { ballot, slot: from }),
-        ("accept-all", Message::AcceptAll { proposals: proposals(), chosen }),
+        ("accept-all", Message::AcceptAll { proposals: sample_proposals(), chosen }),
         ("accepted-all", Message::AcceptedAll { ballot, from, until: Slot(4) }),
         ("heartbeat", Message::Heartbeat { ballot, round: 4, chosen, everywhere: Slot(0) }),
         ("fetch", Message::Fetch { from, partial: Some((Slot(9), 2)) }),
         ("learn", Message::Learn { slot: from, value }),
-        ("snapshot", Message::Snapshot(part())),
+        ("snapshot", Message::Snapshot(sample_snapshot_part())),
         ("remind", Message::Remind { life: 1, highest: Some(ballot) }),
     ];
+
     let value = String::from("blue");
-    let single = [
+    let basic_messages = [
         ("single-promise", single::Message::Promise { ballot, accepted: Some(Vote { ballot, value: value.clone() }) }),
         ("single-accept", single::Message::Accept { ballot, value: value.clone() }),
         ("single-refused", single::Message::Refused { ballot, promised: ballot, phase: Phase::Decide }),
         ("single-learn", single::Message::Learn { value }),
     ];
-    let (term, before, everywhere, round) = (Term(3), Position { term: Term(2), end: from }, chosen, 4);
-    let entries = Arc::new(vec![(before.term, entry()), (term, Entry::Noop)]);
-    let one = Some((term, entry()));
-    let raft = [
+
+    let term = Term(3);
+    let before = Position { term: Term(2), end: from };
+    let everywhere = chosen;
+    let round = 4;
+    let entries = Arc::new(vec![(before.term, sample_entry()), (term, Entry::Noop)]);
+    let single_entry = Some((term, sample_entry()));
+    let raft_messages = [
         ("raft-request-vote", raft::RequestVote { term, last: before }),
-        ("raft-append", raft::AppendEntries { term, before, entry: one, chosen, everywhere, round }),
+        ("raft-append", raft::AppendEntries { term, before, entry: single_entry, chosen, everywhere, round }),
         ("raft-append-all", raft::AppendAll { term, before, entries, chosen, everywhere, round }),
         ("raft-behind", raft::Behind { term, refused: from, hint: before, round }),
     ];
-    [encoded_seeds(&log), encoded_seeds(&single), encoded_seeds(&raft)].concat()
+
+    [encode_seeds(&multi_messages), encode_seeds(&basic_messages), encode_seeds(&raft_messages)].concat()
 }
 
 pub(super) fn record_seeds() -> Vec<Seed> {
-    let (ballot, slot) = (BALLOT, Slot(2));
-    let log = [
+    let ballot = BALLOT;
+    let slot = Slot(2);
+    let multi_records = [
         ("round", Record::Round(ballot)),
         ("promised", Record::Promised(ballot)),
-        ("accepted", Record::Accepted(slot, Vote { ballot, value: entry() })),
+        ("accepted", Record::Accepted(slot, Vote { ballot, value: sample_entry() })),
         ("chosen", Record::Chosen(ballot, slot)),
-        ("learned", Record::Learned(slot, entry())),
-        ("snapshot", Record::Snapshot(part())),
+        ("learned", Record::Learned(slot, sample_entry())),
+        ("snapshot", Record::Snapshot(sample_snapshot_part())),
         ("forgotten", Record::Forgotten(1)),
         ("recalled", Record::Recalled(Some(ballot), Slot(1))),
-        ("accepted-all", Record::AcceptedAll(proposals())),
+        ("accepted-all", Record::AcceptedAll(sample_proposals())),
     ];
+
     let vote = Vote { ballot, value: String::from("blue") };
-    let single =
+    let basic_records =
         [("single-promised", single::Record::Promised(ballot)), ("single-accepted", single::Record::Accepted(vote))];
-    let raft = [
+
+    let raft_records = [
         ("raft-voted", paxos_raft::Record::Voted(Term(3), NodeId(2))),
-        ("raft-appended", paxos_raft::Record::Appended(slot, Term(3), entry())),
-        ("raft-appended-all", paxos_raft::Record::AppendedAll(slot, Arc::new(vec![(Term(3), entry())]))),
+        ("raft-appended", paxos_raft::Record::Appended(slot, Term(3), sample_entry())),
+        ("raft-appended-all", paxos_raft::Record::AppendedAll(slot, Arc::new(vec![(Term(3), sample_entry())]))),
     ];
-    [encoded_seeds(&log), encoded_seeds(&single), encoded_seeds(&raft)].concat()
+
+    [encode_seeds(&multi_records), encode_seeds(&basic_records), encode_seeds(&raft_records)].concat()
 }

@@ -1,18 +1,18 @@
-//! The log file of a node: with arbitrary bytes, and as a valid log that was damaged. Such a log was cut, some bits
-//! have changed, or parts of it were repeated, removed or replaced by zeros.
+//! Fuzzes the code that opens a node's write-ahead log. One target uses a file of arbitrary bytes. The other corrupts a
+//! valid log by truncating it, flipping bits, or duplicating, removing or zeroing parts of it.
 //!
-//! Rules for arbitrary bytes:
+//! Properties for arbitrary bytes:
 //!
-//! - The log is opened or refused. A log that is refused is not changed.
-//! - A log that was opened can be opened again after another record was added. It then contains the same records and
-//!   the new one, and has no incomplete end.
+//! - The log is either opened or rejected, and a rejected log is left unchanged.
+//! - A log that opens can be reopened after a record is appended. It then contains the same records plus the new one,
+//!   and doesn't end in a partial record.
 //!
-//! Rules for a damaged log:
+//! Properties for a corrupted log:
 //!
-//! - The log is refused, or its records are exactly the first ones that were written. So no false record is read, and
-//!   none is missing in the middle.
-//! - A log with a complete header that was only cut is never refused. A crash can cut a log, and the node must be able
-//!   to restart.
+//! - Either the log is rejected, or its records are an exact prefix of those that were written. In other words, no
+//!   record is invented, and none is missing from the middle.
+//! - A log that was only truncated is never rejected, as long as its header is complete. A crash can truncate a log,
+//!   and the node must still be able to restart.
 
 use std::fs;
 
@@ -21,10 +21,11 @@ use tempfile::TempDir;
 
 use super::{Seed, seed};
 
-pub(super) fn bytes(bytes: &[u8]) {
-    let dir = directory();
+pub(super) fn fuzz_bytes(input: &[u8]) {
+    let dir = temp_dir();
     let file = dir.path().join("wal");
-    fs::write(&file, bytes).expect("the temporary file should be writable");
+    fs::write(&file, input).expect("the temporary file should be writable");
+
     match Wal::open(dir.path()) {
         Ok((mut wal, mut recovered)) => {
             if wal.append(b"one more").is_ok() {
@@ -32,25 +33,26 @@ pub(super) fn bytes(bytes: &[u8]) {
                 recovered.records.push(b"one more".to_vec());
             }
             drop(wal);
-            let (_, again) = Wal::open(dir.path()).expect("the written log can be read");
-            assert_eq!((again.records, again.torn), (recovered.records, None));
+
+            let (_, reopened) = Wal::open(dir.path()).expect("the written log can be read");
+            assert_eq!((reopened.records, reopened.torn), (recovered.records, None));
         }
         Err(WalError::Io { error, .. }) => panic!("disk I/O failed: {error}"),
-        Err(_) => assert_eq!(fs::read(&file).expect("the log exists"), bytes, "a rejected log was changed"),
+        Err(_) => assert_eq!(fs::read(&file).expect("the log exists"), input, "a rejected log was changed"),
     }
 }
 
-/// A temporary directory, in memory if possible. These targets do not test the disk, and each sync of a disk takes
-/// milliseconds.
-fn directory() -> TempDir {
+/// Creates a temporary directory, in memory if possible. These targets don't test the disk, and each sync of a real
+/// disk takes milliseconds.
+fn temp_dir() -> TempDir {
     tempfile::tempdir_in("/dev/shm")
         .or_else(|_| tempfile::tempdir())
         .expect("a temporary directory should be available")
 }
 
-/// The bytes of a log with these records, as `paxos-wal` writes them.
-fn log_of(records: &[&[u8]]) -> Vec<u8> {
-    let dir = directory();
+/// Writes `records` with `paxos-wal` and returns the contents of the log file.
+fn encode_log(records: &[&[u8]]) -> Vec<u8> {
+    let dir = temp_dir();
     let (mut wal, _) = Wal::open(dir.path()).expect("a log should open in an empty directory");
     for record in records {
         wal.append(record).expect("appending a short record should succeed");
@@ -60,70 +62,91 @@ fn log_of(records: &[&[u8]]) -> Vec<u8> {
 }
 
 pub(super) fn byte_seeds() -> Vec<Seed> {
-    let log = log_of(&[b"promise", b"", b"a vote that is a little longer"]);
+    let log = encode_log(&[b"promise", b"", b"a vote that is a little longer"]);
     let torn = log[..log.len() - 5].to_vec();
-    let zeros = [&log[..], &[0; 64]].concat();
-    let mut last = log_of(&[]);
-    last[12..20].copy_from_slice(&u64::MAX.to_le_bytes());
-    let checksum = crc32fast::hash(&last[..20]);
-    last[20..24].copy_from_slice(&checksum.to_le_bytes());
+    let trailing_zeros = [&log[..], &[0; 64]].concat();
+
+    // Set the first sequence number in the file header to the maximum, and update the header's checksum.
+    let mut max_sequence = encode_log(&[]);
+    max_sequence[12..20].copy_from_slice(&u64::MAX.to_le_bytes());
+    let checksum = crc32fast::hash(&max_sequence[..20]);
+    max_sequence[20..24].copy_from_slice(&checksum.to_le_bytes());
+
     vec![
-        seed("empty", log_of(&[])),
+        seed("empty", encode_log(&[])),
         seed("no-bytes", []),
         seed("three-records", log),
         seed("torn", torn),
-        seed("zeros-behind", zeros),
-        // This log must be refused. The number of its first record is so high that no number is left for later records.
-        seed("last-number-of-all", last),
+        seed("zeros-behind", trailing_zeros),
+        // This log must be rejected, because it leaves no sequence numbers for later records.
+        seed("last-number-of-all", max_sequence),
     ]
 }
 
-/// The records of the log.
-const WRITTEN: [&[u8]; 6] = [b"round 1", b"promised 1", b"", b"vote blue", b"vote green, which is longer", b"\0\0\0\0"];
+/// The records in the log before it is corrupted.
+const ORIGINAL_RECORDS: [&[u8]; 6] =
+    [b"round 1", b"promised 1", b"", b"vote blue", b"vote green, which is longer", b"\0\0\0\0"];
 
-pub(super) fn damage(steps: &[u8]) {
-    let dir = directory();
-    let (mut bytes, only_cut) = damaged(&log_of(&WRITTEN), steps);
+pub(super) fn fuzz_damage(steps: &[u8]) {
+    let dir = temp_dir();
+    let (mut bytes, only_truncated) = corrupt(&encode_log(&ORIGINAL_RECORDS), steps);
     bytes.truncate(1 << 16);
     fs::write(dir.path().join("wal"), &bytes).expect("the temporary file should be writable");
+
     match Wal::open(dir.path()) {
         Ok((_, recovered)) => {
-            let read: Vec<&[u8]> = recovered.records.iter().map(Vec::as_slice).collect();
-            assert!(WRITTEN.starts_with(&read), "the recovered records are not a prefix of those written: {read:?}");
+            let records: Vec<&[u8]> = recovered.records.iter().map(Vec::as_slice).collect();
+            assert!(
+                ORIGINAL_RECORDS.starts_with(&records),
+                "the recovered records are not a prefix of those written: {records:?}"
+            );
         }
         Err(WalError::Io { error, .. }) => panic!("disk I/O failed: {error}"),
-        Err(error) => assert!(!only_cut || bytes.len() < HEADER, "a log that was only truncated was rejected: {error}"),
+        Err(error) => assert!(
+            !only_truncated || bytes.len() < HEADER_BYTES,
+            "a log that was only truncated was rejected: {error}"
+        ),
     }
 }
 
-/// Damages `log` in several steps. Four bytes describe a step: the kind of damage, the position (two bytes) and the
-/// length. Also returns whether the log was only cut.
-fn damaged(log: &[u8], steps: &[u8]) -> (Vec<u8>, bool) {
-    let (mut bytes, mut only_cut) = (log.to_vec(), true);
+/// Returns a corrupted copy of `log`, and whether it was only truncated. Every four bytes of `steps` describe one step:
+/// the kind of damage, its position (two bytes) and its length.
+fn corrupt(log: &[u8], steps: &[u8]) -> (Vec<u8>, bool) {
+    let mut bytes = log.to_vec();
+    let mut only_truncated = true;
     let (steps, _) = steps.as_chunks::<4>();
-    for &[what, low, high, much] in steps {
-        let at = usize::from(u16::from_le_bytes([low, high])) % (bytes.len() + 1);
-        let end = (at + usize::from(much)).min(bytes.len());
-        only_cut &= what % 6 == 0;
-        match what % 6 {
-            0 => bytes.truncate(at),
-            1 => bytes[at..end].iter_mut().take(1).for_each(|byte| *byte ^= 1 << (much % 8)),
-            2 => bytes[at..end].fill(0),
-            3 => bytes.extend_from_within(at..end),
-            4 => drop(bytes.drain(at..end)),
+
+    for &[kind, low, high, length] in steps {
+        let start = usize::from(u16::from_le_bytes([low, high])) % (bytes.len() + 1);
+        let end = (start + usize::from(length)).min(bytes.len());
+        only_truncated &= kind % 6 == 0;
+
+        match kind % 6 {
+            0 => bytes.truncate(start),
+            // Flip one bit, unless the range is empty.
+            1 => {
+                if start < end {
+                    bytes[start] ^= 1 << (length % 8);
+                }
+            }
+            2 => bytes[start..end].fill(0),
+            3 => bytes.extend_from_within(start..end),
+            4 => drop(bytes.drain(start..end)),
             _ => {
-                let moved = bytes[at..end].to_vec();
-                bytes.splice(at..at, moved).for_each(drop);
+                let duplicate = bytes[start..end].to_vec();
+                bytes.splice(start..start, duplicate).for_each(drop);
             }
         }
     }
-    (bytes, only_cut)
+
+    (bytes, only_truncated)
 }
 
-/// The length of the header of the file, in bytes. A file without it is not a log.
-const HEADER: usize = 24;
+/// The length of the file header. A shorter file isn't a log.
+const HEADER_BYTES: usize = 24;
 
 pub(super) fn damage_seeds() -> Vec<Seed> {
+    // See `corrupt` for the meaning of the bytes.
     vec![
         seed("whole", []),
         seed("cut", [0, 100, 0, 0]),

@@ -1,4 +1,4 @@
-//! The operator changes the members. Each command runs in the background, so it overlaps with faults and with other
+//! The operator's membership changes. Each command runs in the background, so it can overlap with faults and with other
 //! commands.
 
 use std::{rc::Rc, time::Duration};
@@ -17,117 +17,148 @@ use crate::{
 };
 
 impl Operator {
+    /// Starts a random membership change. If it adds a node, the operator may start that node correctly, start it with
+    /// the wrong options, or leave it stopped.
     pub(super) fn change_members(&mut self) -> Option<()> {
-        let goal = self.draw_goal()?;
-        let tool = self.any_tool();
-        self.run_command(tool, Change::To(goal.clone()), IMPATIENT);
-        let (new, _) = goal.joins.filter(|(new, _)| !self.running().contains(*new))?;
+        let goal = self.pick_goal()?;
+        let tool = self.possibly_outdated_tool();
+        self.run_command(tool, Change::Members(goal.clone()), FAULT_PERIOD_COMMAND_TIMEOUT);
+
+        let (new_node, _) = goal.joins?;
+        if self.running_nodes().contains(new_node) {
+            return None;
+        }
         match self.rng.random_range(0..5) {
             0 => {}
-            1 if self.world.setup.has_slips => self.start_wrongly(new),
-            _ => self.start(new),
+            1 if self.world.setup.has_operator_mistakes => self.start_with_wrong_flags(new_node),
+            _ => self.start(new_node),
         }
         Some(())
     }
 
+    /// Restarts a voter on a new machine and runs `members move` for it, unless another change is pending.
     pub(super) fn move_member(&mut self) -> Option<()> {
-        let node = self
-            .pick(self.members().all_voters().difference(self.damaged()))
-            .filter(|_| self.open.borrow().is_empty())?;
+        let node = self.pick_node(self.configuration().all_voters().difference(self.damaged_nodes()))?;
+        if !self.pending_changes.borrow().is_empty() {
+            return None;
+        }
+
         let machine = self.new_machine();
-        self.installation(node).flags.peers.insert(node, machine);
+        self.installation_mut(node).flags.peers.insert(node, machine);
         self.start(node);
-        self.run_command(self.tool(), Change::Move(self.addresses(NodeSet::only(node))), IMPATIENT);
+        self.run_command(self.tool(), Change::Move(self.addresses(NodeSet::only(node))), FAULT_PERIOD_COMMAND_TIMEOUT);
         Some(())
     }
 
-    /// Sets up a new node, if the goal needs one. It is not started.
-    pub(super) fn draw_goal(&mut self) -> Option<Goal> {
-        let members = self.members().members;
-        let planned = self.living().difference(self.members().removed).len();
-        let has_room = planned < self.world.setup.first.members().len() + usize::from(self.world.setup.spare);
-        // A careless operator removes a healthy node beside a damaged one, or one of the last three.
-        let is_careless = self.world.setup.has_slips && self.rng.random_bool(0.3);
-        let damaged = self.pick(members.nodes().intersection(self.damaged())).filter(|_| !is_careless);
-        let leaves = damaged.or_else(|| self.pick(members.nodes()));
-        let learner = self.pick(members.learners.intersection(self.living()));
+    /// Picks a random membership change. If it needs a new node, that node is installed but not started.
+    pub(super) fn pick_goal(&mut self) -> Option<Goal> {
+        let members = self.configuration().members;
+        let planned_size = self.surviving_nodes().difference(self.configuration().removed).len();
+        let can_grow = planned_size
+            < self.world.setup.initial_members.members().len() + usize::from(self.world.setup.spare_members);
+
+        // A careless operator may remove a healthy node instead of a damaged one, or one of the last three voters.
+        let is_careless = self.world.setup.has_operator_mistakes && self.rng.random_bool(0.3);
+        let damaged_member =
+            self.pick_node(members.nodes().intersection(self.damaged_nodes())).filter(|_| !is_careless);
+        let leaving_node = damaged_member.or_else(|| self.pick_node(members.nodes()));
+        let learner = self.pick_node(members.learners.intersection(self.surviving_nodes()));
+
         Some(match (self.rng.random_range(0..4), learner) {
+            // Promote a learner.
             (0, Some(learner)) => Goal { joins: Some((learner, self.address(learner))), ..Goal::default() },
-            (0 | 1, _) if has_room => {
-                Goal { joins: Some(self.new_node()?), only_learns: self.rng.random_bool(0.3), ..Goal::default() }
+            // Add a voter or a learner.
+            (0 | 1, _) if can_grow => Goal {
+                joins: Some(self.install_new_node()?),
+                only_learns: self.rng.random_bool(0.3),
+                ..Goal::default()
+            },
+            // Replace a member.
+            (2, _) if can_grow => {
+                Goal { joins: Some(self.install_new_node()?), leaves: leaving_node, ..Goal::default() }
             }
-            (2, _) if has_room => Goal { joins: Some(self.new_node()?), leaves, ..Goal::default() },
-            _ if is_careless || 3 < members.voters().len() => Goal { leaves, ..Goal::default() },
-            _ => Goal { joins: Some(has_room.then(|| self.new_node())??), leaves, ..Goal::default() },
+            // Remove a member.
+            _ if is_careless || members.voters().len() > 3 => Goal { leaves: leaving_node, ..Goal::default() },
+            // There are too few voters to remove one, so replace it instead.
+            _ if can_grow => Goal { joins: Some(self.install_new_node()?), leaves: leaving_node, ..Goal::default() },
+            _ => return None,
         })
     }
 
-    /// Sets up a node on a new machine, or on that of a removed node.
-    pub(super) fn new_node(&mut self) -> Option<(NodeId, String)> {
-        let id = NodeId::try_from(self.nodes.len() as u8 + 1).ok()?;
-        let free = self.members().may_stop().intersection(self.living()).difference(self.running());
-        let machine = match self.pick(free).filter(|_| self.rng.random_bool(0.5)) {
-            Some(removed) => {
-                self.installation(removed).is_dead = true;
-                self.address(removed)
+    /// Installs a node on a new machine or on a removed node's machine, and returns its ID and address.
+    pub(super) fn install_new_node(&mut self) -> Option<(NodeId, String)> {
+        let id = NodeId::try_from(self.installations.len() as u8 + 1).ok()?;
+        let decommissioned_nodes =
+            self.configuration().may_stop().intersection(self.surviving_nodes()).difference(self.running_nodes());
+        let machine = match self.pick_node(decommissioned_nodes).filter(|_| self.rng.random_bool(0.5)) {
+            Some(removed_node) => {
+                self.installation_mut(removed_node).is_dead = true;
+                self.address(removed_node)
             }
             None => self.new_machine(),
         };
-        let mut peers = self.addresses(self.members().nodes());
+
+        let mut peers = self.addresses(self.configuration().nodes());
         peers.insert(id, machine.clone());
-        let flags = Flags { intent: Intent::Join, peers, rule: Rule::Majority, expects_data: false };
-        self.nodes.insert(id, Installation::new(self.cluster, id, flags));
+        let flags = Flags { intent: Intent::Join, peers, quorum_rule: Rule::Majority, expects_data: false };
+        self.installations.insert(id, Installation::new(self.cluster, id, flags));
         Some((id, machine))
     }
 
-    /// The change stays open unless it is made, or refused for a reason that cannot pass.
-    pub(super) fn run_command(&mut self, tool: Tool, change: Change, limit: Duration) {
-        self.tell(&change);
-        if self.has_commands() {
-            self.world.judge.count("overlapping changes");
+    /// Runs a membership command in the background. The change remains pending unless it is made or permanently
+    /// rejected.
+    pub(super) fn run_command(&mut self, tool: Tool, change: Change, timeout: Duration) {
+        self.log(&change);
+        if self.has_running_commands() {
+            self.world.checker.count("overlapping changes");
         }
-        let open = Rc::clone(&self.open);
-        open.borrow_mut().push(change.clone());
-        self.commands.push(self.world.clock.spawn(async move {
-            let judge = &tool.world.judge;
-            let (has_ended, result) = match tool.change(&change, limit).await {
+
+        let pending_changes = Rc::clone(&self.pending_changes);
+        pending_changes.borrow_mut().push(change.clone());
+        self.command_tasks.push(self.world.clock.spawn(async move {
+            let checker = &tool.world.checker;
+            let (is_final, description) = match tool.change_members(&change, timeout).await {
                 Ok(()) => {
-                    judge.count("changes of members");
-                    if !is_made(&change, &judge.members(tool.cluster)) {
-                        judge.complain(format!("`{change}` reported success, but the change was not made"));
+                    checker.count("changes of members");
+                    if !is_applied(&change, &checker.configuration(tool.cluster)) {
+                        checker.fail_with_message(format!("`{change}` reported success, but the change was not made"));
                     }
                     (true, "done".into())
                 }
                 Err(ChangeFailure::Rejected(objection)) => (!objection.may_pass(), format!("rejected: {objection}")),
-                Err(ChangeFailure::NotDone(why) | ChangeFailure::Unknown(why)) => (false, why),
+                Err(ChangeFailure::NotDone(reason) | ChangeFailure::Unknown(reason)) => (false, reason),
             };
-            judge.tell(format_args!("  {change}: {result}"));
-            open.borrow_mut().retain(|other| !has_ended || *other != change);
+
+            checker.log(format_args!("  {change}: {description}"));
+            pending_changes.borrow_mut().retain(|other| !is_final || *other != change);
         }));
     }
 
-    pub(super) fn has_commands(&self) -> bool {
-        self.commands.iter().any(|command| self.world.clock.runs(*command))
+    pub(super) fn has_running_commands(&self) -> bool {
+        self.command_tasks.iter().any(|task| self.world.clock.is_running(*task))
     }
 
-    pub(super) fn interrupt_commands(&mut self) {
-        self.commands.drain(..).for_each(|command| self.world.clock.cancel(command));
+    pub(super) fn cancel_commands(&mut self) {
+        for task in self.command_tasks.drain(..) {
+            self.world.clock.cancel(task);
+        }
     }
 }
 
-/// Whether the members `now` show the change. Another command may have removed its node since.
-fn is_made(change: &Change, now: &Configuration) -> bool {
+/// Whether `configuration` reflects `change`. A node that another command has since removed counts as changed.
+fn is_applied(change: &Change, configuration: &Configuration) -> bool {
     match change {
-        Change::Move(to) => {
-            to.iter().all(|(node, at)| now.members.addresses.get(node) == Some(at) || now.removed.contains(*node))
-        }
-        Change::To(Goal { joins, leaves, only_learns, .. }) => {
-            let role = if *only_learns { now.members.nodes() } else { now.members.voters() };
-            joins.iter().all(|(new, _)| role.union(now.removed).contains(*new))
-                && leaves.is_none_or(|old| now.may_stop().contains(old))
+        Change::Move(addresses) => addresses.iter().all(|(node, address)| {
+            configuration.members.addresses.get(node) == Some(address) || configuration.removed.contains(*node)
+        }),
+        Change::Members(Goal { joins, leaves, only_learns, .. }) => {
+            let nodes_in_role =
+                if *only_learns { configuration.members.nodes() } else { configuration.members.voters() };
+            joins.iter().all(|(new_node, _)| nodes_in_role.union(configuration.removed).contains(*new_node))
+                && leaves.is_none_or(|old_node| configuration.may_stop().contains(old_node))
         }
     }
 }
 
-/// The `--wait` of a command while faults happen.
-const IMPATIENT: Duration = ms(5_000);
+/// The `--wait` timeout for commands during the fault period.
+const FAULT_PERIOD_COMMAND_TIMEOUT: Duration = ms(5_000);

@@ -1,4 +1,5 @@
-//! The operator creates clusters with the same name and key, at addresses that were used before.
+//! The operator's steps that create clusters. All clusters have the same name and key and may reuse addresses, so nodes
+//! and clients can mistake one for another.
 
 use std::mem;
 
@@ -9,70 +10,98 @@ use rand::RngExt;
 
 use super::{Installation, Operator};
 use crate::{
-    life,
+    lifecycle,
     node::{Addresses, Flags},
     users::User,
 };
 
 impl Operator {
-    /// Creates a cluster at the first addresses. `--new-cluster` stays in the service files.
+    /// Creates a cluster at the initial addresses, and starts two users. The operator leaves `--new-cluster` in the
+    /// service files.
     pub(super) fn create_cluster(&mut self) {
-        let first = self.world.setup.first.rule().of(self.first.keys().copied().collect()).expect("the rule fits");
-        self.cluster = self.world.judge.add_cluster(first);
-        let flags = founding(self.first.clone(), first.rule());
-        self.nodes =
-            first.members().iter().map(|id| (id, Installation::new(self.cluster, id, flags.clone()))).collect();
-        let is_careless = self.world.setup.has_slips && self.rng.random_bool(0.3) && 2 < self.nodes.len();
-        let odd = self.pick(first.members()).filter(|_| is_careless);
-        for node in first.members() {
-            if Some(node) != odd {
+        let initial_members = self
+            .world
+            .setup
+            .initial_members
+            .rule()
+            .of(self.initial_addresses.keys().copied().collect())
+            .expect("the rule fits");
+        self.cluster = self.world.checker.add_cluster(initial_members);
+        let flags = founder_flags(self.initial_addresses.clone(), initial_members.rule());
+        self.installations = initial_members
+            .members()
+            .iter()
+            .map(|id| (id, Installation::new(self.cluster, id, flags.clone())))
+            .collect();
+
+        // A careless operator starts one of the nodes with the wrong options, or not at all.
+        let is_careless =
+            self.world.setup.has_operator_mistakes && self.rng.random_bool(0.3) && self.installations.len() > 2;
+        let neglected_node = self.pick_node(initial_members.members()).filter(|_| is_careless);
+        for node in initial_members.members() {
+            if Some(node) != neglected_node {
                 self.start(node);
             } else if self.rng.random_bool(0.5) {
-                self.start_wrongly(node);
+                self.start_with_wrong_flags(node);
             }
         }
+
         for _ in 0..2 {
-            self.world.clock.spawn(User::new(&self.world, self.first.clone()).work());
+            self.world.clock.spawn(User::new(&self.world, self.initial_addresses.clone()).run());
         }
     }
 
-    /// The clients go on, and so do the old nodes on other machines.
-    pub(super) fn create_again(&mut self) {
-        self.tell("kill the nodes on the original machines and recreate the cluster there");
-        self.world.judge.count("clusters created again");
-        self.interrupt_commands();
-        self.open.take();
-        let old = mem::take(&mut self.nodes).into_iter();
-        self.strangers.extend(old.map(|(id, it)| (it.flags.peers[&id].clone(), it.node)));
-        for (_, node) in self.strangers.extract_if(.., |(at, _)| self.first.values().any(|first| first == at)) {
-            life::kill(&self.world, &node);
+    /// Replaces the cluster with a new one at the initial addresses. The old cluster's users keep running, and so do
+    /// any of its nodes on other machines.
+    pub(super) fn recreate_cluster(&mut self) {
+        self.log("kill the nodes on the original machines and recreate the cluster there");
+        self.world.checker.count("clusters created again");
+        self.cancel_commands();
+        self.pending_changes.take();
+
+        let old_installations = mem::take(&mut self.installations).into_iter();
+        self.foreign_nodes.extend(
+            old_installations.map(|(id, installation)| (installation.flags.peers[&id].clone(), installation.node)),
+        );
+        for (_, node) in self
+            .foreign_nodes
+            .extract_if(.., |(machine, _)| self.initial_addresses.values().any(|address| address == machine))
+        {
+            lifecycle::kill(&self.world, &node);
         }
+
         self.create_cluster();
     }
 
-    /// The machine of a member, or of a removed node, gets the node with the same ID of a new cluster.
+    /// Takes over the machine of a member or a removed node for a new three-node cluster, in which the node on that
+    /// machine has the same ID.
     pub(super) fn create_second_cluster(&mut self) -> Option<()> {
-        let id = self.pick(self.living()).filter(|id| self.can_lose(*id))?;
-        self.stop(id);
-        self.installation(id).is_dead = true;
-        self.tell(format_args!("reassign {id}'s machine to a second cluster"));
-        self.world.judge.count("second clusters");
+        let id = self.pick_node(self.surviving_nodes()).filter(|id| self.can_afford_to_lose(*id))?;
+        self.kill(id);
+        self.installation_mut(id).is_dead = true;
+        self.log(format_args!("reassign {id}'s machine to a second cluster"));
+        self.world.checker.count("second clusters");
+
         let mut peers = self.addresses(NodeSet::only(id));
-        peers.extend(NodeSet::first(3).without(id).iter().take(2).map(|other| (other, self.new_machine())));
-        let cluster =
-            self.world.judge.add_cluster(Rule::Majority.of(peers.keys().copied().collect()).expect("there are nodes"));
+        peers.extend(NodeSet::first(3).without(id).iter().take(2).map(|other_id| (other_id, self.new_machine())));
+        let cluster = self
+            .world
+            .checker
+            .add_cluster(Rule::Majority.of(peers.keys().copied().collect()).expect("there are nodes"));
+
         for (id, address) in peers.clone() {
             let Installation { node, flags, .. } =
-                Installation::new(cluster, id, founding(peers.clone(), Rule::Majority));
-            self.tell(format_args!("start {node} {flags}"));
-            life::launch(&self.world, &node, flags);
-            self.strangers.push((address, node));
+                Installation::new(cluster, id, founder_flags(peers.clone(), Rule::Majority));
+            self.log(format_args!("start {node} {flags}"));
+            lifecycle::launch(&self.world, &node, flags);
+            self.foreign_nodes.push((address, node));
         }
-        self.world.clock.spawn(User::new(&self.world, peers).work());
+
+        self.world.clock.spawn(User::new(&self.world, peers).run());
         Some(())
     }
 }
 
-const fn founding(peers: Addresses, rule: Rule) -> Flags {
-    Flags { intent: Intent::NewCluster, peers, rule, expects_data: false }
+const fn founder_flags(peers: Addresses, quorum_rule: Rule) -> Flags {
+    Flags { intent: Intent::NewCluster, peers, quorum_rule, expects_data: false }
 }

@@ -1,4 +1,4 @@
-//! The faults of machines and of the network, and the slips at the start of a node.
+//! The operator's steps that inject machine and network faults, or start a node with the wrong options or files.
 
 use std::{mem, rc::Rc};
 
@@ -10,118 +10,152 @@ use rand::RngExt;
 use super::Operator;
 use crate::{
     clock::ms,
-    node::{Disk, History},
-    wording::names,
+    node::{Disk, DiskHistory},
+    text::format_nodes,
 };
 
 impl Operator {
-    /// Each fault lasts until another step ends it.
-    pub(super) fn fault(&mut self, kind: Kind) -> Option<()> {
-        let all = self.living().difference(self.members().may_stop());
-        let node = self.pick(all)?;
+    /// Injects a fault, which lasts until another step ends it. Returns `None` if the fault isn't currently possible.
+    pub(super) fn inject_fault(&mut self, kind: Kind) -> Option<()> {
+        let candidates = self.surviving_nodes().difference(self.configuration().may_stop());
+        let node = self.pick_node(candidates)?;
+
         match kind {
             Kind::Crashed => self.crash(NodeSet::only(node)),
-            Kind::AllCrashed => self.crash(self.running()),
+            Kind::AllCrashed => self.crash(self.running_nodes()),
             Kind::Replaced => self.lose_disk(node)?,
             Kind::Paused => {
-                self.tell(format_args!("{node}'s machine hangs"));
-                self.world.paused.borrow_mut().insert(self.address(node));
+                self.log(format_args!("{node}'s machine hangs"));
+                self.world.paused_machines.borrow_mut().insert(self.address(node));
             }
             Kind::OneWay => {
-                let to = self.pick(all.without(node))?;
-                self.tell(format_args!("block the connections from {node} to {to}"));
-                self.cut(NodeSet::only(node), NodeSet::only(to));
+                let to = self.pick_node(candidates.without(node))?;
+                self.log(format_args!("block the connections from {node} to {to}"));
+                self.cut_links(NodeSet::only(node), NodeSet::only(to));
             }
             Kind::Isolated | Kind::Halves => {
-                let side =
-                    all.iter().filter(|it| *it == node || kind == Kind::Halves && self.rng.random_bool(0.4)).collect();
-                self.tell(format_args!(
+                // `node` is on one side, either alone or with a random selection of the others.
+                let side = candidates
+                    .iter()
+                    .filter(|other| *other == node || kind == Kind::Halves && self.rng.random_bool(0.4))
+                    .collect();
+                self.log(format_args!(
                     "partition the network between {} on one side and {} on the other",
-                    names(side),
-                    names(all.difference(side))
+                    format_nodes(side),
+                    format_nodes(candidates.difference(side))
                 ));
-                self.cut(side, all.difference(side));
-                self.cut(all.difference(side), side);
+                self.cut_links(side, candidates.difference(side));
+                self.cut_links(candidates.difference(side), side);
             }
             other => unreachable!("the host simulation doesn't inject this fault: {other}"),
         }
-        self.world.judge.count(kind.name());
+
+        self.world.checker.count(kind.name());
         Some(())
     }
 
+    /// Restores all cut links and resumes all paused machines.
     pub(super) fn heal(&self) {
-        if 0 < self.world.cuts.take().len() + self.world.paused.take().len() {
-            self.tell("the network heals and all machines resume");
+        let cut_links = self.world.cut_links.take();
+        let paused_machines = self.world.paused_machines.take();
+        if !cut_links.is_empty() || !paused_machines.is_empty() {
+            self.log("the network heals and all machines resume");
         }
     }
 
-    /// Whether the cluster would keep a quorum without the data of `node`.
-    pub(super) fn can_lose(&self, node: NodeId) -> bool {
-        let members = self.members();
-        let intact = self.those(|it| !it.node.disk.borrow().history.met.is_empty()).difference(self.damaged());
-        tolerated(&members, intact.without(node)).is_some()
+    /// Whether the cluster would still have a quorum without the data of `node`.
+    pub(super) fn can_afford_to_lose(&self, node: NodeId) -> bool {
+        let configuration = self.configuration();
+        let intact_nodes = self
+            .nodes_where(|installation| !installation.node.disk.borrow().history.peers_met.is_empty())
+            .difference(self.damaged_nodes());
+        tolerated(&configuration, intact_nodes.without(node)).is_some()
     }
 
-    pub(super) fn start_wrongly(&mut self, node: NodeId) {
-        let mut flags = self.nodes[&node].flags.clone();
+    /// Starts a node with a random choice of `--new-cluster`, `--join` or neither, and often with other `--peers`,
+    /// `--quorums` or `--expect-data` too.
+    pub(super) fn start_with_wrong_flags(&mut self, node: NodeId) {
+        let mut flags = self.installations[&node].flags.clone();
         flags.intent = [Intent::Member, Intent::NewCluster, Intent::Join][self.rng.random_range(0..3)];
+
         match self.rng.random_range(0..7) {
-            0 | 1 => flags.peers = self.addresses(self.members().nodes()),
-            2 => flags.peers.clone_from(&self.first),
-            3 if 2 < flags.peers.len() => _ = flags.peers.pop_first(),
-            4 => flags.rule = format!("flexible {} 1", flags.peers.len()).parse().expect("a valid rule"),
+            // Use the current members as peers.
+            0 | 1 => flags.peers = self.addresses(self.configuration().nodes()),
+            // Use the initial members as peers.
+            2 => flags.peers.clone_from(&self.initial_addresses),
+            // Leave out a peer.
+            3 if flags.peers.len() > 2 => _ = flags.peers.pop_first(),
+            4 => flags.quorum_rule = format!("flexible {} 1", flags.peers.len()).parse().expect("a valid rule"),
             5 => flags.expects_data = flags.intent != Intent::NewCluster,
             _ => {}
         }
+
         flags.peers.insert(node, self.address(node));
-        self.world.judge.count("starts with wrong options");
-        self.start_with(node, flags);
+        self.world.checker.count("starts with wrong options");
+        self.start_with_flags(node, flags);
     }
 
-    /// Gives a node the `members.toml` that it had at the last such step. Only a first member has ever had none.
-    pub(super) fn swap_members_file(&mut self) -> Option<()> {
-        let node = self.pick(self.those(|it| !it.is_dead && it.node.disk.borrow().members.is_some()))?;
-        self.stop(node);
-        let has_joined = !self.first.contains_key(&node);
-        let it = self.installation(node);
-        if has_joined && it.old_members.is_none() {
-            it.old_members.clone_from(&it.node.disk.borrow().members);
+    /// Restarts a node with the `members.toml` that it had when this step last picked it. The first time, an initial
+    /// member loses the file, while a node that joined later keeps it, since it has never been without one.
+    pub(super) fn restore_old_members_file(&mut self) -> Option<()> {
+        let node = self.pick_node(self.nodes_where(|installation| {
+            !installation.is_dead && installation.node.disk.borrow().members_file.is_some()
+        }))?;
+        self.kill(node);
+
+        let joined_later = !self.initial_addresses.contains_key(&node);
+        let installation = self.installation_mut(node);
+        if joined_later && installation.old_members_file.is_none() {
+            installation.old_members_file.clone_from(&installation.node.disk.borrow().members_file);
         }
-        mem::swap(&mut it.old_members, &mut it.node.disk.borrow_mut().members);
-        let file = it.node.disk.borrow().members.as_ref().map_or(0, |file| file.changes);
-        self.tell(format_args!("restore {node}'s members.toml to its state after membership change {file}"));
-        self.world.judge.count("old files of members");
+        mem::swap(&mut installation.old_members_file, &mut installation.node.disk.borrow_mut().members_file);
+
+        let change_number =
+            installation.node.disk.borrow().members_file.as_ref().map_or(0, |members_file| members_file.change_number);
+        self.log(format_args!("restore {node}'s members.toml to its state after membership change {change_number}"));
+        self.world.checker.count("old files of members");
         self.start(node);
         Some(())
     }
 
-    /// Copies the directory of a voter, lets it vote, and goes back to the copy.
-    pub(super) async fn start_old_copy(&mut self) -> Option<()> {
-        let id = self.pick(self.members().all_voters().difference(self.damaged())).filter(|id| self.can_lose(*id))?;
-        let node = Rc::clone(&self.nodes[&id].node);
-        let past = self.world.server_of(&node)?.memory.borrow().replica.past(id);
-        self.stop(id);
-        self.tell(format_args!("copy {id}'s data directory"));
+    /// Copies a voter's data directory, lets the node run for a while, and then restarts it from the outdated copy.
+    pub(super) async fn start_from_old_copy(&mut self) -> Option<()> {
+        let id = self
+            .pick_node(self.configuration().all_voters().difference(self.damaged_nodes()))
+            .filter(|id| self.can_afford_to_lose(*id))?;
+        let node = Rc::clone(&self.installations[&id].node);
+        let copy_past = self.world.server_of(&node)?.memory.borrow().replica.past(id);
+
+        self.kill(id);
+        self.log(format_args!("copy {id}'s data directory"));
         let mut copy = node.disk.borrow().clone();
-        copy.history.old_past = Some(past);
+        copy.history.old_copy_past = Some(copy_past);
+
+        // Give the node time to store something that the copy doesn't have.
         self.start(id);
         self.world.clock.sleep(ms(1_500)).await;
-        past.lacks(self.world.server_of(&node)?.memory.borrow().pasts.proved_past()).filter(|_| self.can_lose(id))?;
-        self.stop(id);
-        self.tell(format_args!("replace {id}'s data directory with the outdated copy"));
-        self.world.judge.count(Aim::OldCopy.name());
+        let latest_past = self.world.server_of(&node)?.memory.borrow().past_tracker.proved_past();
+        if copy_past.lacks(latest_past).is_none() || !self.can_afford_to_lose(id) {
+            return None;
+        }
+
+        self.kill(id);
+        self.log(format_args!("replace {id}'s data directory with the outdated copy"));
+        self.world.checker.count(Aim::OldCopy.name());
         node.disk.replace(copy);
         self.start(id);
         Some(())
     }
 
+    /// Crashes `nodes`, which lose their unsynced records, and restarts most of them immediately.
     fn crash(&mut self, nodes: NodeSet) {
         for node in nodes {
-            self.stop(node);
-            if self.nodes[&node].node.disk.borrow_mut().log.lose_unsynced() {
-                self.world.judge.count(Aim::PowerCut.name());
+            self.kill(node);
+            if self.installations[&node].node.disk.borrow_mut().log.lose_unsynced() {
+                self.world.checker.count(Aim::PowerCut.name());
             }
         }
+
         for node in nodes {
             if self.rng.random_bool(0.7) {
                 self.start(node);
@@ -129,40 +163,49 @@ impl Operator {
         }
     }
 
+    /// Destroys a node's log or its whole data directory and restarts the node, provided that the cluster keeps a
+    /// quorum.
     fn lose_disk(&mut self, node: NodeId) -> Option<()> {
-        self.can_lose(node).then(|| self.stop(node))?;
+        if !self.can_afford_to_lose(node) {
+            return None;
+        }
+
+        self.kill(node);
         if self.rng.random_bool(0.2) {
-            self.tell(format_args!("{node} loses its log but keeps its other files"));
-            let mut disk = self.nodes[&node].node.disk.borrow_mut();
+            self.log(format_args!("{node} loses its log but keeps its other files"));
+            let mut disk = self.installations[&node].node.disk.borrow_mut();
             disk.lose_log();
-            disk.history = History { replaces_lost: true, ..History::default() };
+            disk.history = DiskHistory { replaces_lost_disk: true, ..DiskHistory::default() };
         } else {
-            self.empty_directory(node);
+            self.wipe_directory(node);
         }
-        // The manual says to take this option out.
-        if !self.world.setup.has_slips && self.nodes[&node].flags.intent == Intent::NewCluster {
-            self.installation(node).flags.intent = Intent::Member;
+
+        // The documentation says to remove `--new-cluster` after a disk is lost.
+        if !self.world.setup.has_operator_mistakes && self.installations[&node].flags.intent == Intent::NewCluster {
+            self.installation_mut(node).flags.intent = Intent::Member;
         }
-        if self.world.setup.has_slips && self.rng.random_bool(0.6) {
-            self.start_wrongly(node);
+
+        if self.world.setup.has_operator_mistakes && self.rng.random_bool(0.6) {
+            self.start_with_wrong_flags(node);
         } else {
             self.start(node);
         }
         Some(())
     }
 
-    pub(super) fn empty_directory(&self, node: NodeId) {
-        self.tell(format_args!("{node} gets an empty data directory"));
-        self.nodes[&node]
-            .node
-            .disk
-            .replace(Disk { history: History { replaces_lost: true, ..History::default() }, ..Disk::default() });
+    pub(super) fn wipe_directory(&self, node: NodeId) {
+        self.log(format_args!("{node} gets an empty data directory"));
+        self.installations[&node].node.disk.replace(Disk {
+            history: DiskHistory { replaces_lost_disk: true, ..DiskHistory::default() },
+            ..Disk::default()
+        });
     }
 
-    fn cut(&mut self, from: NodeSet, to: NodeSet) {
-        for from in from {
-            self.world.cuts.borrow_mut().extend(to.iter().map(|to| (self.address(from), self.address(to))));
+    /// Cuts the links from each node in `sources` to each node in `targets`, in that direction only.
+    fn cut_links(&mut self, sources: NodeSet, targets: NodeSet) {
+        for from in sources {
+            self.world.cut_links.borrow_mut().extend(targets.iter().map(|to| (self.address(from), self.address(to))));
         }
-        self.last_cut = self.world.now();
+        self.last_cut_at = self.world.now();
     }
 }

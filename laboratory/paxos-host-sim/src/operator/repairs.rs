@@ -1,4 +1,5 @@
-//! The end of a run: the operator repairs the cluster, and then it must work in every respect.
+//! The last phase of a run. The faults stop, the operator repairs the cluster, and the cluster must then be fully
+//! functional.
 
 use std::time::Duration;
 
@@ -11,156 +12,201 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_sim::timed::Violation;
 
 use super::{Installation, Operator};
-use crate::{clock::ms, judge::Limit, node::Exit, tools::Change, users::User, wording::names};
+use crate::{checker::DocumentedLimit, clock::ms, node::ExitReason, text::format_nodes, tools::Change, users::User};
 
 impl Operator {
-    pub(super) async fn finish(&mut self) {
-        self.tell("fault injection ends, and the operator starts repairing the cluster");
+    /// Stops the faults, and fails the run if the cluster can't be repaired.
+    pub(super) async fn finish_run(&mut self) {
+        self.log("fault injection ends, and the operator starts repairing the cluster");
         self.heal();
-        self.interrupt_commands();
-        if let Err(problem) = self.check_all().await {
-            self.tell(format_args!("  {problem}"));
-            self.world.judge.fail(Violation::DoesNotRecover);
+        self.cancel_commands();
+
+        if let Err(problem) = self.repair_and_verify().await {
+            self.log(format_args!("  {problem}"));
+            self.world.checker.fail(Violation::DoesNotRecover);
         }
     }
 
-    async fn check_all(&mut self) -> Result<(), String> {
-        let mut changes = self.open.take();
+    /// Repairs the cluster, and checks that membership changes, the reported fault tolerance, writes and reads all
+    /// work.
+    async fn repair_and_verify(&mut self) -> Result<(), String> {
+        let mut changes = self.pending_changes.take();
         self.repair().await?;
-        if 0 < self.world.setup.spare {
-            changes.extend([self.draw_goal(), self.draw_goal()].into_iter().flatten().map(Change::To));
+
+        if self.world.setup.spare_members > 0 {
+            // Retry the interrupted changes, along with two new ones.
+            changes.extend([self.pick_goal(), self.pick_goal()].into_iter().flatten().map(Change::Members));
             changes.retain(|change| match change {
-                Change::To(goal) => goal.joins.iter().all(|(new, _)| self.living().contains(*new)),
-                Change::Move(_) => false, // the repair has moved all nodes
+                Change::Members(goal) => {
+                    goal.joins.iter().all(|(new_node, _)| self.surviving_nodes().contains(*new_node))
+                }
+                Change::Move(_) => false, // the repair has already completed all moves
             });
-            for node in self.living().intersection(self.members().unused()) {
+
+            for node in self.surviving_nodes().intersection(self.configuration().unused()) {
                 self.follow_advice(node);
             }
-            if let Some(change) = self.run_all(changes).await.first() {
+            if let Some(change) = self.run_concurrently(changes).await.first() {
                 return Err(format!("`{change}` did not finish"));
             }
-            // Overlapping changes can make each other impossible. So a last one runs alone, and must succeed.
-            if let Some((new, machine)) = self.new_node() {
-                self.start(new);
-                self.run_all(vec![Change::To(Goal { joins: Some((new, machine)), ..Goal::default() })]).await;
-                self.members().all_voters().contains(new).then_some(()).ok_or("a new member could not be added")?;
+
+            // Overlapping changes can make each other impossible, so the last change runs alone and must succeed.
+            if let Some((new_node, machine)) = self.install_new_node() {
+                self.start(new_node);
+                self.run_concurrently(vec![Change::Members(Goal {
+                    joins: Some((new_node, machine)),
+                    ..Goal::default()
+                })])
+                .await;
+                if !self.configuration().all_voters().contains(new_node) {
+                    return Err("a new member could not be added".into());
+                }
             }
         }
-        self.try_tolerance().await;
-        let mut user = User::new(&self.world, self.tool().given);
+
+        self.check_tolerance().await;
+        let mut user = User::new(&self.world, self.tool().addresses);
         user.write().await.ok_or("the final write did not succeed")?;
         user.read().await.ok_or("the final read did not succeed")?;
         Ok(())
     }
 
-    /// Goes on until all living members can vote, and the dead ones are removed if the members may change.
+    /// Repairs the cluster in rounds, until all surviving members can vote. If the membership may change, the dead
+    /// members must have been removed too.
     async fn repair(&mut self) -> Result<(), String> {
-        self.those(|it| it.has_slipped && !it.is_dead).iter().for_each(|node| self.start(node));
-        self.start_stopped();
-        let mut unable = NodeSet::EMPTY;
-        for round in 0..ROUNDS {
-            for node in unable.intersection(self.in_need_of_help()) {
+        for node in self.nodes_where(|installation| installation.has_wrong_flags && !installation.is_dead) {
+            self.start(node);
+        }
+        self.start_stopped_nodes();
+
+        let mut unable_to_vote = NodeSet::EMPTY;
+        for round in 0..MAX_REPAIR_ROUNDS {
+            for node in unable_to_vote.intersection(self.nodes_needing_repair()) {
                 self.follow_advice(node);
                 self.world.clock.sleep(ms(1_000)).await;
             }
+
             self.world.clock.sleep(ms(2_000) * (1 + round)).await;
             if self.has_lost_majority() {
-                self.world.judge.end_at(Limit::MajorityLost);
+                self.world.checker.end_beyond_limit(DocumentedLimit::MajorityLost);
             }
-            let open = self.run_all(self.needed_changes()).await;
-            let can_vote = self.tool().overview().await.map_or(NodeSet::EMPTY, |it| it.can_vote);
-            self.tell(format_args!("members: {} can vote", names(can_vote)));
-            unable = self.members().nodes().intersection(self.living()).difference(can_vote);
-            // A recovery needs all other nodes.
-            if self.world.setup.spare == 0 && 1 < self.damaged().len() {
-                unable = unable.difference(self.damaged());
+
+            let unfinished_changes = self.run_concurrently(self.needed_changes()).await;
+            let can_vote = self.tool().overview().await.map_or(NodeSet::EMPTY, |overview| overview.can_vote);
+            self.log(format_args!("members: {} can vote", format_nodes(can_vote)));
+            unable_to_vote = self.configuration().nodes().intersection(self.surviving_nodes()).difference(can_vote);
+
+            // A recovery needs all other nodes, so several damaged nodes can't recover if none of them can be replaced.
+            if self.world.setup.spare_members == 0 && self.damaged_nodes().len() > 1 {
+                unable_to_vote = unable_to_vote.difference(self.damaged_nodes());
             }
-            if unable.is_empty() && open.is_empty() && self.needed_changes().is_empty() {
+
+            if unable_to_vote.is_empty() && unfinished_changes.is_empty() && self.needed_changes().is_empty() {
                 return Ok(());
             }
         }
-        let problem = if unable.is_empty() {
+
+        let problem = if unable_to_vote.is_empty() {
             "a membership change is still outstanding".to_owned()
         } else {
-            format!("{} still cannot vote", names(unable))
+            format!("{} still cannot vote", format_nodes(unable_to_vote))
         };
-        Err(format!("after {ROUNDS} rounds of repairs, {problem}"))
+        Err(format!("after {MAX_REPAIR_ROUNDS} rounds of repairs, {problem}"))
     }
 
-    /// Raft also needs the voters of a change that is not chosen yet.
+    /// Whether the intact nodes no longer form a quorum. Raft also needs a quorum of the voters in any change that
+    /// isn't chosen yet.
     fn has_lost_majority(&self) -> bool {
-        let chosen = self.members();
-        let servers = self.nodes.values().filter_map(|it| self.world.server_of(&it.node));
-        let used = servers.map(|server| server.memory.borrow().replica.configuration().clone());
-        let intact = self.living().difference(self.damaged());
-        used.filter(|used| chosen.members.number < used.members.number)
+        let chosen = self.configuration();
+        let servers = self.installations.values().filter_map(|installation| self.world.server_of(&installation.node));
+        let configurations_in_use = servers.map(|server| server.memory.borrow().replica.configuration().clone());
+
+        let intact_nodes = self.surviving_nodes().difference(self.damaged_nodes());
+        configurations_in_use
+            .filter(|configuration| configuration.members.number > chosen.members.number)
             .chain([chosen.clone()])
-            .any(|members| tolerated(&members, intact).is_none())
+            .any(|configuration| tolerated(&configuration, intact_nodes).is_none())
     }
 
-    /// A node that runs with its data must come back by itself, unless a node has moved and not all members have
-    /// learned this.
-    fn in_need_of_help(&self) -> NodeSet {
-        let members = self.members().nodes().intersection(self.living());
-        let has_missed_move = |it: &Installation| {
-            let mut known = it.flags.peers.clone();
-            known.extend(it.node.disk.borrow().members.iter().flat_map(|file| file.peers.clone()));
-            members.iter().any(|node| known.get(&node).is_some_and(|at| *at != self.address(node)))
+    /// Returns the nodes that the operator may repair by hand. A node that is running with its data must recover by
+    /// itself, unless some node has moved and not all members know its new address.
+    fn nodes_needing_repair(&self) -> NodeSet {
+        let members = self.configuration().nodes().intersection(self.surviving_nodes());
+        let has_missed_move = |installation: &Installation| {
+            let mut known_addresses = installation.flags.peers.clone();
+            known_addresses
+                .extend(installation.node.disk.borrow().members_file.iter().flat_map(|file| file.peers.clone()));
+            members.iter().any(|node| known_addresses.get(&node).is_some_and(|address| *address != self.address(node)))
         };
-        if !self.those(has_missed_move).intersection(members).is_empty() {
-            return self.living();
+
+        if !self.nodes_where(has_missed_move).intersection(members).is_empty() {
+            return self.surviving_nodes();
         }
-        self.those(|it| it.node.life.get().is_none() || it.node.disk.borrow().history.met.is_empty())
-            .union(self.damaged())
+        self.nodes_where(|installation| {
+            installation.node.task.get().is_none() || installation.node.disk.borrow().history.peers_met.is_empty()
+        })
+        .union(self.damaged_nodes())
     }
 
-    /// Dead members leave, and moved ones get their addresses.
+    /// Returns the changes that remove the dead members and publish the addresses of those that have moved.
     fn needed_changes(&self) -> Vec<Change> {
-        let members = self.members().members;
-        let dead = members.nodes().difference(self.living()).iter().filter(|_| 0 < self.world.setup.spare);
-        let mut moved = self.addresses(members.nodes().intersection(self.living()));
-        moved.retain(|node, at| members.addresses.get(node).or(self.first.get(node)) != Some(at));
-        let removals = dead.map(|node| Change::To(Goal { leaves: Some(node), ..Goal::default() }));
-        removals.chain((!moved.is_empty()).then_some(Change::Move(moved))).collect()
+        let members = self.configuration().members;
+        let dead_members =
+            members.nodes().difference(self.surviving_nodes()).iter().filter(|_| self.world.setup.spare_members > 0);
+
+        let mut new_addresses = self.addresses(members.nodes().intersection(self.surviving_nodes()));
+        new_addresses
+            .retain(|node, address| members.addresses.get(node).or(self.initial_addresses.get(node)) != Some(address));
+
+        let removals = dead_members.map(|node| Change::Members(Goal { leaves: Some(node), ..Goal::default() }));
+        removals.chain((!new_addresses.is_empty()).then_some(Change::Move(new_addresses))).collect()
     }
 
-    /// Does what the manual or the error says about a node that cannot vote. No advice may cost data that the cluster
-    /// counts on.
+    /// Does what the documentation or the node's error message advises for a node that can't vote. Following the advice
+    /// must never destroy data that the cluster relies on.
     fn follow_advice(&mut self, id: NodeId) {
         use Refusal::{LostLearner, LostVoter, NoData, NotNew};
 
-        self.stop(id);
-        let members = self.members();
-        let node = &self.nodes[&id].node;
-        let exit = node.exit.take();
+        self.kill(id);
+
+        let configuration = self.configuration();
+        let node = &self.installations[&id].node;
+        let exit_reason = node.exit_reason.take();
         let history = node.disk.borrow().history;
-        let lost = self.damaged().intersection(self.living()).intersection(members.nodes());
-        let may_lose_data = lost.contains(id) || history.met.is_empty();
-        let must_stay_down = match &exit {
-            Some(Exit::Refused(why)) => matches!(**why, NoData | NotNew(_) | LostVoter(_) | LostLearner(_)),
-            // A recovery needs all other nodes, so two of them wait for each other.
-            _ => lost.contains(id) && 1 < lost.len(),
+        let damaged_members =
+            self.damaged_nodes().intersection(self.surviving_nodes()).intersection(configuration.nodes());
+        let may_lose_data = damaged_members.contains(id) || history.peers_met.is_empty();
+        let must_stay_down = match &exit_reason {
+            Some(ExitReason::Refused(refusal)) => {
+                matches!(**refusal, NoData | NotNew(_) | LostVoter(_) | LostLearner(_))
+            }
+            // A recovery needs all other nodes, so two recovering nodes would wait for each other forever.
+            _ => damaged_members.contains(id) && damaged_members.len() > 1,
         };
-        let has_wrong_data = matches!(exit, Some(Exit::OldCopy | Exit::LogOfOtherMembers))
-            || (history.replaces_lost && history.has_founded);
-        if members.unused().contains(id) {
+        let has_wrong_data = matches!(exit_reason, Some(ExitReason::OldCopy | ExitReason::LogOfOtherMembers))
+            || (history.replaces_lost_disk && history.is_founder);
+
+        // A node that hasn't become a member yet can start afresh.
+        if configuration.unused().contains(id) {
             node.disk.take();
-        } else if node.disk.borrow_mut().second_cluster.take().is_some() {
-            self.tell(format_args!("delete {id}'s second-cluster file"));
-            self.installation(id).flags.intent = Intent::Member;
+        } else if node.disk.borrow_mut().second_cluster_marker.take().is_some() {
+            self.log(format_args!("delete {id}'s second-cluster file"));
+            self.installation_mut(id).flags.intent = Intent::Member;
         } else if may_lose_data && must_stay_down {
-            self.tell(format_args!("leave {id} down permanently"));
-            self.installation(id).is_dead = true;
+            self.log(format_args!("leave {id} down permanently"));
+            self.installation_mut(id).is_dead = true;
             return;
         } else if may_lose_data && has_wrong_data {
-            self.empty_directory(id);
-        } else if history.has_founded && history.met.is_empty() && self.first.contains_key(&id) {
-            self.tell(format_args!("delete {id}'s known-nodes file, since it has never connected to a peer"));
-            node.disk.borrow_mut().files.data_ids = None;
+            self.wipe_directory(id);
+        } else if history.is_founder && history.peers_met.is_empty() && self.initial_addresses.contains_key(&id) {
+            self.log(format_args!("delete {id}'s known-nodes file, since it has never connected to a peer"));
+            node.disk.borrow_mut().id_files.data_ids = None;
         }
-        let peers = self.addresses(members.nodes().with(id));
-        let is_damaged = self.damaged().contains(id);
-        let flags = &mut self.installation(id).flags;
+
+        // Restart the node with up-to-date options.
+        let peers = self.addresses(configuration.nodes().with(id));
+        let is_damaged = self.damaged_nodes().contains(id);
+        let flags = &mut self.installation_mut(id).flags;
         flags.peers = peers;
         if is_damaged && flags.intent == Intent::NewCluster {
             flags.intent = Intent::Member;
@@ -168,16 +214,18 @@ impl Operator {
         self.start(id);
     }
 
-    /// Runs these changes at the same time, and returns those that have not ended.
-    async fn run_all(&mut self, changes: Vec<Change>) -> Vec<Change> {
-        changes.into_iter().for_each(|change| self.run_command(self.tool(), change, PATIENT));
-        while self.has_commands() {
+    /// Runs `changes` concurrently, and returns those that are still pending afterwards.
+    async fn run_concurrently(&mut self, changes: Vec<Change>) -> Vec<Change> {
+        for change in changes {
+            self.run_command(self.tool(), change, REPAIR_COMMAND_TIMEOUT);
+        }
+        while self.has_running_commands() {
             self.world.clock.sleep(ms(100)).await;
         }
-        self.open.take()
+        self.pending_changes.take()
     }
 }
 
-const ROUNDS: u32 = 6;
-/// The `--wait` of a command after the faults.
-const PATIENT: Duration = ms(15_000);
+const MAX_REPAIR_ROUNDS: u32 = 6;
+/// The `--wait` timeout for commands after the faults have stopped.
+const REPAIR_COMMAND_TIMEOUT: Duration = ms(15_000);

@@ -1,49 +1,61 @@
-//! Tries whether the reported tolerance is true: that many voters are killed, and the others must still accept a write.
+//! Checks the fault tolerance that `paxos members` reports. The operator kills that many voters, and the remaining ones
+//! must still accept a write.
 
 use paxos_process::NodeSet;
 use rand::RngExt;
 
 use super::Operator;
-use crate::{clock::ms, links::LONGEST_SILENCE, tools::Overview, users::User, wording::names};
+use crate::{clock::ms, links::SILENCE_TIMEOUT, text::format_nodes, tools::Overview, users::User};
 
 impl Operator {
-    /// All other faults last during the trial.
-    pub(super) async fn try_tolerance(&mut self) -> Option<()> {
-        // A report is about the members of one moment. And a follower needs some seconds to notice a silent link to
-        // another one.
-        if self.has_commands() {
+    /// Tests the reported fault tolerance, leaving all other faults in place. Returns `None` if the test isn't
+    /// currently possible.
+    pub(super) async fn check_tolerance(&mut self) -> Option<()> {
+        // A report applies only to the membership at the time, which a running command could change.
+        if self.has_running_commands() {
             return None;
-        } else if !self.world.cuts.borrow().is_empty() {
-            self.world.clock.sleep((self.last_cut + LONGEST_SILENCE + ms(100)).saturating_sub(self.world.now())).await;
         }
-        let Overview { members, leader, can_vote, tolerated } = self.tool().overview().await?;
-        self.tell(format_args!(
-            "check that a write succeeds at the reported fault tolerance of {tolerated} (leader: {leader}; able to \
-             vote: {})",
-            names(can_vote)
+        // A follower takes a few seconds to notice that its link to another follower has gone silent.
+        if !self.world.cut_links.borrow().is_empty() {
+            self.world
+                .clock
+                .sleep((self.last_cut_at + SILENCE_TIMEOUT + ms(100)).saturating_sub(self.world.now()))
+                .await;
+        }
+
+        let Overview { configuration, leader, can_vote, fault_tolerance } = self.tool().overview().await?;
+        self.log(format_args!(
+            "check that a write succeeds at the reported fault tolerance of {fault_tolerance} (leader: {leader}; \
+             able to vote: {})",
+            format_nodes(can_vote)
         ));
+
         let mut killed = NodeSet::EMPTY;
-        while killed.len() < tolerated {
+        while killed.len() < fault_tolerance {
             let voter = if self.rng.random_bool(0.5) {
                 leader
             } else {
-                self.pick(can_vote.intersection(members.all_voters()))?
+                self.pick_node(can_vote.intersection(configuration.all_voters()))?
             };
             killed.insert(voter);
-            self.stop(voter);
+            self.kill(voter);
         }
-        self.world.judge.count(if killed.is_empty() { "tolerances of 0 tried" } else { "tolerances tried" });
-        let mut user = User::new(&self.world, self.tool().given);
-        if user.write().await.is_none()
-            && user.write().await.is_none()
-            && self.members().members.number <= members.members.number
-        {
-            self.world.judge.complain(format!(
-                "the reported fault tolerance was {tolerated}, but writes failed with {} killed",
-                names(killed)
+        self.world.checker.count(if killed.is_empty() { "tolerances of 0 tried" } else { "tolerances tried" });
+
+        // The write gets two attempts.
+        let mut user = User::new(&self.world, self.tool().addresses);
+        let writes_failed = user.write().await.is_none() && user.write().await.is_none();
+        let is_same_membership = self.configuration().members.number <= configuration.members.number;
+        if writes_failed && is_same_membership {
+            self.world.checker.fail_with_message(format!(
+                "the reported fault tolerance was {fault_tolerance}, but writes failed with {} killed",
+                format_nodes(killed)
             ));
         }
-        killed.iter().for_each(|node| self.start(node));
+
+        for node in killed {
+            self.start(node);
+        }
         Some(())
     }
 }

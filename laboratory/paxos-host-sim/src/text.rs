@@ -1,9 +1,9 @@
-//! Phrases for the lines that describe a run.
+//! Text formatting for a run's log and its failure messages.
 
 use paxos_process::NodeSet;
 
-/// The nodes as a phrase, such as `n1, n2 and n3`.
-pub(crate) fn names(nodes: NodeSet) -> String {
+/// Formats a set of nodes as an English list, such as `n1, n2 and n3`.
+pub(crate) fn format_nodes(nodes: NodeSet) -> String {
     match Vec::from_iter(nodes.iter().map(|node| node.to_string())).as_slice() {
         [] => "no nodes".to_owned(),
         [only] => only.clone(),

@@ -1,0 +1,477 @@
+//! The lifecycle of a simulated node, from its launch to its exit, as in `paxos-server/src/start`.
+//!
+//! [`start::next_step`] decides what a starting node does next, such as querying its peers, opening its data or running
+//! its replica. This file performs those steps.
+
+use std::{collections::BTreeMap, convert::Infallible, rc::Rc, time::Duration};
+
+use paxos_host::{
+    change_gate::ChangeGate,
+    membership::MembershipTracker,
+    peers::{InMemoryDirectory, KnownIds, PastTracker},
+    readiness::ReadinessMeter,
+    routes::Roster,
+    start::{
+        self, DiscoveredPeer, LeaderRequest, LeaderResponse, LeaderWatchdog, NextAction, OpenPlan, OpenedData, Options,
+        PeerStatus, QueryRound, REPLACEMENT_CHECK_TIMEOUT, RESPONSE_TIMEOUT, RETRY_DELAY, Refusal, RunPlan, Step,
+        StepResults, Verdict, WATCHDOG_INTERVAL, after_run, assumed_initial_members,
+        data::{self, Change, KnownFile},
+        is_replaced, membership_text,
+    },
+};
+use paxos_kv::{Ask, Command, Reply};
+use paxos_messages::{Slot, Timeouts};
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Rule;
+
+use crate::{
+    checker::DocumentedLimit,
+    client::Client,
+    driver,
+    node::{Addresses, Connections, ExitReason, Flags, Input, Memory, Node, Observations, Server},
+    replica::{Log, ReplicaBuilder},
+    requests,
+    world::World,
+};
+
+/// Starts a node that isn't running.
+pub(crate) fn launch(world: &Rc<World>, node: &Rc<Node>, flags: Flags) {
+    let previous_task =
+        node.task.replace(Some(world.clock.spawn(run_until_exit(Rc::clone(world), Rc::clone(node), flags))));
+    assert_eq!(previous_task, None, "a node was started while it was already running");
+    node.exit_reason.take();
+}
+
+/// Kills a node if it is running.
+pub(crate) fn kill(world: &World, node: &Rc<Node>) {
+    if let Some(task) = node.task.take() {
+        world.clock.cancel(task);
+    }
+    if let Some(server) = world.server_of(node) {
+        driver::shut_down(world, &server);
+    }
+}
+
+/// The task of a node. It runs until the node exits by itself, and then records the reason.
+async fn run_until_exit(world: Rc<World>, node: Rc<Node>, flags: Flags) {
+    let Err(reason) = async { Incarnation::new(&world, &node, flags)?.run().await }.await;
+
+    world.checker.log(format_args!("  {node} exits because {reason}"));
+    world.checker.count("exits of nodes");
+    if reason == refusal_exit(Refusal::Removed)
+        && !world.checker.configuration(node.cluster).may_stop().contains(node.id)
+    {
+        world
+            .checker
+            .fail_with_message(format!("{node} exited as a removed node before its cluster allowed it to stop"));
+    }
+
+    node.task.take();
+    node.exit_reason.replace(Some(reason));
+}
+
+/// One run of a node's program, from its launch to its exit.
+struct Incarnation<'a> {
+    world: &'a Rc<World>,
+    node: &'a Rc<Node>,
+    /// The addresses from `--peers`, plus any that the node has discovered while starting.
+    peers: Addresses,
+    options: Options,
+    /// What the node found in its data directory when it was launched.
+    disk_state: start::DiskState,
+    step_results: StepResults,
+    /// The client with which a starting node queries the leader.
+    leader_client: Option<Client>,
+    /// The members that the leader has reported as alive, if the node has queried it.
+    alive_members: NodeSet,
+}
+
+impl<'a> Incarnation<'a> {
+    fn new(world: &'a Rc<World>, node: &'a Rc<Node>, flags: Flags) -> Result<Self, ExitReason> {
+        let Flags { intent, peers, quorum_rule, expects_data } = flags;
+        let disk = node.disk.borrow();
+        let stored_members = disk.members_file.as_ref().map(|file| file.stored);
+        let effective_rule = start::quorum_rule(intent, Some(quorum_rule), Rule::Majority);
+
+        let options = Options {
+            node: node.id,
+            address: peers[&node.id].clone(),
+            knows_peers: peers.len() > 1 || disk.members_file.as_ref().is_some_and(|file| file.peers.len() > 1),
+            initial_members: assumed_initial_members(effective_rule, peers.keys().copied().collect(), stored_members)
+                .map_err(|_| ExitReason::InvalidOptions)?,
+            intent,
+            expects_data,
+            protocol: String::new(),
+            has_leader: true,
+            can_recover: world.setup.protocol.recalls(),
+        };
+
+        let disk_state = start::DiskState {
+            is_empty: disk.log_identity.is_none()
+                && stored_members.is_none()
+                && disk.id_files == InMemoryDirectory::default(),
+            log: disk.log_identity.clone().map_or(start::LogState::Absent, start::LogState::Present),
+            members: stored_members,
+            disagreement: None,
+            second_cluster: disk.second_cluster_marker.clone(),
+        };
+        Ok(Self {
+            world,
+            node,
+            peers,
+            options,
+            disk_state,
+            step_results: StepResults::default(),
+            leader_client: None,
+            alive_members: NodeSet::EMPTY,
+        })
+    }
+
+    /// Performs the start-up steps and runs the replica, repeatedly if necessary. It returns only when the node exits.
+    async fn run(mut self) -> Result<Infallible, ExitReason> {
+        loop {
+            match start::next_step(&self.options, &self.disk_state, &self.step_results) {
+                Step::FoundCluster(plan) => {
+                    self.record_founding(plan);
+                    self.run_server(plan, DATA_INTACT, "as a founding member").await?;
+                }
+                Step::Resume(plan) => self.run_server(plan, DATA_INTACT, "with its existing data").await?,
+                Step::Join(plan) => self.run_server(plan, DATA_INTACT, "as a new learner").await?,
+                Step::Recover(plan) => {
+                    let history = self.node.disk.borrow().history;
+                    if !history.replaces_lost_disk && !history.peers_met.is_empty() {
+                        self.world.checker.fail_with_message(format!(
+                            "{} treated its data as lost although it was intact",
+                            self.node
+                        ));
+                    }
+                    self.run_server(plan, DATA_LOST, "in recovery mode").await?;
+                }
+                Step::Refuse(refusal) => {
+                    self.check_refusal(&refusal);
+                    return Err(refusal_exit(refusal));
+                }
+                Step::Wait(_) => {
+                    self.world.clock.sleep(RETRY_DELAY).await;
+                    self.step_results.leader_responses.clear();
+                }
+                Step::Restore => unreachable!("the simulated operator never restores a backup"),
+                Step::QueryPeers(timeout) => {
+                    self.step_results.peers = self.query_peers(timeout).await;
+                    self.step_results.is_peer_query_done = true;
+                }
+                Step::QueryLeader(request, discovered_peer) => {
+                    let response = self.query_leader(request, discovered_peer).await;
+                    self.step_results.leader_responses.push(response.unwrap_or(LeaderResponse::Failed(String::new())));
+                }
+                // Another node is already listening at this address.
+                Step::Open(_) if self.world.servers.borrow().contains_key(&self.options.address) => {
+                    let peers = self.query_peers(REPLACEMENT_CHECK_TIMEOUT).await;
+                    return Err(if is_replaced(&self.options, || peers) {
+                        refusal_exit(Refusal::Removed)
+                    } else {
+                        ExitReason::AddressInUse
+                    });
+                }
+                Step::Open(plan) => self.step_results.opened = Some(self.open_data(plan)?),
+            }
+        }
+    }
+
+    /// Records that the node is founding a cluster. Ends the run if it wrongly does so alone, since no peer could
+    /// detect the mistake.
+    fn record_founding(&self, plan: RunPlan) {
+        let history = &mut self.node.disk.borrow_mut().history;
+        history.is_founder = true;
+        if plan.founds_alone
+            && (history.replaces_lost_disk
+                || plan.initial_members != self.world.checker.initial_members(self.node.cluster))
+        {
+            self.world.checker.end_beyond_limit(DocumentedLimit::UndetectedFalseFounder);
+        }
+    }
+
+    /// Ends the run if the node refuses to start because it has met another cluster. An initial member that has no
+    /// votes can't tell whether a peer that it has never met belongs to its own cluster.
+    fn check_refusal(&self, refusal: &Refusal) {
+        let Refusal::OtherInitialMembers(peer, _) = refusal else { return };
+        let is_foreign_peer = self
+            .world
+            .servers
+            .borrow()
+            .get(&peer.address)
+            .is_some_and(|server| server.node.cluster != self.node.cluster);
+        if is_foreign_peer
+            && self.options.initial_members == self.world.checker.initial_members(self.node.cluster)
+            && !self.node.disk.borrow().history.peers_met.contains(peer.node)
+        {
+            self.world.checker.end_beyond_limit(DocumentedLimit::EmptyNodeMeetsOtherCluster);
+        }
+    }
+
+    /// Builds the node's list of peers and addresses from its options and its members file.
+    fn build_roster(&self) -> Roster<String> {
+        let mut roster = Roster::new(self.node.id, self.peers.clone(), self.world.random());
+        if let Some(file) = &self.node.disk.borrow().members_file {
+            roster.apply_change(file.peers.clone(), file.stored.removed);
+        }
+        roster
+    }
+
+    async fn query_peers(&self, timeout: Duration) -> Vec<PeerStatus> {
+        query_statuses(self.world, self.node, &self.options.address, &known_addresses(&self.build_roster()), timeout)
+            .await
+    }
+
+    async fn query_leader(
+        &mut self,
+        request: LeaderRequest,
+        discovered_peer: Option<DiscoveredPeer>,
+    ) -> Option<LeaderResponse> {
+        self.peers.extend(discovered_peer);
+        let mut other_nodes = known_addresses(&self.build_roster());
+        other_nodes.remove(&self.node.id);
+        let client =
+            self.leader_client.get_or_insert_with(|| Client::new(self.world, &self.options.address, other_nodes));
+
+        let response = match request {
+            LeaderRequest::Members => client.query_membership(Ask::Members).await?,
+            LeaderRequest::InitialMembers => client.query_membership(Ask::Founding).await?,
+            LeaderRequest::AnyCommand => {
+                client.request_from_leader(Ask::Execute(Command::Open { nonce: self.world.random() }), None).await?
+            }
+        };
+
+        if response.server.node.cluster != self.node.cluster {
+            self.world.checker.end_beyond_limit(DocumentedLimit::EmptyNodeMeetsOtherCluster);
+        }
+        Some(match response.reply {
+            Reply::Members(report) => LeaderResponse::Members(*report),
+            Reply::Founding { members, protocol } => LeaderResponse::InitialMembers(members.quorums, protocol),
+            _ => LeaderResponse::Chosen,
+        })
+    }
+
+    /// Opens the data directory, creating the log and updating the marker files as needed.
+    fn open_data(&mut self, plan: OpenPlan) -> Result<OpenedData, ExitReason> {
+        let disk = &mut *self.node.disk.borrow_mut();
+        self.leader_client = None;
+        if let Some(report) = plan.report {
+            disk.store_members(plan.initial_members, &report.configuration);
+            self.alive_members = report.alive;
+        }
+
+        if data::change_before_opening_log(disk.has_founding_marker, disk.log_identity.is_some())
+            == Some(Change::RemoveMarker)
+        {
+            disk.has_founding_marker = false;
+        }
+        if *disk.log_identity.get_or_insert_with(|| membership_text(&plan.initial_members))
+            != membership_text(&plan.initial_members)
+        {
+            return Err(ExitReason::LogOfOtherMembers);
+        }
+
+        let known_file = match &disk.id_files.data_ids {
+            None => KnownFile::Absent,
+            Some(data_ids) if data_ids.is_loss_unproved() => KnownFile::LossUnproved,
+            Some(_) => KnownFile::Present,
+        };
+        let (changes, origin) = data::open(
+            plan.startup_mode,
+            data::Files { records: disk.log.classify_records(), has_mark: disk.has_founding_marker, known: known_file },
+        );
+
+        for change in changes {
+            match change {
+                Change::RemoveKnownFile => disk.id_files.data_ids = None,
+                Change::ClearLog => disk.log = Log::default(),
+                Change::RemoveMarker => disk.has_founding_marker = false,
+                Change::WriteMarker => disk.has_founding_marker = true,
+            }
+        }
+        Ok(OpenedData { origin, records: disk.log.classify_records() })
+    }
+
+    /// Runs the replica until it stops. Returns `Ok` if the node must go through the start-up steps again.
+    async fn run_server(&mut self, plan: RunPlan, has_lost_data: bool, description: &str) -> Result<(), ExitReason> {
+        let Self { world, node, .. } = *self;
+        let server = Rc::new(Server {
+            node: Rc::clone(node),
+            address: self.options.address.clone(),
+            membership_text: membership_text(&plan.initial_members),
+            started_at: world.now(),
+            inbox: world.clock.new_mailbox(),
+            memory: self.build_memory(plan, has_lost_data)?.into(),
+            tasks: Vec::new().into(),
+            has_stopped: false.into(),
+        });
+
+        world.checker.log(format_args!("  {node} is running {description}"));
+        let watchdog_task =
+            run_watchdog(Rc::clone(world), Rc::clone(&server), LeaderWatchdog::new(self.options.clone(), plan));
+        server.tasks.borrow_mut().push(world.clock.spawn(watchdog_task));
+        let outcome = driver::run(world, &server).await?;
+
+        let disk = &mut *node.disk.borrow_mut();
+        match after_run(&self.options, &plan, outcome) {
+            NextAction::Exit => unreachable!("simulated nodes are killed rather than shut down"),
+            NextAction::Refuse(refusal) => return Err(refusal_exit(refusal)),
+            NextAction::MarkSecondCluster(reason) => {
+                return Err(refusal_exit(Refusal::SecondCluster(disk.second_cluster_marker.insert(reason).clone())));
+            }
+            NextAction::Recover(_) => {
+                disk.history.is_founder = false;
+                self.step_results.note_loss();
+            }
+            NextAction::RemoveLog(peer) => {
+                let is_unused = disk.log.classify_records().are_unused();
+                if is_unused {
+                    disk.lose_log();
+                    disk.has_founding_marker = false;
+                    disk.id_files =
+                        InMemoryDirectory { old_copy: disk.id_files.old_copy.take(), ..InMemoryDirectory::default() };
+                }
+                self.step_results.note_contradiction(peer, is_unused);
+            }
+        }
+        Ok(())
+    }
+
+    /// Builds the in-memory state of a starting node from its data directory.
+    fn build_memory(&self, plan: RunPlan, has_lost_data: bool) -> Result<Memory, ExitReason> {
+        let Self { world, node, .. } = self;
+        let mut roster = self.build_roster();
+        roster.call_first(self.alive_members);
+        let disk = &mut *node.disk.borrow_mut();
+        let data_id = u128::from(world.random()).to_le_bytes();
+        let mut known_ids =
+            KnownIds::open(disk.id_files.clone(), node.id, plan.origin, data_id).map_err(|_| ExitReason::OldCopy)?;
+        if plan.founds_alone {
+            known_ids.set_founds_alone();
+        }
+
+        let build_replica = |log| {
+            ReplicaBuilder {
+                node: node.id,
+                initial_members: plan.initial_members,
+                has_lost_data,
+                log,
+                seed: world.random(),
+                has_slow_disk: world.setup.has_slow_disks,
+            }
+            .build(&world.setup)
+        };
+        // The membership tracker starts from the initial configuration, which is that of a replica with an empty log.
+        let mut empty_log = Log::default();
+        let membership_tracker = MembershipTracker::new(
+            build_replica(&mut empty_log).configuration(),
+            disk.members_file.as_ref().map_or(0, |file| file.change_number),
+        );
+        let replica = build_replica(&mut disk.log);
+
+        let mut past_tracker = PastTracker::new(node.id, world.random());
+        past_tracker.on_replayed(&|peer| replica.past(peer), (0..NodeId::LIMIT).map(NodeId).collect());
+        Ok(Memory {
+            replica,
+            known_ids,
+            roster,
+            past_tracker,
+            membership_tracker,
+            readiness_meter: ReadinessMeter::new(node.id, None, Some(Timeouts::default().heartbeat), world.now()),
+            change_gate: ChangeGate::default(),
+            last_requested_change: None,
+            misaddressed_nodes: BTreeMap::new(),
+            contradiction: None,
+            connections: Connections::default(),
+            removal_deadlines: BTreeMap::new(),
+            pending_requests: BTreeMap::new(),
+            last_token: 0,
+            observations: Observations { configured_peers: self.peers.clone(), ..Observations::default() },
+        })
+    }
+}
+
+/// Queries the peers whenever the node has been without a leader for a while, to find out whether it has been removed
+/// or has the wrong initial members.
+async fn run_watchdog(world: Rc<World>, server: Rc<Server>, mut watchdog: LeaderWatchdog) {
+    loop {
+        world.clock.sleep(WATCHDOG_INTERVAL).await;
+        requests::update_misaddressed_nodes(&world, &server);
+        if !watchdog.tick(server.memory.borrow().replica.knows_leader()) {
+            continue;
+        }
+
+        let has_applied = server.memory.borrow().replica.report().learned > Slot(0);
+        let mut other_nodes = known_addresses(&server.memory.borrow().roster);
+        other_nodes.remove(&server.node.id);
+        let peers = query_statuses(&world, &server.node, &server.address, &other_nodes, RESPONSE_TIMEOUT).await;
+
+        let memory = &mut *server.memory.borrow_mut();
+        let query_round = QueryRound {
+            has_applied,
+            is_removed: memory.roster.is_removed(),
+            known_peers: memory.known_ids.data_ids().known_peers(),
+            address_count: other_nodes.len(),
+            peers,
+            ..QueryRound::default()
+        };
+        match watchdog.evaluate(&query_round) {
+            Verdict::Continue | Verdict::Warn(_) => {}
+            Verdict::Removed => memory.roster.apply_change([], NodeSet::only(server.node.id)),
+            Verdict::Contradiction(peer) => memory.contradiction = Some(peer),
+        }
+        world.clock.post(&server.inbox, world.now(), Input::StateChanged);
+    }
+}
+
+/// Queries the nodes at `addresses` for their status, on behalf of `node`, which runs on the machine `from`. If the
+/// traffic to any address is dropped, this takes the whole `timeout`.
+async fn query_statuses(
+    world: &World,
+    node: &Rc<Node>,
+    from: &str,
+    addresses: &Addresses,
+    timeout: Duration,
+) -> Vec<PeerStatus> {
+    let own_cluster_id = match world.server_of(node) {
+        Some(server) => server.memory.borrow().known_ids.cluster_id().clone(),
+        None => node.disk.borrow().id_files.cluster_id.clone().unwrap_or_default(),
+    };
+
+    let status_of = |server: Rc<Server>| {
+        let memory = server.memory.borrow();
+        let mut report = memory.replica.report();
+        memory.membership_tracker.publish_addresses(
+            &mut report.configuration,
+            &memory.roster,
+            &memory.misaddressed_nodes,
+        );
+        PeerStatus {
+            node: report.node,
+            address: server.address.clone(),
+            protocol: String::new(),
+            initial_members: memory.membership_tracker.founding_members().quorums,
+            configuration: report.configuration,
+            has_chosen_slot: report.learned > Slot(0),
+            is_same_cluster: own_cluster_id.is_same_cluster(memory.known_ids.cluster_id()),
+        }
+    };
+
+    let statuses = addresses.values().flat_map(|to| world.try_reach(from, to)).map(status_of).collect();
+    let times_out = addresses.values().any(|to| world.drops_traffic(from, to));
+    world.clock.sleep(if times_out { timeout } else { 8 * world.random_delay() }).await;
+    statuses
+}
+
+fn known_addresses(roster: &Roster<String>) -> Addresses {
+    (0..NodeId::LIMIT).map(NodeId).filter_map(|node| Some((node, roster.address(node)?))).collect()
+}
+
+fn refusal_exit(refusal: Refusal) -> ExitReason {
+    ExitReason::Refused(Box::new(refusal))
+}
+
+// Names for the `has_lost_data` argument of `Incarnation::run_server`.
+const DATA_INTACT: bool = false;
+const DATA_LOST: bool = true;
