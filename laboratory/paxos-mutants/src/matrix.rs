@@ -103,7 +103,7 @@ impl fmt::Display for Layer {
 }
 
 /// One layer's result for one mutant. `paxos mutants --json` prints the strings, so their wording must not change.
-/// `paxos-play/src/mutants/words.rs` rewords them for the tables.
+/// `paxos-play/src/mutants/outcome_text.rs` rewords them for the tables.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// The layer killed the mutant. The string describes the failure.

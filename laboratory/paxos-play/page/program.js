@@ -17,7 +17,7 @@ function work() {
   /** @param {ArrayBuffer} packed */
   const unpack = async (packed) => {
     const stream = new Blob([packed]).stream().pipeThrough(new DecompressionStream("gzip"));
-    // `sorted` in `xtask/src/one_file.rs` explains the pieces.
+    // `sort_functions` in `xtask/src/bundle.rs` explains the pieces.
     const pieces = new DataView(await new Response(stream).arrayBuffer());
     const wasm = new Uint8Array(pieces.byteLength);
     let total = 0;
@@ -110,7 +110,7 @@ export class Program {
 }
 
 /**
- * Reads the digits of base 85 that `xtask/src/one_file.rs` writes. A short last group is filled with the highest digit.
+ * Reads the digits of base 85 that `xtask/src/bundle.rs` writes. A short last group is filled with the highest digit.
  * @param {string} text
  */
 function bytesOf(text) {

@@ -229,7 +229,7 @@ export class Run {
 /** The number of commands that one tick replays at most. */
 const MOST_RECORDED = 100;
 
-/** The time in the comment after a command, as `stamp.rs` in `paxos-board` reads it. @param {string} command */
+/** The time in the comment after a command, as `timestamp.rs` in `paxos-board` reads it. @param {string} command */
 export function timeOf(command) {
   const found = / {2}# at (\d{1,9}) ms(,|$)/.exec(command);
   return found && Number(found[1]);

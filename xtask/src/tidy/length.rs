@@ -7,7 +7,7 @@ use super::workspace::TextFile;
 pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for (lines, path) in longest(files, usize::MAX) {
-        if LIMIT < lines {
+        if lines > LIMIT {
             let problem = format!("the file has {lines} lines of code outside its tests. The limit is {LIMIT}");
             failures.push(Failure::new(path, problem, "split it into modules by topic"));
         }
