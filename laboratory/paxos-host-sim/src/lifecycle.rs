@@ -178,8 +178,8 @@ impl<'a> Incarnation<'a> {
         }
     }
 
-    /// Records that the node is founding a cluster. Ends the run if it wrongly does so alone, since no peer could
-    /// detect the mistake.
+    /// Records that the node is founding a cluster. If it wrongly does so alone, no peer could detect the mistake, so
+    /// the run ends at a documented limit.
     fn record_founding(&self, plan: RunPlan) {
         let history = &mut self.node.disk.borrow_mut().history;
         history.is_founder = true;
@@ -191,8 +191,8 @@ impl<'a> Incarnation<'a> {
         }
     }
 
-    /// Ends the run if the node refuses to start because it has met another cluster. An initial member that has no
-    /// votes can't tell whether a peer that it has never met belongs to its own cluster.
+    /// Ends the run at a documented limit if the node refuses to start because it has met another cluster. An initial
+    /// member that has no votes can't tell whether a peer that it has never met belongs to its own cluster.
     fn check_refusal(&self, refusal: &Refusal) {
         let Refusal::OtherInitialMembers(peer, _) = refusal else { return };
         let is_foreign_peer = self

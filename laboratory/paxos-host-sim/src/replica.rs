@@ -27,7 +27,7 @@ pub(crate) trait Replica {
     fn knows_leader(&self) -> bool;
     /// Returns what this replica knows that `node` has stored.
     fn past(&self, node: NodeId) -> Past;
-    /// Returns something that the replica has discovered to be missing from its own data, if anything.
+    /// Returns the part of its own past that the replica has found to be missing from its data, if any.
     fn missing_past(&self) -> Option<MissingPast>;
 }
 

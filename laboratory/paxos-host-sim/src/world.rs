@@ -39,7 +39,7 @@ pub(crate) struct World {
 /// Why a connection attempt fails.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ConnectError {
-    /// No node is listening at the address. The caller finds out immediately.
+    /// No node is listening at the address. The caller finds out without waiting for its timeout.
     Refused,
     /// The traffic is dropped, so the caller waits until its timeout expires.
     TimedOut,

@@ -148,8 +148,8 @@ impl Board for DiskBoard {
     }
 }
 
-/// Starts an effect with its kind, as the effects of a cluster do. The kind is `disk`, unless the effect is a
-/// violation.
+/// Prefixes an effect with `disk`, because the page takes the first word of an effect as its kind. A violation already
+/// starts with its kind, `violates`.
 fn with_kind_prefix(effect: &str) -> String {
     if effect.starts_with("violates") { effect.to_owned() } else { format!("disk     {effect}") }
 }

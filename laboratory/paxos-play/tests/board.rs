@@ -365,7 +365,7 @@ fn a_hint_explains_why_a_value_was_proposed() {
     let hint = basic_hint_after(&format!("{two_requests}deliver n1 n2 Prepare\ndeliver n2 n1 Promise"));
     assert!(hint.contains("none of them reports a vote") && hint.contains("vote for blue"), "{hint}");
 
-    // The run finishes with blue, and no proposer had to adopt another's value.
+    // Once a run has finished, the hint reports the learned value.
     let two_proposers = "request n1 propose blue\nrequest n2 propose red\nstabilize";
     let basic_hint = basic_hint_after(&format!("{two_requests}stabilize"));
     let fast_hint = hint_after("fast\nnodes 4\nquorums fast", two_proposers);

@@ -116,7 +116,7 @@ impl Trace<'_> {
 /// The two end points of a straight line.
 type Segment = [(f64, f64); 2];
 
-/// Writes each curve's name beside it, keeping the name further away from all other curves.
+/// Writes each curve's name beside it. A name must be closer to its own curve than to any other.
 ///
 /// If any name doesn't fit, none is written, because readers would search for the missing one. A single name isn't
 /// written either. In both cases, the legend still lists every curve.

@@ -33,8 +33,8 @@ pub(super) fn fuzz(bytes: &[u8]) {
     }
 }
 
-/// Returns whether the history is linearizable, or `None` if the checker gave up. It may still finish if the lines are
-/// in a different order.
+/// Returns whether the history is linearizable, or `None` if the checker gave up. The same check may still finish with
+/// the lines in a different order.
 fn is_linearizable(verdict: &Verdict) -> Option<bool> {
     match verdict {
         Verdict::Linearizable { .. } => Some(true),

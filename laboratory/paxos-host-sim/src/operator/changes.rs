@@ -145,7 +145,8 @@ impl Operator {
     }
 }
 
-/// Whether `configuration` reflects `change`. A node that another command has since removed counts as changed.
+/// Whether `configuration` reflects `change`. Adding or moving a node also counts as done if another command has since
+/// removed that node.
 fn is_applied(change: &Change, configuration: &Configuration) -> bool {
     match change {
         Change::Move(addresses) => addresses.iter().all(|(node, address)| {
