@@ -76,7 +76,8 @@ impl Batch {
         self.0.is_empty()
     }
 
-    /// Returns an iterator over the commands, in order. If the batch is malformed, the last item is an error.
+    /// Returns an iterator over the commands, in order. A membership change yields none. If the batch is malformed, the
+    /// last item is an error.
     #[must_use]
     pub fn commands(&self) -> Commands<'_> {
         Commands(Reader::new(if self.change().is_some() { &[] } else { self.0.as_slice() }))
@@ -116,17 +117,18 @@ impl fmt::Display for Batch {
     }
 }
 
+/// Formats an operation briefly, leaving out details such as a range's end or an expected value.
 fn fmt_operation(operation: &Operation<&[u8]>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    let text = |bytes: &[u8]| Bytes::from(bytes);
+    let printable = |bytes: &[u8]| Bytes::from(bytes);
     match operation {
-        Operation::Read(Query::Get { key }) => write!(f, "get {}", text(key)),
-        Operation::Read(Query::Range { start, .. }) => write!(f, "range from {}", text(start)),
-        Operation::Put { key, value } => write!(f, "put {} {}", text(key), text(value)),
-        Operation::Delete { key } => write!(f, "delete {}", text(key)),
-        Operation::CompareAndSwap { key, value, .. } => write!(f, "swap {} {}", text(key), text(value)),
-        Operation::Append { key, suffix } => write!(f, "append {} {}", text(key), text(suffix)),
-        Operation::Custom { command } => write!(f, "custom {}", text(command)),
-        Operation::Read(Query::Custom { query }) => write!(f, "ask {}", text(query)),
+        Operation::Read(Query::Get { key }) => write!(f, "get {}", printable(key)),
+        Operation::Read(Query::Range { start, .. }) => write!(f, "range from {}", printable(start)),
+        Operation::Put { key, value } => write!(f, "put {} {}", printable(key), printable(value)),
+        Operation::Delete { key } => write!(f, "delete {}", printable(key)),
+        Operation::CompareAndSwap { key, value, .. } => write!(f, "swap {} {}", printable(key), printable(value)),
+        Operation::Append { key, suffix } => write!(f, "append {} {}", printable(key), printable(suffix)),
+        Operation::Custom { command } => write!(f, "custom {}", printable(command)),
+        Operation::Read(Query::Custom { query }) => write!(f, "ask {}", printable(query)),
     }
 }
 
@@ -201,8 +203,10 @@ impl BatchBuilder {
 /// Returns an upper bound on a command's encoded size in bytes. It overestimates by at most a few bytes.
 pub(crate) fn max_encoded_len(command: &Command<&[u8]>) -> usize {
     // `Open` consists of a kind byte and a nonce.
-    let Command::Do { operation, .. } = command else { return 1 + 8 };
-    MAX_OVERHEAD_BYTES + operation.keys_and_values().into_iter().flatten().flatten().map(<[u8]>::len).sum::<usize>()
+    let Command::Do { operation, .. } = command else { return size_of::<u8>() + size_of::<u64>() };
+
+    let byte_strings = operation.keys_and_values().into_iter().flatten().flatten();
+    MAX_OVERHEAD_BYTES + byte_strings.map(<[u8]>::len).sum::<usize>()
 }
 
 /// An iterator over the commands in a batch. The commands borrow the batch's memory.
@@ -219,6 +223,7 @@ impl<'a> Iterator for Commands<'a> {
 
         let command = decode_command(&mut self.0).ok_or(Failure::Unreadable);
         if command.is_err() {
+            // The start of the next command is unknown, so end the iteration.
             self.0 = Reader::new(&[]);
         }
         Some(command)
@@ -236,7 +241,7 @@ fn decode_command<'a>(reader: &mut Reader<'a>) -> Option<Command<&'a [u8]>> {
     let session = SessionId(reader.u64()?);
     let sequence = reader.u64()?;
     let acknowledged = reader.u64()?;
-    let key = reader.key()?;
+    let key = reader.key()?; // every operation starts with a key, which is empty for a custom one
 
     let operation = match kind {
         KIND_GET => Operation::Read(Query::Get { key }),

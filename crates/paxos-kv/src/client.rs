@@ -133,7 +133,9 @@ pub struct Client(Arc<SharedState>);
 struct SharedState {
     /// The timeout for a whole operation.
     timeout: Duration,
+    /// Finds the leader and retries requests.
     router: Arc<Router>,
+    /// Numbers the writes and limits how many are in progress.
     session: Session,
 }
 
@@ -165,8 +167,9 @@ impl Client {
     /// Creates a client that runs in the same process as `local_node` and calls it without a connection. This is meant
     /// for `paxos-server`.
     ///
-    /// `find_sender` returns `None` while the local node isn't running. Connections to the other nodes run on
-    /// `runtime`, so they keep working while the callers' runtimes are idle.
+    /// `find_sender` returns the function that sends a request to the local node, or `None` while that node isn't
+    /// running. Connections to the other nodes run on `runtime`, so they keep working while the callers' runtimes are
+    /// idle.
     #[doc(hidden)]
     pub fn beside(
         nodes: BTreeMap<NodeId, Address>,
@@ -317,6 +320,8 @@ impl Client {
         let caller = session.join_queue(&operation);
 
         loop {
+            // The permit holds the session and sequence number to use, and the era, which identifies the cluster that
+            // the session belongs to.
             let permit = caller.acquire_permit(router, *timeout, deadline).await?;
             let request = Ask::Execute(permit.command(operation.clone()));
             let Some(FinalReply { reply, may_have_executed, node, link }) =
@@ -363,8 +368,8 @@ impl Client {
         }
     }
 
-    /// Returns the mismatch for which a node last rejected this client, if any. An [`Error`] contains this only as
-    /// text.
+    /// Returns the handshake mismatch for which a connection was last rejected, if any. An [`Error`] contains this only
+    /// as text.
     #[doc(hidden)]
     #[must_use]
     pub fn mismatch(&self) -> Option<paxos_node::Mismatch> {

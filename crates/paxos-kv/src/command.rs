@@ -275,7 +275,7 @@ pub enum Written {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Found {
-    /// The key's value, or `None` if the key is absent.
+    /// The key's value, or `None` if the key is absent. A custom state machine's encoded response also takes this form.
     Value(Option<Bytes>),
     /// One page of a range.
     Page(Page),

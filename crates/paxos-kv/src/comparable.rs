@@ -50,6 +50,7 @@ impl<S: State> Comparable for Machine<S> {
 #[derive(Clone)]
 pub struct AfterSlot {
     pub(crate) callback: Arc<Callback>,
+    /// The observers that are also notified of each operation.
     pub(crate) witnesses: Vec<Arc<dyn Witness>>,
 }
 
@@ -75,6 +76,7 @@ impl fmt::Debug for AfterSlot {
     }
 }
 
+// A service is comparable and hashable, so its fields must be too. These implementations ignore the callback.
 impl PartialEq for AfterSlot {
     fn eq(&self, _: &Self) -> bool {
         true

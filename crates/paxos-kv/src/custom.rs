@@ -2,6 +2,9 @@
 //!
 //! You implement two methods of [`StateMachine`]: one changes the state and the other reads it. They run on the same
 //! service as the key-value store, which batches commands, deduplicates retries, confirms reads and takes snapshots.
+//!
+//! This file defines the adapter, [`Custom`]. It also handles upgrades: a *switch* is the log command that activates a
+//! new version, and a *survey* tells the leader which versions the members' programs support.
 
 mod state_machine;
 
@@ -127,14 +130,15 @@ impl<M: StateMachine, P> Custom<M, P> {
         (Outcome::Found(Found::Value(encoded_answer)), answer)
     }
 
+    /// Evaluates a query on the version in effect. If the query panics, it fails as unreadable.
     fn read(&self, query: &Query<&[u8]>) -> Result<Found, Failure> {
         catch_panic(|| self.state.current().answer_query(query)).unwrap_or(Err(Failure::Unreadable))
     }
 }
 
 impl<M: StateMachine, P: NodePart<M>> Custom<M, P> {
-    /// Calls `callback` with the [`view`](Self::view) if this node has a part. Otherwise it does nothing, which avoids
-    /// cloning the state.
+    /// Calls `callback` with the [`view`](Self::view) if this node has a [`NodePart`]. Otherwise it does nothing, which
+    /// avoids cloning the state.
     fn notify_part(&self, out: &mut Actions<Timer>, callback: impl FnOnce(&M, &mut PartEffects<'_, M>)) {
         if Self::has_part() {
             callback(&self.view(), &mut PartEffects::new(out));
@@ -168,6 +172,7 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
         if is_valid { Ok(()) } else { Err(Failure::Unreadable) }
     }
 
+    /// Holds back a command that not all members can execute, and responds to a client's query about such a rejection.
     fn intercept(&self, operation: &Operation<&[u8]>, survey: &[u8]) -> Option<Reply> {
         match operation {
             Operation::Custom { command } => self.rejection_for(command, survey),
@@ -187,13 +192,15 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
     }
 
     fn run(&mut self, operation: &Operation<&[u8]>) -> Outcome {
-        self.execute(operation).0
+        let (outcome, _answer) = self.execute(operation);
+        outcome
     }
 
     fn read(&self, query: &Query<&[u8]>) -> Result<Found, Failure> {
         self.read(query)
     }
 
+    /// Reports no keys, and uses the history hash in place of a hash of the state.
     fn summary(&self) -> [u64; 2] {
         [0, self.history_hash]
     }
@@ -204,7 +211,7 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
     }
 
     fn bytes(&self) -> usize {
-        0
+        0 // unknown
     }
 
     /// # Panics
@@ -238,6 +245,7 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
 
         let mut restored = Self { state: Versioned::initial(version), history_hash, part: PhantomData };
         if restored.is_version_undecided() {
+            // The log was still empty, so its first version remains open.
             restored = Self::default();
         } else {
             restored.state.in_effect_mut()?.restore(&mut reader)?;
@@ -253,6 +261,7 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
         if let Some(answer) = answer {
             self.notify_part(out, |machine, out| part.applied(&answer, machine, out));
         } else if self.version() > version_before {
+            // The operation was a switch, which has replaced the state machine.
             self.restored(part, out);
         }
         outcome
@@ -273,8 +282,8 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
         }
 
         let pass_to_part = |query| part.asked(token, query, is_confirmed, &self.view(), &mut PartEffects::new(out));
-        let failure =
-            catch_panic(|| decode_query::<M>(query).map(pass_to_part)).unwrap_or(Err(Failure::Unreadable)).err()?;
+        let result = catch_panic(|| decode_query::<M>(query).map(pass_to_part)).unwrap_or(Err(Failure::Unreadable));
+        let failure = result.err()?; // on success, the part is responsible for the response
 
         // Drop any response that the part gave to this query. Its other actions are kept, because it may have recorded
         // them as done before it panicked.

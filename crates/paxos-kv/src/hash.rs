@@ -21,7 +21,9 @@ impl Fold {
     #[must_use]
     pub const fn word(self, word: u64) -> Self {
         let product = (self.0 ^ word) as u128 * FACTOR as u128;
-        Self(product as u64 ^ (product >> 64) as u64 ^ word.rotate_left(32))
+        let low_half = product as u64;
+        let high_half = (product >> 64) as u64;
+        Self(low_half ^ high_half ^ word.rotate_left(32))
     }
 
     /// Adds a byte string to the hash, prefixed with its length so that the boundaries between strings affect the
@@ -52,9 +54,9 @@ impl Fold {
     }
 }
 
-/// The first 64 bits of the fractional part of the golden ratio.
+/// The multiplier: the first 64 bits of the fractional part of the golden ratio.
 const FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
-/// The first 64 bits of the fractional part of the square root of 2, plus 1 to make the number odd.
+/// The initial state: the first 64 bits of the fractional part of the square root of 2, plus 1 to make the number odd.
 const SEED: u64 = 0x6a09_e667_f3bc_c909;
 
 #[cfg(test)]
@@ -83,6 +85,7 @@ mod tests {
             hashes.insert(hash(parts));
         };
 
+        // For each length, hash a string whole, split at every position, and with each single bit flipped.
         for length in 0..40 {
             let mut bytes: Vec<u8> = (0..length).collect();
             record(&[&bytes]);
@@ -95,6 +98,7 @@ mod tests {
                 bytes[bit / 8] ^= 1 << (bit % 8);
             }
         }
+        // Strings of zeros differ only in their length.
         for zero_count in 1..100 {
             record(&[&[0; 100][..zero_count]]);
         }

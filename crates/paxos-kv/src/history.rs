@@ -70,11 +70,13 @@ mod tests {
 
     #[test]
     fn append_reports_a_previous_value_only_when_certain() {
-        let existed = |length| match answered(&Action::append("ab"), &Outcome::Wrote(Written::Appended { length })) {
-            Some(Action::Append { before, .. }) => before.existed,
-            other => panic!("{other:?}"),
-        };
-        assert_eq!((existed(2), existed(3)), (None, Some(true)));
+        let existed_before_append =
+            |length| match answered(&Action::append("ab"), &Outcome::Wrote(Written::Appended { length })) {
+                Some(Action::Append { before, .. }) => before.existed,
+                other => panic!("{other:?}"),
+            };
+        assert_eq!(existed_before_append(2), None);
+        assert_eq!(existed_before_append(3), Some(true));
     }
 
     #[test]

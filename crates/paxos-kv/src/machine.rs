@@ -68,8 +68,8 @@ impl<S: State> Machine<S> {
         self.apply_on_node(slot, entry, &mut S::Part::default(), &mut Actions::default(), &[], on_outcome);
     }
 
-    /// Applies an entry like [`apply`](Self::apply), but also involves the node-local `part` and notifies the
-    /// `witnesses`.
+    /// Applies an entry like [`apply`](Self::apply), but also passes each operation to `part`, the node's unreplicated
+    /// data, and reports it to the observers in `witnesses`. The part's actions are added to `out`.
     pub(crate) fn apply_on_node(
         &mut self,
         slot: Slot,
@@ -116,6 +116,7 @@ impl<S: State> Machine<S> {
     ) -> Outcome {
         self.command_count += 1;
 
+        // The state sets its own length limit for custom commands, which may be higher than the general one.
         let check_lengths = |command: &Command<&[u8]>| match command {
             Command::Do { operation: Operation::Custom { command }, .. } if command.len() <= S::MAX_CUSTOM => Ok(()),
             _ => command.check(),
@@ -127,6 +128,7 @@ impl<S: State> Machine<S> {
 
         match command {
             Command::Open { .. } => Outcome::Opened(self.sessions.open(self.command_count)),
+            // A command that a node proposed itself has no session, so it isn't deduplicated.
             Command::Do { session: SessionId::NONE, operation: operation @ Operation::Custom { .. }, .. } => {
                 execute(&mut self.state, &operation)
             }
@@ -144,7 +146,7 @@ impl<S: State> Machine<S> {
     ///
     /// # Errors
     ///
-    /// If a key is too long.
+    /// If a key or a custom query is too long, or if the state doesn't support the query.
     pub fn read(&self, query: &Query<Bytes>) -> Result<Found, Failure> {
         let query = query.borrowed();
         query.check().and_then(|()| self.state.read(&query))
@@ -153,7 +155,8 @@ impl<S: State> Machine<S> {
     /// Returns the number of keys in the store.
     #[must_use]
     pub fn keys(&self) -> usize {
-        self.state.summary()[0] as usize
+        let [key_count, _hash] = self.state.summary();
+        key_count as usize
     }
 
     /// Returns the total size of all keys and values in bytes.

@@ -44,8 +44,8 @@ pub struct Map<K, V> {
     /// never empty.
     chunks: BTreeMap<K, Arc<BTreeMap<K, V>>>,
     len: usize,
-    /// The chunk that this map's last chunk was cut from. Set only in an unmodified [part](Self::part), or in a map
-    /// that ends with one.
+    /// The chunk that this map's last chunk was cut from, which lets [`append`](Self::append) reuse that chunk. Set
+    /// only in an unmodified [part](Self::part) of another map, or in a map that ends with one.
     last_chunk_origin: Weak<BTreeMap<K, V>>,
     /// The chunk that this map's first chunk was cut from. Set only in an unmodified part.
     first_chunk_origin: Weak<BTreeMap<K, V>>,
@@ -119,7 +119,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
     where
         K: Borrow<Q>,
     {
-        let chunk = self.covering_chunk_mut(key)?.1;
+        let (_, chunk) = self.covering_chunk_mut(key)?;
         let is_shared = Arc::strong_count(chunk) > 1;
         // Avoid copying a shared chunk that doesn't contain the key.
         if is_shared && !chunk.contains_key(key) { None } else { Arc::make_mut(chunk).get_mut(key) }
@@ -137,6 +137,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         let chunk = Arc::make_mut(chunk);
         let previous = chunk.insert(key, value);
 
+        // Split an overfull chunk in half.
         if chunk.len() > MAX_CHUNK_ENTRIES {
             let middle_key = chunk.keys().nth(chunk.len() / 2).expect("the chunk is not empty").clone();
             let upper_half = chunk.split_off(&middle_key);

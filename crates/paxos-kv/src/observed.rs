@@ -1,5 +1,5 @@
-//! Translates the service's messages and outputs into facts for the invariant checkers. The facts are those that the
-//! underlying log replica reports.
+//! Lets the invariant checkers observe the service. It translates messages and outputs into *facts*, such as a vote or
+//! a chosen value, mostly by forwarding to the underlying log replica.
 //!
 //! The `Validity` invariant requires every chosen value to have been requested. The chosen values are batches, so each
 //! requested command counts as a batch that contains only that command. A batch of several commands would violate the
@@ -16,15 +16,18 @@ use paxos_messages::{
 use crate::{Ask, Batch, Output, Request, Service, State, service::Log};
 
 impl<R: Log + Observed<Decree = Entry<Batch>>, S: State> Observed for Service<R, S> {
+    /// The value that is chosen for a slot.
     type Decree = Entry<Batch>;
 
     const GIVES_UP_VOTES: bool = R::GIVES_UP_VOTES;
     const PROMISES_EACH_SLOT: bool = R::PROMISES_EACH_SLOT;
 
+    /// Returns the fact that sending `message` establishes.
     fn said(&self, message: &Self::Message) -> Option<Fact<Self::Decree>> {
         self.replica().said(message)
     }
 
+    /// Returns the fact that `output` reports to the application.
     fn told(&self, output: &Output) -> Option<Fact<Self::Decree>> {
         match output {
             Output::Applied { slot, entry } => {
@@ -35,6 +38,7 @@ impl<R: Log + Observed<Decree = Entry<Batch>>, S: State> Observed for Service<R,
         }
     }
 
+    /// Returns the value that `request` proposes, if any.
     fn wanted(request: &Request) -> Option<Self::Decree> {
         match request {
             Request::Client { ask: Ask::Execute(command), .. } => {
@@ -47,10 +51,12 @@ impl<R: Log + Observed<Decree = Entry<Batch>>, S: State> Observed for Service<R,
         }
     }
 
+    /// Returns the values that can be chosen without having been requested, such as a no-op.
     fn unasked() -> Vec<Self::Decree> {
         R::unasked()
     }
 
+    /// Creates the node that replaces this one after it loses its disk.
     fn without_memory(&self, incarnation: u64) -> Option<Self> {
         Some(self.empty_with_same_settings(self.replica().without_memory(incarnation)?))
     }
@@ -63,6 +69,7 @@ impl<R: Log + Observed<Decree = Entry<Batch>>, S: State> Observed for Service<R,
         self.replica().change_of_members(value)
     }
 
+    /// Returns the replica's acceptor state.
     fn memory(&self) -> Memory<Self::Decree> {
         self.replica().memory()
     }
@@ -71,6 +78,7 @@ impl<R: Log + Observed<Decree = Entry<Batch>>, S: State> Observed for Service<R,
         self.replica().memory_of(first, last)
     }
 
+    /// Returns whether the model checker may fire `timer`. Timers that don't belong to the replica always may.
     fn is_searched(timer: Self::Timer) -> bool {
         timer.try_into().map_or(true, R::is_searched)
     }

@@ -33,11 +33,12 @@ impl Operation<&[u8]> {
     }
 
     /// Executes this operation on a key whose value is `current`, and returns the outcome and the effect on the value.
-    /// A range query fails, because it involves more than one key.
+    /// Range queries and custom operations fail, because they have no single key, and so does an append that would
+    /// exceed [`MAX_VALUE`].
     #[must_use]
     pub fn on(&self, current: Option<&Bytes>) -> (Outcome, Next) {
         let existed = current.is_some();
-        let (written, next) = match *self {
+        let (written, effect) = match *self {
             Self::Read(Query::Get { .. }) => return (Outcome::Found(Found::Value(current.cloned())), Next::Same),
             Self::Read(Query::Range { .. }) => return (Outcome::Failed(Failure::NoRanges), Next::Same),
             Self::Read(Query::Custom { .. }) | Self::Custom { .. } => {
@@ -47,8 +48,8 @@ impl Operation<&[u8]> {
             Self::Delete { .. } => (Written::Deleted { existed }, Next::Nothing),
             Self::CompareAndSwap { expected, value: new_value, .. } => {
                 let swapped = current.map(Bytes::as_slice) == expected;
-                let next = if swapped { Next::Value(new_value.into()) } else { Next::Same };
-                (Written::Compared { swapped, existed }, next)
+                let effect = if swapped { Next::Value(new_value.into()) } else { Next::Same };
+                (Written::Compared { swapped, existed }, effect)
             }
             Self::Append { suffix, .. } => {
                 let prefix = current.map_or(&[][..], Bytes::as_slice);
@@ -63,6 +64,6 @@ impl Operation<&[u8]> {
                 (Written::Appended { length: length as u64 }, Next::Value(new_value.into()))
             }
         };
-        (Outcome::Wrote(written), next)
+        (Outcome::Wrote(written), effect)
     }
 }

@@ -26,6 +26,7 @@ impl From<multi::Timer> for Timer {
     }
 }
 
+/// Extracts the replica's timer. For one of the part's own timers, the error is its duration.
 impl TryFrom<Timer> for multi::Timer {
     type Error = Duration;
 

@@ -3,6 +3,8 @@
 //! While fewer than `pipeline` batches are in flight, a command is proposed immediately. Otherwise it joins a pending
 //! batch, which is proposed once an earlier batch is chosen. Batches are therefore small under light load and grow when
 //! the log is slow. A command never waits for its batch to fill up.
+//!
+//! Each command comes with a *token*, which identifies the client request to respond to.
 
 use alloc::{collections::VecDeque, vec, vec::Vec};
 
@@ -15,10 +17,12 @@ use crate::{
 /// commands.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Queue {
+    /// The batches that are waiting to be proposed, oldest first. New commands join the last one.
     pending: VecDeque<PendingBatch>,
     pending_bytes: usize,
     /// A pending membership change and its token. It is proposed ahead of the pending commands.
     pending_change: Option<(Batch, u64)>,
+    /// The proposed batches, oldest first.
     inflight: VecDeque<InflightBatch>,
     /// The number of batches in `inflight` that this node has proposed since it last became the leader. Only these
     /// count towards the pipeline limit.
@@ -40,7 +44,7 @@ struct InflightBatch {
     /// `None` if this node has been the leader ever since it proposed the batch. Otherwise the batch is an *orphan*,
     /// which may still be chosen, so its clients keep waiting. Every heartbeat from a leader and every timeout of this
     /// node's replica decrements the count. When it reaches 0, the clients are told that the outcome is unknown.
-    ticks_left: Option<u8>,
+    orphan_ticks_left: Option<u8>,
 }
 
 impl Queue {
@@ -103,7 +107,7 @@ impl Queue {
         };
 
         self.pipeline_len += 1;
-        self.inflight.push_back(InflightBatch { batch: batch.clone(), tokens, ticks_left: None });
+        self.inflight.push_back(InflightBatch { batch: batch.clone(), tokens, orphan_ticks_left: None });
         Some(batch)
     }
 
@@ -129,15 +133,16 @@ impl Queue {
     pub(crate) fn settle(&mut self, batch: &Batch) -> Vec<u64> {
         let position = self.inflight.iter().rposition(|inflight| inflight.batch == *batch);
         let Some(settled) = position.and_then(|position| self.inflight.remove(position)) else { return Vec::new() };
-        self.pipeline_len -= usize::from(settled.ticks_left.is_none());
+        let was_in_pipeline = settled.orphan_ticks_left.is_none();
+        self.pipeline_len -= usize::from(was_in_pipeline);
         settled.tokens
     }
 
     /// Turns the in-flight batches into orphans that expire after `orphan_ticks` ticks, because this node is no longer
     /// the leader. Discards everything that hasn't been proposed and returns its tokens.
     pub(crate) fn stop_leading(&mut self, orphan_ticks: u8) -> impl Iterator<Item = u64> {
-        for inflight in self.inflight.iter_mut().filter(|inflight| inflight.ticks_left.is_none()) {
-            inflight.ticks_left = Some(orphan_ticks);
+        for inflight in self.inflight.iter_mut().filter(|inflight| inflight.orphan_ticks_left.is_none()) {
+            inflight.orphan_ticks_left = Some(orphan_ticks);
         }
 
         self.pipeline_len = 0;
@@ -151,7 +156,7 @@ impl Queue {
     pub(crate) fn expire_orphans(&mut self) -> Vec<u64> {
         let mut expired_tokens = Vec::new();
         self.inflight.retain_mut(|inflight| {
-            let Some(ticks_left) = &mut inflight.ticks_left else { return true };
+            let Some(ticks_left) = &mut inflight.orphan_ticks_left else { return true };
             *ticks_left = ticks_left.saturating_sub(1);
             if *ticks_left == 0 {
                 expired_tokens.append(&mut inflight.tokens);

@@ -78,8 +78,8 @@ impl PendingReads {
     }
 }
 
-/// Without overlapping confirmations, only the current confirmation's reads are hashed, so that the hashes in saved
-/// searches stay valid.
+/// Hashes only the current confirmation's reads, without its ID, unless confirmations overlap. This keeps the state
+/// hashes that earlier model checker searches have saved valid.
 impl Hash for PendingReads {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.last_id.hash(state);
@@ -96,11 +96,16 @@ impl Hash for PendingReads {
 /// page shares its keys and values too, but needs a new list of up to 1,024 entries.
 fn query_cost(query: &Query) -> usize {
     match query {
-        Query::Get { .. } => 1,
-        Query::Range { .. } => 16,
-        Query::Custom { query } => 64 + query.len() / 256,
+        Query::Get { .. } => GET_COST,
+        Query::Range { .. } => RANGE_COST,
+        Query::Custom { query } => CUSTOM_BASE_COST + query.len() / CUSTOM_BYTES_PER_COST_UNIT,
     }
 }
+
+const GET_COST: usize = 1;
+const RANGE_COST: usize = 16;
+const CUSTOM_BASE_COST: usize = 64;
+const CUSTOM_BYTES_PER_COST_UNIT: usize = 256;
 
 /// The maximum total cost of the pending reads, where reading a single value costs 1.
 const MAX_TOTAL_COST: usize = 1 << 16;

@@ -1,5 +1,5 @@
-//! The service's interface: requests from clients and from the local application, and the responses and notifications
-//! that the service produces.
+//! The service's interface. A client sends an [`Ask`] (its request) and receives a [`Reply`]. The application that runs
+//! the node passes each one to the service in a [`Request`], and gets responses and notifications back as [`Output`]s.
 
 use alloc::{boxed::Box, string::String};
 use core::fmt;
@@ -159,8 +159,8 @@ impl Request {
         Self::Client { token, ask }
     }
 
-    /// Wraps an encoded `Survey` in a request. This enum is released and cannot gain a variant, so the survey travels
-    /// as a stale read with a token that no client uses.
+    /// Wraps an encoded `Survey`, a report on the program versions that the members run, in a request. This enum is
+    /// released and cannot gain a variant, so the survey travels as a stale read with a token that no client uses.
     #[cfg(feature = "custom")]
     pub(crate) const fn survey(query: paxos_messages::Bytes) -> Self {
         Self::client(INTERNAL_TOKEN, Ask::ReadStale(Query::Custom { query }))

@@ -1,8 +1,9 @@
 //! The service that runs on each node and connects clients to the log replica.
 //!
-//! The service is a process that wraps another process, the replica. All messages, records and timers belong to the
-//! replica, and the service acts as its application. It batches commands, applies the chosen entries, sends each client
-//! its outcome, and takes a snapshot when the log has grown or the state has shrunk.
+//! The service is a *process* (a state machine without I/O, which a *driver* runs) that wraps another process, the
+//! replica. All messages and disk records belong to the replica, and the service acts as its application. It batches
+//! commands, applies the chosen entries, sends each client its outcome, and takes a snapshot when the log has grown or
+//! the state has shrunk. A *token* identifies each client request until it gets its response.
 //!
 //! Three rules about responses are easy to get wrong:
 //!
@@ -67,7 +68,9 @@ pub struct Service<R, S: State = Store> {
     machine: Machine<S>,
     /// The node-local part of the state, which isn't replicated.
     part: S::Part,
+    /// The commands that are waiting to be proposed or chosen.
     queue: Queue,
+    /// The reads that are waiting for a leadership confirmation.
     reads: PendingReads,
     /// The ballot in which this node leads, or `None` if it isn't the leader.
     leading_ballot: Option<Ballot>,
@@ -89,6 +92,7 @@ pub struct Service<R, S: State = Store> {
     shrink_tracker: ShrinkTracker,
     /// The driver's latest report on which program versions the members run, as an encoded `Survey`.
     survey: Option<Bytes>,
+    /// The hook that observes each applied slot.
     after_slot: Option<AfterSlot>,
     options: Options,
     tuning: UnhashedTuning,
@@ -198,8 +202,12 @@ impl<R: Log, S: State> Service<R, S> {
                 let validity = S::check(&Operation::Read(query.borrowed()));
                 self.admit(validity, |service| service.reads.push(token, query))
             }
+            // A survey arrives disguised as a stale read: see `Request::survey`.
             Ask::ReadStale(Query::Custom { query }) if token == INTERNAL_TOKEN => return self.on_survey(query),
-            Ask::ReadStale(query) => return self.serve_read(token, &query, false, out),
+            Ask::ReadStale(query) => {
+                let is_confirmed = false;
+                return self.serve_read(token, &query, is_confirmed, out);
+            }
             // The surrounding program completes the responses to all of these except `Status`.
             Ask::Status | Ask::Inspect | Ask::Recovery | Ask::Progress | Ask::Founding => {
                 Some(Reply::Status(self.status()))
@@ -249,8 +257,9 @@ impl<R: Log, S: State> Service<R, S> {
                 respond_to_all(self.queue.settle(&value), &refusal.into(), out);
             }
             multi::Output::Readable(id) => {
+                let is_confirmed = true;
                 for (token, query) in self.reads.finish_confirmation(id) {
-                    self.serve_read(token, &query, true, out);
+                    self.serve_read(token, &query, is_confirmed, out);
                 }
             }
             multi::Output::Unreadable { read: id, why: refusal } => {
@@ -266,8 +275,8 @@ impl<R: Log, S: State> Service<R, S> {
             Entry::Noop => Vec::new(),
             Entry::Command(batch) => {
                 self.bytes_since_snapshot += batch.len() as u64;
-                // Pace the snapshot by the write load: each applied byte pays for eight snapshot bytes.
-                self.snapshot_budget += MIN_SNAPSHOT_CHUNK_BYTES.max(8 * batch.len());
+                // Pace the snapshot by the write load.
+                self.snapshot_budget += MIN_SNAPSHOT_CHUNK_BYTES.max(SNAPSHOT_BYTES_PER_APPLIED_BYTE * batch.len());
                 self.queue.settle(batch)
             }
         };
@@ -329,6 +338,7 @@ impl<R: Log, S: State> Process for Service<R, S> {
     type Output = Output;
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
+        // Translate the event for the replica. Events that the service handles itself may still lead to a request.
         let replica_event = match event {
             Event::Request(Request::Transfer(node) | Request::Client { ask: Ask::Transfer(node), .. }) => {
                 Event::Request(multi::Request::Transfer(node))
@@ -368,6 +378,7 @@ impl<R: Log, S: State> Process for Service<R, S> {
         self.step_grouped(events, out);
     }
 
+    // Recovery and the driver's questions about messages, timers and stored data are delegated to the replica.
     fn replay(&mut self, record: R::Record) {
         self.replica.replay(record);
     }
@@ -417,3 +428,5 @@ fn respond_to_all<M, R, T>(tokens: impl IntoIterator<Item = u64>, reply: &Reply,
 
 /// The minimum number of snapshot bytes written per applied batch. Writing this much takes less than a millisecond.
 const MIN_SNAPSHOT_CHUNK_BYTES: usize = 256 << 10;
+/// The number of snapshot bytes that each applied byte adds to the snapshot budget.
+const SNAPSHOT_BYTES_PER_APPLIED_BYTE: usize = 8;

@@ -98,8 +98,8 @@ impl Sessions {
         self.by_id.insert(id, session);
     }
 
-    /// Executes an operation in its session, [unless it is a duplicate](Session::execute_once). `now` is the store's
-    /// command count.
+    /// Executes an operation in its session, [unless it is a duplicate](Session::execute_once) or the session has
+    /// expired. `now` is the store's command count. Evicts sessions if the stored responses then take too much memory.
     pub(crate) fn execute_once(
         &mut self,
         (id, sequence, acknowledged): (SessionId, u64, u64),
@@ -143,7 +143,8 @@ impl Session {
         Self { last_used, acknowledged, responses: VecDeque::new(), response_bytes: 0 }
     }
 
-    /// Executes an operation or, if it has already been executed, returns the stored response.
+    /// Executes an operation or, if it has already been executed, returns the stored response. Fails if the operation
+    /// lies outside the window, or if it is a write and the session has no space for its response.
     fn execute_once(
         &mut self,
         sequence: u64,
@@ -171,6 +172,7 @@ impl Session {
         match &outcome {
             Outcome::Wrote(written) => self.store_response(offset as usize, Response::Wrote(*written)),
             Outcome::Failed(failure) => self.store_response(offset as usize, Response::Failed(*failure)),
+            // Only a custom state machine responds to a write with a value.
             Outcome::Found(Found::Value(payload)) => {
                 self.store_response(offset as usize, Response::Custom(payload.clone()));
             }
@@ -181,10 +183,11 @@ impl Session {
 
     /// Discards the responses to all operations whose sequence number is less than `below`.
     fn acknowledge(&mut self, below: u64) {
-        let Some(count) = below.checked_sub(self.acknowledged) else { return };
-        let count = usize::try_from(count).map_or(self.responses.len(), |count| count.min(self.responses.len()));
-        self.response_bytes -=
-            self.responses.drain(..count).map(|response| payload_len(response.as_ref())).sum::<usize>();
+        let Some(newly_acknowledged) = below.checked_sub(self.acknowledged) else { return };
+        let discard_count = usize::try_from(newly_acknowledged).unwrap_or(usize::MAX).min(self.responses.len());
+
+        let discarded = self.responses.drain(..discard_count);
+        self.response_bytes -= discarded.map(|response| payload_len(response.as_ref())).sum::<usize>();
         self.acknowledged = below;
     }
 
@@ -232,16 +235,17 @@ impl From<Response> for Outcome {
 /// payload, and its number is the payload's length.
 pub(crate) fn encode_response(response: Option<&Response>) -> (u8, u64, &[u8]) {
     let (kind, number) = match response {
-        None => (0, 0),
-        Some(Response::Wrote(Written::Put { existed })) => (1, u64::from(*existed)),
-        Some(Response::Wrote(Written::Deleted { existed })) => (2, u64::from(*existed)),
+        None => (KIND_NONE, 0),
+        Some(Response::Wrote(Written::Put { existed })) => (KIND_PUT, u64::from(*existed)),
+        Some(Response::Wrote(Written::Deleted { existed })) => (KIND_DELETED, u64::from(*existed)),
         Some(Response::Wrote(Written::Compared { swapped, existed })) => {
-            (3, u64::from(*swapped) << 1 | u64::from(*existed))
+            // Bit 1 is `swapped` and bit 0 is `existed`.
+            (KIND_COMPARED, u64::from(*swapped) << 1 | u64::from(*existed))
         }
-        Some(Response::Wrote(Written::Appended { length })) => (4, *length),
-        Some(Response::Failed(failure)) => (5, *failure as u64),
+        Some(Response::Wrote(Written::Appended { length })) => (KIND_APPENDED, *length),
+        Some(Response::Failed(failure)) => (KIND_FAILED, *failure as u64),
         Some(Response::Custom(Some(bytes))) => return (KIND_PAYLOAD, bytes.len() as u64, bytes.as_slice()),
-        Some(Response::Custom(None)) => (7, 0),
+        Some(Response::Custom(None)) => (KIND_PAYLOAD_OMITTED, 0),
     };
     (kind, number, &[])
 }
@@ -267,20 +271,31 @@ pub(crate) fn decode_response<'a>(
 
     let to_bool = |number: u64| if number < 2 { Some(number == 1) } else { None };
     Some(Some(match kind {
-        0 if number == 0 => return Some(None),
-        1 => Response::Wrote(Written::Put { existed: to_bool(number)? }),
-        2 => Response::Wrote(Written::Deleted { existed: to_bool(number)? }),
-        3 => Response::Wrote(Written::Compared { swapped: to_bool(number >> 1)?, existed: number & 1 == 1 }),
-        4 => Response::Wrote(Written::Appended { length: number }),
-        5 => Response::Failed(*FAILURES.get(usize::try_from(number).ok()?)?),
+        KIND_NONE if number == 0 => return Some(None),
+        KIND_PUT => Response::Wrote(Written::Put { existed: to_bool(number)? }),
+        KIND_DELETED => Response::Wrote(Written::Deleted { existed: to_bool(number)? }),
+        KIND_COMPARED => {
+            Response::Wrote(Written::Compared { swapped: to_bool(number >> 1)?, existed: number & 1 == 1 })
+        }
+        KIND_APPENDED => Response::Wrote(Written::Appended { length: number }),
+        KIND_FAILED => Response::Failed(*FAILURES.get(usize::try_from(number).ok()?)?),
         KIND_PAYLOAD => Response::Custom(Some(read_payload(usize::try_from(number).ok()?)?.into())),
-        7 if number == 0 => Response::Custom(None),
+        KIND_PAYLOAD_OMITTED if number == 0 => Response::Custom(None),
         _ => return None,
     }))
 }
 
-/// The kind of an encoded response that is followed by a payload.
+// The kind byte of an encoded response.
+const KIND_NONE: u8 = 0;
+const KIND_PUT: u8 = 1;
+const KIND_DELETED: u8 = 2;
+const KIND_COMPARED: u8 = 3;
+const KIND_APPENDED: u8 = 4;
+const KIND_FAILED: u8 = 5;
+/// A custom state machine's response, which follows as a payload.
 const KIND_PAYLOAD: u8 = 6;
+/// A custom state machine's response that has no payload, for example because it was too long.
+const KIND_PAYLOAD_OMITTED: u8 = 7;
 
 #[cfg(test)]
 mod tests {
@@ -308,7 +323,8 @@ mod tests {
         write(1, 2_000); // a duplicate, which still counts as using the session
         write(capacity + 1, 3_000);
 
-        assert_eq!([1, 2].map(|id| sessions.by_id.contains_key(&SessionId(id))), [true, false]);
+        assert!(sessions.by_id.contains_key(&SessionId(1)));
+        assert!(!sessions.by_id.contains_key(&SessionId(2)));
         assert_eq!(sessions.response_bytes, MAX_TOTAL_RESPONSE_BYTES);
     }
 }

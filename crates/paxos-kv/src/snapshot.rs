@@ -1,5 +1,5 @@
 //! Serialises a machine's state as a snapshot, and restores it. A snapshot replaces the slots that are compacted out of
-//! the log.
+//! the log. [`SnapshotWriter`] writes one incrementally, and [`SnapshotSharing`] then lets the state reuse its memory.
 //!
 //! Equal states produce identical bytes. Numbers are little-endian:
 //!
@@ -179,7 +179,8 @@ fn decode_sessions(reader: &mut Reader<'_>, command_count: u64) -> Option<Sessio
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct SnapshotWriter<S: State> {
     upto: Slot,
-    saving: S::Saving,
+    /// The state as it was when the snapshot started, and how much of it has been written.
+    state_writer: S::Saving,
     buffer: Vec<u8>,
     /// The offset in `buffer` at which the state's bytes start.
     state_offset: usize,
@@ -189,11 +190,11 @@ pub(crate) struct SnapshotWriter<S: State> {
 
 impl<S: State> SnapshotWriter<S> {
     pub(crate) fn new(machine: &Machine<S>) -> Self {
-        let (saving, state_len) = machine.state.save();
+        let (state_writer, state_len) = machine.state.save();
         let mut buffer = machine.encode_header();
         let state_offset = buffer.len();
         buffer.reserve_exact(state_len + CHECKSUM_BYTES);
-        Self { upto: machine.applied, saving, buffer, state_offset, checksum_progress: None }
+        Self { upto: machine.applied, state_writer, buffer, state_offset, checksum_progress: None }
     }
 
     /// Returns the first slot that the snapshot doesn't cover.
@@ -207,14 +208,16 @@ impl<S: State> SnapshotWriter<S> {
         let buffer = &mut self.buffer;
         let (hasher, hashed_len) = match self.checksum_progress {
             Some(progress) => progress,
-            None if S::write(&mut self.saving, buffer, buffer.len().saturating_add(chunk_bytes)) => {
+            // The state has just been completed. Start the checksum with the length, as `Fold::bytes` does.
+            None if S::write(&mut self.state_writer, buffer, buffer.len().saturating_add(chunk_bytes)) => {
                 (Fold::new().word(buffer.len() as u64), 0)
             }
             None => return None,
         };
 
         // The hasher needs every chunk except the last to be a multiple of 8 bytes long.
-        let end = hashed_len.saturating_add(chunk_bytes.max(8) & !7).min(buffer.len());
+        let aligned_chunk_bytes = chunk_bytes.max(8) / 8 * 8;
+        let end = hashed_len.saturating_add(aligned_chunk_bytes).min(buffer.len());
         let hasher = hasher.raw_bytes(&buffer[hashed_len..end]);
         self.checksum_progress = Some((hasher, end));
         if end < buffer.len() {

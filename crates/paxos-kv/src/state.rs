@@ -35,7 +35,7 @@ pub trait State: Value + Default + Send + Sync + 'static {
     fn check(operation: &Operation<&[u8]>) -> Result<(), Failure>;
 
     /// Returns an immediate response if the members' program versions prevent the leader from serving this operation.
-    /// `survey` holds the latest encoded `Survey`, and is empty if there is none.
+    /// `survey` is the latest report on those versions, an encoded `Survey`, and is empty if there is none.
     fn intercept(&self, _operation: &Operation<&[u8]>, _survey: &[u8]) -> Option<Reply> {
         None
     }
@@ -111,8 +111,8 @@ pub trait State: Value + Default + Send + Sync + 'static {
     }
 
     /// Evaluates a query with access to the node-local part. Returns `None` if the part has responded or will respond
-    /// later. `is_confirmed` means that this node is the leader and that the state reflects every request that
-    /// completed before the query arrived.
+    /// later, using `token` to identify the request. `is_confirmed` means that this node is the leader and that the
+    /// state reflects every request that completed before the query arrived.
     fn read_on_node(
         &self,
         query: &Query<&[u8]>,

@@ -39,6 +39,7 @@ impl Store {
 
     /// Executes an operation, rejecting any write that might take the store over `max_bytes`.
     fn run_with_limit(&mut self, max_bytes: usize, operation: &Operation<&[u8]>) -> Outcome {
+        // Assume that a write adds a new entry, even if its key already exists.
         if let Operation::Put { key, value }
         | Operation::CompareAndSwap { key, value, .. }
         | Operation::Append { key, suffix: value } = operation
@@ -58,8 +59,8 @@ impl Store {
         }
 
         let key = operation.key();
-        let (outcome, next) = operation.on(key.and_then(|key| self.get(key)));
-        match (key, next) {
+        let (outcome, effect) = operation.on(key.and_then(|key| self.get(key)));
+        match (key, effect) {
             (Some(key), Next::Value(value)) => self.put(key, value),
             (Some(key), Next::Nothing) => self.delete(key),
             (_, Next::Same) | (None, _) => {}
@@ -105,7 +106,8 @@ impl Store {
 
 impl Page {
     /// Builds the first page of a range from `entries`, which must be sorted and start at the range's first key. The
-    /// page holds at most `limit` entries, all with keys below `end`.
+    /// page holds at most `limit` entries, all with keys below `end`. It is also limited by [`MAX_PAGE`] and, unless it
+    /// has only one entry, by [`MAX_PAGE_BYTES`].
     pub fn of<'a>(entries: impl Iterator<Item = (&'a Bytes, &'a Bytes)>, end: Option<&[u8]>, limit: u32) -> Self {
         let mut page = Self { entries: Vec::new(), next: None };
         let mut page_bytes = 0;
@@ -146,11 +148,10 @@ impl State for Store {
     fn read(&self, query: &Query<&[u8]>) -> Result<Found, Failure> {
         match *query {
             Query::Get { key } => Ok(Found::Value(self.get(key).cloned())),
-            Query::Range { start, end, limit } => Ok(Found::Page(Page::of(
-                self.entries.from(start).map(|(key, stored)| (key, &stored.value)),
-                end,
-                limit,
-            ))),
+            Query::Range { start, end, limit } => {
+                let entries_from_start = self.entries.from(start).map(|(key, stored)| (key, &stored.value));
+                Ok(Found::Page(Page::of(entries_from_start, end, limit)))
+            }
             Query::Custom { .. } => Err(Failure::Unreadable),
         }
     }
@@ -183,7 +184,8 @@ impl State for Store {
         false
     }
 
-    /// The restored values share the snapshot's memory.
+    /// Reads the entries, which must be within the length limits and in ascending order. The restored values share the
+    /// snapshot's memory.
     fn restore(key_count: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self> {
         let mut reader = Reader::new(&snapshot.as_slice()[unread.clone()]);
         let mut store = Self::new();
@@ -202,11 +204,12 @@ impl State for Store {
         Some(store)
     }
 
+    /// Replaces each value that the snapshot also contains with a slice of the snapshot.
     fn share(&mut self, snapshot: &Bytes, unshared: &mut Range<usize>, chunk_bytes: usize) {
         let mut reader = Reader::new(&snapshot.as_slice()[unshared.clone()]);
-        let stop_at = reader.remaining().saturating_sub(chunk_bytes);
+        let bytes_to_leave = reader.remaining().saturating_sub(chunk_bytes);
 
-        while reader.remaining() > stop_at {
+        while reader.remaining() > bytes_to_leave {
             let (key, value) = read_entry(snapshot, unshared.end, &mut reader).expect("this node wrote the snapshot");
             // A value that has changed since the snapshot keeps its own memory.
             if let Some(stored) = self.entries.get_mut(key)

@@ -1,5 +1,5 @@
-//! The text form of requests, which scripts use. It is lossless, so parsing a formatted request yields the same
-//! request.
+//! The text form of requests, which the scripts of simulated runs use. It is lossless, so parsing a formatted request
+//! yields the same request.
 //!
 //! ```text
 //! campaign                          also `snapshot` and `transfer n2`
@@ -67,27 +67,29 @@ impl FromStr for Request {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let words: Vec<&str> = text.split_whitespace().collect();
-        let invalid = || {
+        let invalid_request_error = || {
             format!("invalid request {text:?}: expected a request such as `7 do 1.0.0 put colour blue` or `campaign`")
         };
 
         Ok(match *words.as_slice() {
             ["campaign"] => Self::Campaign,
             ["snapshot"] => Self::Snapshot,
-            ["transfer", id] => Self::Transfer(parse_node(id).ok_or_else(invalid)?),
+            ["transfer", id] => Self::Transfer(parse_node(id).ok_or_else(invalid_request_error)?),
             [token, ref rest @ ..] => {
-                let ask = parse_client_request(rest).ok_or_else(invalid)?;
-                Self::Client { token: token.parse().map_err(|_| invalid())?, ask }
+                let ask = parse_client_request(rest).ok_or_else(invalid_request_error)?;
+                Self::Client { token: token.parse().map_err(|_| invalid_request_error())?, ask }
             }
-            [] => return Err(invalid()),
+            [] => return Err(invalid_request_error()),
         })
     }
 }
 
+/// Parses a node ID such as `n2`.
 fn parse_node(word: &str) -> Option<NodeId> {
     NodeId::try_from(word.strip_prefix('n')?.parse::<u8>().ok()?).ok()
 }
 
+/// Parses the words that follow a client request's token.
 fn parse_client_request(words: &[&str]) -> Option<Ask> {
     Some(match words {
         ["status"] => Ask::Status,
@@ -183,15 +185,15 @@ fn unescape(word: &str) -> Option<Bytes> {
 
     let mut bytes = Vec::new();
     let mut rest = word.as_bytes();
-    while let [first, tail @ ..] = rest {
+    while let [byte, tail @ ..] = rest {
         rest = tail;
-        if *first == b'%' {
+        if *byte == b'%' {
             let (digits, tail) = rest.split_at_checked(2)?;
             let digits = core::str::from_utf8(digits).ok()?;
             bytes.push(u8::from_str_radix(digits, 16).ok()?);
             rest = tail;
         } else {
-            bytes.push(*first);
+            bytes.push(*byte);
         }
     }
     Some(bytes.into())
@@ -205,6 +207,7 @@ mod tests {
 
     #[test]
     fn requests_round_trip_through_text() {
+        // Cover every single byte, and some strings that need escaping.
         let mut keys: Vec<Bytes> = (0..=255_u8).map(|byte| Bytes::from(&[byte][..])).collect();
         keys.extend([Bytes::default(), b"two words"[..].into(), b"50%"[..].into(), "größer".as_bytes().into()]);
 

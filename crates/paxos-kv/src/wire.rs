@@ -20,6 +20,7 @@ impl<'a> Reader<'a> {
         self.0.len()
     }
 
+    /// Reads the next `length` bytes.
     pub(crate) fn take(&mut self, length: usize) -> Option<&'a [u8]> {
         let (taken, rest) = self.0.split_at_checked(length)?;
         self.0 = rest;
@@ -77,6 +78,7 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// Writes a little-endian `u64`.
 pub(crate) fn put_u64(out: &mut Vec<u8>, number: u64) {
     out.extend_from_slice(&number.to_le_bytes());
 }

@@ -53,6 +53,7 @@ impl<'a> Execution<'a> {
         state: &S,
     ) -> Self {
         let version = state.version();
+        // A state that leaves version 1 while it is still empty is only having its first version set.
         let is_upgrade =
             version > previous_version && (previous_version > 1 || state.summary() != S::default().summary());
         Self { slot, operation, outcome, version, is_upgrade }

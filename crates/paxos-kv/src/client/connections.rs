@@ -7,8 +7,8 @@
 //! connection, and the next request to that node opens a new one.
 //!
 //! All connections lead to the same cluster, which [`ClusterView`] selects with a *survey*: a handshake with every
-//! configured address. If another cluster replaces the selected one, a new [`Era`] starts and the client forgets
-//! everything that it knows about the nodes.
+//! configured address. In its handshake, each node *claims* a cluster ID. If another cluster replaces the selected one,
+//! a new [`Era`] starts and the client forgets everything that it knows about the nodes.
 
 use std::{
     boxed::Box,
@@ -65,6 +65,7 @@ struct NodeEntry {
     connect_lock: AsyncMutex<()>,
 }
 
+/// A node's current connection, and the results of recent attempts to connect to it.
 #[derive(Default)]
 struct ConnectionState {
     connection: Option<NodeConnection>,
@@ -137,7 +138,7 @@ impl Connections {
         };
         let connection = self.connect(node, &entry, timeouts).await?;
         let is_supported = match timeout_at(deadline, connection.ask(&Ask::Members)).await {
-            Ok(Err(ClientError::Dismissed(_))) => false,
+            Ok(Err(ClientError::Dismissed(_))) => false, // the node closed the connection
             response => response.map_err(|_| ClientError::TimedOut)?.map(|_| true)?,
         };
 
@@ -176,8 +177,8 @@ impl Connections {
         failures_before: u64,
         timeouts: ConnectTimeouts,
     ) -> Result<NodeConnection, ConnectError> {
-        let mutex = if self.lock().view.needs_survey() { &self.first_survey_lock } else { &entry.connect_lock };
-        let _guard = timeout_at(timeouts.deadline(), mutex.lock()).await.map_err(|_| ClientError::TimedOut)?;
+        let connect_lock = if self.lock().view.needs_survey() { &self.first_survey_lock } else { &entry.connect_lock };
+        let _guard = timeout_at(timeouts.deadline(), connect_lock.lock()).await.map_err(|_| ClientError::TimedOut)?;
 
         // If another caller tried to connect while this one was waiting, share its result.
         match &*entry.lock() {
@@ -237,9 +238,10 @@ impl Connections {
         Ok(connection)
     }
 
-    async fn run_survey(&self, wanted_node: NodeId, timeouts: ConnectTimeouts) -> Handshakes {
+    /// Runs a handshake with every configured address. `target_node` is the node that the caller needs.
+    async fn run_survey(&self, target_node: NodeId, timeouts: ConnectTimeouts) -> Handshakes {
         let addresses = self.lock().view.configured_addresses().clone();
-        self.connector.survey(&addresses, wanted_node, timeouts).await
+        self.connector.survey(&addresses, target_node, timeouts).await
     }
 
     /// Tries each of the node's addresses in turn, until one works, the time runs out or the era changes.
@@ -290,6 +292,7 @@ impl Connections {
         };
         let Err(rejection) = verdict else { return Ok(connection) };
 
+        // The node was rejected. If its cluster may have replaced the client's, run a survey to find out.
         drop(connection);
         if rejection.needs_survey {
             let mut handshakes = self.run_survey(node, timeouts).await;

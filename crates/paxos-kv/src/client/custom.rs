@@ -1,4 +1,7 @@
 //! The client's methods for sending commands and queries to a custom [`StateMachine`].
+//!
+//! During a rolling upgrade, the leader rejects requests that some members don't support yet. The client then asks it
+//! for the reason, which is the inner [`Outdated`] error of the nested results in this file.
 
 use std::{boxed::Box, format, string::ToString};
 
@@ -85,8 +88,8 @@ impl Client {
         }
     }
 
-    /// Executes an operation on the client's own runtime, if it has one. The operation holds a permit in the session,
-    /// so it would block other callers if its caller's runtime became idle.
+    /// Executes an operation on the client's own runtime, if it has one. The operation occupies a place in the
+    /// session's window, so it would block other callers if its caller's runtime became idle.
     async fn execute_custom<M: StateMachine>(
         &self,
         operation: Operation,
@@ -102,7 +105,8 @@ impl Client {
         }
     }
 
-    /// Calls `send`. If the request is rejected as unreadable, asks the leader whether any nodes need an upgrade.
+    /// Calls `send`. If the request is rejected as unreadable, asks the leader whether any nodes need an upgrade. If
+    /// none does and `M` has several versions, calls `send` once more.
     async fn send_and_diagnose<M: StateMachine, T, F: Future<Output = Result<T, Error>>>(
         &self,
         operation: &Operation,
@@ -191,6 +195,7 @@ fn outdated_error(outdated: Outdated) -> Error {
     Error::NotDone(outdated.to_string())
 }
 
+/// Decodes a state machine's response. The request has been executed by now, so every error is [`Error::Unknown`].
 fn decode_response<A: DeserializeOwned>(found: Found) -> Result<A, Error> {
     match found {
         Found::Value(Some(bytes)) => decode(bytes.as_slice()).map_err(|error| {

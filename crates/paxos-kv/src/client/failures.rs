@@ -73,25 +73,26 @@ impl FailureLog {
 
     /// Describes in one line what happened at each of the `nodes`. Nodes with the same result share a clause.
     pub(super) fn explain(&self, nodes: NodeSet) -> String {
-        let tried: NodeSet = self.last_failures.keys().copied().collect();
+        let tried_nodes: NodeSet = self.last_failures.keys().copied().collect();
         let mut clauses = Vec::new();
         if !self.possible_proposers.is_empty() {
             clauses.push(format!("{} may have received the request", list_nodes(self.possible_proposers)));
         }
 
         // Each group's clause is written when the loop reaches the group's first node.
-        for node in tried {
-            let description = self.describe_failure(node, false);
+        for node in tried_nodes {
+            let singular_description = |node| self.describe_failure(node, false);
+            let description = singular_description(node);
             let group: NodeSet =
-                tried.iter().filter(|other| self.describe_failure(*other, false) == description).collect();
+                tried_nodes.iter().filter(|other| singular_description(*other) == description).collect();
             if group.iter().next() == Some(node) {
                 clauses.push(list_nodes(group) + &self.describe_failure(node, group.len() > 1));
             }
         }
 
-        let untried = nodes.difference(tried);
-        if !untried.is_empty() {
-            clauses.push(format!("the deadline left no time to try {}", list_nodes(untried)));
+        let untried_nodes = nodes.difference(tried_nodes);
+        if !untried_nodes.is_empty() {
+            clauses.push(format!("the deadline left no time to try {}", list_nodes(untried_nodes)));
         }
 
         clauses.join("; ")
@@ -142,10 +143,12 @@ mod tests {
         let node = NodeId(1);
         failures.record_possible_proposal(node);
         failures.record(node, FailureKind::Other, "a cause".into(), false);
-        failures.record(node, FailureKind::TimedOut, String::new(), true);
+        let is_cut_short = true;
+        failures.record(node, FailureKind::TimedOut, String::new(), is_cut_short);
 
         assert_eq!(failures.explain(NodeSet::only(node)), "n1 may have received the request; n1: a cause");
 
+        // A timeout after a full attempt does replace the earlier failure.
         failures.record(node, FailureKind::TimedOut, String::new(), false);
         assert!(failures.explain(NodeSet::only(node)).ends_with("; n1 did not respond in time"));
     }

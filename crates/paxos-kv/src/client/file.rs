@@ -15,29 +15,30 @@ use serde::{Deserialize, de::IgnoredAny};
 
 use super::{Client, Config};
 
-/// The fields that clients need. The file also has fields for nodes, which are ignored here.
+/// The fields of `cluster.toml` that clients need. The file also has fields for nodes, which are ignored here.
 #[derive(Deserialize)]
 struct Description {
-    #[serde(default = "paxos")]
+    #[serde(default = "default_cluster_name")]
     cluster: String,
+    /// The path of the cluster's key file, relative to the cluster file's directory.
     key: Option<PathBuf>,
+    /// Each node's address, by node ID.
     peers: BTreeMap<String, String>,
 }
 
-/// Only the keys of the `[peers]` section.
+/// A partial view of `cluster.toml` that has only the keys of the `[peers]` section.
 #[derive(Deserialize)]
 struct Names {
     peers: BTreeMap<String, IgnoredAny>,
 }
 
-/// Only the field that says which state machine the cluster runs.
+/// A partial view of `cluster.toml` that has only the name of the cluster's state machine.
 #[derive(Deserialize)]
 struct Machine {
     machine: Option<String>,
 }
 
-/// Returns the default cluster name.
-fn paxos() -> String {
+fn default_cluster_name() -> String {
     "paxos".into()
 }
 
@@ -62,6 +63,7 @@ pub fn read(file: &Path) -> io::Result<(BTreeMap<NodeId, Address>, Config)> {
         let id = number.and_then(|number| NodeId::try_from(number).ok());
         let id = id.ok_or_else(|| invalid_data(format!("invalid node ID {name:?}: expected a number such as 1")))?;
         nodes.insert(id, address.parse::<Address>().map_err(|error| invalid_data(format!("{id}: {error}")))?);
+        // A host name doesn't parse as a socket address, so it is skipped here.
         socket_addresses.extend(address.trim().parse().map(|address| (id, address)));
     }
     if nodes.is_empty() {
@@ -71,8 +73,8 @@ pub fn read(file: &Path) -> io::Result<(BTreeMap<NodeId, Address>, Config)> {
     let key = key.map(|key| Key::read(file.with_file_name(key))).transpose().map_err(io::Error::other)?;
     // Don't read the certificates yet: a client can replace them with its own, and may not have permission to read
     // them.
-    let tls = tls_options(file, &text)?;
-    let tls = if tls.is_empty() { None } else { Some(Tls::unread(tls)) };
+    let options = tls_options(file, &text)?;
+    let tls = if options.is_empty() { None } else { Some(Tls::unread(options)) };
     let key = Key::combine(key, tls);
     Ok((nodes, Config { key, ..Config::new(socket_addresses, cluster) }))
 }
@@ -100,13 +102,14 @@ pub fn tls_options(file: &Path, text: &str) -> io::Result<TlsOptions> {
     let invalid_data = |error| io::Error::new(ErrorKind::InvalidData, format!("{}: {error}", file.display()));
     let mut options: TlsOptions = toml::from_str(text).map_err(invalid_data)?;
 
-    // The coordination service uses these files for a different port.
+    // For the etcd-compatible coordination service, these files belong to a different port.
     if toml::from_str::<Machine>(text).map_err(invalid_data)?.machine.as_deref() == Some("etcd/1") {
         options.cert_file = None;
         options.key_file = None;
         options.trusted_ca_file = None;
     }
 
+    // Resolve relative paths against the file's directory.
     Ok(TlsOptions::default().or(options, file.parent().unwrap_or(Path::new(""))))
 }
 

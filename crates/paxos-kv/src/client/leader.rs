@@ -1,5 +1,8 @@
 //! Routes a client's requests to the leader. Each request is retried until a node gives a final response or the
 //! deadline passes.
+//!
+//! A [`Link`] is a channel to one node. An [`Era`] is the period during which the client talks to one cluster, and it
+//! ends if another cluster replaces that one.
 
 use std::{
     collections::{BTreeMap, hash_map::RandomState},
@@ -43,7 +46,7 @@ pub(super) struct Router {
     /// The task that periodically refreshes the membership. It stops when the router is dropped, or when the runtime
     /// that it was spawned on shuts down.
     refresh_task: Mutex<Option<JoinHandle<()>>>,
-    /// The most recent mismatch for which a connection was rejected.
+    /// The most recent handshake mismatch for which a connection was rejected.
     last_mismatch: Mutex<Option<Mismatch>>,
 }
 
@@ -152,6 +155,8 @@ impl Router {
             let node = self.search().next_node();
             let start = Instant::now();
             let link = self.establish_link(node, deadline).await;
+
+            // Make sure that a write isn't sent to a cluster that has replaced the one with its session.
             let link_era = link.as_ref().map_or_else(|_| self.era(), Link::era);
             match era.map_or(WriteAction::Send, |era| WriteAction::decide(era, link_era, may_have_executed)) {
                 WriteAction::Send => {}
@@ -184,14 +189,14 @@ impl Router {
             if failure.may_have_executed && matches!(request, Ask::Execute(Command::Do { .. })) {
                 failures.record_possible_proposal(node);
             }
+            // An attempt that started just before the deadline had no fair chance.
             let is_cut_short = Instant::now() >= deadline && start.elapsed() < MAX_BACKOFF;
             failures.record(node, failure.kind, failure.reason, is_cut_short);
 
             // Follow a redirect immediately. Two nodes can redirect to each other, so limit the number of consecutive
             // redirects.
-            if failure.leader_hint.is_some_and(|leader| leader != node)
-                && redirect_count < self.connections.nodes().len()
-            {
+            let is_redirect = failure.leader_hint.is_some_and(|leader| leader != node);
+            if is_redirect && redirect_count < self.connections.nodes().len() {
                 redirect_count += 1;
                 if Instant::now() < deadline {
                     continue;
@@ -264,9 +269,14 @@ impl Router {
             *self.last_mismatch() = Some(mismatch);
         }
 
-        link.map_err(|ConnectError { error, kind }| FailedAttempt { kind, ..FailedAttempt::from_error(&error, false) })
+        let may_have_executed = false; // nothing has been sent
+        link.map_err(|ConnectError { error, kind }| FailedAttempt {
+            kind,
+            ..FailedAttempt::from_error(&error, may_have_executed)
+        })
     }
 
+    /// Makes one attempt at `node`, connecting first if necessary.
     async fn attempt(&self, node: NodeId, request: &Ask, deadline: Instant) -> Result<Reply, FailedAttempt> {
         self.attempt_on_link(node, &self.establish_link(node, deadline).await?, request, deadline).await
     }
@@ -280,6 +290,7 @@ impl Router {
         deadline: Instant,
     ) -> Result<Reply, FailedAttempt> {
         let deadline = deadline.min(Instant::now() + self.timeouts().response_timeout(node));
+        // `heard` counts how often data has arrived on the connection.
         let is_new_connection = link.connection().is_some_and(|connection| connection.heard() == 0);
         let result = self.exchange(node, link, request, deadline).await;
 
@@ -312,15 +323,18 @@ impl Router {
             return Ok(Reply::Objection(Objection::Version(NodeSet::only(node))));
         }
 
-        let reads_before = connection.map(Connection::heard);
+        let receive_count_before = connection.map(Connection::heard);
         let reply = match timeout_at(deadline, link.send(request)).await {
             Ok(result) => result.map_err(|error| FailedAttempt::from_error(&error, error.is_unknown()))?,
             Err(_) => {
                 // If no data at all has arrived, the connection may have been dropped silently.
-                if let Some(connection) = connection.filter(|connection| Some(connection.heard()) == reads_before) {
+                if let Some(connection) =
+                    connection.filter(|connection| Some(connection.heard()) == receive_count_before)
+                {
                     self.connections.discard(node, connection);
                 }
-                return Err(FailedAttempt::from_error(&ClientError::TimedOut, true));
+                let may_have_executed = true;
+                return Err(FailedAttempt::from_error(&ClientError::TimedOut, may_have_executed));
             }
         };
 
@@ -328,10 +342,10 @@ impl Router {
             self.connections.update_members(report, link.era());
         }
 
-        let failure = |reason: &str, may_have_executed| FailedAttempt {
+        let not_executed = |reason: &str| FailedAttempt {
             reason: reason.into(),
             kind: FailureKind::Other,
-            may_have_executed,
+            may_have_executed: false,
             leader_hint: None,
             is_busy: false,
         };
@@ -339,11 +353,13 @@ impl Router {
             Reply::NotLeader { leader } => Err(FailedAttempt {
                 leader_hint: leader,
                 kind: FailureKind::NotLeader(leader),
-                ..failure("not the leader", false)
+                ..not_executed("not the leader")
             }),
-            Reply::Busy => Err(FailedAttempt { is_busy: true, ..failure("the node is busy", false) }),
+            Reply::Busy => Err(FailedAttempt { is_busy: true, ..not_executed("the node is busy") }),
             // This usually means that the node has lost its leadership, but leaderless stores send it too.
-            Reply::Unknown => Err(failure("the node could not confirm the outcome", true)),
+            Reply::Unknown => {
+                Err(FailedAttempt { may_have_executed: true, ..not_executed("the node could not confirm the outcome") })
+            }
             Reply::Done(_)
             | Reply::Found(_)
             | Reply::Status(_)
@@ -376,6 +392,7 @@ impl FailedAttempt {
 
 /// Returns a random duration between half of `backoff` and all of it, so that clients don't all retry at once.
 fn jitter(backoff: Duration) -> Duration {
+    // Each `RandomState` has different keys, so hashing a constant gives a random number.
     let random = RandomState::new().hash_one(0) as u32;
     backoff / 2 + (backoff / 2).mul_f64(f64::from(random) / f64::from(u32::MAX))
 }

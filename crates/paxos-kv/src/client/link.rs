@@ -26,27 +26,33 @@ pub(super) struct LocalNode {
 /// A channel to one incarnation of a node. A link breaks when its node stops, so the state seen through one link never
 /// goes backwards, even though a restarted node can have an older state than before.
 pub(super) enum Link {
+    /// A network connection.
     Remote(Connection<Ask, Reply>, Era),
+    /// A direct call to the node in this process.
     Local(AskOwn, Era),
 }
 
 impl Link {
+    /// Sends a request and waits for the response, without a timeout.
     pub(super) async fn send(&self, request: &Ask) -> Result<Reply, ClientError> {
         match self {
             Self::Remote(connection, _) => connection.ask(request).await,
             Self::Local(send, _) => match send(request.clone()) {
-                Ok(reply) => reply.await.map_err(|_| ClientError::Dismissed("it has stopped or is overloaded".into())),
+                Ok(receiver) => {
+                    receiver.await.map_err(|_| ClientError::Dismissed("it has stopped or is overloaded".into()))
+                }
                 Err(AskError::Busy) => Err(ClientError::Busy),
                 Err(error) => Err(ClientError::Unsent(error.to_string())),
             },
         }
     }
 
+    /// Returns the network connection, or `None` for a local link.
     pub(super) const fn connection(&self) -> Option<&Connection<Ask, Reply>> {
         if let Self::Remote(connection, _) = self { Some(connection) } else { None }
     }
 
-    /// Returns the era of the cluster that this link leads to.
+    /// Returns the era in which this link was opened. A new era starts whenever the client switches to another cluster.
     pub(super) const fn era(&self) -> Era {
         let (Self::Remote(_, era) | Self::Local(_, era)) = self;
         *era

@@ -42,9 +42,11 @@ impl Client {
     ///
     /// If no leader responds in time, or if the cluster doesn't support membership changes.
     pub async fn members(&self) -> Result<Report, ChangeError> {
-        Ok(self.members_and_era().await?.0)
+        let (report, _era) = self.members_and_era().await?;
+        Ok(report)
     }
 
+    /// Returns the leader's report and its era, which changes whenever the client switches to another cluster.
     async fn members_and_era(&self) -> Result<(Report, Era), ChangeError> {
         match self.send_to_leader(&Ask::Members).await? {
             (Reply::Members(report), era) => Ok((*report, era)),
@@ -58,7 +60,8 @@ impl Client {
     ///
     /// The same as for [`members`](Self::members).
     pub async fn founding(&self) -> Result<(Members, String), ChangeError> {
-        match self.send_to_leader(&Ask::Founding).await?.0 {
+        let (reply, _era) = self.send_to_leader(&Ask::Founding).await?;
+        match reply {
             Reply::Founding { members, protocol } => Ok((*members, protocol)),
             other => Err(ChangeError::from_reply(other)),
         }
@@ -165,16 +168,17 @@ impl Client {
         let deadline = Instant::now() + self.0.timeout;
 
         loop {
-            let read = router.send(&Ask::Read(Query::Get { key: Bytes::default() }), deadline).await?;
-            match router.send_on_link(read.node, &read.link, request, deadline).await {
+            let leader = router.send(&Ask::Read(Query::Get { key: Bytes::default() }), deadline).await?;
+            match router.send_on_link(leader.node, &leader.link, request, deadline).await {
                 Err(_) if Instant::now() + CHANGE_RETRY_DELAY < deadline => sleep(CHANGE_RETRY_DELAY).await,
-                result => return Ok((result?, read.link.era())),
+                result => return Ok((result?, leader.link.era())),
             }
         }
     }
 }
 
 impl ChangeError {
+    /// Converts a response that isn't the expected one into an error.
     fn from_reply(reply: Reply) -> Self {
         if let Reply::Objection(objection) = reply {
             Self::Refused(objection)

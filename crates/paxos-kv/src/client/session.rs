@@ -1,5 +1,5 @@
-//! The client's side of a session. It gives each operation a sequence number, and queues callers in order of arrival
-//! while the session's window is full.
+//! The client's side of a session. The session's *window* limits the operations in progress. Callers queue for it in
+//! order of arrival, and each then gets a *permit* with its operation's sequence number.
 //!
 //! When a caller finishes, it passes the freed capacity on to the next callers and wakes only those. The cost of an
 //! operation therefore doesn't depend on how many callers are waiting.
@@ -33,6 +33,7 @@ pub(super) struct Session {
     open_lock: AsyncMutex<()>,
 }
 
+/// The open session and the callers that use it.
 #[derive(Default)]
 struct State {
     /// The open session, if any.
@@ -45,10 +46,15 @@ struct State {
     permits: BTreeMap<u64, Permit>,
 }
 
-/// Identifies a session across clusters. Every cluster numbers its sessions from 1, so in a different era the same ID
-/// belongs to a different client.
-type SessionKey = (Era, SessionId);
+/// Identifies a session across clusters. Every cluster numbers its sessions from 1, so in a different era (after the
+/// client has switched clusters) the same ID belongs to a different client.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct SessionKey {
+    era: Era,
+    id: SessionId,
+}
 
+/// A caller that is waiting for a permit.
 struct Waiter {
     command_bytes: usize,
     waker: Option<Waker>,
@@ -137,8 +143,10 @@ impl Session {
                 // A cluster that is rolled back to a copy of its data keeps its ID, and can give this session to
                 // another client too. Starting at a random sequence number keeps the two clients from getting each
                 // other's stored responses.
-                let window = Window::starting_at(RandomState::new().hash_one(0) >> 1);
-                self.update(|state| state.open_session = Some(((response.link.era(), session), window)));
+                let first_sequence = RandomState::new().hash_one(0) >> 1; // halved, so that counting up can't overflow
+                let window = Window::starting_at(first_sequence);
+                let key = SessionKey { era: response.link.era(), id: session };
+                self.update(|state| state.open_session = Some((key, window)));
                 Ok(())
             }
             _ => Err(Error::NotDone("the response does not match the request".into())),
@@ -259,12 +267,12 @@ impl Drop for Caller<'_> {
 impl Permit {
     /// Wraps `operation` in a command that the store executes at most once.
     pub(super) const fn command(&self, operation: Operation) -> Command {
-        let Self { session: (_, session), sequence, acknowledged } = *self;
+        let Self { session: SessionKey { id: session, .. }, sequence, acknowledged } = *self;
         Command::Do { session, sequence, acknowledged, operation }
     }
 
     /// Returns the era of the only cluster that this permit's command may be sent to.
     pub(super) const fn era(&self) -> Era {
-        self.session.0
+        self.session.era
     }
 }

@@ -1,7 +1,7 @@
 //! Finds and waits for log positions, which let a client read from any node without missing a write.
 //!
 //! A response doesn't include its slot, so the client follows it with a status request to the same node on the same
-//! [`Link`].
+//! [`Link`]. A link breaks when its node restarts, so the status is never older than the response.
 
 use std::{format, time::Duration};
 
@@ -43,6 +43,7 @@ impl Client {
         // The node may have stopped since it responded, so fall back to the current leader.
         let unknown_slot_error = |_| Error::Unknown("the command was executed, but no leader reported its slot".into());
         let slot = self.current_slot().await.map_err(unknown_slot_error)?;
+        // The slot is meaningless if the client has switched to another cluster (a new era) since the write.
         if link.era() == self.0.router.era() { Ok(slot) } else { Err(Error::Unknown(CLUSTER_REPLACED_ERROR.into())) }
     }
 
@@ -52,6 +53,7 @@ impl Client {
         let deadline = Instant::now() + self.0.timeout;
         let link = router.link_to(node, deadline).await?;
 
+        // Slot 0 means that any state will do, so it needs no status request.
         while slot > Slot(0) && self.first_unapplied_slot(node, &link, deadline).await? < slot {
             if Instant::now() + POLL_INTERVAL >= deadline {
                 return Err(Error::NotDone(format!("{node} did not reach {slot} in time")));

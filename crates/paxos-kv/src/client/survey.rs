@@ -34,6 +34,7 @@ pub(super) struct ConnectTimeouts {
 
 /// The results of a survey's handshakes.
 pub(super) struct Handshakes {
+    /// Tallies the clusters that the nodes belong to.
     pub(super) survey: Survey<NodeId>,
     /// The result of each handshake that finished in time.
     pub(super) results: BTreeMap<NodeId, Result<NodeConnection, ClientError>>,
@@ -52,6 +53,7 @@ impl ConnectTimeouts {
 }
 
 impl Connector {
+    /// Connects to `node` at `address` and completes the handshake.
     pub(super) async fn connect(
         &self,
         node: NodeId,
@@ -64,17 +66,17 @@ impl Connector {
     }
 
     /// Connects to all nodes concurrently. Waits until it is clear which cluster they belong to and the handshake with
-    /// `wanted_node` has finished.
+    /// `target_node` has finished.
     pub(super) async fn survey(
         &self,
         addresses: &BTreeMap<NodeId, Address>,
-        wanted_node: NodeId,
+        target_node: NodeId,
         timeouts: ConnectTimeouts,
     ) -> Handshakes {
         let start = Instant::now();
         let time_left = timeouts.operation_deadline.saturating_duration_since(start);
         let survey =
-            Survey::for_client(addresses.keys().copied(), wanted_node, timeouts.per_node, Duration::ZERO, time_left);
+            Survey::for_client(addresses.keys().copied(), target_node, timeouts.per_node, Duration::ZERO, time_left);
         let handshake_deadline = start + survey.handshake_deadline();
         let mut handshakes = Handshakes { survey, results: BTreeMap::new(), pending: BTreeMap::new() };
 
@@ -94,8 +96,8 @@ impl Connector {
         }
         drop(result_sender);
 
-        while let Some(until) = handshakes.survey.wait_deadline()
-            && let Ok(Some((node, result))) = timeout_at(start + until, result_receiver.recv()).await
+        while let Some(wait_limit) = handshakes.survey.wait_deadline()
+            && let Ok(Some((node, result))) = timeout_at(start + wait_limit, result_receiver.recv()).await
         {
             handshakes.record(node, result, start.elapsed());
         }
@@ -110,12 +112,10 @@ impl Connector {
 }
 
 impl Handshakes {
+    /// Records a finished handshake, `elapsed` after the survey started.
     fn record(&mut self, node: NodeId, result: Result<NodeConnection, ClientError>, elapsed: Duration) {
-        self.survey.record_result(
-            node,
-            result.as_ref().ok().map(|connection| connection.fingerprint().claim()),
-            elapsed,
-        );
+        let claimed_cluster = result.as_ref().ok().map(|connection| connection.fingerprint().claim());
+        self.survey.record_result(node, claimed_cluster, elapsed);
         self.results.insert(node, result);
         self.pending.remove(&node);
     }

@@ -8,6 +8,11 @@ use std::{collections::BTreeMap, time::Duration};
 
 use paxos_process::{NodeId, NodeSet};
 
+/// The longest timeout, as a multiple of the configured one.
+const MAX_TIMEOUT_FACTOR: u32 = 5;
+/// The factor by which a connect timeout grows each time that it expires.
+const CONNECT_GROWTH_FACTOR: u32 = 3;
+
 /// The connect and response timeouts for each node.
 pub(super) struct AdaptiveTimeouts {
     /// The configured timeout, which applies until it proves too short.
@@ -32,12 +37,12 @@ impl AdaptiveTimeouts {
     }
 
     pub(super) const fn max_timeout(&self) -> Duration {
-        self.base_timeout.saturating_mul(5)
+        self.base_timeout.saturating_mul(MAX_TIMEOUT_FACTOR)
     }
 
     /// Increases both of `node`'s timeouts after it failed to connect within `timeout`.
     pub(super) fn on_connect_timeout(&mut self, node: NodeId, timeout: Duration) {
-        self.connect_timeouts.insert(node, timeout.saturating_mul(3).min(self.max_timeout()));
+        self.connect_timeouts.insert(node, timeout.saturating_mul(CONNECT_GROWTH_FACTOR).min(self.max_timeout()));
         self.slow_nodes.insert(node);
     }
 
@@ -46,7 +51,7 @@ impl AdaptiveTimeouts {
         self.slow_nodes = self.slow_nodes.union(nodes);
     }
 
-    /// Resets all timeouts if an attempt got its final response quickly.
+    /// Resets all timeouts if an attempt got its final response within half of the configured timeout.
     pub(super) fn on_response(&mut self, latency: Duration) {
         if latency < self.base_timeout / 2 {
             *self = Self::new(self.base_timeout);

@@ -1,4 +1,5 @@
-//! Encodes and decodes a custom state machine's commands, queries and responses.
+//! Encodes and decodes a custom state machine's commands, queries and responses, as well as the two internal requests
+//! that upgrades need: [`Switch`] and [`RejectionQuery`].
 
 use alloc::{
     format,
@@ -15,11 +16,15 @@ use super::{StateMachine, catch_panic};
 use crate::{Execution, Failure, Found, MAX_VALUE, Operation, Outcome, Query, hash::Fold};
 
 /// Checks whether a command or query can be encoded and then decoded by its own type. If not, no node can read it, and
-/// this function returns a message that gives the reason and the fix.
+/// this function returns a message that gives the reason and the fix. It returns `None` if the value is too long to
+/// encode or if decoding panics.
 pub fn encoding_mistake<T: Serialize + DeserializeOwned>(value: &T) -> Option<String> {
     let mut bytes = Vec::new();
     let reason = match encode(value, &mut bytes) {
-        Ok(()) => catch_panic(|| decode::<T>(&bytes).err()).ok()??.to_string(),
+        Ok(()) => {
+            let decode_error = catch_panic(|| decode::<T>(&bytes).err()).ok()?;
+            decode_error?.to_string()
+        }
         Err(EncodeError::TooLong) => return None,
         Err(error) => error.to_string(),
     };
@@ -50,6 +55,7 @@ impl<'a> Execution<'a> {
     }
 }
 
+/// Decodes a query for `M`. Any other query is unreadable.
 pub(super) fn decode_query<M: StateMachine>(query: &Query<&[u8]>) -> Result<M::Query, Failure> {
     let Query::Custom { query } = query else { return Err(Failure::Unreadable) };
     decode_request::<M, _>(query).map_err(|_| Failure::Unreadable)
@@ -111,6 +117,7 @@ impl Switch {
         Some(Operation::Custom { command: encode_value(&(Self::PREFIX, self)).ok()? })
     }
 
+    /// Returns the switch that `command` encodes, or `None` if it is an ordinary command.
     pub(super) fn decode(command: &[u8]) -> Option<Self> {
         decode(command.strip_prefix(Self::PREFIX)?).ok()
     }
@@ -122,12 +129,15 @@ impl Switch {
 pub(crate) struct RejectionQuery {
     /// The client's version of the state machine.
     pub(super) version: u32,
+    /// The operation that was rejected.
     pub(super) operation: Operation,
 }
 
 impl RejectionQuery {
     const PREFIX: &[u8; 8] = b"refused:";
 
+    /// Builds the query that asks about `operation`. Returns `None` if it can't be encoded, for example because it is
+    /// too long.
     #[cfg(feature = "client")]
     pub(crate) fn query_about<M: StateMachine>(operation: Operation) -> Option<Query> {
         let query = encode_value(&(Self::PREFIX, name_hash::<M>(), Self { version: M::VERSION, operation })).ok()?;

@@ -31,7 +31,9 @@ pub(super) trait AnyMachine {
     fn answer_query(&self, query: &Query<&[u8]>) -> Result<Found, Failure>;
     /// Starts a snapshot that begins with `header`. Also returns the number of bytes that have been encoded so far.
     fn save(&self, header: Vec<u8>) -> (Box<dyn AnySaving>, usize);
+    /// Replaces the state with the one in a snapshot's parts. The error is a message for the operator.
     fn restore(&mut self, parts: &mut Reader<'_>) -> Result<(), String>;
+    /// Hashes the encoded state. Returns `None` if it can't be encoded.
     fn content_hash(&self) -> Option<u64>;
     /// Returns the layouts of the state, command, query and response types.
     fn types(&self) -> Types;
@@ -39,10 +41,12 @@ pub(super) trait AnyMachine {
 
 /// The state of `M` while an earlier version is in effect. Most methods forward to `Versioned`, which documents them.
 pub(super) trait EarlierVersion<M>: AnyValue {
+    /// Returns the state machine of the active version, or `None` if this program doesn't contain that version.
     fn in_effect(&self) -> Option<&dyn AnyMachine>;
     fn in_effect_mut(&mut self) -> Option<&mut dyn AnyMachine>;
     /// Replaces the state with the initial state of `version`.
     fn reset_to(&mut self, version: u32);
+    /// Upgrades the state to `version`, which is still earlier than `M`'s.
     fn upgrade_to(&mut self, version: u32);
     /// Applies all remaining upgrades.
     fn into_upgraded(self: Box<Self>) -> M;
@@ -75,6 +79,7 @@ impl<T: Value + Send + Sync + 'static> AnyValue for T {
     fn compare(&self, other: &dyn Any) -> Ordering {
         match other.downcast_ref() {
             Some(other) => self.cmp(other),
+            // Values of different types are ordered by their type IDs.
             None => self.type_id().cmp(&other.type_id()),
         }
     }
@@ -84,7 +89,7 @@ impl<T: Value + Send + Sync + 'static> AnyValue for T {
     }
 }
 
-/// Implements the traits that make a boxed trait object a [`Value`].
+/// Implements the traits that make a boxed trait object a [`Value`]: `Clone`, the comparisons and `Hash`.
 macro_rules! impl_value {
     ($name:ident $(<$m:ident>)?) => {
         impl$(<$m>)? Clone for Box<dyn $name$(<$m>)?> {

@@ -1,7 +1,8 @@
 //! Describes the binary layout of a serialised type.
 //!
 //! Logs and snapshots don't contain field names, so a type that has changed can misinterpret old bytes. Nodes compare
-//! layouts to detect a type that was changed without raising the version.
+//! layouts to detect a type that was changed without raising the version. The `probe` module discovers a type's layout,
+//! and may find only part of it.
 
 mod probe;
 
@@ -11,6 +12,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::wire::Reader;
 
+/// The width of an encoded enum's variant index.
+const VARIANT_INDEX_BYTES: u8 = 4;
+
 /// A type's fields in order, with nested structs and tuples flattened.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Layout {
@@ -19,12 +23,14 @@ pub(super) struct Layout {
     is_whole: bool,
 }
 
+/// One field of a layout, described by how it is encoded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Field {
     /// A number that is this many bytes wide.
     Number(u8),
     /// A collection, string or option: a count that is this many bytes wide, followed by elements with this layout.
     Counted(u8, Layout),
+    /// An enum: the variant's index, followed by that variant's fields.
     Enum(Vec<Variant>),
 }
 
@@ -39,7 +45,9 @@ struct Variant {
 /// The reason why a value couldn't be read to its end.
 #[derive(PartialEq)]
 enum ReadError {
+    /// The layouts disagree, or the bytes don't fit them.
     Mismatch,
+    /// The value reaches a part of a layout that is unknown.
     UnknownLayout,
 }
 
@@ -104,7 +112,7 @@ impl Layout {
                     }
                 }
                 (Field::Enum(variants), Field::Enum(other_variants)) => {
-                    let index = read_number(reader, 4)?;
+                    let index = read_number(reader, VARIANT_INDEX_BYTES)?;
                     if index >= variants.len().min(other_variants.len()) || has_moved(variants, other_variants, index) {
                         return Err(ReadError::Mismatch);
                     }
@@ -145,6 +153,7 @@ mod tests {
 
     use super::*;
 
+    /// The original type. The next three enums are changed versions of it.
     #[derive(Serialize, Deserialize)]
     enum Old {
         Stop,
@@ -171,6 +180,7 @@ mod tests {
         Pay(i64, Box<Self>, Box<Self>),
     }
 
+    /// Wraps `T` in collections, to check that changes are found at depth.
     type Nested<T> = (BTreeMap<String, Old>, Option<Vec<T>>, char);
 
     #[test]
@@ -184,8 +194,11 @@ mod tests {
         assert_conflict(Layout::of::<Nested<Tree>>(), "in `Pay`, a field was added or removed");
         assert_conflict(Layout::of::<Nested<u32>>(), "a field's type has changed");
 
-        assert_eq!((old.first_conflict(&appended, true), appended.first_conflict(&old, false)), (None, None));
-        assert_eq!(appended.first_conflict(&old, true).unwrap(), "`Refund` was removed");
+        // Appending is always allowed, whereas the reverse counts as a removal.
+        let forbid_removal = true;
+        assert_eq!(old.first_conflict(&appended, forbid_removal), None);
+        assert_eq!(appended.first_conflict(&old, !forbid_removal), None);
+        assert_eq!(appended.first_conflict(&old, forbid_removal).unwrap(), "`Refund` was removed");
     }
 
     #[test]

@@ -69,9 +69,11 @@ impl<'a, M: StateMachine> PartEffects<'a, M> {
         self.0.operations.push(operation.unwrap_or_else(|error| panic!("cannot propose this command: {error}")));
     }
 
-    /// Responds to the query that `token` identifies.
+    /// Responds to the query that `token` identifies. If the response is longer than 256 KiB or can't be encoded, the
+    /// client gets an error instead.
     pub fn answer(&mut self, token: u64, answer: &M::Answer) {
-        self.0.answers.push((token, Reply::Found(Found::Value(encode_value(answer).ok()))));
+        let encoded_answer = encode_value(answer).ok();
+        self.0.answers.push((token, Reply::Found(Found::Value(encoded_answer))));
     }
 
     /// Responds to the query that `token` identifies with the result of `read`. If `read` panics, only this query

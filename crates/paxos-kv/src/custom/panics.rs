@@ -11,11 +11,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 ///
 /// If the code panics. The error is the panic message.
 pub fn catch_panic<T>(action: impl FnOnce() -> T) -> Result<T, String> {
+    // A panic can't be caught in a build that aborts on panic. Restore the flag afterwards, because calls may nest.
     let was_catching = IS_CATCHING.replace(cfg!(panic = "unwind"));
     let result = catch_unwind(AssertUnwindSafe(action));
     IS_CATCHING.set(was_catching);
 
     result.map_err(|payload| {
+        // The payload of `panic!` is a `String` or a `&str`.
         let message = payload.downcast_ref::<String>().map(String::as_str).or_else(|| payload.downcast_ref().copied());
         message.unwrap_or("a panic without a message").into()
     })

@@ -1,4 +1,5 @@
 //! Describes the state machine versions that a node's program contains, and checks that changes to them are compatible.
+//! The checks compare each type's *layout*, which is the structure of its binary encoding.
 
 use alloc::{collections::BTreeMap, format, string::String};
 
@@ -10,6 +11,7 @@ use super::layout::Layout;
 /// for a program whose library is too old to report this information, and counts as version 1.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Program {
+    /// The layouts of the types, by version.
     pub(super) types: BTreeMap<u32, Types>,
 }
 
@@ -41,8 +43,10 @@ impl Program {
     /// that gives the reason and the fix.
     #[must_use]
     pub fn mistake(&self) -> Option<String> {
-        self.types.values().zip(self.types.iter().skip(1)).find_map(|(old, (version, new))| {
-            let (kind, difference) = old.first_conflict(new, true)?;
+        let forbid_removal = true;
+        let mut consecutive_versions = self.types.values().zip(self.types.iter().skip(1));
+        consecutive_versions.find_map(|(old, (version, new))| {
+            let (kind, difference) = old.first_conflict(new, forbid_removal)?;
             Some(format!(
                 "the {kind} of version {version} do not extend those of version {}: {difference}. \
                  {APPEND_VARIANTS_HINT}",
@@ -55,15 +59,16 @@ impl Program {
     /// the same bytes differently, returns a message that gives the reason and the fix.
     #[must_use]
     pub fn conflict(&self, other: &Self) -> Option<String> {
+        let forbid_removal = false; // either program may be the one with the extra variants
         self.types.iter().find_map(|(version, new)| {
             let old = other.types.get(version)?;
-            if let Some((kind, difference)) = old.first_conflict(new, false) {
+            if let Some((kind, difference)) = old.first_conflict(new, forbid_removal) {
                 return Some(format!(
                     "the {kind} of version {version} have changed: {difference}. {APPEND_VARIANTS_HINT}"
                 ));
             }
 
-            let difference = old.state.first_conflict(&new.state, false)?;
+            let difference = old.state.first_conflict(&new.state, forbid_removal)?;
             Some(format!("the state of version {version} has changed: {difference}. {RAISE_VERSION_HINT}"))
         })
     }
@@ -71,7 +76,7 @@ impl Program {
 
 impl Types {
     /// Finds the first conflict in the types that clients use. Returns the kind of type and a description of the
-    /// difference.
+    /// difference. If `forbid_removal` is set, `new` must keep all the enum variants.
     fn first_conflict(&self, new: &Self, forbid_removal: bool) -> Option<(&'static str, String)> {
         let layouts = [
             ("commands", &self.commands, &new.commands),

@@ -1,8 +1,8 @@
 //! Writes a state machine to a snapshot, and verifies that the snapshot restores the same state.
 //!
-//! Each part is decoded as soon as it has been written, and is joined to the earlier parts. The final result must equal
-//! the original state. If it doesn't, the node stops before the snapshot replaces the log, so that a fixed program can
-//! still read all the data.
+//! A large state is split into *parts* by [`StateMachine::part`]. Each part is decoded as soon as it has been written,
+//! and is joined to the earlier parts. The final result must equal the original state. If it doesn't, the node stops
+//! before the snapshot replaces the log, so that a fixed program can still read all the data.
 
 use alloc::{format, string::String, vec::Vec};
 use core::{any::type_name, fmt::Display};
@@ -85,6 +85,8 @@ impl<M: StateMachine> SnapshotWriter<M> {
 }
 
 impl<M: StateMachine> PartWriter<M> {
+    /// Appends `part` to `out`, joins it to the restored state and fetches the next part. Panics if the parts never
+    /// end.
     fn write(&mut self, part: M, out: &mut Vec<u8>) {
         let len_before = out.len();
         let decoded: M = decode_part(append_part(out, &part));
@@ -164,6 +166,7 @@ fn decode_part<M: StateMachine>(bytes: &[u8]) -> M {
         .unwrap_or_else(|error| abort_snapshot::<M>(format_args!("cannot be restored: {error}"), NO_FIELD_NAMES_HINT))
 }
 
+/// Stops the node with a message that gives the problem and its remedy.
 fn abort_snapshot<M>(problem: impl Display, remedy: impl Display) -> ! {
     panic!(
         "{} {problem}. {remedy}. This snapshot has not replaced the log, so you can start the fixed program with the \

@@ -1,5 +1,6 @@
-//! Tracks which program each member is running, so that the leader can decide when to switch versions and which
-//! commands are safe to propose.
+//! Tracks which program each member is running, so that the leader can decide when to switch to a new version of the
+//! state machine and which commands are safe to propose. A *program* describes the versions that a node's executable
+//! contains. A member is *silent* if it didn't respond to the latest survey.
 
 use alloc::collections::BTreeMap;
 use core::fmt;
@@ -93,10 +94,12 @@ impl Survey {
 
         // If this node can't decode the command, check only whether each node can decode it by itself.
         self.nodes_where(|node, _| {
-            command_layout(node).is_some_and(|theirs| !own_layout.unwrap_or(theirs).decodes_same_as(theirs, command))
+            command_layout(node)
+                .is_some_and(|node_layout| !own_layout.unwrap_or(node_layout).decodes_same_as(node_layout, command))
         })
     }
 
+    /// Returns the members for which `predicate` holds, given their ID and program.
     fn nodes_where(&self, predicate: impl Fn(NodeId, &Program) -> bool) -> NodeSet {
         self.programs.iter().filter(|(node, program)| predicate(**node, program)).map(|(node, _)| *node).collect()
     }

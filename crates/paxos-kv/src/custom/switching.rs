@@ -1,4 +1,7 @@
 //! Decides when a state machine switches to a new version, and which commands the leader rejects until then.
+//!
+//! A *switch* is the log command that puts a version into effect on all nodes. The leader bases its decisions on a
+//! *survey*, an encoded report on the versions that the members' programs contain.
 
 use alloc::borrow::Cow;
 
@@ -30,7 +33,8 @@ impl<M: StateMachine, P> Custom<M, P> {
         if self.is_version_undecided() { Cow::Owned(Versioned::initial(1)) } else { Cow::Borrowed(&self.state) }
     }
 
-    /// Returns the switch that the leader should propose now, if any.
+    /// Returns the switch that the leader should propose now, if any. Without a survey, only an empty log is switched,
+    /// to this program's version.
     pub(super) fn due_switch(&self, survey: &[u8]) -> Option<Switch> {
         let switch = match Survey::decode(survey) {
             Some(survey) => survey.allowed_switch(self.is_log_empty()),
@@ -50,6 +54,7 @@ impl<M: StateMachine, P> Custom<M, P> {
         } else if version > self.state.version && !only_if_empty {
             self.state.upgrade_to(version);
         }
+        // Stop the node now if it can't run the version that is in effect.
         self.state.in_effect_mut().unwrap_or_else(|problem| panic!("{problem}"));
     }
 
@@ -85,23 +90,29 @@ impl<M: StateMachine, P> Custom<M, P> {
 
     /// Tells a client which nodes caused its operation to be rejected. The response contains an `Option<Outdated>`.
     pub(super) fn explain_rejection(&self, query: &RejectionQuery, survey: &[u8]) -> Reply {
-        let in_effect = self.state.version;
-        let wanted = query.version;
-        if in_effect < wanted && self.due_switch(survey).is_some() {
+        let active_version = self.state.version;
+        let client_version = query.version;
+        if active_version < client_version && self.due_switch(survey).is_some() {
             return Reply::Busy;
         }
 
-        let nodes = Survey::decode(survey).and_then(|survey| match query.operation.borrowed() {
+        let outdated_nodes = Survey::decode(survey).and_then(|survey| match query.operation.borrowed() {
+            // A query that the active version can decode isn't held up by any node.
             Operation::Read(read) if self.can_decode_query(&read) => None,
-            _ if in_effect < wanted => Some(survey.nodes_blocking(wanted)),
-            Operation::Custom { command } => Some(survey.nodes_misreading(in_effect, strip_name_hash(command))),
+            _ if active_version < client_version => Some(survey.nodes_blocking(client_version)),
+            Operation::Custom { command } => Some(survey.nodes_misreading(active_version, strip_name_hash(command))),
             _ => None,
         });
 
-        let outdated = nodes.filter(|nodes| !nodes.is_empty()).map(|nodes| Outdated { nodes, in_effect, wanted });
+        let outdated = outdated_nodes.filter(|nodes| !nodes.is_empty()).map(|nodes| Outdated {
+            nodes,
+            in_effect: active_version,
+            wanted: client_version,
+        });
         Reply::Found(Found::Value(encode_value(&outdated).ok()))
     }
 
+    /// Whether the version in effect can decode `query` without panicking.
     pub(super) fn can_decode_query(&self, query: &Query<&[u8]>) -> bool {
         catch_panic(|| self.state.current().can_decode_query(query)) == Ok(true)
     }

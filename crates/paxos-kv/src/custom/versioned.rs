@@ -3,6 +3,9 @@
 //! An upgraded node keeps running the earlier type until the log raises the version. It therefore has the same states,
 //! responses and snapshots as a node that hasn't been upgraded, and an old log keeps its meaning. The idea comes from
 //! the machine versions in RabbitMQ's `ra` library.
+//!
+//! The versions form a chain: a [`Versioned`] holds the `Versioned` of the previous type behind a trait object. This
+//! file also implements the type-erased traits from `erased.rs`.
 
 use alloc::{borrow::Cow, boxed::Box, format, string::String, vec::Vec};
 use core::panic::{RefUnwindSafe, UnwindSafe};
@@ -36,6 +39,7 @@ impl Program {
     #[must_use]
     pub fn of<M: StateMachine>() -> Self {
         let types_of = |version| Some((version, Versioned::<M>::initial(version).in_effect()?.types()));
+        // Go back from the newest version for as long as the program still contains the type.
         Self { types: (1..=M::VERSION).rev().map_while(types_of).collect() }
     }
 }
@@ -66,7 +70,8 @@ impl<M: StateMachine> Versioned<M> {
     /// Returns the initial state of `version`.
     pub(super) fn initial(version: u32) -> Self {
         const { assert!(M::VERSION > 0, "VERSION must be at least 1") };
-        let mut earlier = M::upgrade().0.filter(|_| version < M::VERSION);
+        let Upgrade(previous_version) = M::upgrade();
+        let mut earlier = previous_version.filter(|_| version < M::VERSION);
         if let Some(earlier) = &mut earlier {
             earlier.reset_to(version);
         }
@@ -76,6 +81,7 @@ impl<M: StateMachine> Versioned<M> {
     /// Upgrades the state to `version`, one version at a time.
     pub(super) fn upgrade_to(&mut self, version: u32) {
         self.version = version;
+        // Either convert the earlier state to `M`, or upgrade it to a version in between.
         if let Some(earlier) = self.earlier.take_if(|_| version >= M::VERSION) {
             self.newest = earlier.into_upgraded();
         }
@@ -153,7 +159,8 @@ impl<Old: StateMachine, M: StateMachine> EarlierVersion<M> for PreviousVersion<O
 
     fn into_upgraded(mut self: Box<Self>) -> M {
         self.state.upgrade_to(Old::VERSION);
-        self.convert.0(self.state.newest)
+        let Function(convert) = self.convert;
+        convert(self.state.newest)
     }
 
     fn cloned(&self) -> Box<dyn EarlierVersion<M>> {

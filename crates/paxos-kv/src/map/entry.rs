@@ -1,4 +1,5 @@
-//! The entry API of [`Map`], which mirrors that of `BTreeMap`.
+//! The entry API of [`Map`], which mirrors that of `BTreeMap`. An entry holds only the map and a key, so each access
+//! looks the key up again.
 
 use core::mem;
 
@@ -39,12 +40,14 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
 
     /// Returns the entry with the lowest key, for in-place modification or removal.
     pub fn first_entry(&mut self) -> Option<OccupiedEntry<'_, K, V>> {
-        Some(OccupiedEntry { key: self.first_key_value()?.0.clone(), map: self })
+        let (key, _) = self.first_key_value()?;
+        Some(OccupiedEntry { key: key.clone(), map: self })
     }
 
     /// Returns the entry with the highest key, for in-place modification or removal.
     pub fn last_entry(&mut self) -> Option<OccupiedEntry<'_, K, V>> {
-        Some(OccupiedEntry { key: self.last_key_value()?.0.clone(), map: self })
+        let (key, _) = self.last_key_value()?;
+        Some(OccupiedEntry { key: key.clone(), map: self })
     }
 }
 
@@ -118,7 +121,8 @@ impl<'a, K: Ord + Clone, V: Clone> VacantEntry<'a, K, V> {
 impl<'a, K: Ord + Clone, V: Clone> OccupiedEntry<'a, K, V> {
     /// Returns the key that is stored in the map.
     pub fn key(&self) -> &K {
-        self.map.get_key_value(&self.key).expect(OCCUPIED_MESSAGE).0
+        let (stored_key, _) = self.map.get_key_value(&self.key).expect(OCCUPIED_MESSAGE);
+        stored_key
     }
 
     /// Returns the entry's value.
@@ -143,7 +147,8 @@ impl<'a, K: Ord + Clone, V: Clone> OccupiedEntry<'a, K, V> {
 
     /// Removes the entry and returns its value.
     pub fn remove(self) -> V {
-        self.remove_entry().1
+        let (_, value) = self.remove_entry();
+        value
     }
 
     /// Removes the entry and returns its key and value.

@@ -1,4 +1,5 @@
-//! Iterators over a [`Map`]. They all yield entries in key order.
+//! Iterators over a [`Map`]. The map stores its entries in sorted chunks, and each iterator walks through these in
+//! turn, so it yields the entries in key order. The mutable iterators first copy any chunk that is shared with a clone.
 
 use alloc::{
     collections::{BTreeMap, btree_map},
@@ -84,12 +85,15 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
     where
         K: Borrow<Q>,
     {
-        let bounds = (range.start_bound(), range.end_bound());
-        let chunk_bound = self.first_chunk_bound(bounds.0).cloned();
-        let mut chunks = self.chunks_mut().range_mut::<Q, _>((chunk_bound.as_ref().map(K::borrow), bounds.1));
+        let bounds @ (lower_bound, upper_bound) = (range.start_bound(), range.end_bound());
+        let chunk_bound = self.first_chunk_bound(lower_bound).cloned();
+        let mut chunks = self.chunks_mut().range_mut::<Q, _>((chunk_bound.as_ref().map(K::borrow), upper_bound));
+
+        // Only the first and last chunks can contain keys outside the range, so trim these two.
         let [first, last] = [chunks.next(), chunks.next_back()]
             .map(|chunk| chunk.map(|(_, chunk)| Arc::make_mut(chunk).range_mut::<Q, _>(bounds)).unwrap_or_default());
-        first.chain(chunks.flat_map(|(_, chunk)| Arc::make_mut(chunk).iter_mut())).chain(last)
+        let middle = chunks.flat_map(|(_, chunk)| Arc::make_mut(chunk).iter_mut());
+        first.chain(middle).chain(last)
     }
 
     /// Returns the entries within `bounds`. Only the first and last chunks can contain keys outside the bounds. Both
@@ -101,13 +105,17 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
     where
         K: Borrow<Q>,
     {
-        let mut chunks = self.chunks.range::<Q, _>((self.first_chunk_bound(bounds.0).map(K::borrow), bounds.1));
+        let (lower_bound, upper_bound) = bounds;
+        let chunk_bound = self.first_chunk_bound(lower_bound);
+        let mut chunks = self.chunks.range::<Q, _>((chunk_bound.map(K::borrow), upper_bound));
+
         let [first, last] = [chunks.next(), chunks.next_back()]
             .map(|chunk| chunk.map(|(_, chunk)| chunk.range::<Q, _>(bounds)).unwrap_or_default());
-        first.chain(chunks.flat_map(|(_, chunk)| chunk.iter())).chain(last)
+        let middle = chunks.flat_map(|(_, chunk)| chunk.iter());
+        first.chain(middle).chain(last)
     }
 
-    /// Returns the lower bound in `chunks` of the chunks that may contain keys from `start` onwards.
+    /// Returns the bound at which a search of `chunks` must start in order to find all keys from `start` onwards.
     fn first_chunk_bound<Q: Ord + ?Sized>(&self, start: Bound<&Q>) -> Bound<&K>
     where
         K: Borrow<Q>,
@@ -144,6 +152,7 @@ pub struct IntoIter<K, V> {
     len: usize,
 }
 
+/// A run of consecutive entries, which clones of a map share.
 type Chunk<K, V> = Arc<BTreeMap<K, V>>;
 /// Flattens an iterator over chunks into an iterator over their entries.
 type FlattenChunks<Chunks, Entries> = FlatMap<Chunks, Entries, fn(<Chunks as Iterator>::Item) -> Entries>;

@@ -1,8 +1,9 @@
 //! Splits a map into parts for a snapshot, and joins the parts back together.
 //!
-//! To verify a snapshot, a node splits the map into parts, joins them and compares the result with the original.
-//! Joining unmodified parts yields the very chunks that they were cut from, so the result needs little memory and is
-//! fast to compare and drop.
+//! To verify a snapshot, a node splits the map into parts, joins them and compares the result with the original. A map
+//! stores its entries in shared *chunks*, and a part remembers the *origin* of its first and last chunks, which may be
+//! only fragments. Joining unmodified parts therefore yields the very chunks that they were cut from, so the result
+//! needs little memory and is fast to compare and drop.
 
 use alloc::sync::{Arc, Weak};
 use core::ops::Bound;
@@ -15,8 +16,8 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
     /// reproduces this map.
     #[must_use]
     pub fn part(&self, after: Option<&Self>, max_entries: usize) -> Option<Self> {
-        let last_entry = after.and_then(|previous| previous.chunks.last_key_value()?.1.last_key_value());
-        let last_key = last_entry.map(|(key, _)| key);
+        // Resume after the previous part's last key, in the chunk that covers that key.
+        let last_key = after.and_then(Self::last_key_value).map(|(key, _)| key);
         let start = last_key.map_or(Bound::Unbounded, Bound::Excluded);
         let first_chunk = last_key.and_then(|key| self.chunks.range(..=key).next_back());
         let chunk_bound = first_chunk.map_or(Bound::Unbounded, |(chunk_key, _)| Bound::Included(chunk_key));
@@ -67,12 +68,14 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         {
             let first_chunk = first_chunk.remove();
             self.len += first_chunk.len();
+            // If the two fragments add up to their whole origin, reuse that chunk.
             match origin.filter(|origin| origin.len() == last_chunk.len() + first_chunk.len()) {
                 Some(origin) => *last_chunk = origin,
                 None => Arc::make_mut(last_chunk).extend(Arc::unwrap_or_clone(first_chunk)),
             }
         }
 
+        // If all of `other` was merged into a chunk with a different origin, the last chunk has no single origin.
         let has_mixed_origins = other.chunks.is_empty() && !self.last_chunk_origin.ptr_eq(&other.last_chunk_origin);
         for chunk in other.chunks.into_values() {
             self.push_chunk(chunk);
@@ -94,6 +97,7 @@ mod tests {
         for part_len in [1, 100, 128, 200, 1_000, usize::MAX] {
             let parts =
                 || core::iter::successors(map.part(None, part_len), |previous| map.part(Some(previous), part_len));
+            // Every part except the last must be full.
             assert!(parts().map(|part| part.len()).eq([(); 2_000].chunks(part_len).map(<[()]>::len)));
 
             let mut joined = Map::new();
@@ -111,7 +115,9 @@ mod tests {
                     }
                     modified.append(part);
                 }
-                assert!(modified != map && modified.get(&key) == Some(&u32::MAX) && modified.iter().count() == 2_000);
+                assert_ne!(modified, map);
+                assert_eq!(modified.get(&key), Some(&u32::MAX));
+                assert_eq!(modified.iter().count(), 2_000);
             }
         }
     }
@@ -128,7 +134,7 @@ mod tests {
         for step in 0..20_000_u64 {
             // Pick a key with a linear congruential generator.
             rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-            let sample = rng_state >> 33;
+            let sample = rng_state >> 33; // the high bits are the most random
             let key = if sample.is_multiple_of(997) { String::new() } else { format!("{}", sample % 3_000) };
 
             // Alternate between phases that only insert and phases that mostly remove.
@@ -142,6 +148,7 @@ mod tests {
             assert_eq!(actual, expected);
             assert_eq!((map.len(), map.get(&*key)), (model.len(), model.get(&key)));
 
+            // Periodically compare all entries, split and rejoin the map, and keep a clone.
             if step.is_multiple_of(1_000) {
                 assert!(map.iter().eq(model.iter()) && map.from(&*key).eq(model.range(key.clone()..)));
 
@@ -157,9 +164,9 @@ mod tests {
         }
 
         assert!(clones.iter().all(|(map, model)| map.iter().eq(model.iter())));
-        assert!(
-            map.chunks.len() * MAX_CHUNK_ENTRIES > 1_000
-                && map.chunks.values().all(|chunk| chunk.len() <= MAX_CHUNK_ENTRIES)
-        );
+
+        // The test must have used several chunks, and none may be overfull.
+        assert!(map.chunks.len() * MAX_CHUNK_ENTRIES > 1_000);
+        assert!(map.chunks.values().all(|chunk| chunk.len() <= MAX_CHUNK_ENTRIES));
     }
 }

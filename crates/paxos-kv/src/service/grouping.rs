@@ -21,6 +21,8 @@ impl<R: Log, S: State> Service<R, S> {
     pub(super) fn step_grouped(&mut self, events: impl IntoIterator<Item = EventOf<Self>>, out: &mut EffectsOf<Self>) {
         for (event_count, event) in (1..).zip(events) {
             match event {
+                // Only queue commands and reads. Any other event, and every `MAX_GROUP_EVENTS`th one, takes a full
+                // step.
                 Event::Request(Request::Client { token, ask: ask @ (Ask::Execute(_) | Ask::Read(_)) })
                     if event_count % MAX_GROUP_EVENTS != 0 =>
                 {

@@ -17,9 +17,10 @@ impl<R: Log + Changeable, S: State> Service<R, S> {
 }
 
 impl<R: Log, S: State> Service<R, S> {
-    /// Returns the response to [`Ask::Members`](crate::Ask::Members).
+    /// Returns the response to [`Ask::Members`](crate::Ask::Members): the replica's report, or a rejection if the
+    /// membership is fixed.
     pub(super) fn membership_reply(&self) -> Reply {
-        let report = self.membership_reporter.and_then(|reporter| reporter.0(&self.replica));
+        let report = self.membership_reporter.and_then(|Function(report_on)| report_on(&self.replica));
         report.map_or(Reply::Objection(Objection::Fixed), |report| Reply::Members(Box::new(report)))
     }
 
@@ -33,11 +34,13 @@ impl<R: Log, S: State> Service<R, S> {
             return Some(Reply::NotLeader { leader: self.leader });
         }
 
+        // If the caller measures how far each node lags, every live node counts as ready. Otherwise estimate readiness.
         let ready_nodes = if self.tuning.0.measured { report.alive } else { report.ready() };
         if let Err(objection) = report.check_with(&members, ready_nodes) {
             return Some(Reply::Objection(objection));
         }
 
+        // Keep the current note on the members' roles, unless the change brings its own.
         Roles::carry(&report.configuration.members, &mut members);
         let batch = Batch::of_change(&Change::To(members));
         if self.queue.push_change(token, batch) { None } else { Some(Reply::Busy) }

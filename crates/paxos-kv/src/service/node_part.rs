@@ -1,4 +1,5 @@
-//! Calls into the state's node-local part (see `State::Part`) and performs the actions that it requests.
+//! Calls into the state's node-local *part* and performs the actions that it requests. The part (`State::Part`) is
+//! unreplicated data that can defer responses, set timers and propose operations.
 
 use paxos_process::{EffectsOf, TimerOp};
 
@@ -6,7 +7,8 @@ use super::{Log, Service};
 use crate::{Actions, Output, Query, Reply, State};
 
 impl<R: Log, S: State> Service<R, S> {
-    /// Responds to a query, unless the node-local part takes over the response.
+    /// Responds to a query, unless the node-local part takes over the response. `is_confirmed` is true for a
+    /// linearizable read, whose leader has been confirmed, and false for a stale one.
     pub(super) fn serve_read(&mut self, token: u64, query: &Query, is_confirmed: bool, out: &mut EffectsOf<Self>) {
         let query = query.borrowed();
         if let Err(failure) = query.check() {
@@ -32,7 +34,8 @@ impl<R: Log, S: State> Service<R, S> {
         result
     }
 
-    /// Sends the part's responses and sets its timers. Its operations are proposed only if this node is the leader.
+    /// Sends the part's responses and sets its timers. Its operations are proposed only if this node is the leader and
+    /// the members' program versions allow them. Otherwise they are dropped.
     pub(super) fn perform_actions(&mut self, actions: Actions<S::Timer>, out: &mut EffectsOf<Self>) {
         let Actions { operations, answers, timers } = actions;
         out.outputs.extend(answers.into_iter().map(|(token, reply)| Output::Answer { token, reply }));

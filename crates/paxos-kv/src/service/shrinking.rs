@@ -28,6 +28,7 @@ impl ShrinkTracker {
     pub(super) fn record_size(&mut self, bytes: usize, options: &Options) -> bool {
         let bytes = bytes as u64;
         let min_drop_bytes = (options.compact_after / 8).max(1);
+        // A drop by a third of the current size is a drop by a quarter of the peak.
         let has_shrunk = self.peak_bytes >= bytes + (bytes / 3).max(min_drop_bytes);
 
         if has_shrunk {
@@ -40,7 +41,8 @@ impl ShrinkTracker {
     }
 }
 
-/// While the state is small, the tracker adds nothing to the hash, so that the hashes in saved searches stay valid.
+/// Hashes nothing while the state is small, which keeps the state hashes that earlier model checker searches have saved
+/// valid.
 impl Hash for ShrinkTracker {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if *self != Self::INITIAL {

@@ -1,4 +1,8 @@
 //! Decides when to take a snapshot, writes it incrementally, and installs snapshots that the replica delivers.
+//!
+//! Each step may process only as many bytes as the snapshot *budget* allows. Writing is followed by *sharing*, which
+//! points the store's unchanged values at the snapshot's memory. A snapshot is *urgent* if the state's shrinking
+//! triggered it.
 
 use paxos_messages::{Bytes, Slot};
 use paxos_process::EffectsOf;
@@ -56,7 +60,9 @@ impl<R: Log, S: State> Service<R, S> {
     /// until then, so for a large store the threshold is only a third of the snapshot's size.
     pub(super) fn threshold_after(&self, snapshot: &Bytes) -> u64 {
         let size = snapshot.len() as u64;
-        self.options.compact_after.max((4 * size).min(MAX_SMALL_SNAPSHOT_GAP_BYTES)).max(size / 3)
+        let small_store_threshold = (4 * size).min(MAX_SMALL_SNAPSHOT_GAP_BYTES);
+        let large_store_threshold = size / 3;
+        self.options.compact_after.max(small_store_threshold).max(large_store_threshold)
     }
 
     /// Spends the snapshot budget. Starts a snapshot once enough bytes have been applied, and returns it when it is
@@ -71,6 +77,7 @@ impl<R: Log, S: State> Service<R, S> {
         self.snapshot_sharing.take_if(|sharing| !sharing.advance(&mut self.machine, budget));
         let is_due = self.snapshot_writer.is_some() || self.bytes_since_snapshot >= self.snapshot_threshold;
         if self.snapshot_sharing.is_some() || !is_due {
+            // An urgent snapshot stays urgent until its sharing has finished too.
             self.shrink_tracker.is_snapshot_urgent &= self.snapshot_sharing.is_some();
             return None;
         }

@@ -1,4 +1,5 @@
-//! Measures time without a clock, which limits how long clients wait for an outcome after this node loses leadership.
+//! Handles the loss of leadership, and measures time without a clock. A former leader's proposed batches are *orphans*,
+//! which may still be chosen. Their clients wait for a few *ticks* and are then told that the outcome is unknown.
 
 use paxos_messages::multi::Heartbeat;
 use paxos_process::{EffectsOf, Event, EventOf};

@@ -12,7 +12,7 @@ use crate::State;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct UnhashedTuning(pub(super) Tuning);
 
-/// Hashes nothing, so that the service hashes in saved searches stay valid.
+/// Hashes nothing, which keeps the state hashes that earlier model checker searches have saved valid.
 impl Hash for UnhashedTuning {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
@@ -25,9 +25,9 @@ impl<R: Log + Tunable, S: State> Tunable for Service<R, S> {
 }
 
 impl<R: Log, S: State> Service<R, S> {
-    /// Declares that the driver measures which nodes are ready to vote, and itself rejects any membership change that
-    /// depends on other nodes. Without this call, the service [estimates](paxos_members::Report::ready) readiness from
-    /// the number of slots that each node is missing.
+    /// Declares that the driver, which runs this service, measures which nodes are ready to vote and rejects any
+    /// membership change that depends on unready ones. Without this call, the service
+    /// [estimates](paxos_members::Report::ready) readiness from the number of slots that each node is missing.
     #[must_use]
     pub fn measured(mut self) -> Self {
         self.tuning.0.measured = true;

@@ -1,5 +1,5 @@
-//! Upgrades the state to a new version. The driver sends a *survey* of the program versions that the members run, and
-//! the state uses it to decide when to upgrade and which requests to reject.
+//! Upgrades the state to a new version. The driver, which runs the service, sends it a *survey* of the program versions
+//! that the members run. The state uses the survey to decide when to upgrade and which requests to reject.
 
 use paxos_messages::Bytes;
 
@@ -7,6 +7,7 @@ use super::{INTERNAL_TOKEN, Log, Service};
 use crate::{Ask, Command, Operation, Reply, SessionId, State};
 
 impl<R: Log, S: State> Service<R, S> {
+    /// Stores the latest survey, which may make an upgrade due.
     pub(super) fn on_survey(&mut self, survey: Bytes) {
         self.survey = Some(survey);
         self.propose_upgrade_if_due();
@@ -15,7 +16,7 @@ impl<R: Log, S: State> Service<R, S> {
     /// Returns an immediate response if this node is the leader and the members' program versions prevent it from
     /// serving the request.
     pub(super) fn intercept(&mut self, ask: &Ask) -> Option<Reply> {
-        self.leading_ballot?;
+        self.leading_ballot?; // only the leader intercepts requests
 
         let operation = match ask {
             Ask::Execute(Command::Do { operation: operation @ Operation::Custom { .. }, .. }) => operation.borrowed(),

@@ -24,6 +24,7 @@ pub(super) struct Window {
     estimated_response_bytes: usize,
 }
 
+/// An operation in the window, with the size that it counts towards the limits.
 enum OperationState {
     Unfinished { command_bytes: usize },
     Finished { response_bytes: usize },
@@ -55,9 +56,9 @@ impl Window {
     /// any operation.
     pub(super) fn try_start(&mut self, command_bytes: usize) -> Option<u64> {
         let position = self.operations.len() as u64;
-        let projected_bytes = self.response_bytes + self.unfinished_count * self.estimated_response_bytes;
+        let projected_response_bytes = self.response_bytes + self.unfinished_count * self.estimated_response_bytes;
         let is_full = position >= WINDOW
-            || projected_bytes > MAX_SESSION_RESPONSE_BYTES
+            || projected_response_bytes > MAX_SESSION_RESPONSE_BYTES
             || self.command_bytes >= MAX_UNFINISHED_COMMAND_BYTES;
         if is_full {
             return None;
@@ -77,8 +78,8 @@ impl Window {
 
         let response_bytes = match completion {
             Completion::Responded(bytes) => {
-                self.estimated_response_bytes =
-                    bytes.max(self.estimated_response_bytes - self.estimated_response_bytes.div_ceil(8));
+                let decayed_estimate = self.estimated_response_bytes - self.estimated_response_bytes.div_ceil(8);
+                self.estimated_response_bytes = bytes.max(decayed_estimate);
                 bytes
             }
             // The store stays full until the earlier responses are acknowledged. This size blocks all new operations

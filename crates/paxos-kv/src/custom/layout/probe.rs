@@ -61,6 +61,7 @@ type ProbeResult<T> = Result<T, Error>;
 /// The fake deserialiser. It records the fields of one layout during one pass.
 struct Probe<'a> {
     fields: &'a mut Vec<Field>,
+    /// The index in `fields` of the next field that the type asks for.
     next_index: usize,
     /// The type names of the collections and enums that contain these fields.
     enclosing_types: &'a [&'static str],
@@ -101,13 +102,14 @@ impl Probe<'_> {
     }
 }
 
+/// Returns the error that ends a pass and leaves the rest of the layout unknown.
 fn unknown_layout<T>() -> ProbeResult<T> {
     Err(Error::custom("unknown layout"))
 }
 
 /// Returns the field for a string or byte array: a 64-bit count followed by single bytes.
 fn byte_string_field() -> Field {
-    Field::Counted(8, Layout { fields: [Field::Number(1)].into(), is_whole: true })
+    Field::Counted(LENGTH_BYTES, Layout { fields: [Field::Number(1)].into(), is_whole: true })
 }
 
 /// Implements the `Deserializer` methods for primitive types. Each line gives a method, the field that it records and
@@ -175,17 +177,18 @@ impl<'de> Deserializer<'de> for &mut Probe<'_> {
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> ProbeResult<V::Value> {
-        self.probe_counted(1, |probe| visitor.visit_some(probe))
+        self.probe_counted(OPTION_TAG_BYTES, |probe| visitor.visit_some(probe))
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> ProbeResult<V::Value> {
-        self.probe_counted(8, |probe| visitor.visit_seq(Elements { probe, remaining: 1 }))
+        self.probe_counted(LENGTH_BYTES, |probe| visitor.visit_seq(Elements { probe, remaining: 1 }))
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> ProbeResult<V::Value> {
-        self.probe_counted(8, |probe| visitor.visit_map(Elements { probe, remaining: 1 }))
+        self.probe_counted(LENGTH_BYTES, |probe| visitor.visit_map(Elements { probe, remaining: 1 }))
     }
 
+    /// Records an enum's variants and probes one of them.
     fn deserialize_enum<V: Visitor<'de>>(self, _: &str, names: &[&str], visitor: V) -> ProbeResult<V::Value> {
         let enclosing_types = self.enclosing_types_with::<V::Value>();
         // A recursive enum can't be probed any deeper, so its variants count as visited.
@@ -292,3 +295,7 @@ impl<'de> VariantAccess<'de> for &mut Probe<'_> {
 
 /// The maximum number of passes. The layout of a type with more variants than this is only partly discovered.
 const MAX_PASSES: usize = 2_000;
+/// The width of the encoded length of a string or collection.
+const LENGTH_BYTES: u8 = 8;
+/// The width of an option's tag, which serves as a count of 0 or 1.
+const OPTION_TAG_BYTES: u8 = 1;
