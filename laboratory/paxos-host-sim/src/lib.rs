@@ -9,8 +9,8 @@
 //!
 //! - `setup.rs` defines a run, and `checker.rs` contains the checks applied to it.
 //! - `operator.rs` drives the run by playing the operator, while the clients in `users.rs` read and write concurrently.
-//! - `node.rs` holds a node's state. `lifecycle.rs` starts the node, `links.rs` connects it, `driver.rs` runs its
-//!   replica (`replica.rs`), and `requests.rs` responds to its clients.
+//! - `node.rs` holds a node's state. `lifecycle.rs` starts the node, `discovery.rs` queries its peers, `links.rs`
+//!   connects it, `driver.rs` runs its replica (`replica.rs`), and `requests.rs` responds to its clients.
 //! - `client.rs` finds the leader, and `tools.rs` implements the operator's commands.
 //! - `world.rs` simulates the network, and `clock.rs` provides virtual time.
 //! - `mutant.rs` reverts three bug fixes, to test that the simulation finds those bugs.
@@ -18,6 +18,7 @@
 mod checker;
 mod client;
 mod clock;
+mod discovery;
 mod driver;
 mod lifecycle;
 mod links;
