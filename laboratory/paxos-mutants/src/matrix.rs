@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, fmt, iter, ops::Range};
 use crate::{
     Counterexample, Exposure, GoldenResults, Mutant, ScriptResult, clients, panics::catch_panic, replay,
     replay_golden_scripts, replay_with_mutant, search_disk_runs, shortest_run, simulation::simulate,
-    timed::simulate_timed, unit, wrong_disk::simulate_disk,
+    timed::simulate_timed, unit::failing_unit_tests, wrong_disk::simulate_disk,
 };
 
 /// A layer of tests. The layers range from testing a single node to checking the responses that clients receive.
