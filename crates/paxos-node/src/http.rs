@@ -1,4 +1,4 @@
-//! A small HTTP server that serves a node's metrics and the `paxos play` page.
+//! A small HTTP server that serves a node's metrics and the web page of the `paxos play` command.
 //!
 //! Requests are parsed by the `httparse` crate. Each connection carries one request and gets its own thread, because
 //! browsers also open connections on which they send nothing. The server waits only a few seconds for a client and
@@ -49,6 +49,7 @@ impl Request<'_> {
     /// Reads a request whose body has at most `max_body_bytes` bytes. If that limit is 0, the body is not read. The
     /// inner error is the status with which to reject the request.
     pub(crate) fn read(input: &mut impl Read, max_body_bytes: usize) -> io::Result<Result<Self, &'static str>> {
+        // Read until the request line and the headers are complete.
         let mut bytes = Vec::new();
         let (mut request, body_start) = loop {
             let mut headers = [EMPTY_HEADER; MAX_HEADERS];
@@ -103,10 +104,11 @@ impl Request<'_> {
         Self { method, path, headers, body: Vec::new(), connection: None }
     }
 
-    /// Returns whether the client is still connected and waiting for the response.
+    /// Returns whether the client is still connected and waiting for the response. Without a connection, returns false.
     #[must_use]
     pub fn is_awaited(&self) -> bool {
         let Some(connection) = self.connection else { return false };
+        // Peek without blocking. Reading zero bytes means that the client has closed the connection.
         let _ = connection.set_nonblocking(true);
         let is_closed = matches!(connection.peek(&mut [0]), Ok(0));
         let _ = connection.set_nonblocking(false);
@@ -185,7 +187,7 @@ impl Drop for Server {
         self.is_stopping.store(true, Relaxed);
         // The thread is blocked in `accept`, so connect to wake it. If that fails, it runs until the program exits.
         let is_awake = TcpStream::connect_timeout(&self.address, CLIENT_TIMEOUT).is_ok();
-        if let (true, Some(accept_thread)) = (is_awake, self.accept_thread.take()) {
+        if is_awake && let Some(accept_thread) = self.accept_thread.take() {
             let _ = accept_thread.join();
         }
     }
@@ -201,7 +203,8 @@ fn serve_connection(
     let (response, include_body) = match Request::read(&mut reader, max_body_bytes)? {
         Ok(request) => {
             let request = Request { connection: Some(connection), ..request };
-            // The handler can panic if one of a node's assertions fails, for example in a mutant.
+            // The handler can panic if one of a node's assertions fails, for example in a *mutant*, a protocol with a
+            // deliberate bug.
             let response = catch_unwind(AssertUnwindSafe(|| handler(&request)));
             let internal_error =
                 |_| Response::text("500 Internal Server Error", "The server failed while handling this request.\n");
@@ -216,7 +219,8 @@ fn serve_connection(
         "HTTP/1.1 {status}\r\nContent-Type: {kind}\r\nContent-Length: {length}\r\nConnection: close\r\n{headers}\r\n"
     );
     connection.set_write_timeout(Some(CLIENT_TIMEOUT))?;
-    connection.write_all((head + if include_body { &body } else { "" }).as_bytes())?;
+    let sent_body = if include_body { body.as_str() } else { "" };
+    connection.write_all((head + sent_body).as_bytes())?;
     connection.shutdown(Shutdown::Write)?;
 
     // Drain the connection. Closing it with unread bytes would make the operating system send a reset, and the client
@@ -226,7 +230,7 @@ fn serve_connection(
     Ok(())
 }
 
-/// Waits for more bytes and appends them to `bytes`.
+/// Waits for more bytes and appends them to `bytes`. Fails if the input has ended.
 fn read_more(input: &mut impl Read, bytes: &mut Vec<u8>) -> io::Result<()> {
     let mut buffer = [0; 16 << 10];
     match input.read(&mut buffer)? {
@@ -238,7 +242,8 @@ fn read_more(input: &mut impl Read, bytes: &mut Vec<u8>) -> io::Result<()> {
     }
 }
 
-/// Reads from a connection until a deadline. The first read moves the deadline to `CLIENT_TIMEOUT` from then.
+/// Reads from a connection until a deadline. Once the first bytes have arrived, the deadline is reset to
+/// [`CLIENT_TIMEOUT`] later.
 struct DeadlineReader<'a> {
     connection: &'a TcpStream,
     is_first_read: bool,
@@ -286,7 +291,8 @@ pub(crate) mod tests {
     /// Starts a server that echoes each request's method, path, host and body, and panics on the path `/fails`.
     fn echo_server() -> Server {
         let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
-        Server::start(listener, 10, |request| {
+        let max_body_bytes = 10;
+        Server::start(listener, max_body_bytes, |request| {
             assert!(request.path != "/fails", "on purpose");
             let Request { method, path, headers, body, .. } = request;
             let host = headers.get("host").map_or("", String::as_str);

@@ -46,17 +46,23 @@ pub struct Leases(Arc<SharedState>);
 struct SharedState {
     /// How long this node refuses to vote for another node after replying to a leader. Zero if leases are disabled.
     own_duration: Duration,
-    /// If the node starts in quarantine: when the quarantine ends, and the file in which to store the new lease
-    /// duration at that point.
-    quarantine: Option<(Instant, PathBuf)>,
+    /// Set if the node starts in quarantine.
+    quarantine: Option<StartupQuarantine>,
     followers: Mutex<Followers>,
 }
 
-/// What this node knows as a leaseholder.
+/// The quarantine of a node whose lease duration is shorter than before its restart.
+struct StartupQuarantine {
+    end: Instant,
+    /// The file in which to store the new lease duration once the quarantine is over.
+    file: PathBuf,
+}
+
+/// The state that limits this node's leases while it is the leader.
 #[derive(Default)]
 struct Followers {
-    /// The lease durations that the peers have reported, by incoming connection.
-    durations: BTreeMap<u64, Duration>,
+    /// The lease duration that the peer on each incoming connection has reported.
+    duration_by_connection: BTreeMap<u64, Duration>,
     /// The time by which all of this node's leases will have expired.
     latest_expiry: Option<Instant>,
 }
@@ -77,35 +83,35 @@ impl Leases {
     ///
     /// # Errors
     ///
-    /// Fails if the lease duration cannot be stored, because the node couldn't then honour its promise after a restart.
-    /// Fails with [`InvalidData`](io::ErrorKind::InvalidData) if the previous duration cannot be read.
+    /// Fails if a non-zero lease duration cannot be stored, because the node couldn't then honour its promise after a
+    /// restart. Fails with [`InvalidData`](io::ErrorKind::InvalidData) if the previous duration cannot be read.
     pub fn open(directory: impl AsRef<Path>, lease_duration: Duration, assumed_previous: Duration) -> io::Result<Self> {
         let file = directory.as_ref().join(FILE_NAME);
-        let stored = read_duration(&file)?;
-        let quarantine_length = required_quarantine(stored.unwrap_or(assumed_previous), lease_duration);
+        let stored_duration = read_duration(&file)?;
+        let quarantine_length = required_quarantine(stored_duration.unwrap_or(assumed_previous), lease_duration);
 
-        if quarantine_length.is_none() && stored != Some(lease_duration) {
+        if quarantine_length.is_none() && stored_duration != Some(lease_duration) {
             let store_result = store_duration(&file, lease_duration);
             if !lease_duration.is_zero() {
                 store_result?; // without leases, the file only spares the next start from waiting
             }
         }
 
-        let quarantine = quarantine_length.map(|length| (Instant::now() + length, file));
+        let quarantine = quarantine_length.map(|length| StartupQuarantine { end: Instant::now() + length, file });
         Ok(Self(Arc::new(SharedState { own_duration: lease_duration, quarantine, followers: Mutex::default() })))
     }
 
-    /// Returns the shortest lease duration of this node and all connected peers. Call this when setting a lease's
-    /// timer, because it also records when that lease will expire.
+    /// Returns how long a new lease may last, which is the shortest lease duration of this node and all connected
+    /// peers. Call this when setting a lease's timer, because it also records when that lease will expire.
     #[must_use]
     pub fn wait(&self) -> Duration {
         let mut followers = self.followers();
-        let shortest = followers.durations.values().copied().fold(self.0.own_duration, Duration::min);
+        let shortest = followers.duration_by_connection.values().copied().fold(self.0.own_duration, Duration::min);
         followers.latest_expiry = followers.latest_expiry.max(Some(Instant::now() + shortest));
         shortest
     }
 
-    /// Appends this node's lease duration to the identity that it sends to its peers.
+    /// Appends this node's lease duration to the identity that it sends to its peers, unless leases are disabled.
     pub(crate) fn append_duration_to(&self, mut identity: Identity) -> Identity {
         if !self.0.own_duration.is_zero() {
             identity.membership += &format!("{LEASE_WAIT_SEPARATOR}{:?}", self.0.own_duration);
@@ -115,14 +121,14 @@ impl Leases {
 
     /// Returns the period during which leases that this node confirmed before its restart may still be valid.
     pub(crate) fn quarantine<P: Process>(&self) -> Quarantine<P> {
-        Quarantine::until(self.0.quarantine.as_ref().map(|(end, _)| *end))
+        Quarantine::until(self.0.quarantine.as_ref().map(|quarantine| quarantine.end))
     }
 
     /// Waits until the [`quarantine`](Self::quarantine) is over, and then stores the new lease duration. The node must
     /// not have any connections before this returns. If it stops in the meantime, the file keeps the previous duration
     /// and the next start waits again.
     pub(crate) async fn wait_for_old_leases(&self, node: NodeId) {
-        let Some((end, file)) = &self.0.quarantine else { return };
+        let Some(StartupQuarantine { end, file }) = &self.0.quarantine else { return };
 
         let wait_ms = end.saturating_duration_since(Instant::now()).as_millis() as u64;
         info!(
@@ -139,7 +145,8 @@ impl Leases {
         }
     }
 
-    /// Registers a peer that has connected, using the lease duration in its `membership` text.
+    /// Registers a peer that has connected, using the lease duration in its `membership` text. A missing or invalid
+    /// duration counts as zero.
     ///
     /// If a time is returned, the peer's messages must be held back until then. Otherwise they could confirm a lease
     /// that lasts longer than the peer's own lease duration.
@@ -147,7 +154,7 @@ impl Leases {
         let peer_duration =
             membership.split_once(LEASE_WAIT_SEPARATOR).and_then(|(_, text)| duration(text).ok()).unwrap_or_default();
         let mut followers = self.followers();
-        followers.durations.insert(connection, peer_duration);
+        followers.duration_by_connection.insert(connection, peer_duration);
 
         let hold_until = if peer_duration < self.0.own_duration { followers.latest_expiry } else { None };
         (FollowerGuard { leases: self.clone(), connection }, hold_until)
@@ -160,7 +167,7 @@ impl Leases {
 
 impl Drop for FollowerGuard {
     fn drop(&mut self) {
-        self.leases.followers().durations.remove(&self.connection);
+        self.leases.followers().duration_by_connection.remove(&self.connection);
     }
 }
 
@@ -203,7 +210,7 @@ mod tests {
 
     const MS: Duration = Duration::from_millis(1);
 
-    fn open(directory: &Path, lease_duration: Duration, assumed_previous: Duration) -> Leases {
+    fn open_leases(directory: &Path, lease_duration: Duration, assumed_previous: Duration) -> Leases {
         Leases::open(directory, lease_duration, assumed_previous).unwrap()
     }
 
@@ -212,7 +219,7 @@ mod tests {
         let before = Instant::now();
         let leases = start_node();
         let after = Instant::now();
-        let quarantine_start = leases.0.quarantine.as_ref().map(|(end, _)| *end - expected);
+        let quarantine_start = leases.0.quarantine.as_ref().map(|quarantine| quarantine.end - expected);
         assert!(quarantine_start.map_or(expected.is_zero(), |start| (before..=after).contains(&start)), "{expected:?}");
     }
 
@@ -222,7 +229,7 @@ mod tests {
         let text = |text: &str| text.to_owned();
         let identity =
             Identity { node: NodeId(1), cluster: text("a"), membership: text("2 of 3"), protocol: text("b") };
-        open(directory.path(), lease_duration, Duration::ZERO).append_duration_to(identity).membership
+        open_leases(directory.path(), lease_duration, Duration::ZERO).append_duration_to(identity).membership
     }
 
     /// Peers that run other versions parse this text during the handshake.
@@ -234,7 +241,7 @@ mod tests {
     #[test]
     fn a_lease_is_limited_by_the_shortest_lease_duration() {
         let directory = tempfile::tempdir().unwrap();
-        let leases = open(directory.path(), 200 * MS, Duration::ZERO);
+        let leases = open_leases(directory.path(), 200 * MS, Duration::ZERO);
         assert_eq!(leases.wait(), 200 * MS, "no other node is connected");
 
         let start = Instant::now();
@@ -245,9 +252,9 @@ mod tests {
         assert!(start + 200 * MS <= hold_until.unwrap(), "its messages must not confirm a longer lease that has begun");
         assert_eq!(leases.wait(), 90 * MS);
 
-        for no_leases in [membership_text(Duration::ZERO), format!("2 of 3{LEASE_WAIT_SEPARATOR}soon")] {
-            let _peer = leases.register_peer(3, &no_leases);
-            assert_eq!(leases.wait(), Duration::ZERO, "{no_leases}");
+        for text_without_duration in [membership_text(Duration::ZERO), format!("2 of 3{LEASE_WAIT_SEPARATOR}soon")] {
+            let _peer = leases.register_peer(3, &text_without_duration);
+            assert_eq!(leases.wait(), Duration::ZERO, "{text_without_duration}");
         }
 
         drop(short_peer);
@@ -270,16 +277,16 @@ mod tests {
     fn a_node_waits_out_its_previous_lease_duration_after_a_restart() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
 
-        let upgraded = tempfile::tempdir().unwrap();
+        let upgraded_directory = tempfile::tempdir().unwrap();
         // An older version has run in this directory without storing its lease duration.
-        assert_quarantine(|| open(upgraded.path(), Duration::ZERO, 70 * MS), 70 * MS);
+        assert_quarantine(|| open_leases(upgraded_directory.path(), Duration::ZERO, 70 * MS), 70 * MS);
 
-        let fresh = tempfile::tempdir().unwrap();
-        assert_quarantine(|| open(fresh.path(), Duration::ZERO, Duration::ZERO), Duration::ZERO);
+        let fresh_directory = tempfile::tempdir().unwrap();
+        assert_quarantine(|| open_leases(fresh_directory.path(), Duration::ZERO, Duration::ZERO), Duration::ZERO);
 
         // Restart the node with a series of lease durations. Only a shorter one causes a quarantine.
         for (lease_ms, quarantine_ms) in [(0, 0), (30, 0), (30, 0), (50, 0), (20, 50), (0, 20), (0, 0)] {
-            let start_node = || open(fresh.path(), lease_ms * MS, 999 * MS);
+            let start_node = || open_leases(fresh_directory.path(), lease_ms * MS, 999 * MS);
             assert_quarantine(start_node, quarantine_ms * MS);
             assert_quarantine(start_node, quarantine_ms * MS); // a crash during the quarantine doesn't shorten it
 

@@ -1,9 +1,9 @@
 //! Accepts incoming connections from peers and clients.
 //!
-//! The node trusts nothing from a caller until it has checked the caller's `Hello` and, if there is a key, its proof.
-//! Limits still apply after the handshake: frames have a maximum length, and the node holds at most one incoming frame
-//! and one buffer per connection. A message that cannot be decoded closes its connection. A rejected caller is sent the
-//! reason.
+//! The node trusts nothing from a *caller*, the side that opened a connection, until it has checked the caller's
+//! `Hello` and, if there is a key, its proof. Limits still apply after the handshake: frames have a maximum length, and
+//! the node holds at most one incoming frame and one buffer per connection. A message that cannot be decoded closes its
+//! connection. A rejected caller is sent the reason.
 //!
 //! A connection that hasn't finished its handshake costs about 2 KiB, or more with TLS, and is closed after a few
 //! seconds. The number of such connections is limited. At the limit, each new connection evicts the oldest one, so a
@@ -51,7 +51,9 @@ use recipient::{DeliveryOutcome, MessageSummary};
 /// Accepts connections and passes their messages and requests to the process.
 pub(crate) struct Listener {
     context: NodeContext,
-    peers: NodeSet,
+    /// The peers that this node had at startup.
+    initial_peers: NodeSet,
+    /// The process's mailbox, to which messages and requests are delivered.
     recipient: Arc<dyn Recipient>,
     client_timeouts: ClientTimeouts,
     /// How often to send a heartbeat to each peer.
@@ -59,11 +61,13 @@ pub(crate) struct Listener {
     /// The artificial delay that this node adds to its messages. Peers include it in the round-trip times that they
     /// measure.
     message_delay: Duration,
-    /// The connections that haven't finished their handshake, oldest first. Dropping a sender closes its connection.
+    /// The connections that haven't finished their handshake, by number and oldest first. Dropping a sender closes its
+    /// connection.
     pending_handshakes: Mutex<VecDeque<(u64, oneshot::Sender<Infallible>)>>,
     limits: ConnectionLimits,
     client_permits: Arc<Semaphore>,
-    /// Operators have their own permits, so that they can connect even when there are too many clients.
+    /// Operators, which only query the node itself, have their own permits so that they can connect even when there are
+    /// too many clients.
     operator_permits: Arc<Semaphore>,
     /// The number to assign to the next connection.
     next_connection: AtomicU64,
@@ -73,20 +77,25 @@ pub(crate) struct Listener {
     log_limiter: LogRateLimiter,
 }
 
-/// The `Hello` of a caller that has been admitted, and its connection permit if it is a client or an operator.
-type AdmittedCaller = (Hello, Option<OwnedSemaphorePermit>);
+/// A caller that has passed the handshake's checks.
+struct AdmittedCaller {
+    hello: Hello,
+    /// Counts a client or an operator towards its connection limit. Peers don't need a permit.
+    permit: Option<OwnedSemaphorePermit>,
+}
 
 impl Listener {
+    /// Creates a listener. Unless `keeps_file_limit` is set, this raises the program's open-file limit if necessary.
     pub(crate) fn new(
         context: NodeContext,
-        peers: NodeSet,
+        initial_peers: NodeSet,
         recipient: Arc<dyn Recipient>,
         keeps_file_limit: bool,
     ) -> Self {
-        let limits = ConnectionLimits::for_node(peers.len(), keeps_file_limit);
+        let limits = ConnectionLimits::for_node(initial_peers.len(), keeps_file_limit);
         Self {
             context,
-            peers,
+            initial_peers,
             recipient,
             client_timeouts: ClientTimeouts::default(),
             heartbeat_interval: HEARTBEAT_INTERVAL,
@@ -109,8 +118,8 @@ impl Listener {
     pub(crate) async fn run(self: Arc<Self>, listener: TcpListener) {
         loop {
             match listener.accept().await {
-                Ok((stream, from)) => {
-                    tokio::spawn(Arc::clone(&self).handle_connection(stream, from));
+                Ok((stream, remote_address)) => {
+                    tokio::spawn(Arc::clone(&self).handle_connection(stream, remote_address));
                     // Let the new task run before accepting again, because it evicts the oldest pending handshake if
                     // there are too many. Otherwise a burst of connections could use up all file descriptors.
                     yield_now().await;
@@ -138,28 +147,30 @@ impl Listener {
 
         let evicted = self.register_handshake(connection);
         let eviction_reason = "the handshake hadn't finished, and the node needed room for newer connections";
-        let accepted = select! {
-            accepted = self.handshake(stream) => accepted,
+        let handshake_result = select! {
+            result = self.handshake(stream) => result,
             _ = evicted => Err(ReadError::Protocol(eviction_reason.into())),
         };
         self.pending_handshakes.lock().expect("the lock is never poisoned").retain(|(other, _)| *other != connection);
 
-        let is_admitted = accepted.is_ok();
-        let is_plaintext = accepted.as_ref().is_ok_and(|(_, channel)| !channel.stream.is_encrypted);
+        let is_admitted = handshake_result.is_ok();
+        let is_plaintext = handshake_result.as_ref().is_ok_and(|(_, channel)| !channel.stream.is_encrypted);
         if is_plaintext {
             self.record_plaintext_caller(from);
         }
 
-        let result = match accepted {
-            Ok(((Hello { role: Role::Peer { id, membership, .. }, fields, .. }, _), channel)) => {
+        let result = match handshake_result {
+            Ok((
+                AdmittedCaller { hello: Hello { role: Role::Peer { id, membership, .. }, fields, .. }, .. },
+                channel,
+            )) => {
                 let (_follower_guard, hold_until) = self.context.leases.register_peer(connection, &membership);
-                let reads_last_sync = fields.is_some_and(|fields| fields.wants_last_sync());
-                self.receive_messages(id, reads_last_sync, channel, hold_until).await
+                let wants_last_sync = fields.is_some_and(|fields| fields.wants_last_sync());
+                self.receive_messages(id, wants_last_sync, channel, hold_until).await
             }
-            Ok(((Hello { role, .. }, _permit), channel)) => {
-                self.recipient
-                    .serve_client(stats, connection, role == Role::Operator, channel, self.client_timeouts)
-                    .await
+            Ok((AdmittedCaller { hello: Hello { role, .. }, permit: _permit }, channel)) => {
+                let is_operator = role == Role::Operator;
+                self.recipient.serve_client(stats, connection, is_operator, channel, self.client_timeouts).await
             }
             Err(error) => Err(error),
         };
@@ -172,6 +183,7 @@ impl Listener {
                 stats.lock().strangers_refused += u64::from(!is_admitted);
                 let reason = error.to_string();
                 let now = Instant::now();
+                // TLS errors have their own log limit, so that one machine's problem can't hide another's.
                 let suppressed = if is_tls_error(&reason) {
                     self.log_limiter.allow_once(from.ip(), reason, now)
                 } else {
@@ -230,26 +242,27 @@ impl Listener {
             permission.check_may_connect()?;
             channel.accept_handshake(&self.context, admit).await
         };
-        let accepted = timeout_at(deadline, handshake).await.map_err(timeout_error)?;
+        let admission = timeout_at(deadline, handshake).await.map_err(timeout_error)?;
 
-        if let Err(ReadError::Protocol(reason)) = &accepted {
+        if let Err(ReadError::Protocol(reason)) = &admission {
             channel.reject(reason).await;
         }
-        Ok((accepted?, channel))
+        Ok((admission?, channel))
     }
 
     /// Checks that the caller belongs to this cluster and, if it is a peer, that it still has the same data as before.
     /// Acquires a connection permit for a client or an operator.
     fn admit(&self, hello: &Hello) -> Result<AdmittedCaller, ReadError> {
-        self.context.admit_caller(hello, self.peers)?;
+        self.context.admit_caller(hello, self.initial_peers)?;
         let permit = match hello.role {
             Role::Peer { .. } => None,
             Role::Client => Some(self.acquire_permit(&self.client_permits, self.limits.clients, "clients")?),
             Role::Operator => Some(self.acquire_permit(&self.operator_permits, self.limits.operators, "operators")?),
         };
-        Ok((hello.clone(), permit))
+        Ok(AdmittedCaller { hello: hello.clone(), permit })
     }
 
+    /// Takes one of `permits`, or fails with a rejection that mentions the `limit`.
     fn acquire_permit(
         &self,
         permits: &Arc<Semaphore>,
@@ -262,12 +275,16 @@ impl Listener {
         Arc::clone(permits).try_acquire_owned().map_err(limit_error)
     }
 
-    /// Passes a peer's messages to the process until the peer disconnects or opens another connection. Meanwhile, sends
-    /// heartbeats so that the peer can detect a broken connection. No messages are read before `hold_until`.
+    /// Passes a peer's messages to the process until the peer disconnects, opens another connection or must be
+    /// disconnected after a membership change. Meanwhile, sends heartbeats so that the peer can detect a broken
+    /// connection.
+    ///
+    /// No messages are read before `hold_until`. If `wants_last_sync` is set, pongs include the duration of the last
+    /// disk sync.
     async fn receive_messages(
         &self,
         peer: NodeId,
-        reads_last_sync: bool,
+        wants_last_sync: bool,
         channel: Channel<Stream>,
         hold_until: Option<Instant>,
     ) -> Result<(), ReadError> {
@@ -279,9 +296,9 @@ impl Listener {
 
         let Channel { mut stream, mut inbound, authenticator, .. } = channel;
         let (mut reader, mut writer) = stream.split();
-        let pinged = Notify::new();
+        let ping_received = Notify::new();
         let heartbeats =
-            self.send_heartbeats(peer, reads_last_sync, &pinged, &mut writer, Outbound::new(authenticator));
+            self.send_heartbeats(peer, wants_last_sync, &ping_received, &mut writer, Outbound::new(authenticator));
 
         let on_received = |MessageSummary { count, bytes, past }| {
             self.context.pasts.record_peer_past(peer, past);
@@ -298,7 +315,7 @@ impl Listener {
                 let DeliveryOutcome { has_ping, dropped } =
                     self.recipient.deliver_messages(peer, &mut inbound, &on_received)?;
                 if has_ping {
-                    pinged.notify_one();
+                    ping_received.notify_one();
                 }
                 if dropped > 0 {
                     stats.lock().dropped += dropped;
@@ -321,17 +338,17 @@ impl Listener {
         result
     }
 
-    /// Sends heartbeats and replies to pings until the connection breaks. When this node's [`Past`] grows, an extra
-    /// heartbeat reports it promptly.
+    /// Sends heartbeats and replies to pings until the connection breaks. When this node's [`Past`] (the summary of
+    /// what it has stored) grows, an extra heartbeat reports it promptly.
     async fn send_heartbeats(
         &self,
         peer: NodeId,
-        reads_last_sync: bool,
-        pinged: &Notify,
+        wants_last_sync: bool,
+        ping_received: &Notify,
         writer: &mut &Stream,
         mut outbound: Outbound,
     ) -> Result<(), ReadError> {
-        let peer_reads_past = self.context.pasts.lock().peer_supports_pasts(peer);
+        let peer_supports_pasts = self.context.pasts.lock().peer_supports_pasts(peer);
         let mut reported_past = Past::NONE;
         let mut ticker = interval(self.heartbeat_interval);
         ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -339,10 +356,10 @@ impl Listener {
         loop {
             select! {
                 _ = ticker.tick() => outbound.push_frame(&[]),
-                () = sleep(PAST_REPORT_INTERVAL), if peer_reads_past => {}
-                () = pinged.notified() => {
+                () = sleep(PAST_REPORT_INTERVAL), if peer_supports_pasts => {} // check below whether the past has grown
+                () = ping_received.notified() => {
                     let pong = Pong { sync: self.context.stats.pace().sync(), delay: self.message_delay };
-                    let result = if reads_last_sync {
+                    let result = if wants_last_sync {
                         outbound.push(&(Past::NONE, pong, self.context.stats.last_sync()))
                     } else {
                         outbound.push(&(Past::NONE, pong))
@@ -353,7 +370,7 @@ impl Listener {
             }
 
             let past = self.context.pasts.lock().proved_past();
-            if peer_reads_past && past != reported_past {
+            if peer_supports_pasts && past != reported_past {
                 reported_past = past;
                 outbound.push(&past).expect("a `Past` fits into a frame");
             }

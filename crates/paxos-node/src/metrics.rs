@@ -21,6 +21,7 @@ type PeerCounter = fn(&PeerCounts) -> u64;
 impl Counts {
     /// Appends the counters to `text` in the Prometheus text format (version 0.0.4). Times are in seconds.
     pub fn write_text(&self, text: &mut String) {
+        // Each metric is listed with its name, its help text and its value.
         let peer_metrics: [(&str, &str, PeerCounter); 6] = [
             ("paxos_messages_sent_total", "Messages sent to a peer.", |peer| peer.sent),
             ("paxos_sent_bytes_total", "Bytes of messages sent to a peer.", |peer| peer.bytes_sent),
@@ -140,6 +141,7 @@ impl MetricsServer {
         write_metrics: impl Fn(&mut String) + Send + 'static,
         check_ready: impl Fn() -> Result<(), String> + Send + 'static,
     ) -> io::Result<Self> {
+        // Each request has its own thread, and the callbacks don't have to be `Sync`.
         let write_metrics = Mutex::new(write_metrics);
         let check_ready = Mutex::new(check_ready);
 
@@ -160,7 +162,8 @@ impl MetricsServer {
             },
         };
 
-        Server::start(listener, 0, handler).map(Self)
+        let max_body_bytes = 0;
+        Server::start(listener, max_body_bytes, handler).map(Self)
     }
 
     /// Returns the address that the server is listening on.
@@ -197,7 +200,8 @@ mod tests {
             assert!(text.lines().any(|line| line == expected), "{expected} in {text}");
         }
         for line in text.lines().filter(|line| !line.starts_with('#')) {
-            assert!(line.rsplit_once(' ').unwrap().1.parse::<f64>().is_ok(), "{line}");
+            let (_, value) = line.rsplit_once(' ').unwrap();
+            assert!(value.parse::<f64>().is_ok(), "{line}");
         }
     }
 

@@ -1,4 +1,5 @@
-//! Runs a node's connection tasks on the same thread as its process.
+//! Runs a node's connection tasks on the same thread as its *process*, the protocol's state machine. To *serve* the
+//! connections means to run these tasks.
 //!
 //! Waking another thread takes longer than reading a request and sending its proposal. The process's thread therefore
 //! serves the connections itself, while it waits for input and after it has sent something. As a result, a write wakes
@@ -42,7 +43,7 @@ struct SharedState {
     /// Either thread can run the runtime's tasks, but only one at a time.
     runtime: Runtime,
     /// Incremented whenever the process's thread starts or stops serving, so it is odd while that thread is serving.
-    transitions: AtomicU64,
+    transition_count: AtomicU64,
     /// Notifies the relief thread that the process's thread wants the runtime back.
     process_returned: Notify,
     /// Held by the relief thread while it serves.
@@ -65,7 +66,7 @@ impl Network {
         };
         let shared = Arc::new(SharedState {
             runtime,
-            transitions: AtomicU64::new(0),
+            transition_count: AtomicU64::new(0),
             process_returned: Notify::new(),
             relief_lock: Mutex::new(()),
         });
@@ -73,6 +74,7 @@ impl Network {
         let relief_state = Arc::clone(&shared);
         let relief_handle = thread::Builder::new().name(thread_name).spawn(move || {
             relief_state.run_relief_loop();
+            // The network has been dropped. Cancel the task, and propagate its panic if it had one.
             task.abort();
             if let Err(Ok(panic)) = relief_state.runtime.block_on(task).map_err(JoinError::try_into_panic) {
                 resume_unwind(panic);
@@ -91,7 +93,7 @@ impl Network {
     /// Serves the connections until `future` completes. It takes a trait object because tokio's scheduler would
     /// otherwise be compiled again for each type of future.
     fn serve(&self, future: Pin<&mut dyn Future<Output = ()>>) {
-        let SharedState { runtime, transitions, process_returned, relief_lock } = &*self.shared;
+        let SharedState { runtime, transition_count: transitions, process_returned, relief_lock } = &*self.shared;
         transitions.fetch_add(1, SeqCst);
         process_returned.notify_one();
 
@@ -137,7 +139,7 @@ impl Network {
 
 impl Drop for Network {
     fn drop(&mut self) {
-        self.shared.transitions.store(STOPPED, SeqCst);
+        self.shared.transition_count.store(STOPPED, SeqCst);
         self.shared.process_returned.notify_one();
         self.relief_thread.unpark();
     }
@@ -147,27 +149,28 @@ impl SharedState {
     /// The relief thread's main loop. It serves the connections whenever the process's thread has been away for too
     /// long, and returns once the network is dropped.
     fn run_relief_loop(&self) {
-        let transitions = || self.transitions.load(SeqCst);
+        let current_count = || self.transition_count.load(SeqCst);
         loop {
-            let before = transitions();
-            if before == STOPPED {
+            let count_before_sleep = current_count();
+            if count_before_sleep == STOPPED {
                 return;
             }
 
-            // Poll, because a signal before each sync would wake this thread for every write.
+            // Poll, because otherwise the process's thread would have to signal this one before each disk sync, and so
+            // wake it for every write.
             thread::sleep(RELIEF_POLL_INTERVAL);
-            let guard = self.relief_lock.lock();
-            match transitions() {
+            let relief_guard = self.relief_lock.lock();
+            match current_count() {
                 // The process's thread has started or stopped serving in the meantime, so it isn't stuck.
-                current if current != before => {}
-                // It has been serving the whole time, so the node is idle.
+                current if current != count_before_sleep => {}
+                // It has been serving the whole time, so the node is idle. Sleep until it stops serving.
                 current if current % 2 == 1 => {
-                    drop(guard);
+                    drop(relief_guard);
                     thread::park();
                 }
                 // It has been away the whole time, so take over until it returns.
                 _ => self.runtime.block_on(async {
-                    while transitions() == before {
+                    while current_count() == count_before_sleep {
                         self.process_returned.notified().await;
                     }
                 }),
@@ -180,7 +183,7 @@ impl SharedState {
 const RELIEF_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How many tasks may run before the process receives their inputs. Each connection has one task.
 const MAX_TASKS_PER_TICK: u32 = 8192;
-/// The special value of `transitions` which means that the process has stopped.
+/// The special value of `transition_count` which means that the network has been dropped.
 const STOPPED: u64 = u64::MAX;
 
 #[cfg(test)]
@@ -219,6 +222,7 @@ mod tests {
             assert_eq!(serving_thread, Ok(thread::current().id()));
         }
 
+        // `serve_for` reuses one timer, which must work for both later and earlier deadlines.
         for timeout in [RELIEF_POLL_INTERVAL, Duration::ZERO, RELIEF_POLL_INTERVAL] {
             assert_eq!(network.serve_for(Duration::from_secs(1_000), yield_now()), Some(()));
             let start = Instant::now();

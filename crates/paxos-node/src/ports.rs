@@ -34,8 +34,8 @@ fn usable_ports(ephemeral_range: &str) -> Range<u16> {
     }
 }
 
-/// The offset at which the next search starts. A search avoids starting at a port that an earlier search in this
-/// program returned, because that port's node may be down.
+/// The offset at which the next search starts. It is initially random and advances with every search, to avoid the
+/// ports that an earlier search in this program returned, whose nodes may be down.
 static NEXT_SEARCH_OFFSET: OnceLock<AtomicUsize> = OnceLock::new();
 
 /// Picks a free address on 127.0.0.1 for each node of a cluster that runs on this machine.
@@ -46,13 +46,15 @@ static NEXT_SEARCH_OFFSET: OnceLock<AtomicUsize> = OnceLock::new();
 ///
 /// # Errors
 ///
-/// Fails if the system cannot provide random numbers or too few ports are free.
+/// Fails if the system cannot provide random numbers, if too few ports are free, or if binding a port fails for another
+/// reason.
 pub fn free_addresses(nodes: NodeSet) -> io::Result<BTreeMap<NodeId, SocketAddr>> {
-    let mut random = [0; 2];
-    getrandom::fill(&mut random).map_err(|error| io::Error::other(error.to_string()))?;
-    let next_offset = NEXT_SEARCH_OFFSET.get_or_init(|| AtomicUsize::new(usize::from(u16::from_ne_bytes(random))));
+    let mut random_bytes = [0; 2];
+    getrandom::fill(&mut random_bytes).map_err(|error| io::Error::other(error.to_string()))?;
+    let next_offset =
+        NEXT_SEARCH_OFFSET.get_or_init(|| AtomicUsize::new(usize::from(u16::from_ne_bytes(random_bytes))));
     let ports = usable_ports(&fs::read_to_string(EPHEMERAL_RANGE_FILE).unwrap_or_default()); // Linux only
-    let offset = next_offset.fetch_add(usize::from(u8::MAX), Ordering::Relaxed) % ports.len();
+    let offset = next_offset.fetch_add(SEARCH_OFFSET_STEP, Ordering::Relaxed) % ports.len();
     let candidates = ports.clone().cycle().skip(offset).take(ports.len());
 
     // Keep all listeners open until the last port has been found, so that the ports are distinct.
@@ -69,6 +71,8 @@ pub fn free_addresses(nodes: NodeSet) -> io::Result<BTreeMap<NodeId, SocketAddr>
 
 /// The smallest range to pick ports from. With fewer ports, two clusters would often pick the same ones.
 const MIN_USABLE_PORTS: u16 = 1_000;
+/// The distance, in ports, between the starting points of two consecutive searches.
+const SEARCH_OFFSET_STEP: usize = 255;
 
 #[cfg(test)]
 mod tests {

@@ -1,4 +1,5 @@
-//! Counters and timings for a running node.
+//! Counters and timings for a running node: its traffic with each peer, its connections, and its disk operations. A
+//! *sync* is a call to `fsync` that makes the log durable.
 
 use std::{
     collections::BTreeMap,
@@ -42,8 +43,8 @@ pub struct Counts {
     pub sync_time: Duration,
     /// The duration of the longest of these syncs.
     pub longest_sync: Duration,
-    /// The buckets of [`syncs_within`](Self::syncs_within).
-    sync_histogram: [u64; 14],
+    /// The number of syncs that took at most 1 ms, at most 2 ms and so on. See [`syncs_within`](Self::syncs_within).
+    sync_histogram: [u64; SYNC_HISTOGRAM_BUCKETS],
     /// The number of checkpoints, each of which replaces the log with a shorter one.
     pub checkpoints: u64,
     /// The total time spent in checkpoints, including their syncs.
@@ -94,6 +95,10 @@ impl Counts {
     }
 }
 
+/// The number of buckets in the histogram of sync durations.
+const SYNC_HISTOGRAM_BUCKETS: usize = 14;
+
+/// Returns the upper limits of the histogram's buckets, which start at 1 ms and double each time.
 fn sync_bucket_limits() -> impl Iterator<Item = Duration> {
     (0..u64::BITS).map(|power| Duration::from_millis(1 << power))
 }
@@ -123,7 +128,8 @@ impl Stats {
         self.pace().slowest()
     }
 
-    /// Returns the connected peers whose last syncs took less than half of [`Syncs::LONG`].
+    /// Returns the connected peers whose last syncs took less than half of [`Syncs::LONG`], the threshold for a slow
+    /// sync.
     #[must_use]
     pub fn peers_with_working_disks(&self) -> NodeSet {
         self.pace().syncing_within(Syncs::LONG / 2)
@@ -145,7 +151,8 @@ impl Stats {
         self.sync_started_at.lock().expect("the lock is never poisoned")
     }
 
-    /// Locks the measured delays, which are shared by the links, the disk and the clock.
+    /// Locks the measured round-trip and sync times. The connections and the disk update them, and the timers adapt to
+    /// them.
     pub(crate) fn pace(&self) -> MutexGuard<'_, Pace> {
         self.pace.lock().expect("the lock is never poisoned")
     }
@@ -172,6 +179,7 @@ pub struct Measured<D> {
     stats: Stats,
 }
 
+/// Forwards every operation to the wrapped disk, and records the appends, syncs and checkpoints that succeed.
 impl<R, D: Disk<R>> Disk<R> for Measured<D> {
     type Error = D::Error;
 
@@ -207,6 +215,7 @@ impl<R, D: Disk<R>> Disk<R> for Measured<D> {
         counts.syncs += 1;
         counts.sync_time += elapsed;
         counts.longest_sync = counts.longest_sync.max(elapsed);
+        // The histogram is cumulative, so a sync counts in every bucket whose limit it doesn't exceed.
         for (count, limit) in counts.sync_histogram.iter_mut().zip(sync_bucket_limits()) {
             *count += u64::from(elapsed <= limit);
         }
@@ -267,6 +276,7 @@ impl<D> Measured<D> {
         Ok(result)
     }
 
+    /// Counts a finished checkpoint, which has left a log of `log_bytes` bytes.
     fn count_checkpoint(&self, log_bytes: u64) {
         let mut counts = self.stats.lock();
         counts.checkpoints += 1;

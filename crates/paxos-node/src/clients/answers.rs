@@ -1,5 +1,5 @@
-//! The translation layer between clients and a process. The application provides it, because the driver cannot tell
-//! which of the process's outputs responds to which request.
+//! The translation layer between clients and a *process*, the protocol's state machine. The application provides it,
+//! because the *driver*, which runs the process, cannot tell which of the process's outputs responds to which request.
 //!
 //! Clients and the process use different types. An [`Answers`] implementation turns client requests into process
 //! requests, and process outputs into responses. This lets the application decide which requests clients can send and
@@ -96,11 +96,13 @@ where
     type Ask = P::Request;
     type Reply = P::Output;
 
+    /// Stores a copy of the request for matching, and passes it on unchanged.
     fn ask(&mut self, token: u64, request: P::Request) -> P::Request {
         self.pending.push((token, request.clone()));
         request
     }
 
+    /// Sends `output` to every pending request that it responds to, and removes those requests.
     fn answered(&mut self, output: P::Output, respond: &mut dyn FnMut(u64, P::Output)) {
         for (token, _) in self.pending.extract_if(.., |(_, request)| (self.responds_to)(request, &output)) {
             respond(token, output.clone());
@@ -112,8 +114,9 @@ where
     }
 }
 
-/// An [`Answers`] implementation for a process that carries each request's token through to its response. The cost of a
-/// response doesn't depend on the number of waiting clients.
+/// An [`Answers`] implementation for a process that carries each request's token through to its response. `Q` is the
+/// clients' request type and `R` is their response type. The cost of a response doesn't depend on the number of waiting
+/// clients.
 pub struct Carried<P: Process, Q, R> {
     to_request: fn(u64, Q) -> P::Request,
     to_response: fn(P::Output) -> Option<(u64, R)>,

@@ -64,8 +64,8 @@ impl<R> ResponseBatch<R> {
 
 /// The memory budget for the large responses to one client. Each semaphore permit stands for one byte.
 pub(crate) struct ResponseBudget {
-    client: Arc<Semaphore>,
-    all_clients: Arc<Semaphore>,
+    client_bytes: Arc<Semaphore>,
+    shared_bytes: Arc<Semaphore>,
 }
 
 impl ResponseBudget {
@@ -74,18 +74,19 @@ impl ResponseBudget {
         Arc::new(Semaphore::new(MAX_BYTES_FOR_ALL_CLIENTS))
     }
 
-    /// Creates one client's budget, which also draws on the shared budget `all_clients`.
-    pub(crate) fn new(all_clients: &Arc<Semaphore>) -> Self {
-        Self { client: Arc::new(Semaphore::new(MAX_BYTES_PER_CLIENT)), all_clients: Arc::clone(all_clients) }
+    /// Creates one client's budget, which also draws on the budget that all clients share.
+    pub(crate) fn new(shared_bytes: &Arc<Semaphore>) -> Self {
+        Self { client_bytes: Arc::new(Semaphore::new(MAX_BYTES_PER_CLIENT)), shared_bytes: Arc::clone(shared_bytes) }
     }
 
     /// Adds `response` to `batch`, or adds `Answer::Withheld` instead if the response is large and exceeds the budget.
     pub(crate) fn add_to_batch<R: Serialize>(&self, response: Answer<R>, batch: &mut ResponseBatch<R>) {
         // An encoding error is reported later, when the response is sent.
-        let bytes = encoded_len(&response).unwrap_or(MAX_PAYLOAD);
+        let response_bytes = encoded_len(&response).unwrap_or(MAX_PAYLOAD);
         batch.responses.push(match response {
             Answer::Reply(id, _)
-                if bytes > MAX_SMALL_RESPONSE_BYTES && !self.try_reserve(bytes as u32, &mut batch.permits) =>
+                if response_bytes > MAX_SMALL_RESPONSE_BYTES
+                    && !self.try_reserve(response_bytes as u32, &mut batch.permits) =>
             {
                 Answer::Withheld(id)
             }
@@ -98,12 +99,12 @@ impl ResponseBudget {
     /// The shared budget doesn't apply if this client has no other large response queued. This keeps other clients'
     /// unread responses from blocking it completely.
     fn try_reserve(&self, bytes: u32, permits: &mut Vec<OwnedSemaphorePermit>) -> bool {
-        let is_first_in_queue = self.client.available_permits() == MAX_BYTES_PER_CLIENT;
+        let is_only_large_response = self.client_bytes.available_permits() == MAX_BYTES_PER_CLIENT;
         let acquire = |budget: &Arc<Semaphore>| Arc::clone(budget).try_acquire_many_owned(bytes).ok();
-        let client_permit = acquire(&self.client);
-        let shared_permit = acquire(&self.all_clients);
+        let client_permit = acquire(&self.client_bytes);
+        let shared_permit = acquire(&self.shared_bytes);
 
-        let is_reserved = client_permit.is_some() && (shared_permit.is_some() || is_first_in_queue);
+        let is_reserved = client_permit.is_some() && (shared_permit.is_some() || is_only_large_response);
         if is_reserved {
             permits.extend(client_permit.into_iter().chain(shared_permit));
         }
@@ -123,6 +124,7 @@ const MAX_SMALL_RESPONSE_BYTES: usize = 256;
 mod tests {
     use super::*;
 
+    /// Returns a response of 512 KiB.
     fn large_response(id: u64) -> Answer<String> {
         Answer::Reply(id, "x".repeat(1 << 19))
     }
@@ -149,23 +151,27 @@ mod tests {
         assert_eq!(batch.responses[1000], Answer::Reply(5, "short".into()));
 
         drop(batch);
-        assert_eq!(fill_batch(&budget, 1).1, 1, "there is room again");
+        let (_, kept_count) = fill_batch(&budget, 1);
+        assert_eq!(kept_count, 1, "there is room again");
     }
 
     #[test]
     fn a_client_still_gets_one_response_when_others_exhaust_the_shared_budget() {
         let shared_budget = ResponseBudget::for_all_clients();
         let mut other_batches: Vec<_> = (0..=MAX_BYTES_FOR_ALL_CLIENTS / MAX_BYTES_PER_CLIENT)
-            .map(|_| fill_batch(&ResponseBudget::new(&shared_budget), 1000).0)
+            .map(|_| fill_batch(&ResponseBudget::new(&shared_budget), 1000))
             .collect();
 
+        // The shared budget is exhausted, so another client gets one large response and no more.
         let last_client = ResponseBudget::new(&shared_budget);
         let (first_batch, kept_count) = fill_batch(&last_client, 100);
-        assert_eq!((kept_count, fill_batch(&last_client, 100).1), (1, 0));
+        let (_, second_kept_count) = fill_batch(&last_client, 100);
+        assert_eq!((kept_count, second_kept_count), (1, 0));
 
         other_batches.pop();
         other_batches.pop();
-        assert!(fill_batch(&last_client, 100).1 > 1, "there is room again");
+        let (_, kept_count) = fill_batch(&last_client, 100);
+        assert!(kept_count > 1, "there is room again");
 
         drop((first_batch, other_batches));
         assert_eq!(shared_budget.available_permits(), MAX_BYTES_FOR_ALL_CLIENTS);

@@ -30,9 +30,10 @@ pub struct Client<Q, O> {
     outbound: Outbound,
     node: NodeId,
     fingerprint: Fingerprint,
+    /// The ID for the next request. Responses carry the ID of their request.
     next_id: u64,
-    /// Whether a request was only partly sent. The rest must never be sent, because the caller has abandoned the
-    /// request.
+    /// Whether a write failed, so that a request may have been only partly sent. The rest must never be sent, because
+    /// the caller has abandoned the request.
     is_broken: bool,
     marker: PhantomData<fn(Q) -> O>,
 }
@@ -53,7 +54,7 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         Self::connect_as(&Role::Client, address, cluster, key, deadline)
     }
 
-    /// Connects as an operator. An operator may only send requests that
+    /// Connects as an *operator*, a tool that inspects the node. An operator may only send requests that
     /// [concern the node](crate::Answers::concerns_node), but it can connect even when the node accepts no more
     /// clients.
     ///
@@ -82,14 +83,10 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         let host = remembered_host(address);
         let try_connect = |key| {
             let open = |fields| {
-                Self::open_and_handshake(
-                    &CallerHandshake::new(cluster, key, role.clone(), fields)?,
-                    address,
-                    &host,
-                    key,
-                    deadline,
-                )
+                let caller = CallerHandshake::new(cluster, key, role.clone(), fields)?;
+                Self::open_and_handshake(&caller, address, &host, key, deadline)
             };
+            // The current handshake version sends a list of fields, and the previous one sends none.
             let client = match open(Some(Fields::default())) {
                 Err(ClientError::Refused(reason)) if is_version_rejection(&reason) => open(None),
                 result => result,
@@ -101,6 +98,7 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         let Err(ClientError::Refused(reason)) = &first_result else { return first_result };
         let Some(plaintext_key) = Key::plaintext_fallback(key, reason) else { return first_result };
         match try_connect(Some(&plaintext_key)) {
+            // If the node insists on TLS, the first failure is the one to report.
             Err(ClientError::Refused(second_reason)) if is_tls_error(&second_reason) => first_result,
             second_result => second_result,
         }
@@ -127,20 +125,21 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
             read_more(&mut stream, &mut inbound, deadline)?;
         };
 
-        let handshake = caller.verify_reply(reply).map_err(ClientError::Refused)?;
-        if let Some(proof) = &handshake.proof_frame {
+        // If there is a key, the client must prove that it holds it, and the node then admits or rejects it.
+        let outcome = caller.verify_reply(reply).map_err(ClientError::Refused)?;
+        if let Some(proof) = &outcome.proof_frame {
             write_all(&mut stream, proof, deadline)?;
             read_value::<Admission>(&mut stream, &mut inbound, deadline)?.map_err(ClientError::Refused)?;
         }
 
-        inbound.finish_handshake(handshake.incoming);
-        let outbound = Outbound::new(handshake.outgoing);
-        let fingerprint = Fields::fingerprint(handshake.fields.as_ref());
+        inbound.finish_handshake(outcome.incoming);
+        let outbound = Outbound::new(outcome.outgoing);
+        let fingerprint = Fields::fingerprint(outcome.fields.as_ref());
         Ok(Self {
             stream,
             inbound,
             outbound,
-            node: handshake.node,
+            node: outcome.node,
             fingerprint,
             next_id: 0,
             is_broken: false,

@@ -68,8 +68,12 @@ struct QueuedRequest<O> {
     responder: Responder<O>,
 }
 
-/// The channel that delivers a request's result to its caller, and the request's permit.
-type Responder<O> = (oneshot::Sender<Result<O, ClientError>>, RequestPermit);
+/// Where a request's result goes.
+struct Responder<O> {
+    /// Delivers the result to the caller's future.
+    sender: oneshot::Sender<Result<O, ClientError>>,
+    permit: RequestPermit,
+}
 
 /// The permit that counts a request as in flight. The background task holds one clone and the caller's future holds the
 /// other. Dropping either clone releases the permit, which happens when the response arrives or the caller stops
@@ -115,6 +119,7 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
         let Err(ClientError::Refused(reason)) = &first_result else { return first_result };
         let Some(plaintext_key) = Key::plaintext_fallback(key, reason) else { return first_result };
         match Self::try_connect(address, host, cluster, Some(&plaintext_key), deadline).await {
+            // If the node insists on TLS, the first failure is the one to report.
             Err(ClientError::Refused(second_reason)) if is_tls_error(&second_reason) => first_result,
             second_result => second_result,
         }
@@ -132,17 +137,20 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
         let open = |fields| async move {
             let stream = TcpStream::connect(address).await.map_err(ClientError::Unreachable)?;
             stream.set_nodelay(true)?;
-            let stream = Stream::connect(stream, host, key, false).await;
+            let is_peer = false;
+            let stream = Stream::connect(stream, host, key, is_peer).await;
             let mut channel = Channel::new(stream.map_err(|error| ClientError::from_handshake_error(error.into()))?);
 
             let caller = CallerHandshake::new(cluster, key, Role::Client, fields)?;
             let (node, fields) =
                 channel.initiate_handshake(&caller).await.map_err(ClientError::from_handshake_error)?;
             let fingerprint = Fields::fingerprint(fields.as_ref());
-            Key::check_binding(key, false, &fingerprint)?;
+            let is_operator = false;
+            Key::check_binding(key, is_operator, &fingerprint)?;
             Ok(Self::start(channel, node, fingerprint))
         };
 
+        // The current handshake version sends a list of fields, and the previous one sends none.
         let connecting = async {
             match open(Some(Fields::default())).await {
                 Err(ClientError::Refused(reason)) if is_version_rejection(&reason) => open(None).await,
@@ -179,20 +187,20 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
     ) -> Result<Self, ClientError> {
         let mut best_error = None;
         let address_text = address.to_string();
+        // The name that the certificate must cover. For an IP address, use the name that it was resolved from, if any.
         let host = address_text.parse().map_or_else(|_| host_part(&address_text), remembered_host);
 
-        for (address, attempt_deadline) in
-            with_deadlines(address.resolve_async(deadline).await.map_err(ClientError::Unreachable)?, deadline)
-        {
-            let error =
-                match (Self::connect_to_host(address, &host, cluster, key, attempt_deadline).await, expected_node) {
-                    (Ok(connection), Some(expected)) if connection.node() != expected => ClientError::Unsent(format!(
-                        "expected {expected} at {address_text}, but found {}",
-                        connection.node()
-                    )),
-                    (Ok(connection), _) => return Ok(connection),
-                    (Err(error), _) => error,
-                };
+        let socket_addresses = address.resolve_async(deadline).await.map_err(ClientError::Unreachable)?;
+        for (socket_address, attempt_deadline) in with_deadlines(socket_addresses, deadline) {
+            let result = Self::connect_to_host(socket_address, &host, cluster, key, attempt_deadline).await;
+            let error = match (result, expected_node) {
+                (Ok(connection), Some(expected)) if connection.node() != expected => ClientError::Unsent(format!(
+                    "expected {expected} at {address_text}, but found {}",
+                    connection.node()
+                )),
+                (Ok(connection), _) => return Ok(connection),
+                (Err(error), _) => error,
+            };
             best_error = Some(more_useful_error(best_error, error));
         }
         Err(best_error.expect("a host has at least one address"))
@@ -288,7 +296,7 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
 
         let (sender, receiver) = oneshot::channel();
         self.requests
-            .send(QueuedRequest { id, bytes, responder: (sender, permit.clone()) })
+            .send(QueuedRequest { id, bytes, responder: Responder { sender, permit: permit.clone() } })
             .map_err(|_| unsent_error(&NO_RUNTIME_ERROR))?;
         Ok((receiver, permit))
     }
@@ -316,45 +324,49 @@ impl<O: DeserializeOwned> ConnectionTask<O> {
         let Err(error) = self.run_until_error(channel).await;
         let _ = self.shared.close_reason.set(error.to_string()); // nothing else sets it
 
+        // Fail the requests that are still queued too.
         self.queue.close();
         while let Ok(QueuedRequest { id, responder, .. }) = self.queue.try_recv() {
             self.in_flight.insert(id, responder);
         }
 
-        for (caller, _) in self.in_flight.into_values() {
-            let _ = caller.send(Err(error.duplicate())); // the caller may have stopped waiting
+        for Responder { sender, .. } in self.in_flight.into_values() {
+            let _ = sender.send(Err(error.duplicate())); // the caller may have stopped waiting
         }
     }
 
+    /// The I/O loop, which sends requests and heartbeats and dispatches responses. It returns only with an error.
     async fn run_until_error(&mut self, channel: Channel<Stream>) -> Result<Infallible, ClientError> {
         let Channel { mut stream, mut inbound, authenticator, .. } = channel;
         let (mut reader, mut writer) = stream.split();
         let mut outbound = Outbound::new(authenticator);
-        let mut batch = Vec::new();
+        let mut new_requests = Vec::new();
         let mut heartbeat = interval_at(tokio::time::Instant::now() + HEARTBEAT_INTERVAL, HEARTBEAT_INTERVAL);
 
         loop {
-            let mut status = Ok(());
+            // Dispatch the responses that have arrived. An outer error means that the node is closing the connection.
+            let mut connection_status = Ok(());
             inbound.for_each_value(|response: Answer<O>, _| match response.into_result() {
                 Ok((id, result)) => {
-                    if let Some((caller, _permit)) = self.in_flight.remove(&id) {
-                        let _ = caller.send(result); // the caller may have stopped waiting
+                    if let Some(Responder { sender, permit: _permit }) = self.in_flight.remove(&id) {
+                        let _ = sender.send(result); // the caller may have stopped waiting
                     }
                 }
-                Err(error) => status = Err(error),
+                Err(error) => connection_status = Err(error),
             })?;
-            status?;
+            connection_status?;
 
             select! {
-                count = self.queue.recv_many(&mut batch, MAX_IN_FLIGHT) => {
+                count = self.queue.recv_many(&mut new_requests, MAX_IN_FLIGHT) => {
+                    // No requests means that the last clone of the connection has been dropped.
                     if count == 0 {
                         return Err(connection_lost(io::ErrorKind::NotConnected, "closed by this client"));
                     }
                     // Discard abandoned requests. At this size, at most half of the callers are still waiting.
                     if self.in_flight.len() > 2 * MAX_IN_FLIGHT {
-                        self.in_flight.retain(|_, (caller, _)| !caller.is_closed());
+                        self.in_flight.retain(|_, responder| !responder.sender.is_closed());
                     }
-                    for QueuedRequest { id, bytes, responder } in batch.drain(..) {
+                    for QueuedRequest { id, bytes, responder } in new_requests.drain(..) {
                         outbound.push_encoded(&bytes);
                         self.in_flight.insert(id, responder);
                     }

@@ -1,7 +1,8 @@
-//! A process's mailbox: a bounded queue of inputs with many writers and one reader.
+//! A process's mailbox: a bounded queue of inputs with many writers ([`Postbox`]) and one reader ([`Inbox`]).
 //!
 //! The queue's capacity is measured in bytes, because inputs vary in size. Clients can fill only half of it. The other
-//! half is reserved for peers and operators, so that client requests never crowd out protocol messages.
+//! half is reserved for peers and *operators* (tools that query the node itself), so that client requests never crowd
+//! out protocol messages.
 
 use std::sync::{
     Arc,
@@ -63,7 +64,8 @@ impl Usage {
     /// Reserves `bytes` for `count` messages or requests, or returns `None` if that would exceed `capacity`.
     fn reserve(self: &Arc<Self>, count: usize, bytes: usize, capacity: usize) -> Option<Reservation> {
         // An empty queue accepts any input, even one that exceeds the capacity.
-        let add_if_fits = |used: usize| (used == 0 || used + bytes <= capacity).then_some(used + bytes);
+        let add_if_fits =
+            |used_bytes: usize| (used_bytes == 0 || used_bytes + bytes <= capacity).then_some(used_bytes + bytes);
         self.bytes.fetch_update(Relaxed, Relaxed, add_if_fits).ok()?;
         self.count.fetch_add(count, Relaxed);
         Some(Reservation { usage: Arc::clone(self), bytes, count })
@@ -141,10 +143,12 @@ impl<P: Process, A: Answers<P>> Postbox<P, A> {
         self.try_push(0, 0, usize::MAX, || input);
     }
 
-    /// Queues an input, or returns false if it doesn't fit within `capacity`. If the inbox has been dropped, this
-    /// discards the input and still returns true.
+    /// Queues an input that holds `count` messages or requests of `bytes` in total, or returns false if it doesn't fit
+    /// within `capacity`. If the inbox has been dropped, this discards the input and still returns true.
     fn try_push(&self, count: usize, bytes: usize, capacity: usize, make_input: impl FnOnce() -> Input<P, A>) -> bool {
-        let Some(reservation) = self.usage.reserve(count, bytes + count * size_of::<Input<P, A>>(), capacity) else {
+        // Charge a fixed overhead for each item, so that tiny items can't use much more memory than the capacity.
+        let charged_bytes = bytes + count * size_of::<Input<P, A>>();
+        let Some(reservation) = self.usage.reserve(count, charged_bytes, capacity) else {
             return false;
         };
         let _ = self.sender.send(QueuedInput { input: make_input(), reservation }); // the process may have stopped
@@ -182,6 +186,7 @@ pub(crate) trait ClientPostbox<Q, R>: Sync {
         bytes: usize,
     ) -> bool;
 
+    /// Reports that a client's connection has closed.
     fn client_disconnected(&self, connection: u64);
 }
 
@@ -218,10 +223,11 @@ pub struct Inbox<P: Process, A: Answers<P>>(pub(crate) Receiver<QueuedInput<P, A
 impl<P: Process, A: Answers<P>> Inbox<P, A> {
     /// Waits for the next input without blocking the thread.
     pub(crate) async fn next(&self) -> QueuedInput<P, A> {
+        let Self(receiver, input_added) = self;
         loop {
-            match self.0.try_recv() {
+            match receiver.try_recv() {
                 Ok(input) => return input,
-                Err(_) => self.1.notified().await,
+                Err(_) => input_added.notified().await,
             }
         }
     }

@@ -2,6 +2,8 @@
 //!
 //! Clients choose their own request IDs, so two clients can use the same ID. The table therefore assigns each request a
 //! unique *token*. The responses that one batch of events produces for a client are sent together (see `batch.rs`).
+//!
+//! An *operator* is a client that may only query the node itself.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -44,7 +46,7 @@ struct PendingRequest<R> {
 /// Who is waiting for a request's response.
 enum Requester<R> {
     /// A client, with its connection number and the ID that it gave the request.
-    Client(u64, u64),
+    Client { connection: u64, id: u64 },
     /// A caller within this program.
     Local(oneshot::Sender<R>),
 }
@@ -71,6 +73,7 @@ impl<R: Serialize> PendingRequests<R> {
         }
     }
 
+    /// Registers a new connection, whose responses go to the `responses` channel.
     pub(crate) fn add_client(
         &mut self,
         connection: u64,
@@ -82,6 +85,7 @@ impl<R: Serialize> PendingRequests<R> {
         self.clients.insert(connection, ConnectedClient { responses, batch, budget, is_operator });
     }
 
+    /// Removes a connection. Its requests stay in the table until the next call to `remove_abandoned`.
     pub(crate) fn remove_client(&mut self, connection: u64) {
         self.clients.remove(&connection);
         self.may_have_abandoned = true;
@@ -107,7 +111,7 @@ impl<R: Serialize> PendingRequests<R> {
             self.queue_response(connection, Answer::Busy(id));
             return None;
         }
-        Some(self.insert(Requester::Client(connection, id), bytes))
+        Some(self.insert(Requester::Client { connection, id }, bytes))
     }
 
     /// Registers a request from within this program and returns its token. If too many requests are pending, drops
@@ -126,7 +130,7 @@ impl<R: Serialize> PendingRequests<R> {
         };
         self.total_bytes -= bytes;
         match requester {
-            Requester::Client(connection, id) => self.queue_response(connection, Answer::Reply(id, response)),
+            Requester::Client { connection, id } => self.queue_response(connection, Answer::Reply(id, response)),
             Requester::Local(caller) => drop(caller.send(response)), // the caller may have stopped waiting
         }
     }
@@ -155,7 +159,7 @@ impl<R: Serialize> PendingRequests<R> {
         let Self { requests, total_bytes, clients, .. } = self;
         requests.retain(|token, pending| {
             let is_awaited = match &pending.requester {
-                Requester::Client(connection, _) => clients.contains_key(connection),
+                Requester::Client { connection, .. } => clients.contains_key(connection),
                 Requester::Local(reply) => !reply.is_closed(),
             };
             if !is_awaited {
@@ -166,6 +170,7 @@ impl<R: Serialize> PendingRequests<R> {
         });
     }
 
+    /// Stores a request under a new token, and returns the token.
     fn insert(&mut self, requester: Requester<R>, bytes: usize) -> u64 {
         let token = self.next_token;
         self.next_token += 1;
@@ -187,8 +192,10 @@ impl<R: Serialize> PendingRequests<R> {
     /// Returns whether another request of `bytes` would exceed the limits. If so, also schedules a search for abandoned
     /// requests, because local callers don't report when they stop waiting.
     fn check_if_full(&mut self, bytes: usize) -> bool {
-        let too_many = self.requests.len() >= MAX_PENDING_REQUESTS;
-        let is_full = too_many || (self.total_bytes + bytes > MAX_PENDING_BYTES && self.total_bytes > 0);
+        let has_too_many = self.requests.len() >= MAX_PENDING_REQUESTS;
+        // A single request may exceed the size limit.
+        let has_too_many_bytes = self.total_bytes + bytes > MAX_PENDING_BYTES && self.total_bytes > 0;
+        let is_full = has_too_many || has_too_many_bytes;
         self.may_have_abandoned |= is_full;
         is_full
     }
@@ -203,23 +210,27 @@ const MAX_PENDING_BYTES: usize = 128 << 20;
 mod tests {
     use super::*;
 
-    /// Returns a table with a client on connection 1 and an operator on connection 2, and a receiver for the responses
-    /// to both.
+    /// The connection numbers of the test's client and operator.
+    const CLIENT: u64 = 1;
+    const OPERATOR: u64 = 2;
+
+    /// Returns a table with one client and one operator, and a receiver for the responses to both.
     fn with_client_and_operator<R: Serialize>() -> (PendingRequests<R>, mpsc::UnboundedReceiver<ResponseBatch<R>>) {
         let (sender, responses) = mpsc::unbounded_channel();
         let mut pending = PendingRequests::new();
-        pending.add_client(1, false, sender.clone());
-        pending.add_client(2, true, sender);
+        pending.add_client(CLIENT, false, sender.clone());
+        pending.add_client(OPERATOR, true, sender);
         (pending, responses)
     }
 
     #[test]
     fn responses_are_delivered_together_on_flush() {
         let (mut pending, mut responses) = with_client_and_operator();
-        let tokens: Vec<_> = [50, 51, 50].map(|id| pending.add(1, id, 1).unwrap()).into();
+        let tokens: Vec<_> = [50, 51, 50].map(|id| pending.add(CLIENT, id, 1).unwrap()).into();
         let (reply, caller) = oneshot::channel();
         let local_token = pending.add_local(reply).unwrap();
 
+        // The last two responses are ignored: one is a duplicate, and the other has an unknown token.
         for (token, response) in [(tokens[2], 'c'), (tokens[0], 'a'), (local_token, 'l'), (tokens[0], 'x'), (999, 'y')]
         {
             pending.respond(token, response);
@@ -237,13 +248,13 @@ mod tests {
     #[test]
     fn a_disconnected_clients_requests_are_removed() {
         let (mut pending, responses) = with_client_and_operator::<char>();
-        let client_token = pending.add(1, 0, 10).unwrap();
-        let operator_token = pending.add(2, 0, 5).unwrap();
+        let client_token = pending.add(CLIENT, 0, 10).unwrap();
+        let operator_token = pending.add(OPERATOR, 0, 5).unwrap();
         let mut forgotten = Vec::new();
         pending.remove_abandoned(|token| forgotten.push(token));
         assert!(forgotten.is_empty());
 
-        pending.remove_client(1);
+        pending.remove_client(CLIENT);
         pending.remove_abandoned(|token| forgotten.push(token));
         assert_eq!((forgotten, pending.requests.len(), pending.total_bytes), (vec![client_token], 1, 5));
 
@@ -256,32 +267,32 @@ mod tests {
     #[test]
     fn a_full_table_rejects_clients_as_busy_but_not_operators() {
         let (mut pending, mut responses) = with_client_and_operator::<char>();
-        let tokens: Vec<_> = (0..MAX_PENDING_REQUESTS as u64).map(|id| pending.add(1, id, 1).unwrap()).collect();
-        assert_eq!(pending.add(1, 77, 1), None);
+        let tokens: Vec<_> = (0..MAX_PENDING_REQUESTS as u64).map(|id| pending.add(CLIENT, id, 1).unwrap()).collect();
+        assert_eq!(pending.add(CLIENT, 77, 1), None);
         pending.flush();
         assert_eq!(responses.try_recv().unwrap().responses, [Answer::Busy(77)]);
 
-        let operator_token = pending.add(2, 7, 1).expect("there is room for an operator");
+        let operator_token = pending.add(OPERATOR, 7, 1).expect("there is room for an operator");
         pending.respond(operator_token, 'a');
-        pending.reject_operator_request(2, 8);
+        pending.reject_operator_request(OPERATOR, 8);
         pending.flush();
         let [Answer::Reply(7, 'a'), Answer::Refused(8, _)] = responses.try_recv().unwrap().responses[..] else {
             panic!()
         };
 
         pending.respond(tokens[0], 'a');
-        assert!(pending.add(1, 77, MAX_PENDING_BYTES).is_none(), "bytes count too");
-        assert!(pending.add(1, 77, 1).is_some());
+        assert!(pending.add(CLIENT, 77, MAX_PENDING_BYTES).is_none(), "bytes count too");
+        assert!(pending.add(CLIENT, 77, 1).is_some());
     }
 
     #[test]
     fn disconnecting_releases_the_memory_of_unsent_responses() {
         let (mut pending, _responses) = with_client_and_operator::<String>();
         let full_budget = pending.shared_budget.available_permits();
-        pending.queue_response(1, Answer::Reply(1, "x".repeat(1000)));
+        pending.queue_response(CLIENT, Answer::Reply(1, "x".repeat(1000)));
         assert!(pending.shared_budget.available_permits() + 1000 < full_budget);
 
-        pending.remove_client(1);
+        pending.remove_client(CLIENT);
         pending.flush();
         assert_eq!(pending.shared_budget.available_permits(), full_budget);
     }

@@ -8,7 +8,7 @@
 //! - The size of the write buffer is limited. While the buffer is full, the node stops reading requests until the
 //!   client has read some responses. A client that reads nothing for a while is disconnected.
 //!
-//! An operator is served like a client, but with lower limits.
+//! An *operator*, which may only query the node itself, is served like a client but with lower limits.
 
 use std::{
     mem,
@@ -85,6 +85,7 @@ pub(crate) async fn serve<Q: DeserializeOwned, R: Serialize>(
 /// The state of one client's connection.
 struct ClientHandler<'a, Q, R> {
     connection: u64,
+    /// The writing end of the process's mailbox.
     postbox: &'a dyn ClientPostbox<Q, R>,
     channel: Channel<Stream>,
     is_operator: bool,
@@ -102,6 +103,7 @@ impl<Q: DeserializeOwned, R: Serialize> ClientHandler<'_, Q, R> {
     ) -> Result<(), ReadError> {
         let mut last_read_at = Instant::now();
         let mut last_write_progress_at = Instant::now();
+        // Check at least four times per timeout, so that a timeout is detected soon after it expires.
         let mut timeout_check = interval((idle.min(stalled) / 4).min(MAX_TIMEOUT_CHECK_INTERVAL));
         timeout_check.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
@@ -110,28 +112,29 @@ impl<Q: DeserializeOwned, R: Serialize> ClientHandler<'_, Q, R> {
             self.writer.fill_buffer()?;
             let Self { channel: Channel { stream, inbound, .. }, writer: response_writer, .. } = self;
             let has_unwritten_bytes = response_writer.outbound.unwritten_len() > 0;
-            let is_full = response_writer.is_full();
+            let is_write_buffer_full = response_writer.is_full();
             let (mut reader, mut writer) = stream.split();
 
             select! {
-                batch = responses.recv(), if !is_full => {
+                batch = responses.recv(), if !is_write_buffer_full => {
                     // `None` means that the process has stopped.
                     let Some(batch) = batch else { return Err(ReadError::Closed) };
+                    // If the buffer was empty, the client had nothing to read, so its stall timer starts now.
                     if !has_unwritten_bytes {
                         last_write_progress_at = Instant::now();
                     }
                     response_writer.queued = batch.responses.into_iter();
                     response_writer.permits = batch.permits;
                 }
-                written = writer.write(response_writer.outbound.unwritten()), if has_unwritten_bytes => {
-                    match written? {
+                write_result = writer.write(response_writer.outbound.unwritten()), if has_unwritten_bytes => {
+                    match write_result? {
                         0 => return Err(ReadError::Closed),
                         length => response_writer.outbound.mark_written(length),
                     }
                     last_write_progress_at = Instant::now();
                 }
-                read = inbound.read_from(&mut reader), if !is_full => {
-                    read?;
+                read_result = inbound.read_from(&mut reader), if !is_write_buffer_full => {
+                    read_result?;
                     last_read_at = Instant::now();
                     if !has_unwritten_bytes {
                         // Rejections may follow, so give the client the full timeout to read them.
@@ -140,7 +143,7 @@ impl<Q: DeserializeOwned, R: Serialize> ClientHandler<'_, Q, R> {
                     self.submit_requests()?;
                 }
                 _ = timeout_check.tick() => {
-                    if is_full {
+                    if is_write_buffer_full {
                         last_read_at = Instant::now(); // the node has stopped reading, so the client isn't idle
                     }
                     if last_read_at.elapsed() > idle {
@@ -162,12 +165,13 @@ impl<Q: DeserializeOwned, R: Serialize> ClientHandler<'_, Q, R> {
         let Self { channel, writer, requests, .. } = self;
 
         let mut total_bytes = 0;
-        let decoded = channel.inbound.for_each_value(|(id, request), bytes| {
+        let decode_result = channel.inbound.for_each_value(|(id, request), bytes| {
             total_bytes += bytes;
             requests.push(ClientRequest { id, request, bytes });
         });
-        // Released `backup` clients search for the decoder's error message, so the reason must still include it.
-        decoded.map_err(|error| match error {
+        // The `backup` command of released versions searches for the decoder's error message, so the reason must still
+        // include it.
+        decode_result.map_err(|error| match error {
             ReadError::Protocol(reason) => ReadError::Protocol(format!(
                 "cannot read the client's request ({reason}). This can happen if the client expects another kind or \
                  version of node. For example, a key-value client can't use a node that decides a single value"
@@ -175,6 +179,7 @@ impl<Q: DeserializeOwned, R: Serialize> ClientHandler<'_, Q, R> {
             other => other,
         })?;
 
+        // Keep only the requests that are within the limits.
         let mut rejections = Vec::new();
         requests.retain(|&ClientRequest { id, bytes, .. }| {
             if bytes - REQUEST_ID_BYTES > MAX_REQUEST {
@@ -256,6 +261,7 @@ impl<R: Serialize> ResponseWriter<R> {
         Ok(())
     }
 
+    /// Encodes a response into the write buffer, even if the buffer is full.
     fn push(&mut self, response: &Answer<R>) -> Result<(), ReadError> {
         // If a response cannot be encoded, we can't reject the request, because it has already been executed. Closing
         // the connection instead tells the client that the outcome is unknown.
@@ -315,9 +321,9 @@ mod tests {
                 break;
             }
 
-            let written = writer.outbound.unwritten().len().min(100_000);
-            writer.outbound.mark_written(written);
-            sent_bytes += written;
+            let written_len = writer.outbound.unwritten().len().min(100_000);
+            writer.outbound.mark_written(written_len);
+            sent_bytes += written_len;
         }
 
         assert!(sent_bytes > response_count * response_bytes, "{sent_bytes} bytes");

@@ -1,5 +1,5 @@
-//! A period after startup in which a process receives no messages, because a lease that it confirmed before the restart
-//! may still be valid.
+//! A period after startup in which a process (the protocol's state machine) receives no messages, because a leader
+//! lease that it confirmed before the restart may still be valid.
 //!
 //! Every promise and vote is a message, even when a node sends it to itself. A process that receives no messages can
 //! therefore neither become the leader nor help another node to do so, whatever its protocol and quorums. During the
@@ -16,12 +16,14 @@ use paxos_process::{Event, EventOf, Process};
 pub(crate) struct Quarantine<P: Process> {
     /// When the quarantine ends, or `None` if it is over.
     end: Option<Instant>,
-    withheld: Vec<EventOf<P>>,
+    /// The messages that arrived during the quarantine, oldest first.
+    withheld_messages: Vec<EventOf<P>>,
 }
 
 impl<P: Process> Quarantine<P> {
+    /// Creates a quarantine that lasts until `end`. With `None`, nothing is withheld.
     pub(crate) const fn until(end: Option<Instant>) -> Self {
-        Self { end, withheld: Vec::new() }
+        Self { end, withheld_messages: Vec::new() }
     }
 
     /// Returns when the quarantine ends, at which point [`filter`](Self::filter) must be called again. Returns `None`
@@ -34,10 +36,10 @@ impl<P: Process> Quarantine<P> {
     /// messages at the front of `batch`.
     pub(crate) fn filter(&mut self, batch: &mut Vec<EventOf<P>>, now: Instant) {
         if self.end.is_some_and(|end| now < end) {
-            self.withheld.extend(batch.extract_if(.., |event| matches!(event, Event::Receive { .. })));
+            self.withheld_messages.extend(batch.extract_if(.., |event| matches!(event, Event::Receive { .. })));
         } else {
             self.end = None;
-            batch.splice(..0, self.withheld.drain(..));
+            batch.splice(..0, self.withheld_messages.drain(..));
         }
     }
 
@@ -56,6 +58,7 @@ mod tests {
 
     use super::*;
 
+    /// A process that does nothing. The test only needs its types.
     struct IdleProcess;
 
     impl Process for IdleProcess {

@@ -36,8 +36,8 @@ pub struct Address {
 type LookupCallback = Box<dyn FnOnce(io::Result<Vec<SocketAddr>>) + Send>;
 
 impl Address {
-    /// Returns the host name that this program [resolved](Self::resolve) to `address`, or `address` itself if there is
-    /// none. Intended for tools.
+    /// Finds the host name behind an IP address. Returns the name that this program [resolved](Self::resolve) to
+    /// `address`, or `address` itself if there is none. Intended for tools.
     #[doc(hidden)]
     #[must_use]
     pub fn behind(address: SocketAddr) -> Self {
@@ -63,18 +63,20 @@ impl Address {
         deadline: Instant,
         mut connect: impl FnMut(SocketAddr) -> Result<T, E>,
     ) -> Result<T, E> {
-        let name = Self::behind(address);
-        let mut candidates = name.resolve(deadline.min(Instant::now() + FOLLOW_LOOKUP_TIMEOUT)).unwrap_or_default();
+        let host_name = Self::behind(address);
+        let mut candidates =
+            host_name.resolve(deadline.min(Instant::now() + FOLLOW_LOOKUP_TIMEOUT)).unwrap_or_default();
 
         // An unresponsive address would use up all the time, so try the old address first only if the name still
         // resolves to it.
         match candidates.iter().position(|candidate| *candidate == address) {
+            // Move the old address to the front, keeping the order of the others.
             Some(position) => candidates[..=position].rotate_right(1),
             None => candidates.push(address),
         }
 
-        let first_attempt = connect(candidates[0]);
-        first_attempt.or_else(|error| candidates[1..].iter().find_map(|address| connect(*address).ok()).ok_or(error))
+        let first_result = connect(candidates[0]);
+        first_result.or_else(|error| candidates[1..].iter().find_map(|address| connect(*address).ok()).ok_or(error))
     }
 
     /// Whether the host is `0.0.0.0` or `[::]`. A node can listen on such an address, but other machines can't connect
@@ -99,7 +101,9 @@ impl Address {
         self.resolve_blocking(deadline).inspect(|addresses| hosts::remember(&self.text, addresses))
     }
 
+    /// Like [`resolve`](Self::resolve), but doesn't record the name in [`hosts`].
     fn resolve_blocking(&self, deadline: Instant) -> io::Result<Vec<SocketAddr>> {
+        // An IP address needs no lookup.
         if let Ok(address) = self.text.parse() {
             return Ok(vec![address]);
         }
@@ -118,12 +122,15 @@ impl Address {
 
         let (sender, receiver) = oneshot::channel();
         self.start_lookup(Box::new(move |result| drop(sender.send(result))));
-        let lookup_result = timeout_at(self.lookup_deadline(deadline).into(), receiver).await;
-        self.or_cached(lookup_result.ok().and_then(Result::ok).unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())))
+        let lookup_result = match timeout_at(self.lookup_deadline(deadline).into(), receiver).await {
+            Ok(Ok(result)) => result,
+            Ok(Err(_)) | Err(_) => Err(io::ErrorKind::TimedOut.into()),
+        };
+        self.or_cached(lookup_result)
     }
 
-    /// Calls `connect` with each of the host's addresses until a call succeeds. Each call gets an equal share of the
-    /// time remaining until `deadline`.
+    /// Connects to the node by calling `connect` with each of the host's addresses until a call succeeds. Each call
+    /// gets an equal share of the time remaining until `deadline`.
     ///
     /// # Errors
     ///
@@ -133,10 +140,10 @@ impl Address {
         deadline: Instant,
         mut connect: impl FnMut(SocketAddr, Instant) -> Result<T, ClientError>,
     ) -> Result<T, ClientError> {
+        let addresses = self.resolve(deadline).map_err(ClientError::Unreachable)?;
+
         let mut best_error = None;
-        for (address, attempt_deadline) in
-            with_deadlines(self.resolve(deadline).map_err(ClientError::Unreachable)?, deadline)
-        {
+        for (address, attempt_deadline) in with_deadlines(addresses, deadline) {
             match connect(address, attempt_deadline) {
                 Ok(connection) => return Ok(connection),
                 Err(error) => best_error = Some(more_useful_error(best_error, error)),
@@ -151,7 +158,7 @@ impl Address {
         let mut pending_callbacks = self.waiters.lock().expect("the lock is never poisoned");
         pending_callbacks.push(callback);
         if pending_callbacks.len() > 1 {
-            return;
+            return; // the lookup in progress will call this callback too
         }
 
         let Self { text, cached, waiters } = self.clone();
@@ -170,6 +177,7 @@ impl Address {
             }
         };
 
+        // If the thread can't be spawned, report the error to the only waiter, which is the one that was just added.
         if let Err(error) = thread::Builder::new().name("look up".into()).spawn(run_lookup)
             && let Some(callback) = pending_callbacks.pop()
         {
@@ -225,6 +233,7 @@ pub(crate) fn more_useful_error(previous: Option<ClientError>, latest: ClientErr
 /// cached address.
 const FOLLOW_LOOKUP_TIMEOUT: Duration = Duration::from_millis(200);
 
+/// Returns the port in `HOST:PORT`, or `None` if the host is empty or the port is missing or invalid.
 fn parse_port(text: &str) -> Option<u16> {
     let (host, port) = text.rsplit_once(':')?;
     if host.is_empty() { None } else { port.parse().ok() }
@@ -285,6 +294,7 @@ impl Address {
         address
     }
 
+    /// Makes it look as if the last lookup had returned `addresses`.
     pub(crate) fn set_cached(&self, addresses: &[SocketAddr]) {
         *self.cached.lock().expect("the lock is never poisoned") = addresses.to_vec();
     }

@@ -1,5 +1,6 @@
 //! Connection authentication. The handshake proves that both ends hold the cluster key, and every later frame carries
-//! an authentication tag.
+//! an authentication tag. The two ends are the *caller*, which opened the connection, and the *node*, which accepted
+//! it.
 //!
 //! Each end sends a nonce that contains 24 random bytes. The *transcript* is everything sent before the first proof:
 //! the caller's entire `Hello` (version, cluster, caller, expected node, membership, protocol, nonce and fields), and
@@ -126,7 +127,7 @@ impl Secret {
         self.labelled_mac("paxos proof", side).verify_slice(proof).is_ok()
     }
 
-    /// Computes the proof that `admission` came from the node.
+    /// Computes the proof that `admission`, the decision to admit or reject the caller, came from the node.
     pub(crate) fn admission_proof(&self, admission: &Result<(), String>) -> Proof {
         self.admission_mac(admission).finalize().into_bytes().into()
     }
@@ -140,7 +141,7 @@ impl Secret {
     ///
     /// This end always offers AES-GCM-SIV, so the other end's nonce determines the algorithm.
     pub(crate) fn authenticators(&self, own_side: Side, remote_nonce: &Nonce) -> (Authenticator, Authenticator) {
-        let for_sender = |side: Side| {
+        let authenticator_for_sender = |side: Side| {
             let derive_key =
                 |purpose| -> [u8; KEY_BYTES] { self.labelled_mac(purpose, side).finalize().into_bytes().into() };
             let algorithm = if remote_nonce.starts_with(GCM_SIV_OFFER) {
@@ -153,9 +154,10 @@ impl Secret {
             Authenticator { algorithm: Some(algorithm), next_frame_number: 0 }
         };
 
-        (for_sender(own_side), for_sender(own_side.opposite()))
+        (authenticator_for_sender(own_side), authenticator_for_sender(own_side.opposite()))
     }
 
+    /// Returns an HMAC that has been fed the admission: a 0 for success, or a 1 followed by the reason for a rejection.
     fn admission_mac(&self, admission: &Result<(), String>) -> Hmac<Sha256> {
         let mac = self.labelled_mac("paxos admission", Side::Node);
         match admission {
@@ -219,14 +221,14 @@ enum TagAlgorithm {
 }
 
 impl TagAlgorithm {
+    /// Computes a frame's tag. An HMAC is truncated to [`TAG_BYTES`].
     fn tag(&self, frame_number: u64, payload: &[u8]) -> [u8; TAG_BYTES] {
         match self {
             Self::GcmSiv(key) => key.tag(frame_number, payload),
-            Self::Hmac(key) => *frame_hmac(key, frame_number, payload)
-                .finalize()
-                .into_bytes()
-                .first_chunk()
-                .expect("an HMAC is longer than a tag"),
+            Self::Hmac(key) => {
+                let hmac = frame_hmac(key, frame_number, payload).finalize().into_bytes();
+                *hmac.first_chunk().expect("an HMAC is longer than a tag")
+            }
         }
     }
 
@@ -285,6 +287,10 @@ mod tests {
     fn frames_are_accepted_once_in_order_and_in_their_direction() {
         for remote_nonce in remote_nonces() {
             let authenticators = |hello, side| secret(1, hello).authenticators(side, &remote_nonce);
+            let new_verifier = |hello| {
+                let (_, verifier) = authenticators(hello, Side::Node);
+                verifier
+            };
             let (mut outgoing, _) = authenticators("hello", Side::Caller);
             let (mut node_outgoing, mut incoming) = authenticators("hello", Side::Node);
             let first = with_tag(&mut outgoing, b"one");
@@ -293,13 +299,10 @@ mod tests {
             assert_eq!(incoming.verify(&first).unwrap(), b"one");
             assert!(incoming.verify(&first).is_err(), "replayed");
 
-            assert!(authenticators("hello", Side::Node).1.verify(&second).is_err(), "the first was left out");
+            assert!(new_verifier("hello").verify(&second).is_err(), "the first was left out");
             let reflected = with_tag(&mut node_outgoing, b"one");
-            assert!(authenticators("hello", Side::Node).1.verify(&reflected).is_err(), "of the other direction");
-            assert!(
-                authenticators("another connection", Side::Node).1.verify(&first).is_err(),
-                "of another connection"
-            );
+            assert!(new_verifier("hello").verify(&reflected).is_err(), "of the other direction");
+            assert!(new_verifier("another connection").verify(&first).is_err(), "of another connection");
         }
     }
 
@@ -307,16 +310,21 @@ mod tests {
     fn a_corrupted_or_truncated_frame_is_rejected() {
         for remote_nonce in remote_nonces() {
             let authenticators = |side| secret(1, "hello").authenticators(side, &remote_nonce);
-            let frame = with_tag(&mut authenticators(Side::Caller).0, b"a vote");
+            let new_verifier = || {
+                let (_, verifier) = authenticators(Side::Node);
+                verifier
+            };
+            let (mut outgoing, _) = authenticators(Side::Caller);
+            let frame = with_tag(&mut outgoing, b"a vote");
 
             for offset in 0..frame.len() {
                 let mut corrupted = frame.clone();
                 corrupted[offset] ^= 1;
-                assert!(authenticators(Side::Node).1.verify(&corrupted).is_err(), "byte {offset}");
-                assert!(authenticators(Side::Node).1.verify(&frame[..offset]).is_err(), "cut at {offset}");
+                assert!(new_verifier().verify(&corrupted).is_err(), "byte {offset}");
+                assert!(new_verifier().verify(&frame[..offset]).is_err(), "cut at {offset}");
             }
 
-            assert_eq!(authenticators(Side::Node).1.verify(&frame).unwrap(), b"a vote");
+            assert_eq!(new_verifier().verify(&frame).unwrap(), b"a vote");
         }
     }
 
@@ -324,12 +332,12 @@ mod tests {
     /// documentation.
     #[test]
     fn both_algorithms_produce_the_expected_tags() {
-        let tags = [*b"GCM-SIV1 and 24 bytes of a nonce", [7; KEY_BYTES]].map(|remote_nonce| {
+        let [gcm_siv_tags, hmac_tags] = [*b"GCM-SIV1 and 24 bytes of a nonce", [7; KEY_BYTES]].map(|remote_nonce| {
             let (mut outgoing, _) = secret(1, "hello").authenticators(Side::Caller, &remote_nonce);
             [(); 2].map(|()| u128::from_be_bytes(*with_tag(&mut outgoing, b"a vote").last_chunk().unwrap()))
         });
 
-        assert_eq!(tags[0], [0x58f6ea540a04a91795814f555a1b5e23, 0x4c7b50faa299ce6b2f984b256f2f4cef]);
-        assert_eq!(tags[1], [0x123fe62d74f7a9de39d255b2a08140fe, 0x5fb45fa173af9f71ddcbbc409d29e804]);
+        assert_eq!(gcm_siv_tags, [0x58f6ea540a04a91795814f555a1b5e23, 0x4c7b50faa299ce6b2f984b256f2f4cef]);
+        assert_eq!(hmac_tags, [0x123fe62d74f7a9de39d255b2a08140fe, 0x5fb45fa173af9f71ddcbbc409d29e804]);
     }
 }

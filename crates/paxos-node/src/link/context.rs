@@ -1,7 +1,8 @@
 //! The state that all of a node's connections share.
 //!
 //! The rules for checking a peer are pure functions in `paxos-host`. This module locks the state that they need, passes
-//! it to them as a [`Handshake`] and logs their findings.
+//! it to them as a [`Handshake`] and logs the [`Notice`]s (events for the operator) that they return. A *caller* is the
+//! side that opened a connection.
 
 use std::{future::pending, io};
 
@@ -29,26 +30,32 @@ pub(crate) struct NodeContext {
     pub(crate) identity: Identity,
     /// The cluster key, if there is one.
     pub(crate) key: Option<Key>,
-    /// The data IDs of the peers, or `None` if they aren't checked.
+    /// The IDs of this node's and its peers' data directories, or `None` if they aren't checked.
     pub(crate) known_nodes: Option<KnownNodes>,
     pub(crate) leases: Leases,
-    /// `None` if the cluster doesn't support membership changes.
+    /// The peers and their addresses, or `None` if the cluster doesn't support membership changes.
     pub(crate) roster: Option<Roster>,
+    /// The handshake version that each peer last used.
     pub(crate) versions: PeerVersions,
+    /// Summaries of what this node and its peers have stored, which reveal a node with an old copy of its data.
     pub(crate) pasts: SharedPasts,
     pub(crate) stats: Stats,
 }
 
+/// This node's state, borrowed for one step of a handshake.
 type Handshake<'a> = peers::Handshake<'a, Address, IdFiles>;
 
 impl NodeContext {
     /// Decides whether to admit a caller that has proved that it holds the key. `initial_peers` are the peers that this
     /// node had at startup.
     pub(crate) fn admit_caller(&self, hello: &Hello, initial_peers: NodeSet) -> Result<(), ReadError> {
-        let Some((caller, to)) = hello.peer_identity() else { return hello.check_cluster(&self.identity).map(drop) };
+        // A client or an operator only has to name the right cluster.
+        let Some((caller, expected_node)) = hello.peer_identity() else {
+            return hello.check_cluster(&self.identity).map(drop);
+        };
 
         let info = Fields::decode_info(hello.fields.as_ref())?;
-        self.update_state(|handshake| handshake.admit(caller, to, &info, initial_peers))?;
+        self.update_state(|handshake| handshake.admit(caller, expected_node, &info, initial_peers))?;
         self.versions.record_handshake(caller.node, hello.fields.is_some());
         Ok(())
     }
@@ -61,8 +68,8 @@ impl NodeContext {
         Ok(())
     }
 
-    /// Runs a read-only step of a handshake. It doesn't wake any links, because a caller without the key can trigger
-    /// it.
+    /// Runs a read-only step of a handshake. It doesn't wake the tasks that are waiting for the roster to change,
+    /// because a caller without the key can trigger it.
     pub(crate) fn read_state<T>(&self, step: impl FnOnce(&Handshake<'_>) -> T) -> T {
         self.with_locked_state(Access::Read, |handshake| step(handshake))
     }
@@ -85,16 +92,13 @@ impl NodeContext {
             let mut known_nodes = self.known_nodes.as_ref().map(KnownNodes::lock);
             let mut pasts = self.pasts.lock();
             let run_step = |roster: Option<&mut _>| {
+                let uptime = self.known_nodes.as_ref().map(|nodes| nodes.opened_at.elapsed()).unwrap_or_default();
                 let mut handshake = Handshake {
                     identity: self.identity.as_borrowed(),
                     known_ids: known_nodes.as_deref_mut(),
                     roster,
                     pasts: &mut pasts,
-                    uptime: self
-                        .known_nodes
-                        .as_ref()
-                        .map(|known_nodes| known_nodes.opened_at.elapsed())
-                        .unwrap_or_default(),
+                    uptime,
                     notices: Vec::new(),
                 };
                 (step(&mut handshake), handshake.notices)
@@ -112,7 +116,8 @@ impl NodeContext {
         result
     }
 
-    /// Waits until a membership change requires the connections with `peer` to be closed.
+    /// Waits until a membership change requires the connections with `peer` to be closed. Without a roster, this never
+    /// returns.
     pub(crate) async fn wait_until_must_disconnect(&self, peer: NodeId) {
         match &self.roster {
             Some(roster) => roster.wait_until_must_disconnect(peer).await,
@@ -132,6 +137,7 @@ impl From<HandshakeError> for ReadError {
     }
 }
 
+/// Logs an event from a handshake for the operator.
 fn log_notice(node: NodeId, notice: Notice) {
     match notice {
         Notice::CallerMustWait(peer) => info!(

@@ -15,7 +15,7 @@ pub(crate) enum ReadError {
     /// The connection failed.
     Io(io::Error),
     /// The other end sent invalid data, or either end rejected or deliberately dropped the connection. Contains the
-    /// reason.
+    /// reason. TLS errors belong here too.
     Protocol(String),
     /// The expected peer rejected this node for the given reason. If the cluster has a key, the peer has proved that it
     /// holds the key. This is the only kind of rejection that a node may act on.
@@ -35,7 +35,7 @@ impl ReadError {
     }
 
     /// Adapts the error for a caller that is waiting for a handshake reply. At that point, even a clean close is a
-    /// failure.
+    /// failure. A TLS error stays unchanged, because it is recognised by the start of its text.
     pub(crate) fn during_handshake(self) -> Self {
         match self {
             Self::Closed => Self::Io(io::ErrorKind::ConnectionAborted.into()),
@@ -56,6 +56,7 @@ impl fmt::Display for ReadError {
     }
 }
 
+/// Treats a TLS error as a protocol error, and anything else as a failed connection.
 impl From<io::Error> for ReadError {
     fn from(error: io::Error) -> Self {
         let reason = error.to_string();
@@ -143,7 +144,8 @@ impl ClientError {
         }
     }
 
-    /// Converts an error from a failed handshake.
+    /// Converts an error from a failed handshake. A protocol error becomes [`Refused`](Self::Refused), because no
+    /// request has been sent yet.
     pub(crate) fn from_handshake_error(error: ReadError) -> Self {
         match error {
             ReadError::Protocol(reason) => Self::Refused(reason),
@@ -151,8 +153,8 @@ impl ClientError {
         }
     }
 
-    /// Adapts an error that occurred while the client was connecting. Only at that point does a TLS error guarantee
-    /// that no request was executed.
+    /// Turns a [`Lost`](Self::Lost) connection into [`Refused`](Self::Refused) if the cause is a TLS error. Use this
+    /// only while the client is connecting, because only then does a TLS error guarantee that no request was executed.
     pub(crate) fn while_connecting(self) -> Self {
         if let Self::Lost(error) = self { Self::from_handshake_error(error.into()) } else { self }
     }
@@ -192,12 +194,14 @@ impl Error for ClientError {}
 impl From<io::Error> for ClientError {
     fn from(error: io::Error) -> Self {
         match error.kind() {
+            // A blocking socket reports its timeout as either of these kinds, depending on the platform.
             io::ErrorKind::TimedOut | io::ErrorKind::WouldBlock => Self::TimedOut,
             _ => Self::Lost(error),
         }
     }
 }
 
+/// Converts an error from reading a response. The request may have been executed, so the outcome is always unknown.
 impl From<ReadError> for ClientError {
     fn from(error: ReadError) -> Self {
         match error {

@@ -1,5 +1,5 @@
-//! Lets a client identify the cluster and the node incarnation that it has connected to. The name and the key aren't
-//! enough, because two clusters can share both.
+//! Lets a client identify the cluster that it has connected to, and the node's *incarnation* (one run of the node, from
+//! startup to shutdown). The cluster's name and key aren't enough, because two clusters can share both.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ pub struct Fingerprint {
     /// `None` if the node's version doesn't support cluster IDs.
     pub(super) cluster_id: Option<ClusterId>,
     /// The node's [incarnation number](Self::run).
-    pub(super) run: Option<u64>,
+    pub(super) incarnation: Option<u64>,
 }
 
 impl Fingerprint {
@@ -22,11 +22,11 @@ impl Fingerprint {
     /// directory has no valid cluster ID.
     #[must_use]
     pub fn of_directory(directory: &Path) -> Self {
-        Self { cluster_id: cluster_file::read(directory).ok().flatten(), run: None }
+        Self { cluster_id: cluster_file::read(directory).ok().flatten(), incarnation: None }
     }
 
     /// Whether the two nodes definitely belong to different clusters. A copy of a cluster's files counts as the same
-    /// cluster.
+    /// cluster, but two separate restores from one backup don't.
     #[must_use]
     pub fn is_foreign(&self, other: &Self) -> bool {
         let ids = self.non_empty_cluster_id().zip(other.non_empty_cluster_id());
@@ -44,7 +44,7 @@ impl Fingerprint {
     /// changes. A copy of the node has a different number.
     #[must_use]
     pub const fn run(&self) -> Option<u64> {
-        self.run
+        self.incarnation
     }
 
     /// Returns the cluster ID that the node claims, in the form that the rules in `paxos-host` expect.
@@ -54,6 +54,7 @@ impl Fingerprint {
         ClusterClaim(self.cluster_id.clone())
     }
 
+    /// Returns the cluster ID, unless it is missing or empty and therefore says nothing about the cluster.
     fn non_empty_cluster_id(&self) -> Option<&ClusterId> {
         self.cluster_id.as_ref().filter(|id| !id.is_empty())
     }

@@ -3,9 +3,9 @@
 //! | from | to | values |
 //! |---|---|---|
 //! | a peer | a node | the process's messages |
-//! | a node | a peer | a heartbeat at least once a second, either empty or with the node's past (see `paxos_host::peers`) |
-//! | a client | a node | `(id u64, Ask)`. The client chooses the IDs and can have many requests in flight |
-//! | a node | a client | `Answer`s in any order, each with its request's ID |
+//! | a node | a peer | a heartbeat at least once a second, which may report what the node has stored (see `pasts.rs`) |
+//! | a client | a node | `(id u64, request)`. The client chooses the IDs and can have many requests in flight |
+//! | a node | a client | responses (`Answer`s) in any order, each with its request's ID |
 //!
 //! ```text
 //! frame:   16-byte paxos-codec header │ payload
@@ -39,7 +39,8 @@ pub(crate) fn to_frame<T: Serialize>(value: &T) -> Result<Vec<u8>, EncodeError> 
 /// Packs outgoing values into authenticated frames and buffers them until the caller writes them to the connection.
 pub(crate) struct Outbound {
     authenticator: Authenticator,
-    bytes: Vec<u8>,
+    /// The buffered frames. Only the last one can still be open.
+    buffer: Vec<u8>,
     /// The offset in `bytes` of the frame that is still open for more values, if there is one.
     open_frame_start: Option<usize>,
     /// The number of bytes at the start of `bytes` that have already been written to the connection.
@@ -48,7 +49,7 @@ pub(crate) struct Outbound {
 
 impl Outbound {
     pub(crate) const fn new(authenticator: Authenticator) -> Self {
-        Self { authenticator, bytes: Vec::new(), open_frame_start: None, written_len: 0 }
+        Self { authenticator, buffer: Vec::new(), open_frame_start: None, written_len: 0 }
     }
 
     /// Appends a value to the open frame, or to a new frame if it doesn't fit.
@@ -58,11 +59,11 @@ impl Outbound {
     /// Fails without appending anything if the value can't be encoded or is too large for a frame.
     pub(crate) fn push<T: Serialize>(&mut self, value: &T) -> Result<(), EncodeError> {
         self.ensure_open_frame();
-        let value_start = self.bytes.len();
-        encode(value, &mut self.bytes)?;
+        let value_start = self.buffer.len();
+        encode(value, &mut self.buffer)?;
 
-        if self.bytes.len() - value_start > MAX_VALUE_BYTES {
-            self.bytes.truncate(value_start);
+        if self.buffer.len() - value_start > MAX_VALUE_BYTES {
+            self.buffer.truncate(value_start);
             return Err(EncodeError::TooLong);
         }
 
@@ -73,8 +74,8 @@ impl Outbound {
     /// Like [`push`](Self::push), for a value that is already encoded. It must not be longer than [`MAX_VALUE_BYTES`].
     pub(crate) fn push_encoded(&mut self, value: &[u8]) {
         self.ensure_open_frame();
-        let value_start = self.bytes.len();
-        self.bytes.extend_from_slice(value);
+        let value_start = self.buffer.len();
+        self.buffer.extend_from_slice(value);
         self.enforce_frame_limits(value_start);
     }
 
@@ -82,14 +83,14 @@ impl Outbound {
     /// if it has reached its target size.
     fn enforce_frame_limits(&mut self, value_start: usize) {
         let mut frame_start = self.ensure_open_frame();
-        if self.bytes.len() > frame_start + FRAME_HEADER + MAX_VALUE_BYTES {
-            let value = self.bytes.split_off(value_start);
+        if self.buffer.len() > frame_start + FRAME_HEADER + MAX_VALUE_BYTES {
+            let value = self.buffer.split_off(value_start);
             self.finish_frame();
             frame_start = self.ensure_open_frame();
-            self.bytes.extend_from_slice(&value);
+            self.buffer.extend_from_slice(&value);
         }
 
-        if self.bytes.len() > frame_start + TARGET_FRAME_BYTES {
+        if self.buffer.len() > frame_start + TARGET_FRAME_BYTES {
             self.finish_frame();
         }
     }
@@ -100,30 +101,32 @@ impl Outbound {
         assert!(values.len() <= MAX_VALUE_BYTES, "{} bytes of values do not fit into a frame", values.len());
         self.finish_frame();
         self.ensure_open_frame();
-        self.bytes.extend_from_slice(values);
+        self.buffer.extend_from_slice(values);
         self.finish_frame();
     }
 
     /// Returns the number of bytes that haven't been written yet.
     pub(crate) fn unwritten_len(&self) -> usize {
-        self.bytes.len() - self.written_len
+        self.buffer.len() - self.written_len
     }
 
     /// Finishes the open frame and returns the bytes to write next.
     pub(crate) fn unwritten(&mut self) -> &[u8] {
         self.finish_frame();
-        &self.bytes[self.written_len..]
+        &self.buffer[self.written_len..]
     }
 
     /// Records that the first `length` bytes of [`unwritten`](Self::unwritten) have been written to the connection.
     pub(crate) fn mark_written(&mut self, length: usize) {
         self.written_len += length;
-        if self.written_len == self.bytes.len() {
-            self.bytes.clear();
-            self.bytes.shrink_to(MAX_RETAINED_BYTES);
+
+        if self.written_len == self.buffer.len() {
+            self.buffer.clear();
+            self.buffer.shrink_to(MAX_RETAINED_BYTES);
             self.written_len = 0;
         } else if self.written_len > MAX_RETAINED_BYTES {
-            self.bytes.drain(..self.written_len);
+            // Discard the written bytes, so that a buffer that is never fully written doesn't grow forever.
+            self.buffer.drain(..self.written_len);
             self.open_frame_start = self.open_frame_start.map(|start| start - self.written_len);
             self.written_len = 0;
         }
@@ -139,7 +142,7 @@ impl Outbound {
 
     /// Returns the offset of the open frame, first starting a new frame if none is open.
     fn ensure_open_frame(&mut self) -> usize {
-        let Self { bytes, open_frame_start, .. } = self;
+        let Self { buffer: bytes, open_frame_start, .. } = self;
         *open_frame_start.get_or_insert_with(|| {
             let start = bytes.len();
             bytes.extend_from_slice(&[0; FRAME_HEADER]);
@@ -150,8 +153,8 @@ impl Outbound {
     /// Completes the open frame, if any, by appending its authentication tag and filling in its header.
     fn finish_frame(&mut self) {
         if let Some(frame_start) = self.open_frame_start.take() {
-            self.authenticator.append_tag(&mut self.bytes, frame_start + FRAME_HEADER);
-            close_frame(&mut self.bytes[frame_start..]);
+            self.authenticator.append_tag(&mut self.buffer, frame_start + FRAME_HEADER);
+            close_frame(&mut self.buffer[frame_start..]);
         }
     }
 }
@@ -161,6 +164,7 @@ impl Outbound {
 /// The caller performs the reads, so this type works with both blocking and asynchronous sockets. It holds at most one
 /// frame and a read buffer, both of which stay small until [`Inbound::finish_handshake`] is called.
 pub(crate) struct Inbound {
+    /// Reassembles frames that span several reads.
     frames: Frames,
     authenticator: Authenticator,
     buffer: Vec<u8>,
@@ -215,6 +219,7 @@ impl Inbound {
             while !payload.is_empty() {
                 let len_before = payload.len();
                 let value = decode_first(&mut payload)?;
+                // A value that consumes no bytes would make this loop run forever.
                 if payload.len() == len_before {
                     return Err(ReadError::Protocol("a frame contains a value of zero length".into()));
                 }
@@ -230,7 +235,7 @@ impl Inbound {
     /// memory.
     pub(crate) fn read_buffer(&mut self) -> &mut [u8] {
         if self.unread.end == self.buffer.len() && self.buffer.len() < self.max_buffer_len {
-            let length = (4 * self.buffer.len()).min(self.max_buffer_len);
+            let length = (READ_BUFFER_GROWTH_FACTOR * self.buffer.len()).min(self.max_buffer_len);
             self.buffer.resize(length, 0);
         }
         &mut self.buffer
@@ -267,6 +272,8 @@ pub(super) const TARGET_FRAME_BYTES: usize = 64 * 1024;
 const MAX_RETAINED_BYTES: usize = 256 * 1024;
 /// The maximum size of the read buffer, and therefore of a single read.
 const MAX_READ_BYTES: usize = 256 * 1024;
+/// The factor by which the read buffer grows when a read fills it.
+const READ_BUFFER_GROWTH_FACTOR: usize = 4;
 
 #[cfg(test)]
 mod tests {
@@ -276,11 +283,15 @@ mod tests {
         key::Key,
     };
 
+    /// Returns the sending and the receiving end of one direction of a connection that has a key.
     fn authenticated_pair() -> (Outbound, Inbound) {
         let secret = Secret::new(&Key::from_bytes([1; 32]), [b"hello", b"node"]);
         let mut inbound = Inbound::new();
-        inbound.finish_handshake(secret.authenticators(Side::Node, &new_nonce().unwrap()).1);
-        (Outbound::new(secret.authenticators(Side::Caller, &new_nonce().unwrap()).0), inbound)
+        let (_, node_incoming) = secret.authenticators(Side::Node, &new_nonce().unwrap());
+        inbound.finish_handshake(node_incoming);
+
+        let (caller_outgoing, _) = secret.authenticators(Side::Caller, &new_nonce().unwrap());
+        (Outbound::new(caller_outgoing), inbound)
     }
 
     /// Feeds `bytes` to `inbound` in chunks of at most `chunk_len` bytes, and returns the decoded values.
@@ -327,7 +338,7 @@ mod tests {
     #[test]
     fn large_values_are_spread_over_several_frames() {
         let (mut outbound, mut inbound) = authenticated_pair();
-        let largest_value = "x".repeat(MAX_VALUE_BYTES - 8);
+        let largest_value = "x".repeat(MAX_VALUE_BYTES - 8); // a string's length prefix takes 8 bytes
         let values = [
             "a".to_owned(),
             largest_value,

@@ -1,5 +1,9 @@
 //! Performs the handshake over any byte stream, either as the *caller*, which opened the connection, or as the node
-//! that accepted it. `hello.rs` describes the messages.
+//! that accepted it.
+//!
+//! The caller sends a [`Hello`], and the node replies with a [`Challenge`]. If the cluster has a key, the caller then
+//! sends a [`Proof`] that it holds the key, and the node gives its verdict in an [`Admission`]. Version 8 of the
+//! handshake adds extension [`Fields`] to the first two messages. `hello.rs` describes the wire format.
 
 use std::{io, time::Duration};
 
@@ -46,6 +50,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
         }
     }
 
+    /// Writes a frame, or fails if it couldn't be encoded.
     async fn write_frame(&mut self, frame: Result<Vec<u8>, EncodeError>) -> Result<(), ReadError> {
         let frame = frame.map_err(|error| ReadError::Protocol(error.to_string()))?;
         Ok(self.stream.write_all(&frame).await?)
@@ -67,6 +72,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
 
         let HandshakeOutcome { node, fields, outgoing, incoming, proof_frame, admission_secret } =
             caller.verify_reply(reply).map_err(ReadError::rejected)?;
+        // With a key, send the caller's proof and wait for the node's verdict.
         if let Some(proof_frame) = proof_frame {
             self.stream.write_all(&proof_frame).await?;
             let payload = self.read_payload().await.map_err(ReadError::during_handshake)?;
@@ -83,8 +89,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
     /// Performs the node's side of the handshake. `admit` decides whether to accept the caller.
     ///
     /// If this node has a key, `admit` is called only after the caller has proved that it holds the key too. A caller
-    /// without the key learns only this node's ID and, if it claims to be a peer, some random IDs and the numbers in a
-    /// testimony (field 5 in `hello.rs`).
+    /// without the key learns only this node's ID and, if it claims to be a peer, some random IDs and a summary of what
+    /// the two nodes have stored (field 5 in `hello.rs`).
     ///
     /// This method doesn't tell a rejected caller the reason. Use [`reject`](Self::reject) for that.
     pub(crate) async fn accept_handshake<T>(
@@ -92,18 +98,18 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
         context: &NodeContext,
         admit: impl FnOnce(&Hello) -> Result<T, ReadError>,
     ) -> Result<T, ReadError> {
-        let payload = self.read_payload().await?;
-        let hello = Hello::decode(&payload)?;
+        let hello_payload = self.read_payload().await?;
+        let hello = Hello::decode(&hello_payload)?;
         let key = context.key.as_ref().and_then(Key::if_has_secret);
         hello.check_key_presence(key.is_some())?;
 
-        // The fields for a peer include this node's data ID and the data ID that this node has stored for that peer.
-        let fields = hello
-            .fields
-            .as_ref()
-            .map(|_| Fields::new(&context.read_state(|handshake| handshake.reply(hello.peer_id()))));
+        // Reply with fields only if the caller sent some. The fields for a peer include the ID of this node's data
+        // directory, and the one that this node has stored for that peer.
+        let reply_fields = || Fields::new(&context.read_state(|handshake| handshake.reply(hello.peer_id())));
+        let fields = hello.fields.is_some().then(reply_fields);
         let node = context.identity.node;
 
+        // Without a key, there is nothing to prove, and the challenge completes the handshake.
         let Some(key) = key else {
             let admitted_caller = admit(&hello)?;
             self.write_frame(Challenge { node, keyed: None, fields }.to_frame()).await?;
@@ -111,12 +117,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
             return Ok(admitted_caller);
         };
 
-        let (secret, challenge) = create_challenge(key, &payload, node, fields)?;
+        // Exchange proofs.
+        let (secret, challenge) = create_challenge(key, &hello_payload, node, fields)?;
         self.write_frame(challenge.to_frame()).await?;
         let proof: Proof = decode(&self.read_payload().await?)?;
         if !secret.is_valid_proof(Side::Caller, &proof) {
             return Err(ReadError::Protocol("the caller does not have the cluster key".into()));
         }
+
+        // Keep the secret before calling `admit`, so that a rejection can be authenticated too.
         let (outgoing, incoming) = secret.authenticators(Side::Node, &hello.nonce);
         self.admission_secret =
             hello.fields.as_ref().is_some_and(Fields::supports_admission_proof).then(|| Box::new(secret));
@@ -171,7 +180,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
 pub(crate) struct CallerHandshake {
     key: Option<Key>,
     hello_frame: Vec<u8>,
+    /// Whether the `Hello` has fields, which means that it uses version 8.
     has_fields: bool,
+    /// Whether the caller can verify a proof that is attached to the [`Admission`].
     supports_admission_proof: bool,
     /// The node that the caller expects to reach, or `None` if the caller is a client.
     expected_peer: Option<NodeId>,
@@ -220,7 +231,7 @@ impl CallerHandshake {
     /// Verifies the node's reply. On failure, returns the reason why the connection must be closed.
     pub(crate) fn verify_reply(&self, reply: HelloReply) -> Result<HandshakeOutcome, String> {
         let Challenge { node, keyed, fields } = reply?;
-        let ((outgoing, incoming), proof_frame, secret) = match (&self.key, keyed) {
+        let ((outgoing, incoming), proof_frame, shared_secret) = match (&self.key, keyed) {
             (None, None) => ((Authenticator::disabled(), Authenticator::disabled()), None, None),
             (Some(key), Some((nonce, proof))) => {
                 let secret = derive_secret(key, &self.hello_frame[FRAME_HEADER..], node, nonce, fields.as_ref());
@@ -235,7 +246,7 @@ impl CallerHandshake {
 
         let expects_admission_proof =
             self.supports_admission_proof && fields.as_ref().is_some_and(Fields::supports_admission_proof);
-        let admission_secret = if expects_admission_proof { secret } else { None };
+        let admission_secret = if expects_admission_proof { shared_secret } else { None };
         Ok(HandshakeOutcome { node, fields, outgoing, incoming, proof_frame, admission_secret })
     }
 
@@ -263,21 +274,26 @@ fn decode_admission(payload: &[u8], secret: Option<&Secret>) -> Result<Admission
 }
 
 /// Creates the challenge that a node with a key sends, and the secret for verifying the caller's reply.
-fn create_challenge(key: &Key, hello: &[u8], node: NodeId, fields: Option<Fields>) -> io::Result<(Secret, Challenge)> {
+fn create_challenge(
+    key: &Key,
+    hello_payload: &[u8],
+    node: NodeId,
+    fields: Option<Fields>,
+) -> io::Result<(Secret, Challenge)> {
     let nonce = new_nonce()?;
-    let secret = derive_secret(key, hello, node, nonce, fields.as_ref());
+    let secret = derive_secret(key, hello_payload, node, nonce, fields.as_ref());
     let keyed = Some((nonce, secret.proof(Side::Node)));
     Ok((secret, Challenge { node, keyed, fields }))
 }
 
 /// Derives the connection's secret from the transcript, which consists of the caller's `Hello` and the node's reply.
-fn derive_secret(key: &Key, hello: &[u8], node: NodeId, nonce: Nonce, fields: Option<&Fields>) -> Secret {
+fn derive_secret(key: &Key, hello_payload: &[u8], node: NodeId, nonce: Nonce, fields: Option<&Fields>) -> Secret {
     let mut reply = vec![node.0];
     reply.extend_from_slice(&nonce);
     if let Some(fields) = fields {
         encode(fields, &mut reply).expect("fields are short");
     }
-    Secret::new(key, [hello, &reply])
+    Secret::new(key, [hello_payload, &reply])
 }
 
 /// How long the other end has to read the final message.
@@ -341,6 +357,7 @@ mod tests {
 
         let caller = CallerHandshake::new(&"x".repeat(255), Some(&test_key()), role, Some(fields)).unwrap();
         assert!(
+            // Require 64 bytes to spare.
             caller.hello_frame().len() - FRAME_HEADER + 64 <= MAX_HANDSHAKE_BYTES,
             "{}",
             caller.hello_frame().len()

@@ -1,5 +1,5 @@
-//! The handshake messages. The caller states its role and its cluster, and the node checks them. If the cluster has a
-//! key, both sides also prove that they hold it.
+//! The handshake messages. The *caller*, which opened the connection, states its role and its cluster, and the node
+//! checks them. If the cluster has a key, both sides also prove that they hold it.
 //!
 //! ```text
 //! caller                                     node
@@ -37,14 +37,14 @@
 //!
 //! | field | meaning |
 //! |--:|---|
-//! | 1 | The [`Introduction`], which contains data IDs. |
+//! | 1 | The [`Introduction`], which contains *data IDs*: the random numbers that identify data directories. |
 //! | 2 | Empty. The sender supports *joined* messages, which combine several messages into one. |
 //! | 3 | The sender supports membership changes. In a `Hello`, it contains the caller's address as text (see `paxos_host::routes`). |
 //! | 4 | The [`ClusterId`], which may be empty. If both ends send it, the reply to a `Proof` ends with a 32-byte proof of its own. |
-//! | 5 | The [`Testimony`], which reports the *pasts* of both nodes: what each is known to have stored. If the caller sends it, the node's heartbeats may contain the node's past. |
-//! | 9 | The [`Presence`] of a node whose cluster supports membership changes. |
-//! | 12 | The testimony's entries, if the protocol has any. |
-//! | 13 | Empty. If the caller sends it, the node appends the duration of its last sync to every pong (see `ping.rs`). |
+//! | 5 | The [`Testimony`], in which the sender reports the *pasts* of both nodes: what each is known to have stored. If the caller sends it, the node's heartbeats may contain the node's past. |
+//! | 9 | The [`Presence`] of a node whose cluster supports membership changes: its incarnation number, and whether its log confirms its address. |
+//! | 12 | The log entries that belong to the testimony, as `(term, slot)` pairs, if the protocol has any. |
+//! | 13 | Empty. If the caller sends it, the node appends the duration of its last disk sync to every pong (see `ping.rs`). |
 //!
 //! If an older node rejects version 8, the caller retries with version 7 (see `versions.rs`).
 //!
@@ -85,9 +85,10 @@ pub(crate) struct Hello {
     cluster: String,
     /// Whether the caller has a cluster key. If only one end has one, [`Self::check_key_presence`] rejects the caller.
     keyed: bool,
+    /// Makes this handshake unique, and selects the algorithm for authentication tags.
     pub(super) nonce: Nonce,
     pub(crate) role: Role,
-    /// `None` in version 7.
+    /// The extension fields, which are encoded separately. `None` in version 7.
     #[serde(skip)]
     pub(crate) fields: Option<Fields>,
 }
@@ -101,9 +102,11 @@ impl Fields {
     pub(crate) fn new(info: &HandshakeInfo<Address>) -> Self {
         let HandshakeInfo { introduction, cluster_id, testimony, supports_membership_changes, address, presence } =
             info;
-        let entries = testimony.map(|testimony| testimony.entries()).filter(|entries| *entries != [None; 2]);
+        let testimony_entries =
+            testimony.map(|testimony| testimony.entries()).filter(|testimony_entries| *testimony_entries != [None; 2]);
         let address = address.as_ref().map(Address::to_string).unwrap_or_default();
 
+        // A field whose value is `None` is left out.
         let fields = [
             (INTRODUCTION_FIELD, introduction.as_ref().map(encode_field)),
             (JOINED_MESSAGES_FIELD, Some(Vec::new())),
@@ -111,13 +114,14 @@ impl Fields {
             (CLUSTER_ID_FIELD, cluster_id.as_ref().map(encode_field)),
             (TESTIMONY_FIELD, testimony.as_ref().map(encode_field)),
             (PRESENCE_FIELD, presence.as_ref().map(encode_field)),
-            (ENTRIES_FIELD, entries.as_ref().map(encode_field)),
+            (TESTIMONY_ENTRIES_FIELD, testimony_entries.as_ref().map(encode_field)),
             (LAST_SYNC_FIELD, Some(Vec::new())),
         ];
         Self(fields.into_iter().filter_map(|(number, bytes)| Some((number, bytes?))).collect())
     }
 
     /// Decodes the information that a peer has sent about itself. `fields` is `None` if the peer runs an older version.
+    /// An invalid address or presence is ignored, but any other invalid field is an error.
     pub(super) fn decode_info(fields: Option<&Self>) -> Result<HandshakeInfo<Address>, ReadError> {
         let no_fields = Self::default();
         let fields = fields.unwrap_or(&no_fields);
@@ -131,15 +135,18 @@ impl Fields {
         })
     }
 
-    /// Returns the other node's testimony, or `None` if its version doesn't send one.
+    /// Returns the other node's report of what both nodes have stored, or `None` if its version doesn't send one.
     fn testimony(&self) -> Result<Option<Testimony>, String> {
-        let entries = self.0.get(&ENTRIES_FIELD).map_or(Ok([None; 2]), |bytes| decode(bytes));
-        let decode_with_entries = |bytes| Ok(decode::<Testimony>(bytes)?.with_entries(entries?));
-        let field: Result<_, paxos_codec::DecodeError> =
-            self.0.get(&TESTIMONY_FIELD).map(Vec::as_slice).map(decode_with_entries).transpose();
-        field.map_err(|error| format!("invalid history in the handshake: {error}"))
+        let Some(testimony_bytes) = self.0.get(&TESTIMONY_FIELD) else { return Ok(None) };
+        let invalid = |error: paxos_codec::DecodeError| format!("invalid history in the handshake: {error}");
+
+        let testimony: Testimony = decode(testimony_bytes).map_err(invalid)?;
+        let entries =
+            self.0.get(&TESTIMONY_ENTRIES_FIELD).map_or(Ok([None; 2]), |bytes| decode(bytes)).map_err(invalid)?;
+        Ok(Some(testimony.with_entries(entries)))
     }
 
+    /// Returns the other node's incarnation number and whether its address is confirmed, if it sent a valid field.
     fn presence(&self) -> Option<Presence> {
         decode(self.0.get(&PRESENCE_FIELD)?).ok()
     }
@@ -176,10 +183,10 @@ impl Fields {
     /// Extracts a node's fingerprint for a client. `fields` is `None` if the node runs an older version.
     pub(crate) fn fingerprint(fields: Option<&Self>) -> Fingerprint {
         let cluster_id = fields.and_then(|fields| fields.cluster_id().ok()?);
-        Fingerprint { cluster_id, run: fields.and_then(Self::presence).map(|presence| presence.run) }
+        Fingerprint { cluster_id, incarnation: fields.and_then(Self::presence).map(|presence| presence.run) }
     }
 
-    /// Whether the sender supports an [`Admission`] that carries a proof.
+    /// Whether the sender supports an [`Admission`] that carries a proof. Sending a cluster ID implies this support.
     pub(super) fn supports_admission_proof(&self) -> bool {
         self.0.contains_key(&CLUSTER_ID_FIELD)
     }
@@ -216,7 +223,7 @@ pub(crate) struct Challenge {
     pub(super) node: NodeId,
     /// The node's nonce and proof, if the cluster has a key.
     pub(super) keyed: Option<(Nonce, Proof)>,
-    /// `None` in version 7.
+    /// The extension fields, which are encoded separately. `None` in version 7.
     #[serde(skip)]
     pub(super) fields: Option<Fields>,
 }
@@ -226,14 +233,15 @@ pub(crate) type Admission = Result<(), String>;
 
 impl Hello {
     /// Creates a version 8 `Hello` if there are fields. Otherwise it uses version 7, which every node supports.
-    pub(super) fn new(cluster: &str, keyed: bool, nonce: Nonce, role: Role, fields: Option<Fields>) -> Self {
+    pub(super) fn new(cluster: &str, has_key: bool, nonce: Nonce, role: Role, fields: Option<Fields>) -> Self {
         let version = if fields.is_some() { VERSION } else { VERSION_WITHOUT_FIELDS };
-        Self { version, cluster: cluster.to_owned(), keyed, nonce, role, fields }
+        Self { version, cluster: cluster.to_owned(), keyed: has_key, nonce, role, fields }
     }
 
     /// Decodes a `Hello`. The version is checked first, because it determines the format of the remaining bytes.
     pub(crate) fn decode(payload: &[u8]) -> Result<Self, ReadError> {
         match payload.first_chunk().map(|version| u16::from_le_bytes(*version)) {
+            // A payload that is too short for a version number gets the decoder's error.
             None | Some(VERSION_WITHOUT_FIELDS) => Ok(decode(payload)?),
             Some(VERSION) => {
                 let (hello, fields) = decode_with_fields::<Self>(payload)?;
@@ -256,7 +264,7 @@ impl Hello {
 
         let mut fields = self.fields.clone();
         if let Some(fields) = &mut fields {
-            fields.0.retain(|number, _| ![TESTIMONY_FIELD, ENTRIES_FIELD].contains(number));
+            fields.0.retain(|number, _| ![TESTIMONY_FIELD, TESTIMONY_ENTRIES_FIELD].contains(number));
         }
         to_frame_with_fields(self, fields.as_ref())
     }
@@ -298,6 +306,7 @@ impl Hello {
 }
 
 impl Challenge {
+    /// Encodes the challenge as a successful [`HelloReply`], followed by its fields.
     pub(super) fn to_frame(&self) -> Result<Vec<u8>, EncodeError> {
         to_frame_with_fields(&Ok::<_, String>(self), self.fields.as_ref())
     }
@@ -355,7 +364,7 @@ const MEMBERSHIP_CHANGES_FIELD: u8 = 3;
 const CLUSTER_ID_FIELD: u8 = 4;
 const TESTIMONY_FIELD: u8 = 5;
 const PRESENCE_FIELD: u8 = 9;
-const ENTRIES_FIELD: u8 = 12;
+const TESTIMONY_ENTRIES_FIELD: u8 = 12;
 const LAST_SYNC_FIELD: u8 = 13;
 
 #[cfg(test)]
@@ -390,7 +399,7 @@ mod tests {
         }
     }
 
-    /// Released nodes that use leases send and expect this exact text.
+    /// Released nodes that use leases send and expect this exact membership text.
     #[test]
     fn a_peer_may_have_different_lease_settings() {
         let with_leases =

@@ -5,9 +5,9 @@
 //! clients from nodes. Certificates do both (see `tls.rs`).
 //!
 //! A [`Key`] can also carry certificates, so that a single value holds everything that a program needs to connect. For
-//! the same reason, a client's or tool's key can be bound to one cluster (see `paxos_host::trust`). Adding fields to a
-//! public configuration struct instead would break downstream code. With this design, any code that passes a key along
-//! also supports TLS and rejects other clusters.
+//! the same reason, a client's or tool's key can be *bound* to one cluster, so that it rejects the nodes of any other
+//! (see `paxos_host::trust`). Both live in the key because adding fields to a public configuration struct would break
+//! downstream code. It also means that any code that passes a key along supports them automatically.
 
 use std::{
     error::Error,
@@ -35,6 +35,7 @@ use super::{
 /// use TLS.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Key {
+    /// The shared secret, or `None` if the key has only certificates or a binding.
     secret: Option<[u8; KEY_BYTES]>,
     tls: Option<Tls>,
     binding: Option<ClusterBinding>,
@@ -93,7 +94,7 @@ impl Key {
     }
 
     /// Formats the key as 64 hexadecimal digits, as [`Key::read`] expects. If you write them to a key file, make sure
-    /// that only the cluster can read the file. Returns an empty string if the key has only certificates.
+    /// that only the cluster can read the file. Returns an empty string if the key has no secret.
     #[must_use]
     pub fn to_hex(&self) -> String {
         self.secret.map(|secret| to_hex(&secret)).unwrap_or_default()
@@ -160,11 +161,12 @@ impl Key {
             }
         };
 
-        let check = if is_operator { TrustedCluster::check_for_operator } else { TrustedCluster::check_for_client };
-        check(cluster, &fingerprint.claim()).map_err(ClientError::Refused)
+        let check_claim =
+            if is_operator { TrustedCluster::check_for_operator } else { TrustedCluster::check_for_client };
+        check_claim(cluster, &fingerprint.claim()).map_err(ClientError::Refused)
     }
 
-    /// Returns this key if it has a secret, which the handshake must then prove.
+    /// Returns this key if it has a secret. The handshake exchanges proofs only in that case.
     pub(crate) fn if_has_secret(&self) -> Option<&Self> {
         self.secret.map(|_| self)
     }
@@ -176,7 +178,7 @@ impl Key {
         may_fall_back.then(|| Self { tls: None, ..key.clone() })
     }
 
-    /// Returns an HMAC-SHA256 instance keyed with the secret.
+    /// Returns an HMAC-SHA256 instance keyed with the secret. Panics if the key has no secret.
     pub(crate) fn mac(&self) -> Hmac<Sha256> {
         Hmac::new_from_slice(&self.secret.expect("only a key with a secret is used for authentication"))
             .expect("HMAC takes a key of any length")
@@ -197,6 +199,7 @@ impl fmt::Debug for Key {
     }
 }
 
+/// Parses 64 hexadecimal digits, optionally surrounded by whitespace or commas.
 impl FromStr for Key {
     type Err = KeyError;
 

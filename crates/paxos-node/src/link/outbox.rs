@@ -1,5 +1,8 @@
-//! Queues of outgoing messages, one for each peer. `Backlog` in `paxos-process` decides which messages are kept and the
-//! order in which they are sent.
+//! Queues of outgoing messages, one for each peer. The process's thread fills them, and each peer's *link* (the task
+//! that owns the outgoing connection) empties its queue.
+//!
+//! [`Backlog`] decides which messages are kept and the order in which they are sent. *Bulk* messages carry data that
+//! the peer has missed, such as part of a snapshot, and other messages can overtake them.
 
 use std::{
     collections::BTreeMap,
@@ -32,6 +35,7 @@ pub(crate) struct PeerQueues {
     /// The peers that have new messages since the last flush.
     unflushed_peers: NodeSet,
     stats: Stats,
+    /// Records what this node has stored, so that a restart from an old copy of its data can be detected.
     pasts: Option<SharedPasts>,
     /// A reusable buffer for encoding a message.
     encode_buffer: Vec<u8>,
@@ -44,7 +48,7 @@ pub(crate) struct PeerQueue {
     backlog: Mutex<Backlog<Vec<u8>>>,
     /// Wakes the link when it may have something to send.
     wakeup: Notify,
-    /// Whether the peer has announced support for joined messages.
+    /// Whether the peer has announced support for *joined* messages, which combine several messages into one.
     pub(super) supports_joined: AtomicBool,
     /// The instant from which the backlog's timestamps are measured.
     epoch: Instant,
@@ -76,15 +80,15 @@ impl PeerQueues {
     }
 
     /// Encodes a message once and adds it to each recipient's queue.
-    fn enqueue(&mut self, to: NodeSet, message: &impl Serialize, bulk: Option<BulkId>) {
+    fn enqueue(&mut self, recipients: NodeSet, message: &impl Serialize, bulk_id: Option<BulkId>) {
         self.encode_buffer.clear();
         let encode_result = encode(message, &mut self.encode_buffer);
-        self.enqueue_encoded(to, encode_result, bulk);
+        self.enqueue_encoded(recipients, encode_result, bulk_id);
     }
 
     /// Adds the message in `encode_buffer` to each recipient's queue, unless encoding failed or the message is too
-    /// long.
-    fn enqueue_encoded(&mut self, to: NodeSet, encode_result: Result<(), EncodeError>, bulk: Option<BulkId>) {
+    /// long. For a recipient that has no queue, the message counts as dropped.
+    fn enqueue_encoded(&mut self, to: NodeSet, encode_result: Result<(), EncodeError>, bulk_id: Option<BulkId>) {
         match encode_result {
             Ok(()) if self.encode_buffer.len() <= MAX_VALUE_BYTES => {}
             Ok(()) => return warn!(%to, bytes = self.encode_buffer.len(), "dropped a message that is too long to send"),
@@ -93,7 +97,7 @@ impl PeerQueues {
 
         for peer in to {
             match self.queues.get(&peer) {
-                Some(queue) => queue.push(bulk, self.encode_buffer.clone()),
+                Some(queue) => queue.push(bulk_id, self.encode_buffer.clone()),
                 None => self.stats.lock().dropped += 1,
             }
         }
@@ -102,6 +106,7 @@ impl PeerQueues {
 }
 
 impl<M: Serialize> Outbox<M> for PeerQueues {
+    /// Returns the nodes in `to` that support joined messages, or none of them if `message` is too long for a frame.
     fn accept_joined(&mut self, to: NodeSet, message: &M) -> NodeSet {
         let fits_in_frame = encoded_len(message).is_ok_and(|length| length <= MAX_VALUE_BYTES);
         let supports_joined =
@@ -117,14 +122,15 @@ impl<M: Serialize> Outbox<M> for PeerQueues {
         self.enqueue(to, message, Some(bulk_id));
     }
 
+    /// Records that the messages about to be sent prove that this node has stored `past`.
     fn proves(&mut self, past: Past) {
         if let Some(pasts) = &self.pasts {
-            pasts.record_proved(past);
+            pasts.record_own_past(past);
         }
     }
 
     fn flush(&mut self) {
-        self.flush();
+        self.flush(); // calls the inherent method
     }
 }
 
@@ -136,9 +142,14 @@ impl PeerQueue {
         Self { peer, backlog, wakeup, supports_joined, epoch: Instant::now(), stats }
     }
 
-    fn push(&self, bulk: Option<BulkId>, message: Vec<u8>) {
-        let entry =
-            Waiting { since: self.epoch.elapsed(), bytes: message.len() + MESSAGE_OVERHEAD_BYTES, bulk, message };
+    /// Adds an encoded message to the backlog, which may drop messages to stay within its limits.
+    fn push(&self, bulk_id: Option<BulkId>, message: Vec<u8>) {
+        let entry = Waiting {
+            since: self.epoch.elapsed(),
+            bytes: message.len() + MESSAGE_OVERHEAD_BYTES,
+            bulk: bulk_id,
+            message,
+        };
         self.update_backlog(|backlog, on_drop| _ = backlog.push(entry, on_drop));
     }
 
@@ -148,11 +159,13 @@ impl PeerQueue {
         self.update_backlog(|backlog, on_drop| backlog.connected(is_connected, self.epoch.elapsed(), on_drop));
     }
 
-    /// Removes and returns the next batch of at most `limit` messages that have been queued for at least `delay`.
+    /// Removes and returns the next batch of at most `max_messages` messages that have been queued for at least
+    /// `delay`.
     ///
     /// A batch ends once it holds a frame's worth of bulk messages, which gives other messages a chance to go first.
-    pub(super) fn take_batch(&self, limit: usize, delay: Duration) -> Vec<Vec<u8>> {
+    pub(super) fn take_batch(&self, max_messages: usize, delay: Duration) -> Vec<Vec<u8>> {
         let mut messages = Vec::new();
+        // Only messages that were queued by this time may be sent. `None` means that none can be old enough yet.
         let cutoff = if delay.is_zero() { Some(Duration::MAX) } else { self.epoch.elapsed().checked_sub(delay) };
 
         self.update_backlog(|backlog, _| {
@@ -160,7 +173,7 @@ impl PeerQueue {
             // it never includes bulk messages.
             let is_bulk_batch = backlog.is_idle();
             let mut bulk_bytes = 0;
-            while messages.len() < limit
+            while messages.len() < max_messages
                 && bulk_bytes < TARGET_FRAME_BYTES
                 && (is_bulk_batch || !backlog.is_idle())
                 && let Some(entry) = cutoff.and_then(|cutoff| backlog.pop_sent_until(cutoff))
@@ -181,8 +194,8 @@ impl PeerQueue {
 
     /// Waits until there may be a message that has been queued for at least `delay`.
     pub(super) async fn wait_for_messages(&self, delay: Duration) {
-        let oldest = self.backlog.lock().expect("the lock is never poisoned").oldest();
-        match oldest {
+        let oldest_queued_at = self.backlog.lock().expect("the lock is never poisoned").oldest();
+        match oldest_queued_at {
             Some(queued_at) if !delay.is_zero() => {
                 _ = timeout_at(self.epoch + queued_at + delay, self.wakeup.notified()).await;
             }
@@ -199,19 +212,19 @@ impl PeerQueue {
     /// message.
     fn update_backlog(&self, update: impl FnOnce(&mut Backlog<Vec<u8>>, &mut dyn FnMut(Vec<u8>))) {
         let mut backlog = self.backlog.lock().expect("the lock is never poisoned");
-        let mut dropped = 0;
-        update(&mut backlog, &mut |_| dropped += 1);
+        let mut dropped_count = 0;
+        update(&mut backlog, &mut |_| dropped_count += 1);
 
         let mut stats = self.stats.lock();
-        stats.dropped += dropped;
+        stats.dropped += dropped_count;
         if let Some(counts) = stats.peers.get_mut(&self.peer) {
             counts.queued_bytes = backlog.bytes();
         }
         drop(stats);
 
-        if dropped > 0 {
+        if dropped_count > 0 {
             debug!(
-                peer = %self.peer, messages = dropped,
+                peer = %self.peer, messages = dropped_count,
                 "dropped messages because the peer is unreachable or too slow"
             );
         }
@@ -235,9 +248,9 @@ mod tests {
     #[test]
     fn bulk_messages_are_sent_last_and_in_small_batches() {
         let stats = Stats::new([PEER]);
-        let (mut queues, links) = PeerQueues::new([PEER], stats.clone());
+        let (mut queues, link_queues) = PeerQueues::new([PEER], stats.clone());
         let to = NodeSet::only(PEER);
-        let queue = &links[0].1;
+        let (_, queue) = &link_queues[0];
         queue.set_connected(true);
 
         for value in 0..5_u8 {
@@ -246,7 +259,8 @@ mod tests {
         queues.send(to, &"a heartbeat".to_owned());
         queues.flush();
 
-        let batch_lens = [1, 2, 2, 1].map(|_| next_batch_len(queue));
+        // The heartbeat goes first, followed by the bulk messages, two of which fill a frame.
+        let batch_lens = [(); 4].map(|()| next_batch_len(queue));
         assert_eq!(batch_lens, [1, 2, 2, 1]);
         assert_eq!(stats.counts().peers[&PEER].queued_bytes, 0);
     }
@@ -254,7 +268,7 @@ mod tests {
     #[test]
     fn messages_that_cannot_be_sent_are_counted() {
         let stats = Stats::new([PEER]);
-        let (mut queues, links) = PeerQueues::new([PEER], stats.clone());
+        let (mut queues, link_queues) = PeerQueues::new([PEER], stats.clone());
 
         queues.send_bulk(NodeSet::only(PEER), &"not connected".to_owned(), (0, 0));
         queues.send(NodeSet::only(NodeId(9)), &"no peer".to_owned());
@@ -262,6 +276,7 @@ mod tests {
         queues.flush();
 
         assert_eq!(stats.counts().dropped, 2);
-        assert_eq!(links[0].1.backlog.lock().unwrap().bytes(), 0);
+        let (_, queue) = &link_queues[0];
+        assert_eq!(queue.backlog.lock().unwrap().bytes(), 0);
     }
 }

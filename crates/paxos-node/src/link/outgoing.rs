@@ -67,8 +67,16 @@ pub(crate) struct Link {
     pub(crate) seed: u64,
 }
 
+/// A connection to a peer that has completed its handshake.
+pub(crate) struct PeerConnection {
+    channel: Channel<Stream>,
+    /// Whether the peer supports *joined* messages, which combine several messages into one.
+    supports_joined: bool,
+}
+
 impl Link {
-    /// Runs a link to every peer in `roster`, including peers that are added later.
+    /// Runs a link to every peer in `roster`, including peers that are added later. Each link is a separate task, which
+    /// ends when its peer is removed.
     pub(crate) async fn run_all(
         roster: Roster,
         mut queues: BTreeMap<NodeId, Arc<PeerQueue>>,
@@ -104,16 +112,18 @@ impl Link {
         let mut logged_failures = LoggedFailures::default();
 
         loop {
+            // The peer's address can change between attempts.
             let roster = self.context.roster.as_ref();
             self.address = roster.and_then(|roster| roster.address(peer)).unwrap_or(self.address);
+            // The roster, but only if the log hasn't confirmed this node's own address yet.
             let unconfirmed_roster = roster.filter(|roster| !roster.snapshot().presence().is_confirmed);
             let address = &self.address;
 
             match self.connect().await {
-                Ok((channel, supports_joined)) => {
+                Ok(PeerConnection { channel, supports_joined }) => {
                     let connected_at = Instant::now();
                     logged_failures = LoggedFailures::default();
-                    let tls = channel.stream.is_encrypted.then_some(true);
+                    let tls = channel.stream.is_encrypted.then_some(true); // `None` omits the log field
                     info!(target: "paxos::link", node = %node_id, to = %peer, tls, "connected to a peer");
                     queue.supports_joined.store(supports_joined, Relaxed);
                     self.context.stats.update_peer(peer, |counts| {
@@ -146,7 +156,7 @@ impl Link {
                         backoff.reset();
                     }
                 }
-                Err(ReadError::Protocol(reason)) if logged_failures.is_new_reason(&reason) => {
+                Err(ReadError::Protocol(reason)) if logged_failures.record_new_reason(&reason) => {
                     warn!(
                         target: "paxos::link", node = %node_id, to = %peer, %address, ?reason,
                         "the handshake with the peer failed"
@@ -158,7 +168,7 @@ impl Link {
                         "the handshake with the peer failed again"
                     );
                 }
-                Err(error) if logged_failures.is_first_failure() => {
+                Err(error) if logged_failures.record_first_failure() => {
                     info!(
                         target: "paxos::link", node = %node_id, to = %peer, %address, %error,
                         "cannot reach a peer and will keep trying"
@@ -174,8 +184,8 @@ impl Link {
     }
 
     /// Connects to the peer and completes the handshake, falling back to plaintext if TLS fails and the options allow
-    /// it. Also returns whether the peer supports joined messages.
-    pub(crate) async fn connect(&self) -> Result<(Channel<Stream>, bool), ReadError> {
+    /// it.
+    pub(crate) async fn connect(&self) -> Result<PeerConnection, ReadError> {
         let key = self.context.key.as_ref();
         let reason = match self.connect_with_key(key).await {
             Err(ReadError::Protocol(reason)) => reason,
@@ -186,6 +196,7 @@ impl Link {
             return Err(ReadError::Protocol(reason));
         };
         match self.connect_with_key(Some(&plaintext_key)).await {
+            // If the peer insists on TLS, the first failure is the one to report.
             Err(ReadError::Protocol(second_reason)) if is_tls_error(&second_reason) => Err(ReadError::Protocol(reason)),
             other => other.inspect(|_| {
                 let node = self.context.identity.node;
@@ -204,8 +215,9 @@ impl Link {
         }
     }
 
-    /// Tries each known address of the peer in turn.
-    async fn connect_with_key(&self, key: Option<&Key>) -> Result<(Channel<Stream>, bool), ReadError> {
+    /// Connects with `key`, trying each known address of the peer in turn. Fails at once if this node is new and must
+    /// contact other peers first.
+    async fn connect_with_key(&self, key: Option<&Key>) -> Result<PeerConnection, ReadError> {
         if !self.context.read_state(|handshake| handshake.may_connect(self.peer)) {
             return Err(io::Error::other(
                 "postponed, because a new node first connects to the peers that respond to the leader",
@@ -224,18 +236,18 @@ impl Link {
                     roster.modify(|roster| roster.on_connected(self.peer, address));
                     return Ok(connection);
                 }
-                Err(ReadError::Io(_)) if best_error.is_some() => {}
+                Err(ReadError::Io(_)) if best_error.is_some() => {} // keep the earlier error
                 Err(error) => best_error = Some(error),
             }
         }
         Err(best_error.unwrap_or_else(|| io::Error::other("the peer's address is unknown").into()))
     }
 
-    /// Resolves `name` and tries each of its IP addresses in turn.
-    async fn connect_to_host(&self, name: &Address, key: Option<&Key>) -> Result<(Channel<Stream>, bool), ReadError> {
+    /// Resolves `peer_address` and tries each of its IP addresses in turn.
+    async fn connect_to_host(&self, peer_address: &Address, key: Option<&Key>) -> Result<PeerConnection, ReadError> {
         let mut best_error = None;
-        for address in name.resolve_async((Instant::now() + LOOKUP_TIMEOUT).into_std()).await? {
-            match self.connect_to_socket(address, &host_part(&name.to_string()), key).await {
+        for address in peer_address.resolve_async((Instant::now() + LOOKUP_TIMEOUT).into_std()).await? {
+            match self.connect_to_socket(address, &host_part(&peer_address.to_string()), key).await {
                 Ok(connection) => return Ok(connection),
                 // It is common for nothing to be listening on one of a host's addresses, so keep the earlier, more
                 // useful error.
@@ -247,16 +259,16 @@ impl Link {
     }
 
     /// Connects with the newest handshake version that both ends support, and checks that the peer still has the same
-    /// data as before.
+    /// data directory as before.
     async fn connect_to_socket(
         &self,
         address: SocketAddr,
         host: &str,
         key: Option<&Key>,
-    ) -> Result<(Channel<Stream>, bool), ReadError> {
+    ) -> Result<PeerConnection, ReadError> {
         let known_nodes = self.context.known_nodes.as_ref();
-        let fields = Fields::new(&self.context.read_state(|handshake| handshake.hello(self.peer)));
-        let (channel, fields) = match self.dial_and_handshake(address, host, key, Some(fields)).await {
+        let hello_fields = Fields::new(&self.context.read_state(|handshake| handshake.hello(self.peer)));
+        let (channel, reply_fields) = match self.dial_and_handshake(address, host, key, Some(hello_fields)).await {
             Err(ReadError::Protocol(reason))
                 if is_version_rejection(&reason) && self.context.versions.may_downgrade(self.peer, known_nodes) =>
             {
@@ -265,8 +277,9 @@ impl Link {
             other => other?,
         };
 
-        self.context.check_peer_reply(self.peer, fields.as_ref())?;
-        Ok((channel, fields.is_some_and(|fields| fields.supports_joined())))
+        self.context.check_peer_reply(self.peer, reply_fields.as_ref())?;
+        let supports_joined = reply_fields.is_some_and(|fields| fields.supports_joined());
+        Ok(PeerConnection { channel, supports_joined })
     }
 
     /// Opens a single connection and performs the handshake. Also returns the fields in the peer's reply.
@@ -275,7 +288,7 @@ impl Link {
         address: SocketAddr,
         host: &str,
         key: Option<&Key>,
-        fields: Option<Fields>,
+        hello_fields: Option<Fields>,
     ) -> Result<(Channel<Stream>, Option<Fields>), ReadError> {
         let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await.map_err(io::Error::from)??;
         // A socket that connects to an unused local port can end up connected to itself, if the operating system picks
@@ -290,14 +303,17 @@ impl Link {
 
         let Identity { node: id, cluster, membership, protocol } = self.context.identity.clone();
         let role = Role::Peer { id, to: self.peer, membership, protocol };
-        let caller = CallerHandshake::new(&cluster, key, role, fields)?;
-        let stream =
-            timeout(HANDSHAKE_TIMEOUT, Stream::connect(stream, host, key, true)).await.map_err(io::Error::from)??;
+        let caller = CallerHandshake::new(&cluster, key, role, hello_fields)?;
+        let is_peer = true;
+        let connecting = Stream::connect(stream, host, key, is_peer);
+        let stream = timeout(HANDSHAKE_TIMEOUT, connecting).await.map_err(io::Error::from)??;
         let mut channel = Channel::new(stream);
 
-        let (node, fields) =
+        let (node, reply_fields) =
             match timeout(HANDSHAKE_TIMEOUT, channel.initiate_handshake(&caller)).await.map_err(io::Error::from)? {
                 Err(ReadError::RejectedByPeer(reason)) => {
+                    // The expected peer sent this rejection, so act on it. For example, this node may have been
+                    // removed.
                     self.context.update_state(|handshake| handshake.on_rejected(self.peer, &reason));
                     return Err(ReadError::Protocol(reason));
                 }
@@ -306,10 +322,11 @@ impl Link {
         if node != self.peer {
             return Err(ReadError::Protocol(format!("expected {} at this address, but found {node}", self.peer)));
         }
-        Ok((channel, fields))
+        Ok((channel, reply_fields))
     }
 
-    /// Sends the queued messages until the connection breaks or the peer has been silent for too long.
+    /// Sends the queued messages until the connection breaks or the peer has been silent for too long. Also ends the
+    /// connection if TLS has become available or a membership change requires it.
     async fn send_messages(&self, channel: Channel<Stream>, queue: &PeerQueue) -> Result<Infallible, ReadError> {
         let Channel { mut stream, inbound, authenticator, .. } = channel;
         let is_plaintext_fallback = !stream.is_encrypted && self.context.key.as_ref().and_then(Key::tls).is_some();
@@ -357,28 +374,32 @@ impl Link {
     ) -> Result<Infallible, ReadError> {
         loop {
             while let Some(mut payload) = inbound.next_payload()? {
-                // A payload consists of up to three values: the peer's past, a pong and the duration of its last sync.
+                // A payload consists of up to three values: the peer's *past* (a summary of what it has stored), a pong
+                // and the duration of its last disk sync.
                 if payload.is_empty() {
                     continue;
                 }
-                let invalid =
+                let invalid_payload_error =
                     |_| ReadError::Protocol("the peer sent an unexpected message in place of a heartbeat".into());
-                self.context.pasts.record_peer_past(self.peer, decode_first(&mut payload).map_err(invalid)?);
+                self.context
+                    .pasts
+                    .record_peer_past(self.peer, decode_first(&mut payload).map_err(invalid_payload_error)?);
 
                 if payload.is_empty() {
                     continue;
                 }
-                let pong = decode_first(&mut payload).map_err(invalid)?;
-                let last_sync = if payload.is_empty() { None } else { Some(decode(payload).map_err(invalid)?) };
+                let pong = decode_first(&mut payload).map_err(invalid_payload_error)?;
+                let last_sync =
+                    if payload.is_empty() { None } else { Some(decode(payload).map_err(invalid_payload_error)?) };
                 if let Some(delay) = pinger.on_pong(&pong, last_sync, self.delay) {
                     self.context.stats.pace().measured(self.peer, Some(delay));
                 }
             }
 
-            let timed_out = |_| {
+            let timeout_error = |_| {
                 io::Error::new(io::ErrorKind::TimedOut, format!("the peer sent nothing for {:?}", self.silence_timeout))
             };
-            timeout(self.silence_timeout, inbound.read_from(reader)).await.map_err(timed_out)??;
+            timeout(self.silence_timeout, inbound.read_from(reader)).await.map_err(timeout_error)??;
         }
     }
 }
@@ -392,14 +413,14 @@ struct LoggedFailures {
 }
 
 impl LoggedFailures {
-    /// Whether this is the first failure. Calling this also records the failure.
-    fn is_first_failure(&mut self) -> bool {
+    /// Records a failure, and returns whether it is the first one.
+    fn record_first_failure(&mut self) -> bool {
         !std::mem::replace(&mut self.has_failed, true)
     }
 
-    /// Whether this reason is new and should be logged. Calling this also records the reason. The number of distinct
-    /// reasons is limited because the peer controls the text.
-    fn is_new_reason(&mut self, reason: &str) -> bool {
+    /// Records `reason`, and returns whether it is new and should be logged. The number of distinct reasons is limited
+    /// because the peer controls the text.
+    fn record_new_reason(&mut self, reason: &str) -> bool {
         self.reasons.len() < MAX_LOGGED_REASONS && self.reasons.insert(reason.to_owned())
     }
 }
@@ -413,6 +434,7 @@ pub(crate) const SILENCE_TIMEOUT: Duration = Duration::from_secs(4);
 /// doesn't count, so the limit doesn't slow down a connection with high latency and high bandwidth.
 #[cfg(any(target_os = "android", target_os = "linux"))]
 const MAX_UNSENT_BYTES: u32 = 64 << 10;
+/// The maximum number of messages that are taken from the queue for one write.
 const MAX_MESSAGES_PER_WRITE: usize = 64;
 /// The timeout for resolving the peer's host name. Name servers can take several seconds to respond.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -435,8 +457,8 @@ mod tests {
     #[test]
     fn each_reason_is_logged_once_up_to_a_limit() {
         let mut logged = LoggedFailures::default();
-        assert!(logged.is_first_failure() && !logged.is_first_failure());
-        assert!(logged.is_new_reason("a") && logged.is_new_reason("b") && !logged.is_new_reason("a"));
-        assert_eq!((0..100).filter(|n| logged.is_new_reason(&n.to_string())).count(), MAX_LOGGED_REASONS - 2);
+        assert!(logged.record_first_failure() && !logged.record_first_failure());
+        assert!(logged.record_new_reason("a") && logged.record_new_reason("b") && !logged.record_new_reason("a"));
+        assert_eq!((0..100).filter(|n| logged.record_new_reason(&n.to_string())).count(), MAX_LOGGED_REASONS - 2);
     }
 }

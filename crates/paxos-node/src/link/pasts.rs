@@ -1,7 +1,8 @@
 //! Detects that a node was started with an old copy of its data.
 //!
-//! A [`Past`] summarises what a node has stored. This module shares the pasts of a node and its peers between the
-//! process and the connections. The rules that compare them are in `paxos_host::peers`.
+//! A node's *past* ([`Past`]) summarises what it has stored, such as its latest vote. Its messages reveal that past to
+//! its peers, so a peer can tell if the node comes back with less. This module shares the pasts of a node and its peers
+//! between the process and the connections. The rules that compare them are in `paxos_host::peers`.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -20,8 +21,9 @@ use crate::store::{KnownNodes, OldCopy};
 pub(crate) struct SharedPasts(Arc<Inner>);
 
 struct Inner {
+    /// The data directory's identity files, in which an old copy is marked.
     known_nodes: Option<KnownNodes>,
-    state: Mutex<peers::PastTracker>,
+    tracker: Mutex<peers::PastTracker>,
     /// Set once the process has replayed its records.
     replay_finished: SetOnce<()>,
     /// Set once this node's data has turned out to be an old copy.
@@ -32,14 +34,20 @@ impl SharedPasts {
     /// Creates the state for `node`. If `known_nodes` is given, the data directory is marked when it turns out to be an
     /// old copy.
     pub(crate) fn new(node: NodeId, known_nodes: Option<KnownNodes>) -> Self {
-        let state = Mutex::new(peers::PastTracker::new(node, RandomState::new().hash_one(node)));
-        Self(Arc::new(Inner { known_nodes, state, replay_finished: SetOnce::new(), old_copy_detected: SetOnce::new() }))
+        let run_id = RandomState::new().hash_one(node); // a random number for this run of the node
+        let tracker = Mutex::new(peers::PastTracker::new(node, run_id));
+        Self(Arc::new(Inner {
+            known_nodes,
+            tracker,
+            replay_finished: SetOnce::new(),
+            old_copy_detected: SetOnce::new(),
+        }))
     }
 
     /// Records the pasts at startup. Call this after the process has replayed its records and before its first step,
-    /// passing its `Process::past` as `past`.
-    pub(crate) fn finish_replay(&self, past: &dyn Fn(NodeId) -> Past, peers: NodeSet) {
-        self.lock().on_replayed(past, peers);
+    /// passing its `Process::past` as `past_of`.
+    pub(crate) fn finish_replay(&self, past_of: &dyn Fn(NodeId) -> Past, peers: NodeSet) {
+        self.lock().on_replayed(past_of, peers);
         let _ = self.0.replay_finished.set(()); // a node starts only once
     }
 
@@ -48,8 +56,8 @@ impl SharedPasts {
         self.0.replay_finished.wait().await;
     }
 
-    /// Records that this node has stored `past`. Call this before sending the messages that prove it.
-    pub(crate) fn record_proved(&self, past: Past) {
+    /// Records that this node has stored `past`. Call this before sending the messages that reveal it to the peers.
+    pub(crate) fn record_own_past(&self, past: Past) {
         self.lock().on_send(past);
     }
 
@@ -86,7 +94,7 @@ impl SharedPasts {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, peers::PastTracker> {
-        self.0.state.lock().expect("the lock is never poisoned")
+        self.0.tracker.lock().expect("the lock is never poisoned")
     }
 }
 

@@ -17,8 +17,9 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-/// The reply to a ping. Within its frame, it follows an empty past, and is followed by [`Delay::last_sync`] if the
-/// caller requested that in the handshake.
+/// The reply to a ping. Its frame starts with `Past::NONE`, a placeholder for the report of stored data that a
+/// heartbeat can carry. The pong comes next, followed by [`Delay::last_sync`] if the connecting node requested that in
+/// the handshake.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Pong {
     /// How long a disk sync takes on the sender.
@@ -36,6 +37,7 @@ pub(super) struct Pinger {
 
 #[derive(Default)]
 struct PingState {
+    /// Whether a ping should be sent now.
     is_due: bool,
     /// When the ping in flight was sent.
     sent_at: Option<Instant>,
@@ -43,7 +45,8 @@ struct PingState {
 }
 
 impl Pinger {
-    /// Calls `wake` whenever a ping is due.
+    /// Schedules the pings, calling `wake` whenever one is due. The next ping is scheduled only after a pong has
+    /// arrived.
     pub(super) async fn run(&self, wake: impl Fn()) -> Infallible {
         let mut interval = Duration::ZERO; // send the second ping at once, since a measurement needs two
         loop {
@@ -64,8 +67,8 @@ impl Pinger {
         std::mem::take(&mut state.is_due)
     }
 
-    /// Handles a pong and returns the peer's measured delay, or `None` for the first pong. `own_delay` is the
-    /// artificial delay that this node adds to its messages.
+    /// Handles a pong and returns the peer's measured delay, or `None` for the first pong or an unexpected one.
+    /// `own_delay` is the artificial delay that this node adds to its messages.
     pub(super) fn on_pong(&self, pong: &Pong, last_sync: Option<Duration>, own_delay: Duration) -> Option<Delay> {
         let mut state = self.lock();
         let latest_round_trip = state.sent_at.take()?.elapsed();
@@ -73,10 +76,15 @@ impl Pinger {
 
         // Use the faster of the last two round trips, because a single late pong indicates a stall or an outage rather
         // than a slow link.
-        let round_trip = latest_round_trip.min(state.previous_round_trip.replace(latest_round_trip)?);
-        let mut measured = Delay::new(round_trip.saturating_add(own_delay).saturating_add(pong.delay), pong.sync);
-        measured.last_sync = last_sync.unwrap_or(pong.sync);
-        Some(measured)
+        let previous_round_trip = state.previous_round_trip.replace(latest_round_trip)?;
+        let round_trip = latest_round_trip.min(previous_round_trip);
+
+        // Pings bypass the artificial delays, so add those of both directions.
+        let &Pong { sync: peer_sync_time, delay: peer_delay } = pong;
+        let message_round_trip = round_trip.saturating_add(own_delay).saturating_add(peer_delay);
+        let mut delay = Delay::new(message_round_trip, peer_sync_time);
+        delay.last_sync = last_sync.unwrap_or(peer_sync_time);
+        Some(delay)
     }
 
     fn lock(&self) -> MutexGuard<'_, PingState> {

@@ -1,7 +1,9 @@
-//! Shares a node's peers and their addresses between its threads, and wakes the links when they change.
+//! Shares a node's peers and their addresses between its threads, and wakes the *links* (the tasks that own its
+//! outgoing connections) when they change.
 //!
-//! The process decides who the members are, and the application reports changes to the [`Roster`]. The rules for
-//! choosing addresses are in `paxos_host::routes`.
+//! The process decides who the members are, and the application reports changes to the [`Roster`]. A member's address
+//! can come from the operator's configuration, from the replicated log or from the member's own handshake. The rules
+//! for choosing among them are in `paxos_host::routes`.
 
 use std::{
     collections::BTreeMap,
@@ -35,12 +37,13 @@ impl Roster {
     /// own. They are tried before any addresses that the node learns later.
     #[must_use]
     pub fn new(node: NodeId, addresses: BTreeMap<NodeId, Address>) -> Self {
-        Self(watch::Sender::new(State::new(node, addresses, RandomState::new().hash_one(node))))
+        let run_id = RandomState::new().hash_one(node); // a random number for this run of the node
+        Self(watch::Sender::new(State::new(node, addresses, run_id)))
     }
 
     /// Applies a membership change. The node connects to `members` and permanently rejects the `removed` nodes. If the
-    /// node itself has been removed, it stops. From then on, it also rejects nodes whose version doesn't support
-    /// membership changes.
+    /// node itself has been removed, it stops. After the first change, it also rejects nodes whose version doesn't
+    /// support membership changes.
     pub fn change(&self, members: impl IntoIterator<Item = (NodeId, Address)>, removed: NodeSet) {
         self.modify(|state| state.apply_change(members, removed));
     }
@@ -51,8 +54,7 @@ impl Roster {
         self.modify(|state| state.set_log_addresses(members));
     }
 
-    /// Restricts a node without data to connecting to `peers`, which are known to be running, for its first few
-    /// seconds.
+    /// Makes a node without data connect only to `peers`, which are known to be running, during its first few seconds.
     ///
     /// Such a node adopts the cluster ID of the first peer that it reaches, and the address of a dead member may now
     /// belong to a different cluster.
@@ -67,7 +69,8 @@ impl Roster {
     }
 
     /// Returns the address at which clients should contact a member, which is normally the one in the log. If the log
-    /// has none, or if this node [is elsewhere](Self::is_elsewhere), it is the address that this node uses.
+    /// has none, or if the cluster [has been copied or moved](Self::is_elsewhere), it is the address that this node
+    /// uses.
     #[must_use]
     pub fn published(&self, node: NodeId) -> Option<Address> {
         self.0.borrow().published_address(node)
@@ -87,7 +90,8 @@ impl Roster {
         self.0.borrow().is_elsewhere()
     }
 
-    /// Whether this node would [be elsewhere](Self::is_elsewhere) if the log contained the given addresses.
+    /// Whether the cluster would appear to [have been copied or moved](Self::is_elsewhere) if the log contained the
+    /// given addresses.
     #[must_use]
     pub fn would_be_elsewhere(&self, members: &BTreeMap<NodeId, Address>) -> bool {
         self.0.borrow().would_be_elsewhere(members)
@@ -144,7 +148,7 @@ impl Roster {
     /// moved, the peer may be unable to get the log until a new handshake confirms the address.
     pub(crate) async fn wait_until_peer_needs_address(&self, peer: NodeId) {
         self.wait_until(|state| state.presence().is_confirmed).await;
-        sleep(CALLBACK_TIMEOUT).await;
+        sleep(CALLBACK_TIMEOUT).await; // give the peer time to connect
         self.wait_until(|state| !state.callers().contains(peer)).await;
     }
 

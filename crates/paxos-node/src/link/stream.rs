@@ -1,4 +1,5 @@
-//! Asynchronous and blocking byte streams over TCP, with or without TLS.
+//! Asynchronous and blocking byte streams over TCP, with or without TLS. This file also checks which roles the
+//! *caller*, the side that opened a connection, may take.
 
 use std::{
     io::{self, Read, Write},
@@ -22,14 +23,15 @@ use super::{
 
 /// An asynchronous connection that may be encrypted.
 pub(crate) struct Stream {
-    /// The reader and the writer share the TLS state. Both run in the same task, so this lock is never contended.
+    /// The underlying stream, behind a lock because the reader and the writer share the TLS state. Both run in the same
+    /// task, so the lock is never contended.
     io: Mutex<Box<dyn ByteStream>>,
     pub(crate) is_encrypted: bool,
 }
 
 impl Stream {
     /// Sets up the caller's side of a connection, using TLS if `key` has certificates. The node's certificate must be
-    /// valid for `host`.
+    /// valid for `host`. `is_peer` says whether the caller is itself a node.
     pub(crate) async fn connect(socket: TcpStream, host: &str, key: Option<&Key>, is_peer: bool) -> io::Result<Self> {
         let Some(tls) = key.and_then(Key::tls) else { return Ok(socket.into()) };
         let config = tls.current_config()?;
@@ -91,8 +93,8 @@ impl Permission {
     pub(crate) fn check_role(&self, hello: &Hello) -> io::Result<()> {
         match (self, hello.peer_id()) {
             (Self::Client(reason), Some(_)) => Err(tls_error(reason)),
-            // Every program that supports TLS also supports version 8. Version 7 would let a peer bypass the check of
-            // its data ID.
+            // Reject version 7 of the handshake, which has no fields. Every program that supports TLS also supports
+            // version 8, and version 7 would let a peer bypass the check that it still has the same data directory.
             (Self::Peer | Self::Client(_), _) if hello.fields.is_none() => {
                 Err(tls_error("the caller uses an old version of the handshake"))
             }
@@ -145,8 +147,11 @@ impl BlockingStream {
         key: Option<&Key>,
         deadline: Instant,
     ) -> io::Result<Self> {
-        let session = key.and_then(Key::tls).map(|tls| tls.current_config()?.connect_blocking(&socket, host, deadline));
-        Ok(Self { session: session.transpose()?.map(Mutex::new).map(Box::new), socket })
+        let session = match key.and_then(Key::tls) {
+            Some(tls) => Some(Box::new(Mutex::new(tls.current_config()?.connect_blocking(&socket, host, deadline)?))),
+            None => None,
+        };
+        Ok(Self { socket, session })
     }
 }
 
@@ -168,7 +173,7 @@ impl Write for BlockingStream {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        Ok(())
+        Ok(()) // `write` doesn't buffer anything
     }
 }
 

@@ -1,5 +1,8 @@
 //! Mutual TLS 1.3 for connections. The handshake from `hello.rs` and all later frames run inside it unchanged.
 //!
+//! This file holds the public types, which reload the certificate files when they change. Such a change is a *renewal*.
+//! The submodules do the rest:
+//!
 //! - `options` lists the files, `credentials` reads them, and `certificate` extracts a certificate's dates and names.
 //! - `chain` builds the chain from a certificate to its certificate authority (CA). `checks` verifies a renewed
 //!   certificate before it replaces the old one, and makes sure that it still covers the node's `names`. `problems`
@@ -79,10 +82,12 @@ pub struct Tls(Arc<Inner>);
 #[derive(Clone, Debug)]
 pub struct HttpTls(Tls);
 
+/// The state that clones of a [`Tls`] share.
 struct Inner {
     /// Builds a configuration from the files. [`Tls`] and [`HttpTls`] use different functions.
     load_config: fn(&TlsOptions) -> io::Result<TlsConfig>,
     options: TlsOptions,
+    /// The names by which this node is reached, for which a renewed certificate must remain valid.
     names: ServerNames,
     /// `None` until the files have been loaded successfully for the first time.
     loaded: Mutex<Option<LoadedFiles>>,
@@ -95,7 +100,7 @@ struct LoadedFiles {
     /// The configuration from the most recent files that were accepted.
     config: Arc<TlsConfig>,
     /// Set if `contents` was rejected, in which case `config` comes from older files.
-    rejected: Option<RejectedRenewal>,
+    rejected_renewal: Option<RejectedRenewal>,
 }
 
 /// Changed files that weren't put into use.
@@ -174,9 +179,11 @@ impl Tls {
     /// its private key hasn't yet, or vice versa.
     #[must_use]
     pub fn has_refused_renewal(&self) -> bool {
-        self.current_config().is_ok() && self.lock_loaded().as_ref().is_some_and(|loaded| loaded.rejected.is_some())
+        self.current_config().is_ok()
+            && self.lock_loaded().as_ref().is_some_and(|loaded| loaded.rejected_renewal.is_some())
     }
 
+    /// Performs the server's side of the TLS handshake, and determines what the caller is permitted to do.
     pub(super) async fn accept(&self, socket: TcpStream) -> io::Result<(Box<dyn ByteStream>, Permission)> {
         self.current_config()?.accept(socket, &self.0.names).await
     }
@@ -185,29 +192,36 @@ impl Tls {
     pub(super) fn current_config(&self) -> io::Result<Arc<TlsConfig>> {
         let mut loaded = self.lock_loaded();
 
-        // Poll only regular files, because a pipe can be read only once.
-        let can_poll = |file| fs::metadata(file).is_ok_and(|meta| meta.is_file() && meta.len() <= MAX_PEM_FILE_BYTES);
-        let poll = |file| if can_poll(file) { fs::read(file).ok() } else { None };
-        let contents = self.options().files().map(|(_, file)| poll(file)).collect();
+        // Reread only regular files, because a pipe can be read only once.
+        let can_reread = |file| fs::metadata(file).is_ok_and(|meta| meta.is_file() && meta.len() <= MAX_PEM_FILE_BYTES);
+        let read_contents = |file| if can_reread(file) { fs::read(file).ok() } else { None };
+        let contents = self.options().files().map(|(_, file)| read_contents(file)).collect();
 
+        // The first call has no old configuration to fall back on, so an error is returned.
         let Some(loaded) = &mut *loaded else {
             let config = Arc::new((self.0.load_config)(self.options())?);
-            *loaded = Some(LoadedFiles { contents, config: Arc::clone(&config), rejected: None });
+            *loaded = Some(LoadedFiles { contents, config: Arc::clone(&config), rejected_renewal: None });
             return Ok(config);
         };
 
         if loaded.contents != contents {
+            // The files have changed.
             let new_config = match self.options().files().zip(&contents).find(|(_, content)| content.is_none()) {
                 Some(((_, file), _)) => Err(format!("cannot read {} any more", file.display())),
                 None => (self.0.load_config)(self.options()).map_err(|error| error.to_string()),
             };
             loaded.contents = contents;
             loaded.try_renew(new_config, &self.0.names, None);
-        } else if let Some(RejectedRenewal { reason, config: Some(config), .. }) = loaded
-            .rejected
-            .take_if(|rejected| rejected.config.is_some() && rejected.checked_at.elapsed() >= RECHECK_INTERVAL)
-        {
-            loaded.try_renew(Ok(config), &self.0.names, Some(&reason));
+        } else {
+            // The files are unchanged, but a certificate that was rejected may have become valid.
+            let is_recheck_due = |rejected: &mut RejectedRenewal| {
+                rejected.config.is_some() && rejected.checked_at.elapsed() >= RECHECK_INTERVAL
+            };
+            if let Some(RejectedRenewal { reason, config: Some(config), .. }) =
+                loaded.rejected_renewal.take_if(is_recheck_due)
+            {
+                loaded.try_renew(Ok(config), &self.0.names, Some(&reason));
+            }
         }
 
         Ok(Arc::clone(&loaded.config))
@@ -222,14 +236,14 @@ impl LoadedFiles {
     /// Switches to `new_config` unless it failed to load or is worse than the current one. `logged_reason` is the
     /// reason why the same files were rejected before, which isn't logged again.
     fn try_renew(&mut self, new_config: Result<TlsConfig, String>, names: &ServerNames, logged_reason: Option<&str>) {
-        let checked = new_config.map(|config| (config.regression_from(&self.config, names), config));
-        let (reason, config) = match checked {
+        let regression_check = new_config.map(|config| (config.regression_from(&self.config, names), config));
+        let (reason, config) = match regression_check {
             Ok((None, config)) => {
                 if let Some(warning) = config.renewal_warning(&self.config) {
                     warn!(target: "paxos::link", "loaded the changed TLS files, but {warning}");
                 }
                 self.config = Arc::new(config);
-                self.rejected = None;
+                self.rejected_renewal = None;
                 return info!(target: "paxos::link", "new connections will use the changed TLS files");
             }
             Ok((Some(reason), config)) => (reason, Some(config)),
@@ -243,7 +257,7 @@ impl LoadedFiles {
                  node"
             );
         }
-        self.rejected = Some(RejectedRenewal { reason, config, checked_at: Instant::now() });
+        self.rejected_renewal = Some(RejectedRenewal { reason, config, checked_at: Instant::now() });
     }
 }
 
@@ -267,7 +281,9 @@ impl HttpTls {
     /// Registers `address`, in the form `HOST:PORT`, as an address at which clients reach the server. A renewed
     /// certificate must remain valid for this host, as well as for any names that clients have used.
     pub fn is_reached_at(&self, address: &str) {
-        self.0.0.names.add(&host_part(address), false);
+        let Self(tls) = self;
+        let is_peer = false;
+        tls.0.names.add(&host_part(address), is_peer);
     }
 
     /// Whether a renewal was rejected. See [`Tls::has_refused_renewal`].
@@ -282,10 +298,12 @@ impl HttpTls {
     ///
     /// Fails if the connection breaks or either side rejects the other. The error explains the cause.
     pub async fn accept(self, socket: TcpStream) -> io::Result<impl AsyncRead + AsyncWrite + Send + Unpin> {
-        Ok(self.0.accept(socket).await?.0)
+        let (stream, _permission) = self.0.accept(socket).await?;
+        Ok(stream)
     }
 }
 
+/// Compares only the options, without reading the files.
 impl PartialEq for Tls {
     fn eq(&self, other: &Self) -> bool {
         self.options() == other.options()

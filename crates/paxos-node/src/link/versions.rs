@@ -1,4 +1,5 @@
-//! Decides whether a node may fall back to version 7 of the handshake, which has no data IDs and no cluster ID.
+//! Decides whether a node may fall back from version 8 of the handshake to version 7. The older version doesn't carry
+//! the cluster ID or *data IDs*, the random numbers that identify data directories, so it allows fewer checks.
 //!
 //! A version 7 node rejects version 8 before anyone has proved that they hold the key, so an attacker could forge this
 //! rejection to force a downgrade. A node therefore accepts the rejection only from a peer that it has never seen use
@@ -28,6 +29,7 @@ impl PeerVersions {
     /// Whether this node may fall back to version 7 when connecting to `peer`.
     pub(super) fn may_downgrade(&self, peer: NodeId, known_nodes: Option<&KnownNodes>) -> bool {
         let used_version_8 = self.0.lock().expect("the lock is never poisoned").get(&peer).copied();
+        // If there has been no handshake since the restart, a stored data ID shows that the peer has used version 8.
         let has_stored_data_id = || known_nodes.is_some_and(|nodes| nodes.lock().data_ids().data_id_of(peer).is_some());
         !used_version_8.unwrap_or_else(has_stored_data_id)
     }

@@ -6,6 +6,7 @@
 pub(crate) struct ConnectionLimits {
     /// Connections that haven't finished their handshake.
     pub(crate) handshakes: usize,
+    /// Operators, which only query the node itself. They have their own limit so that clients can't crowd them out.
     pub(crate) operators: usize,
     pub(crate) clients: usize,
 }
@@ -19,8 +20,9 @@ impl ConnectionLimits {
     /// `select`.
     pub(crate) fn for_node(peer_count: usize, keeps_file_limit: bool) -> Self {
         let Self { handshakes, operators, clients } = Self::MAX;
-        let wanted = if keeps_file_limit { 0 } else { reserved_files(peer_count) + handshakes + operators + clients };
-        match raise_file_limit(wanted as u64) {
+        let target_limit =
+            if keeps_file_limit { 0 } else { reserved_files(peer_count) + handshakes + operators + clients };
+        match raise_file_limit(target_limit as u64) {
             Some(limit) => Self::for_file_limit(usize::try_from(limit).unwrap_or(usize::MAX), peer_count),
             None => Self::MAX,
         }
@@ -29,10 +31,11 @@ impl ConnectionLimits {
     /// Returns the limits for a node that can open `file_limit` files. Each connection needs one file descriptor, and
     /// some are reserved for the log, the metrics and the peers.
     fn for_file_limit(file_limit: usize, peer_count: usize) -> Self {
-        let available = file_limit.saturating_sub(reserved_files(peer_count));
-        let handshakes = Self::MAX.handshakes.min(available / 4).max(1);
-        let operators = Self::MAX.operators.min(available / 8).max(1);
-        let clients = Self::MAX.clients.min(available.saturating_sub(handshakes + operators)).max(1);
+        let available_files = file_limit.saturating_sub(reserved_files(peer_count));
+        // Handshakes get at most a quarter of the files, operators an eighth, and clients the rest.
+        let handshakes = Self::MAX.handshakes.min(available_files / 4).max(1);
+        let operators = Self::MAX.operators.min(available_files / 8).max(1);
+        let clients = Self::MAX.clients.min(available_files.saturating_sub(handshakes + operators)).max(1);
         Self { handshakes, operators, clients }
     }
 }
@@ -43,18 +46,22 @@ const fn reserved_files(peer_count: usize) -> usize {
     32 + 4 * peer_count
 }
 
-/// Tries to raise the open-file limit to `wanted`. Returns the resulting limit, or `None` if the system doesn't report
-/// one.
+/// Tries to raise the open-file limit to `target_limit`, but never lowers it. Returns the resulting limit, or `None` if
+/// the system doesn't report one.
 #[cfg(unix)]
-fn raise_file_limit(wanted: u64) -> Option<u64> {
+fn raise_file_limit(target_limit: u64) -> Option<u64> {
     use nix::sys::resource::{Resource::RLIMIT_NOFILE, getrlimit, setrlimit};
     let (soft, hard) = getrlimit(RLIMIT_NOFILE).ok()?;
-    let raised = wanted.min(hard);
-    if soft < raised && setrlimit(RLIMIT_NOFILE, raised, hard).is_ok() { Some(raised) } else { Some(soft) }
+    let raised_limit = target_limit.min(hard);
+    if soft < raised_limit && setrlimit(RLIMIT_NOFILE, raised_limit, hard).is_ok() {
+        Some(raised_limit)
+    } else {
+        Some(soft)
+    }
 }
 
 #[cfg(not(unix))]
-const fn raise_file_limit(_wanted: u64) -> Option<u64> {
+const fn raise_file_limit(_target_limit: u64) -> Option<u64> {
     None
 }
 
@@ -67,6 +74,7 @@ mod tests {
         assert_eq!(ConnectionLimits::for_file_limit(10_000, 4), ConnectionLimits::MAX);
         assert_eq!(
             ConnectionLimits::for_file_limit(1024, 4),
+            // With 4 peers, 48 files are reserved, and handshakes and operators take another 80.
             ConnectionLimits { clients: 1024 - 48 - 80, ..ConnectionLimits::MAX }
         );
 

@@ -20,6 +20,7 @@ struct Window {
     logged_lines: u32,
     /// The number of events suppressed since the last logged line. It carries over into the next window.
     suppressed_events: u64,
+    /// The machines and causes that `allow_once` has already let through.
     logged_causes: BTreeSet<(IpAddr, String)>,
 }
 
@@ -39,7 +40,7 @@ impl LogRateLimiter {
     /// last logged line.
     pub(crate) fn allow(&self, now: Instant) -> Option<u64> {
         let mut window = self.current_window(now);
-        if window.logged_lines >= MAX_LINES {
+        if window.logged_lines >= MAX_LINES_PER_WINDOW {
             window.suppressed_events += 1;
             return None;
         }
@@ -49,9 +50,10 @@ impl LogRateLimiter {
 
     /// Like [`allow`](Self::allow), but logs each combination of machine and cause once a minute. This keeps a peer
     /// that constantly retries with an invalid certificate from hiding another peer's problem.
-    pub(crate) fn allow_once(&self, from: IpAddr, cause: String, now: Instant) -> Option<u64> {
+    pub(crate) fn allow_once(&self, remote_ip: IpAddr, cause: String, now: Instant) -> Option<u64> {
         let mut window = self.current_window(now);
-        let is_new = window.logged_causes.len() < MAX_CAUSES && window.logged_causes.insert((from, cause));
+        let is_new =
+            window.logged_causes.len() < MAX_CAUSES_PER_WINDOW && window.logged_causes.insert((remote_ip, cause));
         if !is_new {
             window.suppressed_events += 1;
             return None;
@@ -73,9 +75,9 @@ impl LogRateLimiter {
 
 const WINDOW_PERIOD: Duration = Duration::from_secs(60);
 /// The maximum number of lines that `allow` permits per window.
-const MAX_LINES: u32 = 5;
+const MAX_LINES_PER_WINDOW: u32 = 5;
 /// The maximum number of additional lines that `allow_once` permits per window, each for a different machine or cause.
-const MAX_CAUSES: usize = 16;
+const MAX_CAUSES_PER_WINDOW: usize = 16;
 
 #[cfg(test)]
 mod tests {
@@ -85,8 +87,8 @@ mod tests {
     fn only_a_few_lines_are_logged_each_minute() {
         let start = Instant::now();
         let limiter = LogRateLimiter::new(start);
-        assert_eq!((0..100).filter(|_| limiter.allow(start).is_some()).count(), MAX_LINES as usize);
-        assert_eq!(limiter.allow(start + WINDOW_PERIOD), Some(100 - u64::from(MAX_LINES)));
+        assert_eq!((0..100).filter(|_| limiter.allow(start).is_some()).count(), MAX_LINES_PER_WINDOW as usize);
+        assert_eq!(limiter.allow(start + WINDOW_PERIOD), Some(100 - u64::from(MAX_LINES_PER_WINDOW)));
         assert_eq!(limiter.allow(start + WINDOW_PERIOD), Some(0));
     }
 }

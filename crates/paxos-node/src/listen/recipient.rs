@@ -14,7 +14,8 @@ use crate::{
     link::{Channel, Inbound, ReadError, Stream},
 };
 
-/// A [`Postbox`] with the type of its process erased.
+/// The receiver of everything that arrives on incoming connections: a [`Postbox`] (the writing end of a mailbox) with
+/// the type of its process erased.
 pub(crate) trait Recipient: Send + Sync {
     /// Decodes the messages that have arrived. If there are any, calls `on_received` and then queues them for the
     /// process.
@@ -102,6 +103,6 @@ impl<P: Process<Message: DeserializeOwned + Send>, A: Answers<P>> Recipient for 
     }
 
     fn stop(&self) {
-        self.stop();
+        self.stop(); // calls the inherent method
     }
 }

@@ -1,4 +1,5 @@
-//! Tests for incoming connections and for links that fail. They use short timeouts and a process that never responds.
+//! Tests for incoming connections, and for *links* (outgoing connections to peers) that fail. They use short timeouts
+//! and a process that never responds.
 
 use paxos_process::{EffectsOf, EventOf, Process};
 use paxos_testbed::{Deadline, Relay, WAIT_LIMIT};
@@ -75,7 +76,8 @@ fn new_listener_with(
     configure: impl FnOnce(&mut Listener),
 ) -> (Arc<Listener>, IdleInbox) {
     let (postbox, inbox) = mailbox(capacity);
-    let mut listener = Listener::new(context, NodeSet::only(NodeId(2)), Arc::new(postbox), false);
+    let keeps_file_limit = false;
+    let mut listener = Listener::new(context, NodeSet::only(NodeId(2)), Arc::new(postbox), keeps_file_limit);
     listener.heartbeat_interval = Duration::from_millis(5);
     configure(&mut listener);
     (Arc::new(listener), inbox)
@@ -102,10 +104,12 @@ async fn wait_until(description: &str, mut condition: impl FnMut() -> bool) {
     }
 }
 
+/// Removes and returns the inputs that are waiting in `inbox`.
 fn drain_inputs(inbox: &IdleInbox) -> Vec<IdleInput> {
     inbox.0.try_iter().map(|queued| queued.input).collect()
 }
 
+/// Returns the first frame that a client without a key sends.
 fn client_hello() -> Vec<u8> {
     CallerHandshake::new("test", None, Role::Client, None).unwrap().hello_frame().to_vec()
 }
@@ -125,7 +129,7 @@ async fn a_client_that_sends_nothing_is_disconnected() {
     let (listener, inbox) =
         new_listener_with(node_context(1, None), 1000, |listener| listener.client_timeouts.idle = idle_timeout);
     let mut request = Outbound::new(Authenticator::disabled());
-    request.push(&(5_u64, 7_u8)).unwrap();
+    request.push(&(5_u64, 7_u8)).unwrap(); // request 7, with ID 5
 
     // The first client sends only its `Hello`, and the second also sends one request.
     for bytes in [&[][..], request.unwritten()] {
@@ -275,6 +279,7 @@ async fn only_a_caller_with_the_key_learns_the_cluster_name_and_members() {
         [(NodeId(2), NodeId(1), "{n2}"), (NodeId(2), NodeId(3), "{n1,n2} 2 of 2"), (NodeId(9), NodeId(1), "")]
             .map(|(id, to, membership)| Role::Peer { id, to, membership: membership.into(), protocol: "".into() });
 
+    // A caller with the wrong key learns nothing, whatever it claims to be.
     for role in peer_roles.into_iter().chain([Role::Client]) {
         for cluster in ["test", "other"] {
             let caller = CallerHandshake::new(cluster, Some(&wrong_key), role.clone(), None).unwrap();
@@ -285,6 +290,7 @@ async fn only_a_caller_with_the_key_learns_the_cluster_name_and_members() {
         }
     }
 
+    // A caller with the right key is told the cluster's name.
     let mut channel = Channel::new(TcpStream::connect(spawn_listener(&listener).await).await.unwrap());
     let caller = CallerHandshake::new("other", Some(&key), Role::Client, None).unwrap();
     let Err(ReadError::Protocol(reason)) = channel.initiate_handshake(&caller).await else { panic!("it is accepted") };
@@ -296,10 +302,12 @@ fn link_to_n1(context: NodeContext, address: Address, silence_timeout: Duration)
     Link { context, peer: NodeId(1), address, delay: Duration::ZERO, silence_timeout, seed: 1 }
 }
 
-/// Spawns a link to n1. Returns a function that sends a message and reports whether it has reached n1's inbox yet.
+/// Spawns a link (an outgoing connection) to n1. Returns a function that sends a message and reports whether it has
+/// reached n1's inbox yet.
 fn spawn_link(link: Link, inbox: &IdleInbox) -> impl FnMut(u8) -> bool {
     let (mut outbox, mut queues) = PeerQueues::new([NodeId(1)], link.context.stats.clone());
-    tokio::spawn(link.run(queues.pop().unwrap().1));
+    let (_, queue) = queues.pop().unwrap();
+    tokio::spawn(link.run(queue));
     move |message| {
         outbox.send(NodeSet::only(NodeId(1)), &message);
         outbox.flush();
@@ -336,15 +344,16 @@ async fn a_link_tries_each_address_of_a_name_and_finds_a_peer_that_has_moved() {
     let unreachable = "127.0.0.1:1".parse().unwrap();
     let sockets = [TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap()];
     let addresses = sockets.each_ref().map(|socket| socket.local_addr().unwrap());
-    let name = Address::unresolvable(&[unreachable, addresses[0]]);
-    let mut try_deliver = spawn_link(link_to_n1(node_context(2, Some(&key)), name.clone(), WAIT_LIMIT), &inbox);
+    let host_name = Address::unresolvable(&[unreachable, addresses[0]]);
+    let mut try_deliver = spawn_link(link_to_n1(node_context(2, Some(&key)), host_name.clone(), WAIT_LIMIT), &inbox);
 
     for (message, socket) in (1_u8..).zip(sockets) {
         let (stream, from) = socket.accept().await.unwrap();
         let handler = tokio::spawn(Arc::clone(&listener).handle_connection(stream, from));
         wait_until("the message arrives", || try_deliver(message)).await;
 
-        name.set_cached(&addresses[1..]);
+        // Move the peer to its second address, and break the current connection.
+        host_name.set_cached(&addresses[1..]);
         handler.abort();
     }
 }

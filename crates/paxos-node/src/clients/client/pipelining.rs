@@ -31,6 +31,7 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
     ) -> Result<(), ClientError> {
         let first_id = self.next_id;
         let mut in_flight = 0;
+        // `window` is the number of requests that may be in flight.
         let mut window = 1;
         let mut last_response_at = Instant::now();
         let mut next_heartbeat = last_response_at;
@@ -54,6 +55,8 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
 
                 in_flight -= 1;
                 match result {
+                    // If the node is busy, shrink the window. If it can't shrink any further, back off until the
+                    // timeout.
                     Err(ClientError::Busy) if window > 1 || in_flight > 0 => window = (window - 1).max(1),
                     Err(ClientError::Busy) if last_response_at.elapsed() < timeout => thread::sleep(BUSY_BACKOFF),
                     result => {
@@ -74,13 +77,13 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         let deadline = Instant::now() + timeout;
         loop {
             if Instant::now() >= *next_heartbeat {
-                self.outbound.push_frame(&[]);
+                self.outbound.push_frame(&[]); // an empty frame is a heartbeat
                 self.flush(deadline)?;
                 *next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
             }
 
             match read_more(&mut self.stream, &mut self.inbound, deadline.min(*next_heartbeat)) {
-                Err(ClientError::TimedOut) if Instant::now() < deadline => {}
+                Err(ClientError::TimedOut) if Instant::now() < deadline => {} // only a heartbeat is due
                 result => return result,
             }
         }
@@ -124,7 +127,7 @@ mod tests {
             (ids, has_heartbeat)
         }
 
-        fn send(&mut self, responses: impl IntoIterator<Item = Answer<u8>>) {
+        fn respond(&mut self, responses: impl IntoIterator<Item = Answer<u8>>) {
             let mut outbound = Outbound::new(Authenticator::disabled());
             for response in responses {
                 outbound.push(&response).unwrap();
@@ -155,9 +158,10 @@ mod tests {
     #[test]
     fn the_window_doubles_each_round_trip_up_to_the_limit() {
         let received = download(|node| {
+            // Each round lists the number of requests to expect, and the response to them. A 0 ends the download.
             for (count, response) in [(1, 1), (2, 1), (4, 1), (8, 1), (8, 0)] {
                 let (ids, _) = node.receive(count);
-                node.send(ids.into_iter().map(|id| Answer::Reply(id, response)));
+                node.respond(ids.into_iter().map(|id| Answer::Reply(id, response)));
             }
         });
         assert_eq!(received, [vec![1; 15], vec![0]].concat());
@@ -167,13 +171,14 @@ mod tests {
     fn a_client_waits_for_a_busy_or_slow_node_and_sends_heartbeats() {
         let received = download(|node| {
             node.receive(1);
-            node.send([Answer::Busy(0)]);
+            node.respond([Answer::Busy(0)]);
             node.receive(1);
-            node.send([Answer::Reply(1, 7)]);
+            node.respond([Answer::Reply(1, 7)]);
             node.receive(2);
-            node.send([Answer::Busy(3)]);
-            assert!(node.receive(0).1);
-            node.send([Answer::Reply(2, 0)]);
+            node.respond([Answer::Busy(3)]);
+            let (_, has_heartbeat) = node.receive(0);
+            assert!(has_heartbeat);
+            node.respond([Answer::Reply(2, 0)]);
         });
         assert_eq!(received, [7, 0]);
     }

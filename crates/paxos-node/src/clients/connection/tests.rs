@@ -21,7 +21,9 @@ async fn connected_pair() -> (Connection<u32, u32>, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut channel = Channel::new(TcpStream::connect(listener.local_addr().unwrap()).await.unwrap().into());
     channel.inbound.finish_handshake(Authenticator::disabled());
-    (Connection::start(channel, NodeId(1), Fingerprint::default()), listener.accept().await.unwrap().0)
+    let connection = Connection::start(channel, NodeId(1), Fingerprint::default());
+    let (node, _) = listener.accept().await.unwrap();
+    (connection, node)
 }
 
 async fn send_response(node: &mut TcpStream, id: u64, response: u32) {
@@ -50,14 +52,16 @@ async fn abandoned_and_completed_requests_release_their_permits() {
         () = yield_now() => drop(polled_future),
     }
     let last_future = connection.ask(&0);
+    let last_id = 2 * MAX_IN_FLIGHT as u64 + 1; // IDs count up from 0, and the rejected request didn't get one
     send_response(&mut node, 0, 5).await; // the caller of this request has stopped waiting
-    send_response(&mut node, 2 * MAX_IN_FLIGHT as u64 + 1, 6).await;
+    send_response(&mut node, last_id, 6).await;
     assert_eq!(timeout(WAIT_LIMIT, last_future).await.unwrap().unwrap(), 6);
 
     // A response releases the permit even if the caller hasn't read it yet.
     let _last_permit_holder = connection.ask(&0);
     assert_eq!(connection.shared.permits.available_permits(), 0);
-    send_response(&mut node, MAX_IN_FLIGHT as u64 + 1, 7).await;
+    let first_awaited_id = MAX_IN_FLIGHT as u64 + 1;
+    send_response(&mut node, first_awaited_id, 7).await;
     let permit_released = async {
         while connection.shared.permits.available_permits() == 0 {
             yield_now().await;

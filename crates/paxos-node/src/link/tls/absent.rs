@@ -7,11 +7,14 @@ use tokio::net::TcpStream;
 
 use super::{ByteStream, Permission, ServerNames, TlsOptions, tls_error};
 
+/// Stands in for the real TLS configuration. Its field has an empty type, so no value can exist.
 pub(crate) struct TlsConfig(BlockingSession);
 
+/// Stands in for a blocking TLS session. It has no variants, so no value can exist.
 pub(crate) enum BlockingSession {}
 
 impl TlsConfig {
+    /// Always fails, with an error that explains how to get a build with TLS.
     pub(crate) fn load(_: &TlsOptions) -> io::Result<Self> {
         Err(tls_error(
             "this program was built without TLS, to keep the first build of `cargo paxos` short. Install the full \

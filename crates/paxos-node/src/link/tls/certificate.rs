@@ -1,5 +1,8 @@
 //! A minimal parser for X.509 certificates (RFC 5280, section 4.1), and the list of supported algorithms. rustls
 //! verifies certificates but doesn't expose their fields.
+//!
+//! Certificates use the DER encoding, in which each *element* consists of a tag, a length and its contents. The
+//! contents can be a sequence of further elements.
 
 use std::{iter, net::IpAddr};
 
@@ -42,20 +45,24 @@ impl Certificate {
     /// Parses a DER-encoded certificate, or returns `None` if it is malformed. Version 1 is accepted, because a CA's
     /// certificate may use it.
     pub(super) fn parse(der: &[u8]) -> Option<Self> {
+        // A certificate consists of the signed fields followed by the signature. The version field is optional.
         let body = first_content(der)?;
         let (_, signed_content, signature) = split_element(body)?;
         let fields: Vec<_> = elements(signed_content).skip_while(|(tag, _)| *tag == VERSION_TAG).collect();
-        let [_serial, _algorithm, (_, issuer), (_, validity), (_, subject), (_, public_key), rest @ ..] = &fields[..]
+        let [_serial, _algorithm, (_, issuer), (_, validity), (_, subject), (_, public_key), optional_fields @ ..] =
+            &fields[..]
         else {
             return None;
         };
 
         let mut times = elements(validity).map(|(_, text)| parse_time(text));
         let attributes = elements(subject).flat_map(|(_, set)| elements(set));
-        let extensions = rest.iter().find(|(tag, _)| *tag == EXTENSIONS_TAG).and_then(|(_, list)| first_content(list));
-        let extension = |oid| find_value(oid, elements(extensions.unwrap_or_default())).and_then(first_content);
-        let lacks_usage = |wanted_usage| {
-            extension(EXTENDED_KEY_USAGE_OID).is_some_and(|list| elements(list).all(|(_, usage)| usage != wanted_usage))
+        let extensions =
+            optional_fields.iter().find(|(tag, _)| *tag == EXTENSIONS_TAG).and_then(|(_, list)| first_content(list));
+        let find_extension = |oid| find_value(oid, elements(extensions.unwrap_or_default())).and_then(first_content);
+        let lacks_usage = |usage_oid| {
+            find_extension(EXTENDED_KEY_USAGE_OID)
+                .is_some_and(|list| elements(list).all(|(_, usage)| usage != usage_oid))
         };
 
         Some(Self {
@@ -64,12 +71,13 @@ impl Certificate {
             not_before: times.next()??,
             not_after: times.next()??,
             common_name: find_value(COMMON_NAME_OID, attributes).and_then(|name| String::from_utf8(name.into()).ok()),
-            alt_names: elements(extension(SUBJECT_ALT_NAME_OID).unwrap_or_default())
+            alt_names: elements(find_extension(SUBJECT_ALT_NAME_OID).unwrap_or_default())
                 .filter_map(format_alt_name)
                 .collect(),
             lacks_server_auth: lacks_usage(SERVER_AUTH_OID),
             lacks_client_auth: lacks_usage(CLIENT_AUTH_OID),
-            lacks_digital_signature: extension(KEY_USAGE_OID)
+            // The first byte of a bit string only counts its unused bits.
+            lacks_digital_signature: find_extension(KEY_USAGE_OID)
                 .is_some_and(|bits| bits.get(1).unwrap_or(&0) & DIGITAL_SIGNATURE_BIT == 0),
             subject: subject.to_vec(),
             issuer: issuer.to_vec(),
@@ -94,15 +102,15 @@ impl Certificate {
 
         let key = &issuer.public_key;
         let signature = &self.signature;
-        let verifiers: Vec<_> = signature_algorithms()
+        let candidate_verifiers: Vec<_> = signature_algorithms()
             .iter()
             .filter(|verifier| *verifier.signature_alg_id() == *signature.algorithm)
             .collect();
-        if verifiers.is_empty() || !is_supported_key_algorithm(&key.algorithm) {
-            return true;
+        if candidate_verifiers.is_empty() || !is_supported_key_algorithm(&key.algorithm) {
+            return true; // we can't verify this algorithm, so rely on the name
         }
 
-        verifiers
+        candidate_verifiers
             .iter()
             .filter(|verifier| *verifier.public_key_alg_id() == *key.algorithm)
             .any(|verifier| verifier.verify_signature(&key.value, &self.signed_bytes, &signature.value).is_ok())
@@ -169,6 +177,7 @@ fn elements(mut der: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
 pub(super) fn split_element(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (&[tag, length], rest) = der.split_first_chunk()?;
     let (length, rest) = match length {
+        // The short form, in which this byte is the length.
         0..=0x7f => (length.into(), rest),
         // The long form, in which the length is stored in the next one to three bytes.
         0x81..=0x83 => {
@@ -207,7 +216,9 @@ fn format_alt_name((tag, name): (u8, &[u8])) -> Option<String> {
 /// Parses `YYMMDDhhmmssZ` or `YYYYMMDDhhmmssZ` into a Unix timestamp.
 pub(super) fn parse_time(text: &[u8]) -> Option<u64> {
     let number: u64 = str::from_utf8(text).ok()?.strip_suffix('Z')?.parse().ok()?;
-    let [month, day, hour, minute, second] = [8, 6, 4, 2, 0].map(|digits| number / 10_u64.pow(digits) % 100);
+    // Each of these fields has two decimal digits, counted from the right.
+    let [month, day, hour, minute, second] =
+        [8, 6, 4, 2, 0].map(|digits_to_the_right| number / 10_u64.pow(digits_to_the_right) % 100);
 
     // The short form is 13 bytes long, and its two-digit year lies between 1950 and 2049.
     let year = match (text.len(), number / 10_u64.pow(10)) {
@@ -223,7 +234,8 @@ pub(super) fn parse_time(text: &[u8]) -> Option<u64> {
 /// first month of the year, so that a leap day is always the year's last day.
 fn days_before(year: u64, month: u64) -> u64 {
     let (year, month) = if month < 3 { (year - 1, month + 9) } else { (year, month - 3) };
-    // 719,468 is the number of days from 1 March of the year 0 to 1 January 1970.
+    // `(153 * month + 2) / 5` is the number of days from 1 March to the start of the month, and 719,468 is the number
+    // of days from 1 March of the year 0 to 1 January 1970.
     (365 * year + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5).saturating_sub(719_468)
 }
 

@@ -1,4 +1,4 @@
-//! Builds the chains that lead from a certificate to a certificate authority (CA).
+//! Builds the chains that lead from a certificate (the *leaf*) to a certificate authority (CA).
 //!
 //! Files often contain extra certificates, such as an older copy of an intermediate certificate. A verifier needs only
 //! one valid chain, so only the dates of the best chain matter.
@@ -25,11 +25,11 @@ impl Chain {
     pub(super) fn build_all(
         leaf: Arc<Certificate>,
         candidates: &[Arc<Certificate>],
-        trusted: &[Arc<Certificate>],
+        trusted_cas: &[Arc<Certificate>],
     ) -> Vec<Self> {
         let mut chains = Vec::new();
         let leaf_only = Self { leaf, intermediates: Vec::new(), root: None, is_trusted: false };
-        leaf_only.collect_completions(candidates, trusted, &mut chains);
+        leaf_only.collect_completions(candidates, trusted_cas, &mut chains);
         chains
     }
 
@@ -40,12 +40,10 @@ impl Chain {
             let is_valid = |certificate: &Certificate| certificate.is_valid_at(now);
             let validity =
                 [chain.required().all(is_valid), chain.presented().all(is_valid), chain.certificates().all(is_valid)];
-            (
-                chain.is_trusted,
-                validity,
-                chain.expiry(),
-                chain.certificates().map(|certificate| certificate.not_after).min(),
-            )
+            let earliest_expiry = chain.certificates().map(|certificate| certificate.not_after).min();
+
+            // Tuples and arrays compare from left to right, so the earlier criteria take priority.
+            (chain.is_trusted, validity, chain.expiry(), earliest_expiry)
         };
         chains.iter().max_by_key(rank).expect("every certificate has at least one chain")
     }
@@ -92,24 +90,27 @@ impl Chain {
     fn collect_completions(
         self,
         candidates: &[Arc<Certificate>],
-        trusted: &[Arc<Certificate>],
+        trusted_cas: &[Arc<Certificate>],
         chains: &mut Vec<Self>,
     ) {
         let len_before = chains.len();
         let is_next_issuer = |issuer: &&Arc<Certificate>| self.last_presented().is_signed_by(issuer);
-        let with_root =
+        let completed_with =
             |root: &Arc<Certificate>, is_trusted| Self { root: Some(Arc::clone(root)), is_trusted, ..self.clone() };
 
-        chains.extend(trusted.iter().filter(is_next_issuer).map(|root| with_root(root, true)));
+        // A trusted CA completes the chain.
+        chains.extend(trusted_cas.iter().filter(is_next_issuer).map(|root| completed_with(root, true)));
 
-        let unused = candidates.iter().filter(|candidate| self.presented().all(|used| used.der != candidate.der));
-        for issuer in unused.filter(is_next_issuer) {
+        // So does a self-signed candidate. Any other issuer becomes an intermediate certificate.
+        let unused_candidates =
+            candidates.iter().filter(|candidate| self.presented().all(|used| used.der != candidate.der));
+        for issuer in unused_candidates.filter(is_next_issuer) {
             if issuer.is_signed_by(issuer) {
-                chains.push(with_root(issuer, false));
+                chains.push(completed_with(issuer, false));
             } else if chains.len() < MAX_CHAINS && self.intermediates.len() < MAX_INTERMEDIATES {
                 let mut extended = self.clone();
                 extended.intermediates.push(Arc::clone(issuer));
-                extended.collect_completions(candidates, trusted, chains);
+                extended.collect_completions(candidates, trusted_cas, chains);
             }
         }
 
@@ -119,7 +120,9 @@ impl Chain {
     }
 }
 
-/// Bounds the search, which could otherwise take very long if certificates sign each other.
+/// The number of chains after which the search stops descending. It could otherwise take very long if certificates sign
+/// each other.
 const MAX_CHAINS: usize = 64;
-/// This is more than rustls accepts, so that rustls is the one to detect and report a chain that is too long.
+/// The maximum number of intermediate certificates in a chain. This is more than rustls accepts, so that rustls is the
+/// one to detect and report a chain that is too long.
 const MAX_INTERMEDIATES: usize = 8;

@@ -1,9 +1,10 @@
 //! Verifies this end's own certificate in the way that the other end of a connection will, to warn about problems and
-//! to reject a bad renewal.
+//! to reject a bad renewal. A *regression* is a problem that renewed files have and the files in use don't.
 //!
-//! A node can't know everything that its callers check, since they may trust other CAs and use other names. New files
-//! are therefore allowed to have the same problem as the files in use, such as a missing name. However, a problem in
-//! the old files never excuses a different problem in the new ones, and invalid dates in the old files excuse nothing.
+//! A node can't know everything that its callers (the peers and clients that connect to it) check, since they may trust
+//! other CAs and use other names. New files are therefore allowed to have the same problem as the files in use, such as
+//! a missing name. However, a problem in the old files never excuses a different problem in the new ones, and invalid
+//! dates in the old files excuse nothing.
 
 use std::{ptr, time::Duration};
 
@@ -37,23 +38,24 @@ impl Credentials {
     /// Returns the reason why these credentials must not replace `old` on a node that presents them in the given
     /// `roles` and is reached by the given `names`.
     pub(super) fn regression_from(&self, old: &Self, roles: &[TlsRole], names: &[String]) -> Option<String> {
+        // Reports the problem that `check` finds, unless `old` fails the same check.
         let new_problem = |check: &dyn Fn(&Self) -> Option<String>| check(self).filter(|_| check(old).is_none());
+        let lost_usage = |role: &TlsRole| new_problem(&|credentials| credentials.missing_usage(*role));
+        let lost_name = |name: &String| new_problem(&|credentials| credentials.missing_name(name));
+        let new_defect =
+            |role: &TlsRole| self.defect(*role).filter(|defect| old.defect(*role).as_ref() != Some(defect));
+        // rustls ignores this extension, but OpenSSL does not.
+        let missing_digital_signature = |credentials: &Self| {
+            credentials.leaf.lacks_digital_signature.then(|| "lacks the keyUsage digitalSignature".into())
+        };
 
         self.new_date_problem(old)
-            .or_else(|| roles.iter().find_map(|role| new_problem(&|credentials| credentials.missing_usage(*role))))
-            // rustls ignores this extension, but OpenSSL does not.
-            .or_else(|| {
-                new_problem(&|credentials| {
-                    credentials.leaf.lacks_digital_signature.then(|| "lacks the keyUsage digitalSignature".into())
-                })
-            })
-            .or_else(|| {
-                let new_defect = |role| self.defect(role).filter(|defect| old.defect(role).as_ref() != Some(defect));
-                roles.iter().find_map(|role| new_defect(*role))
-            })
+            .or_else(|| roles.iter().find_map(lost_usage))
+            .or_else(|| new_problem(&missing_digital_signature))
+            .or_else(|| roles.iter().find_map(new_defect))
             .or_else(|| roles.iter().find_map(|role| self.lost_trust(old, *role)))
             .or_else(|| self.lost_issuer(old))
-            .or_else(|| names.iter().find_map(|name| new_problem(&|credentials| credentials.missing_name(name))))
+            .or_else(|| names.iter().find_map(lost_name))
     }
 
     /// Like [`regression_from`](Self::regression_from), for a client. A client's CA file is for verifying nodes, so it
@@ -61,23 +63,24 @@ impl Credentials {
     pub(super) fn client_regression_from(&self, old: &Self) -> Option<String> {
         let lost_usage =
             || self.missing_usage(TlsRole::Client).filter(|_| old.missing_usage(TlsRole::Client).is_none());
-        let changed = self.best_chain().required().filter(|certificate| self.needs_check(certificate, old));
-        self.first_date_problem(changed).or_else(lost_usage)
+        let certificates_to_check =
+            self.best_chain().required().filter(|certificate| self.needs_check(certificate, old));
+        self.first_date_problem(certificates_to_check).or_else(lost_usage)
     }
 
     /// Returns a warning if these credentials omit an issuer's certificate that `old` included. This affects only some
     /// callers, so it doesn't prevent the renewal.
     pub(super) fn renewal_warning(&self, old: &Self) -> Option<String> {
-        if let Some(dropped) = self.dropped_issuer(old) {
+        if let Some(missing_issuer) = self.dropped_issuer(old) {
             return Some(format!(
                 "is no longer followed by the intermediate certificate{}. {LIMITED_IMPACT_NOTE}",
-                quoted_name(dropped)
+                quoted_name(missing_issuer)
             ));
         }
 
         let chain = self.best_chain();
-        let is_newly_alone = chain.certificates().count() == 1 && !old.best_chain().intermediates.is_empty();
-        is_newly_alone.then(|| {
+        let has_lost_all_issuers = chain.certificates().count() == 1 && !old.best_chain().intermediates.is_empty();
+        has_lost_all_issuers.then(|| {
             format!("is not followed by its issuer's certificate, although the previous one was. {LIMITED_IMPACT_NOTE}")
         })
     }
@@ -110,9 +113,9 @@ impl Credentials {
         let unexpired = chain.certificates().filter(|certificate| certificate.not_after >= now());
         let next_to_expire = unexpired.min_by_key(|certificate| certificate.not_after)?;
 
-        let remaining = next_to_expire.not_after.saturating_sub(now());
-        let lifetime = next_to_expire.not_after.saturating_sub(next_to_expire.not_before);
-        if remaining >= lifetime / 10 {
+        let remaining_seconds = next_to_expire.not_after.saturating_sub(now());
+        let validity_seconds = next_to_expire.not_after.saturating_sub(next_to_expire.not_before);
+        if remaining_seconds >= validity_seconds / 10 {
             return None;
         }
 
@@ -153,6 +156,7 @@ impl Credentials {
         self.first_date_problem(presented.chain(root))
     }
 
+    /// Reports the first of `certificates` that is expired or not yet valid.
     fn first_date_problem<'a>(&self, mut certificates: impl Iterator<Item = &'a Certificate>) -> Option<String> {
         certificates.find_map(|certificate| {
             let chain = self.best_chain();
@@ -195,8 +199,8 @@ impl Credentials {
             return Some("is self-signed, unlike the one in use. Use a certificate that is signed by a CA".into());
         }
 
-        let missing = self.dropped_issuer(old).filter(|_| chain.intermediates.is_empty())?;
-        Some(format!("lacks the intermediate certificate{}. {CHAIN_HELP}", quoted_name(missing)))
+        let missing_issuer = self.dropped_issuer(old).filter(|_| chain.intermediates.is_empty())?;
+        Some(format!("lacks the intermediate certificate{}. {CHAIN_HELP}", quoted_name(missing_issuer)))
     }
 
     /// If this chain doesn't reach a CA, returns the intermediate certificate from `old` that would continue it.
@@ -279,5 +283,6 @@ fn now() -> u64 {
     UnixTime::now().as_secs()
 }
 
+/// Follows the description of a problem that doesn't affect every caller.
 const LIMITED_IMPACT_NOTE: &str =
     "This only affects callers that need that certificate to complete the chain to their CA";

@@ -2,7 +2,7 @@
 //!
 //! Peers and clients connect to the same port but may have different CAs. A peer therefore requests [`PEER_ALPN`] as
 //! the application protocol in its first message, which tells the node to use its peer credentials. Only such a
-//! connection can carry votes.
+//! connection can carry votes. The side that opens a connection is the *caller*.
 //!
 //! Session resumption is disabled, so every connection verifies the certificates again.
 
@@ -68,6 +68,7 @@ struct Endpoint {
 }
 
 impl TlsConfig {
+    /// Reads the files for a node or a client. Peers and clients share their credentials if their paths are the same.
     pub(crate) fn load(options: &TlsOptions) -> io::Result<Self> {
         let client_paths = credential_paths(options, "", "peer-")?;
         let peer_paths = credential_paths(options, "peer-", "")?;
@@ -87,6 +88,7 @@ impl TlsConfig {
         })
     }
 
+    /// Reads the files for an HTTP server, which also accepts TLS 1.2. The CA file is optional.
     pub(crate) fn load_for_http(options: &TlsOptions) -> io::Result<Self> {
         let (Some(cert), Some(key), ca) = (&options.cert_file, &options.key_file, &options.trusted_ca_file) else {
             return Err(tls_error("the client port needs both --cert-file and --key-file"));
@@ -123,8 +125,9 @@ impl TlsConfig {
         let Endpoint { credentials, outgoing, .. } = self.endpoint(is_peer || self.has_peer_files);
         let stream = TlsConnector::from(Arc::clone(outgoing)).connect(parse_server_name(host)?, buffered(socket)).await;
         let stream = stream.map_err(|error| explain(error, credentials, THE_NODE))?;
-        self.check_common_name(stream.get_ref().1, THE_NODE).map_err(tls_error)?;
-        Ok(Box::new(AsyncSession(stream.into(), Arc::clone(credentials))))
+        let (_, connection) = stream.get_ref();
+        self.check_common_name(connection, THE_NODE).map_err(tls_error)?;
+        Ok(Box::new(AsyncSession { stream: stream.into(), credentials: Arc::clone(credentials) }))
     }
 
     /// The blocking equivalent of [`connect`](Self::connect), for clients.
@@ -136,13 +139,15 @@ impl TlsConfig {
     ) -> io::Result<BlockingSession> {
         let Endpoint { credentials, outgoing, .. } = self.endpoint(self.has_peer_files);
         let connection = ClientConnection::new(Arc::clone(outgoing), parse_server_name(host)?).map_err(tls_error)?;
-        let mut session = BlockingSession(connection, Arc::clone(credentials));
+        let mut session = BlockingSession { connection, credentials: Arc::clone(credentials) };
+
         session.handshake(socket, deadline)?;
-        self.check_common_name(&session.0, THE_NODE).map(|()| session).map_err(tls_error)
+        self.check_common_name(&session.connection, THE_NODE).map_err(tls_error)?;
+        Ok(session)
     }
 
-    /// Performs the TLS handshake with a caller, and determines what its certificate permits. The server name that the
-    /// caller used is added to `names`.
+    /// Performs the TLS handshake with a caller, and determines what its certificate permits. Unless the caller is
+    /// denied, the server name that it used is added to `names`, provided that this end's certificate is valid for it.
     pub(crate) async fn accept(
         &self,
         socket: TcpStream,
@@ -162,17 +167,18 @@ impl TlsConfig {
 
         match handshake.into_stream(Arc::clone(incoming)).into_fallible().await {
             Ok(stream) => {
-                let permission = self.permission(stream.get_ref().1, is_peer);
+                let (_, connection) = stream.get_ref();
+                let permission = self.permission(connection, is_peer);
                 if !matches!(permission, Permission::Denied(_)) && credentials.missing_name(&server_name).is_none() {
                     names.add(&server_name, is_peer);
                 }
-                Ok((Box::new(AsyncSession(stream.into(), Arc::clone(credentials))), permission))
+                let session = AsyncSession { stream: stream.into(), credentials: Arc::clone(credentials) };
+                Ok((Box::new(session), permission))
             }
             Err((error, socket)) => {
                 // Drain the socket, because closing it with unread data causes a reset that can hide the alert from the
                 // caller.
-                let _ = timeout(Duration::from_secs(1), copy(&mut socket.take(READ_BUFFER_BYTES as u64), &mut sink()))
-                    .await;
+                let _ = timeout(DRAIN_TIMEOUT, copy(&mut socket.take(READ_BUFFER_BYTES as u64), &mut sink())).await;
                 Err(explain_with_server_name(error, credentials, THE_CALLER, Some(&server_name)))
             }
         }
@@ -185,6 +191,7 @@ impl TlsConfig {
 
     /// Returns a warning if one of a node's own certificates is invalid or is about to expire.
     pub(crate) fn validity_warning(&self) -> Option<String> {
+        // Runs `check` on the credentials for peers and then on those for clients, in each of their roles.
         let first_problem = |check: &dyn Fn(&Credentials, TlsRole) -> Option<String>| {
             [true, false].into_iter().find_map(|is_peer| {
                 let credentials = &self.endpoint(is_peer).credentials;
@@ -193,6 +200,8 @@ impl TlsConfig {
             })
         };
 
+        // Report the most serious problem first. An HTTP server's clients have their own verifiers, so the defects that
+        // rustls finds may not matter to them.
         first_problem(&|credentials, _| credentials.required_date_problem())
             .or_else(|| first_problem(&Credentials::missing_usage))
             .or_else(|| first_problem(&Credentials::defect).filter(|_| !self.is_for_http))
@@ -245,19 +254,24 @@ impl TlsConfig {
 
     /// Determines what a caller's certificate permits. `is_peer` says whether the caller requested [`PEER_ALPN`].
     fn permission(&self, connection: &CommonState, is_peer: bool) -> Permission {
-        if let (false, Err(reason)) = (self.has_client_ca, self.check_common_name(connection, THE_CALLER)) {
+        // Without a CA file for clients, the allowed common names apply to every caller.
+        let common_name_check = self.check_common_name(connection, THE_CALLER);
+        if !self.has_client_ca
+            && let Err(reason) = common_name_check
+        {
             return Permission::Denied(reason);
         }
+        if !is_peer {
+            return Permission::Client(NOT_A_PEER_MESSAGE.into());
+        }
 
-        match is_peer.then(|| self.check_peer(connection)) {
-            None => Permission::Client(NOT_A_PEER_MESSAGE.into()),
-            Some(Ok(())) => Permission::Peer,
-            Some(Err(reason)) if self.for_peers.credentials.roots.roots == self.for_clients.credentials.roots.roots => {
-                Permission::Client(reason)
-            }
+        let has_same_cas = self.for_peers.credentials.roots.roots == self.for_clients.credentials.roots.roots;
+        match self.check_peer(connection) {
+            Ok(()) => Permission::Peer,
+            Err(reason) if has_same_cas => Permission::Client(reason),
             // The caller's certificate was verified only against the CAs for peers, so it can't be admitted as a
             // client.
-            Some(Err(reason)) => Permission::Denied(reason),
+            Err(reason) => Permission::Denied(reason),
         }
     }
 
@@ -302,6 +316,7 @@ impl TlsConfig {
 }
 
 impl Endpoint {
+    /// Builds both configurations for TLS 1.3, without session resumption.
     fn new(credentials: Arc<Credentials>, alpn_protocols: Vec<Vec<u8>>) -> Self {
         let provider = Arc::new(crypto_provider());
         let cert_resolver = Arc::new(SingleCertAndKey::from(Arc::clone(&credentials.certified_key)));
@@ -341,6 +356,7 @@ fn problem_message(credentials: &Credentials, problem: &str) -> String {
 /// that is set, and otherwise from the flag with `fallback_prefix`.
 fn credential_paths<'a>(options: &'a TlsOptions, prefix: &str, fallback_prefix: &str) -> io::Result<[&'a Path; 3]> {
     let find = |prefix, name| options.files().find(|(flag, _)| flag.strip_prefix(prefix) == Some(name));
+    // The prefix with which an error names a missing flag: `peer-` if only such files are set.
     let prefix_in_use =
         if options.files().next().is_some_and(|(flag, _)| flag.starts_with("peer-")) { "peer-" } else { "" };
 
@@ -370,3 +386,5 @@ const PEER_ALPN: &[u8] = b"paxos-peer";
 const NOT_A_PEER_MESSAGE: &str = "the caller has a client certificate, so it cannot connect as a peer";
 /// The size of the read buffer, and therefore the limit for a single read.
 const READ_BUFFER_BYTES: usize = 32 << 10;
+/// How long to keep reading from a caller whose handshake has failed.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);

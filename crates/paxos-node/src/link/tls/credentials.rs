@@ -32,12 +32,14 @@ pub(super) struct Credentials {
     pub(super) leaf: Arc<Certificate>,
     /// All the chains that start at `leaf`.
     pub(super) chains: Vec<Chain>,
-    /// The paths of the certificate file and the CA file, for use in messages.
+    /// The path of the certificate file, for use in messages.
     pub(super) cert_file: String,
+    /// The path of the CA file, for use in messages. It is empty if there is no such file.
     pub(super) ca_file: String,
 }
 
 impl Credentials {
+    /// Reads the three files, and checks that the private key matches the first certificate.
     pub(super) fn load(cert_path: &Path, key_path: &Path, ca_path: Option<&Path>) -> io::Result<Self> {
         let [cert_file, key_file] = [cert_path, key_path].map(|file| file.display().to_string());
         let ca_file = ca_path.map(|file| file.display().to_string()).unwrap_or_default();
@@ -49,6 +51,7 @@ impl Credentials {
 
         let certified_key = CertifiedKey::from_der(presented, read_private_key(key_path)?, &crypto_provider());
         let certified_key = certified_key.map_err(|error| match error {
+            // This can be temporary, because a renewal may have replaced only one of the two files so far.
             Error::InconsistentKeys(_) => transient_error(&format!(
                 "the private key in {key_file} does not match the first certificate in {cert_file}"
             )),
@@ -71,8 +74,10 @@ impl Credentials {
     /// Returns a verifier for the callers' certificates, or `None` if there is no CA file.
     pub(super) fn client_cert_verifier(&self) -> Option<Arc<dyn ClientCertVerifier>> {
         let builder = WebPkiClientVerifier::builder_with_provider(Arc::clone(&self.roots), Arc::new(crypto_provider()));
-        (!self.roots.is_empty())
-            .then(|| builder.clear_root_hint_subjects().build().expect("there is at least one trusted CA"))
+        if self.roots.is_empty() {
+            return None;
+        }
+        Some(builder.clear_root_hint_subjects().build().expect("there is at least one trusted CA"))
     }
 }
 
@@ -94,10 +99,12 @@ fn read_certificates(file: &Path) -> io::Result<Vec<CertificateDer<'static>>> {
     }
 }
 
+/// Reads the first private key in a file. Encrypted keys are rejected.
 fn read_private_key(file: &Path) -> io::Result<PrivateKeyDer<'static>> {
     let text = read_pem_text(file)?;
     let file = file.display();
 
+    // PKCS #8 marks an encrypted key in the `BEGIN` line, and the older formats do so in a `Proc-Type` header.
     if text.contains("BEGIN ENCRYPTED") || text.contains("4,ENCRYPTED") {
         return Err(tls_error(format_args!(
             "the private key in {file} is encrypted. To write a copy without a password, run `openssl pkey -in \
@@ -120,20 +127,21 @@ fn read_private_key(file: &Path) -> io::Result<PrivateKeyDer<'static>> {
 /// encoding, and also handles UTF-16. Lines are then trimmed and each block starts on a new line, because files are
 /// often indented or concatenated from files that lack a final newline.
 fn read_pem_text(file: &Path) -> io::Result<String> {
-    let name = file.display();
+    let file_name = file.display();
     let mut bytes = Vec::new();
+    // Read one byte more than the limit, to detect a file that is too long.
     File::open(file).and_then(|file| file.take(MAX_PEM_FILE_BYTES + 1).read_to_end(&mut bytes)).map_err(|error| {
-        let reason = format!("cannot read {name}: {error}");
+        let reason = format!("cannot read {file_name}: {error}");
         if error.kind() == ErrorKind::IsADirectory { tls_error(reason) } else { transient_error(&reason) }
     })?;
     if bytes.len() as u64 > MAX_PEM_FILE_BYTES {
-        return Err(tls_error(format_args!("cannot read {name}: it is longer than {MAX_PEM_FILE_BYTES} bytes")));
+        return Err(tls_error(format_args!("cannot read {file_name}: it is longer than {MAX_PEM_FILE_BYTES} bytes")));
     }
 
     let text: String = bytes.iter().filter(|byte| matches!(byte, 1..=0x7f)).map(|byte| char::from(*byte)).collect();
     if !text.contains(PEM_BEGIN_MARKER) && str::from_utf8(&bytes).is_err() {
         return Err(tls_error(format_args!(
-            "{name} is not a text file. If it is in DER or PKCS #12 format, convert it to PEM"
+            "{file_name} is not a text file. If it is in DER or PKCS #12 format, convert it to PEM"
         )));
     }
 
@@ -147,9 +155,9 @@ fn read_pem_text(file: &Path) -> io::Result<String> {
 /// Creates the error for a file whose `text` couldn't be parsed. If the text is empty or ends in the middle of a block,
 /// the error is transient, because another program may still be writing the file.
 fn parse_error(text: &str, reason: &str) -> io::Error {
-    let is_closed = |block: &str| block.split_once("-----END").is_some_and(|(_, rest)| rest.contains("-----"));
+    let has_end_line = |block: &str| block.split_once("-----END").is_some_and(|(_, rest)| rest.contains("-----"));
     let is_unfinished =
-        text.rsplit_once(PEM_BEGIN_MARKER).map_or(text.trim().is_empty(), |(_, last_block)| !is_closed(last_block));
+        text.rsplit_once(PEM_BEGIN_MARKER).map_or(text.trim().is_empty(), |(_, last_block)| !has_end_line(last_block));
     if is_unfinished { transient_error(reason) } else { tls_error(reason) }
 }
 

@@ -66,26 +66,29 @@ pub(super) fn explain_with_server_name(
     })
 }
 
-/// Works out what is wrong with this end's certificate. Returns `None` if the alert isn't about the certificate.
+/// Works out what is wrong with this end's certificate, in words that continue "the certificate …". Returns `None` if
+/// the alert isn't about the certificate.
 fn diagnose_own_certificate(
     alert: AlertDescription,
     credentials: &Credentials,
     remote: &str,
     server_name: Option<&str>,
 ) -> Option<String> {
-    let defect = || credentials.defect(if remote == THE_CALLER { TlsRole::Server } else { TlsRole::Client });
-    let unknown_ca = || format!("is signed by an unknown CA. Check {remote}'s trusted CA file. {CHAIN_HELP}");
+    let own_role = if remote == THE_CALLER { TlsRole::Server } else { TlsRole::Client };
+    let own_defect = || credentials.defect(own_role);
+    let unknown_ca_problem = || format!("is signed by an unknown CA. Check {remote}'s trusted CA file. {CHAIN_HELP}");
 
     Some(match alert {
         AlertDescription::CertificateExpired => credentials.date_problem().unwrap_or_else(|| {
             format!("has expired or is not valid yet according to {remote}'s clock. Check both clocks")
         }),
-        AlertDescription::UnknownCA => unknown_ca(),
-        AlertDescription::DecryptError => defect().unwrap_or_else(unknown_ca),
+        AlertDescription::UnknownCA => unknown_ca_problem(),
+        AlertDescription::DecryptError => own_defect().unwrap_or_else(unknown_ca_problem),
         // Go clients send this alert whatever the cause.
         AlertDescription::BadCertificate if remote == THE_CALLER => {
             let alt_names = describe_alt_names(&credentials.leaf.alt_names);
-            if server_name.is_some_and(|server_name| credentials.missing_name(server_name).is_none()) {
+            let covers_server_name = server_name.is_some_and(|name| credentials.missing_name(name).is_none());
+            if covers_server_name {
                 let known_problem = credentials.date_problem().or_else(|| credentials.missing_usage(TlsRole::Server));
                 known_problem.unwrap_or_else(|| {
                     format!(
@@ -99,7 +102,7 @@ fn diagnose_own_certificate(
         }
         AlertDescription::UnsupportedCertificate => WRONG_USAGE_MESSAGE.into(),
         AlertDescription::BadCertificate | AlertDescription::CertificateUnknown => {
-            defect().unwrap_or_else(|| format!("failed one of its checks. See {remote}'s log for the cause"))
+            own_defect().unwrap_or_else(|| format!("failed one of its checks. See {remote}'s log for the cause"))
         }
         _ => return None,
     })
@@ -119,6 +122,8 @@ fn describe_alert(alert: AlertDescription) -> String {
     }
 }
 
+/// Describes why the two ends couldn't agree on the TLS parameters, continuing a sentence that starts with the other
+/// end's name.
 const fn describe_incompatibility(incompatibility: &PeerIncompatible) -> &'static str {
     match incompatibility {
         PeerIncompatible::NoCipherSuitesInCommon => "offers no supported cipher. Use ECDHE with AES-GCM or ChaCha20",

@@ -23,6 +23,7 @@ use super::{
 /// contains the same certificate twice.
 #[must_use]
 pub fn check_certificates(mut der: &[u8]) -> usize {
+    // Split the input into its top-level DER elements, each of which may be a certificate.
     let elements = iter::from_fn(|| {
         let (_, _, rest) = split_element(der)?;
         der.split_off(..der.len() - rest.len())
@@ -35,18 +36,17 @@ pub fn check_certificates(mut der: &[u8]) -> usize {
         compare_with_rustls(certificate);
     }
 
-    let Some((leaf, rest)) = certificates.split_first() else { return 0 };
-    for chain in Chain::build_all(Arc::clone(leaf), rest, &[]) {
+    let Some((leaf, candidate_issuers)) = certificates.split_first() else { return 0 };
+    for chain in Chain::build_all(Arc::clone(leaf), candidate_issuers, &[]) {
         let encodings: Vec<_> = chain.certificates().map(|certificate| &certificate.der).collect();
-        assert!(
-            (0..encodings.len()).all(|index| !encodings[..index].contains(&encodings[index])),
-            "a chain repeats a certificate"
-        );
+        let is_repeat = |index: usize| encodings[..index].contains(&encodings[index]);
+        assert!(!(0..encodings.len()).any(is_repeat), "a chain repeats a certificate");
     }
 
     certificates.len()
 }
 
+/// Checks that formatting a timestamp and parsing its digits gives the same timestamp.
 fn check_time_round_trip(time: u64) {
     let digits: String = format_time(time).chars().filter(char::is_ascii_digit).collect();
     assert_eq!(
@@ -57,6 +57,7 @@ fn check_time_round_trip(time: u64) {
     );
 }
 
+/// Checks that our parser finds the same dates and names as rustls, if rustls can parse the certificate.
 fn compare_with_rustls(ours: &Certificate) {
     let Ok(theirs) = ParsedCertificate::try_from(&ours.der) else { return };
     // rustls reveals a certificate's dates only in its errors, so verify at a time that is too early and one that is
@@ -81,6 +82,7 @@ fn compare_with_rustls(ours: &Certificate) {
         }
     }
 
+    // If rustls considers the certificate valid for a name, our parser must have found that name too.
     for (name, alt_name) in [("127.0.0.1", "IP:127.0.0.1"), ("localhost", "DNS:localhost")] {
         let is_valid = ServerName::try_from(name).is_ok_and(|name| verify_server_name(&theirs, &name).is_ok());
         let is_listed = ours.alt_names.iter().any(|listed| listed.eq_ignore_ascii_case(alt_name));

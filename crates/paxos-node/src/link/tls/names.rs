@@ -5,10 +5,16 @@ use std::{
     sync::{Mutex, MutexGuard},
 };
 
-/// The names that clients (index 0) and peers (index 1) use to reach this node. It holds `None` in a client, which
-/// accepts no connections.
+/// The names that clients and peers use to reach this node. It holds `None` in a client, which accepts no connections.
 #[derive(Default)]
-pub(crate) struct ServerNames(Mutex<Option<[BTreeSet<String>; 2]>>);
+pub(crate) struct ServerNames(Mutex<Option<NameSets>>);
+
+/// A server's names, by the kind of caller that uses them.
+#[derive(Default)]
+struct NameSets {
+    for_clients: BTreeSet<String>,
+    for_peers: BTreeSet<String>,
+}
 
 impl ServerNames {
     /// Records that the certificates belong to a server, even if none of its names are known yet.
@@ -16,9 +22,12 @@ impl ServerNames {
         self.lock().get_or_insert_default();
     }
 
+    /// Records a name that peers or clients use, unless their set is full. This also marks the certificates as a
+    /// server's.
     pub(super) fn add(&self, name: &str, is_peer: bool) {
-        let mut sets = self.lock();
-        let names = &mut sets.get_or_insert_default()[usize::from(is_peer)];
+        let mut guard = self.lock();
+        let sets = guard.get_or_insert_default();
+        let names = if is_peer { &mut sets.for_peers } else { &mut sets.for_clients };
         if names.len() < MAX_NAMES {
             names.insert(name.into());
         }
@@ -27,10 +36,13 @@ impl ServerNames {
     /// Returns the names that peers or clients use, or `None` if the certificates belong to a client.
     #[cfg(feature = "tls")]
     pub(super) fn list(&self, is_peer: bool) -> Option<Vec<String>> {
-        Some(self.lock().as_ref()?[usize::from(is_peer)].iter().cloned().collect())
+        let guard = self.lock();
+        let sets = guard.as_ref()?;
+        let names = if is_peer { &sets.for_peers } else { &sets.for_clients };
+        Some(names.iter().cloned().collect())
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<[BTreeSet<String>; 2]>> {
+    fn lock(&self) -> MutexGuard<'_, Option<NameSets>> {
         self.0.lock().expect("the lock is never poisoned")
     }
 }

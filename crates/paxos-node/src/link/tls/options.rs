@@ -45,18 +45,19 @@ impl TlsOptions {
         *self == Self::default()
     }
 
-    /// Fills in the unset options from `fallback`, whose relative paths are resolved against `directory`.
+    /// Fills in the unset options from `fallback`, whose relative paths are resolved against `directory`. Plaintext is
+    /// allowed if either set of options allows it.
     #[must_use]
     pub fn or(self, fallback: Self, directory: &Path) -> Self {
-        let or =
+        let merge_path =
             |preferred: Option<PathBuf>, other: Option<PathBuf>| preferred.or(other.map(|file| directory.join(file)));
         Self {
-            cert_file: or(self.cert_file, fallback.cert_file),
-            key_file: or(self.key_file, fallback.key_file),
-            trusted_ca_file: or(self.trusted_ca_file, fallback.trusted_ca_file),
-            peer_cert_file: or(self.peer_cert_file, fallback.peer_cert_file),
-            peer_key_file: or(self.peer_key_file, fallback.peer_key_file),
-            peer_trusted_ca_file: or(self.peer_trusted_ca_file, fallback.peer_trusted_ca_file),
+            cert_file: merge_path(self.cert_file, fallback.cert_file),
+            key_file: merge_path(self.key_file, fallback.key_file),
+            trusted_ca_file: merge_path(self.trusted_ca_file, fallback.trusted_ca_file),
+            peer_cert_file: merge_path(self.peer_cert_file, fallback.peer_cert_file),
+            peer_key_file: merge_path(self.peer_key_file, fallback.peer_key_file),
+            peer_trusted_ca_file: merge_path(self.peer_trusted_ca_file, fallback.peer_trusted_ca_file),
             peer_cert_allowed_cn: self.peer_cert_allowed_cn.or(fallback.peer_cert_allowed_cn),
             allow_plaintext: self.allow_plaintext || fallback.allow_plaintext,
         }

@@ -11,13 +11,13 @@ use super::certificate::{format_time, is_supported_key_algorithm};
 
 /// Describes an error from a verifier that trusts the CAs in `ca_file`.
 pub(super) fn describe_error(error: &CertificateError, ca_file: &str) -> String {
-    let date_hint = ". The date may come from an intermediate certificate";
+    let date_source_note = ". The date may come from an intermediate certificate";
 
     match error {
-        CertificateError::ExpiredContext { not_after, .. } => describe_expired(not_after.as_secs()) + date_hint,
+        CertificateError::ExpiredContext { not_after, .. } => describe_expired(not_after.as_secs()) + date_source_note,
         CertificateError::Expired => "has expired. Renew it".into(),
         CertificateError::NotValidYetContext { not_before, .. } => {
-            describe_not_yet_valid(not_before.as_secs()) + date_hint
+            describe_not_yet_valid(not_before.as_secs()) + date_source_note
         }
         // rustls also reports a key that is too short as a bad signature.
         CertificateError::BadSignature => format!(
@@ -29,17 +29,18 @@ pub(super) fn describe_error(error: &CertificateError, ca_file: &str) -> String 
         }
         CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { public_key_algorithm_id: id, .. } => {
             let curves = [(alg_id::ECDSA_P521, "the curve P-521"), (alg_id::ECDSA_P256K1, "the curve secp256k1")];
-            let kind = curves.iter().find(|(curve_id, _)| **curve_id == **id).map_or("an algorithm", |(_, name)| name);
-            format!("is signed by a CA whose key uses {kind}, which is not supported. {KEY_TYPES_HELP}")
+            let key_type =
+                curves.iter().find(|(curve_id, _)| **curve_id == **id).map_or("an algorithm", |(_, name)| name);
+            format!("is signed by a CA whose key uses {key_type}, which is not supported. {KEY_TYPES_HELP}")
         }
         CertificateError::UnsupportedSignatureAlgorithmContext { signature_algorithm_id: id, .. } => {
-            let kind = if **id == *alg_id::ECDSA_SHA512 {
+            let hint = if **id == *alg_id::ECDSA_SHA512 {
                 "ECDSA with SHA-512, the usual choice for P-521 keys"
             } else {
                 "such as SHA-1 or Ed448"
             };
             format!(
-                "is signed with an unsupported algorithm ({kind}). Sign it with SHA-256 or SHA-384. {KEY_TYPES_HELP}"
+                "is signed with an unsupported algorithm ({hint}). Sign it with SHA-256 or SHA-384. {KEY_TYPES_HELP}"
             )
         }
         CertificateError::NotValidForNameContext { expected, presented } => {
@@ -70,6 +71,7 @@ pub(super) fn describe_error(error: &CertificateError, ca_file: &str) -> String 
 pub(super) fn is_unknown_ca_error(error: &CertificateError) -> bool {
     match error {
         CertificateError::UnknownIssuer | CertificateError::BadSignature => true,
+        // If the CA's key type is supported, the signature just doesn't fit that key, so another CA made it.
         CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { public_key_algorithm_id, .. } => {
             is_supported_key_algorithm(public_key_algorithm_id)
         }
@@ -85,11 +87,13 @@ pub(super) fn describe_not_yet_valid(not_before: u64) -> String {
     format!("is not valid yet: its validity period starts at {}. Check the clocks", format_time(not_before))
 }
 
+/// Describes a certificate whose `alt_names` don't cover `name`, and says which entry to add.
 pub(super) fn describe_missing_name(name: &str, alt_names: &[String]) -> String {
     let kind = if name.parse::<IpAddr>().is_ok() { "IP" } else { "DNS" };
     format!("is not valid for the name {name}: {}. It needs {kind}:{name}", describe_alt_names(alt_names))
 }
 
+/// Lists the names in a certificate's `subjectAltName`, or explains that it has none.
 pub(super) fn describe_alt_names(alt_names: &[String]) -> String {
     if alt_names.is_empty() {
         "it has no subjectAltName, and the common name does not count".into()
@@ -106,7 +110,7 @@ pub(super) const NOT_VERSION_3_MESSAGE: &str = "is not an X.509 version 3 certif
 pub(super) const KEY_TYPES_HELP: &str =
     "The supported key types are RSA (2048, 3072 or 4096 bits), P-256, P-384 and Ed25519";
 
-/// Descriptions of the errors that rustls identifies only by name.
+/// The errors that rustls identifies only by name, as `(name, description)` pairs.
 const OTHER_ERRORS: [(&str, &str); 8] = [
     ("UnsupportedCertVersion", NOT_VERSION_3_MESSAGE),
     ("EmptyEkuExtension", WRONG_USAGE_MESSAGE),

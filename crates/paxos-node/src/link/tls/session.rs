@@ -23,16 +23,21 @@ use super::{
     errors::{THE_CALLER, THE_NODE, explain},
 };
 
-/// An asynchronous TLS session, together with this end's credentials for explaining errors.
+/// An asynchronous TLS session.
 ///
 /// Reading also sends any data that an earlier write left in rustls's buffer. Every user of this type waits for
 /// incoming data after writing, so no explicit flush is needed.
-pub(super) struct AsyncSession(pub(super) TlsStream<BufReader<TcpStream>>, pub(super) Arc<Credentials>);
+pub(super) struct AsyncSession {
+    pub(super) stream: TlsStream<BufReader<TcpStream>>,
+    /// This end's credentials, for explaining errors.
+    pub(super) credentials: Arc<Credentials>,
+}
 
 impl AsyncRead for AsyncSession {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let Self(stream, credentials) = self.get_mut();
-        if stream.get_ref().1.wants_write() {
+        let Self { stream, credentials } = self.get_mut();
+        let (_, tls_state) = stream.get_ref();
+        if tls_state.wants_write() {
             let _ = Pin::new(&mut *stream).poll_flush(cx); // the read below reports a broken connection
         }
 
@@ -47,25 +52,29 @@ impl AsyncRead for AsyncSession {
 
 impl AsyncWrite for AsyncSession {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, bytes)
+        Pin::new(&mut self.stream).poll_write(cx, bytes)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(cx)
+        Pin::new(&mut self.stream).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(cx)
+        Pin::new(&mut self.stream).poll_shutdown(cx)
     }
 }
 
-/// The caller's side of a blocking TLS session, together with its credentials for explaining errors.
-pub(crate) struct BlockingSession(pub(super) ClientConnection, pub(super) Arc<Credentials>);
+/// The connecting side of a blocking TLS session. It doesn't own its socket, which is passed to each method.
+pub(crate) struct BlockingSession {
+    pub(super) connection: ClientConnection,
+    /// This end's credentials, for explaining errors.
+    pub(super) credentials: Arc<Credentials>,
+}
 
 impl BlockingSession {
     /// Runs the TLS handshake, and fails if it hasn't finished by `deadline`.
     pub(super) fn handshake(&mut self, socket: &net::TcpStream, deadline: Instant) -> io::Result<()> {
-        while self.0.is_handshaking() {
+        while self.connection.is_handshaking() {
             let remaining = deadline.checked_duration_since(Instant::now()).filter(|time| !time.is_zero());
             socket.set_read_timeout(Some(remaining.ok_or(ErrorKind::TimedOut)?))?;
             socket.set_write_timeout(remaining)?;
@@ -83,7 +92,7 @@ impl BlockingSession {
     /// Reads decrypted data. If none is buffered, this reads from the socket once and returns `Interrupted`, so that
     /// the caller can check its deadline before retrying.
     pub(crate) fn read(&mut self, socket: &net::TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
-        match self.0.reader().read(buffer) {
+        match self.connection.reader().read(buffer) {
             Err(error) if error.kind() == ErrorKind::WouldBlock => {
                 self.receive_records(socket).and(Err(ErrorKind::Interrupted.into()))
             }
@@ -92,15 +101,16 @@ impl BlockingSession {
         }
     }
 
+    /// Encrypts as much of `bytes` as rustls accepts and sends it. Returns the number of bytes accepted.
     pub(crate) fn write(&mut self, socket: &net::TcpStream, bytes: &[u8]) -> io::Result<usize> {
-        let length = self.0.writer().write(bytes)?;
+        let length = self.connection.writer().write(bytes)?;
         self.send_records(socket).map(|()| length)
     }
 
     /// Writes all the TLS records that rustls has buffered to the socket.
     fn send_records(&mut self, mut socket: &net::TcpStream) -> io::Result<()> {
-        while self.0.wants_write() {
-            match self.0.write_tls(&mut socket) {
+        while self.connection.wants_write() {
+            match self.connection.write_tls(&mut socket) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
                 Err(error) if error.kind() != ErrorKind::Interrupted => return Err(error),
                 _ => {}
@@ -111,10 +121,10 @@ impl BlockingSession {
 
     /// Reads from the socket once and lets rustls process what arrived. Returns the number of bytes read.
     fn receive_records(&mut self, mut socket: &net::TcpStream) -> io::Result<usize> {
-        let length = self.0.read_tls(&mut socket)?;
-        if let Err(error) = self.0.process_new_packets() {
-            let _ = self.send_records(socket); // the alert only serves the node's log
-            return Err(explain(io::Error::other(error), &self.1, THE_NODE));
+        let length = self.connection.read_tls(&mut socket)?;
+        if let Err(error) = self.connection.process_new_packets() {
+            let _ = self.send_records(socket); // try to send an alert, which the node can log
+            return Err(explain(io::Error::other(error), &self.credentials, THE_NODE));
         }
         Ok(length)
     }

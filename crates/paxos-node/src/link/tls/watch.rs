@@ -11,12 +11,14 @@ use super::{HttpTls, Tls};
 use crate::Stats;
 
 impl HttpTls {
-    /// Logs a warning before the certificate expires. The future runs until it is dropped.
+    /// Polls the files and logs a warning if the certificate is invalid or about to expire. The future runs until it is
+    /// dropped.
     pub async fn watch(self, node: NodeId) {
         self.0.watch_files(node, || {}).await;
     }
 
-    /// Returns when the certificate or its CA expires, in seconds since the Unix epoch.
+    /// Returns when the certificate or its CA expires, in seconds since the Unix epoch, or `None` if the files can't be
+    /// loaded.
     #[must_use]
     pub fn expiry(&self) -> Option<u64> {
         self.0.current_config().ok().map(|config| config.expiry())
@@ -29,7 +31,7 @@ impl Tls {
     pub(crate) fn watch(self, node: NodeId, hosts: impl Fn() -> Vec<String>, stats: Stats) -> impl Future<Output = ()> {
         let tls = self.clone();
         let shared_stats = stats.clone();
-        let refresh = move || {
+        let refresh_names_and_stats = move || {
             tls.0.names.mark_as_server();
             for host in hosts() {
                 for is_peer in [true, false] {
@@ -44,8 +46,10 @@ impl Tls {
             counts.has_refused_renewal = has_refused_renewal;
         };
 
-        refresh();
-        async move { _ = join!(self.watch_files(node, refresh), self.watch_plaintext_connections(node, &stats)) }
+        refresh_names_and_stats();
+        async move {
+            _ = join!(self.watch_files(node, refresh_names_and_stats), self.watch_plaintext_connections(node, &stats))
+        }
     }
 
     /// Polls the files, calling `on_poll` each time, and logs each new warning about them.
@@ -59,7 +63,9 @@ impl Tls {
 
             let config = self.current_config();
             let warning = config.map_or_else(|error| Some(error.to_string()), |config| config.validity_warning());
-            if let Some(warning) = warning.as_ref().filter(|_| warning != last_warning) {
+            if warning != last_warning
+                && let Some(warning) = &warning
+            {
                 warn!(target: "paxos::node", %node, "new TLS connections will fail because {warning}");
             }
 
@@ -71,12 +77,13 @@ impl Tls {
     /// While plaintext is allowed, logs which connections don't use TLS yet whenever that changes.
     async fn watch_plaintext_connections(&self, node: NodeId, stats: &Stats) {
         let mut last_report = None;
-        let mut previously_accepted = 0;
+        let mut last_accepted_count = 0;
         while self.options().allow_plaintext {
             let counts = stats.counts();
             let unencrypted_peers = counts.peers.iter().filter(|(_, peer)| !(peer.connected && peer.encrypted));
             let mut without_tls: Vec<_> = unencrypted_peers.map(|(peer, _)| format!("the link to {peer}")).collect();
-            if counts.plaintext_open > 0 || counts.plaintext_accepted > previously_accepted {
+            // A short connection can come and go between two polls, so check the total too.
+            if counts.plaintext_open > 0 || counts.plaintext_accepted > last_accepted_count {
                 without_tls.push("some callers".into());
             }
 
@@ -94,7 +101,7 @@ impl Tls {
             }
 
             last_report = Some(without_tls);
-            previously_accepted = counts.plaintext_accepted;
+            last_accepted_count = counts.plaintext_accepted;
             sleep(CONNECTION_POLL_INTERVAL).await;
         }
     }

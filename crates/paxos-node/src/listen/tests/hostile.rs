@@ -48,11 +48,11 @@ async fn replayed_bytes_are_rejected_on_any_connection() {
     let caller = CallerHandshake::new("test", Some(&key), Role::Client, None).unwrap();
     client.stream.write_all(caller.hello_frame()).await.unwrap();
     let reply = paxos_codec::decode(&client.read_payload().await.unwrap()).unwrap();
-    let handshake = caller.verify_reply(reply).unwrap();
-    let proof = handshake.proof_frame.unwrap();
-    let mut outbound = Outbound::new(handshake.outgoing);
+    let outcome = caller.verify_reply(reply).unwrap();
+    let proof = outcome.proof_frame.unwrap();
+    let mut outbound = Outbound::new(outcome.outgoing);
 
-    outbound.push(&(5_u64, 77_u8)).unwrap();
+    outbound.push(&(5_u64, 77_u8)).unwrap(); // request 77, with ID 5
     let frames = outbound.unwritten().to_vec();
     client.stream.write_all(&[&proof[..], &frames].concat()).await.unwrap();
     wait_until("the request arrives", || collector.new_requests().contains(&77)).await;
@@ -76,17 +76,18 @@ async fn an_invalid_frame_closes_only_its_own_connection() {
     let (listener, inbox) = new_listener(node_context(1, None), 1000);
     let mut collector = InputCollector { inbox: &inbox, collected: Vec::new() };
 
-    // Build a frame whose header has a valid checksum but claims an excessive length.
-    let mut oversized = to_frame(&7_u8).unwrap();
-    oversized[4..8].copy_from_slice(&(2 * MAX_PAYLOAD as u32).to_le_bytes());
-    let checksum = crc32fast::hash(&oversized[..12]);
-    oversized[12..FRAME_HEADER].copy_from_slice(&checksum.to_le_bytes());
+    // Build a frame whose header has a valid checksum but claims an excessive length. The length is in bytes 4 to 7,
+    // and the checksum covers the first 12 bytes.
+    let mut oversized_frame = to_frame(&7_u8).unwrap();
+    oversized_frame[4..8].copy_from_slice(&(2 * MAX_PAYLOAD as u32).to_le_bytes());
+    let checksum = crc32fast::hash(&oversized_frame[..12]);
+    oversized_frame[12..FRAME_HEADER].copy_from_slice(&checksum.to_le_bytes());
 
-    for (bytes, reason) in
-        [(&oversized[..], "the limit is"), (&[0x5a; 400], "unknown format"), (&[0; 70_000], "unknown format")]
+    for (bytes, expected_reason) in
+        [(&oversized_frame[..], "the limit is"), (&[0x5a; 400], "unknown format"), (&[0; 70_000], "unknown format")]
     {
         let response = response_to(&listener, &[&client_hello(), bytes].concat()).await;
-        assert!(response.contains(reason), "{response:?}");
+        assert!(response.contains(expected_reason), "{response:?}");
         collector.assert_client_is_served(&listener, None).await;
     }
     assert_eq!(collector.new_requests(), [0; 0]);

@@ -12,7 +12,7 @@ async fn messages_from_a_peer_without_leases_wait_until_all_leases_expire() {
     let address = spawn_listener(&listener).await.into();
 
     let start = Instant::now();
-    assert_eq!(leases.wait(), lease_duration); // starts a lease
+    assert_eq!(leases.wait(), lease_duration); // starts a lease and returns its duration
     let mut try_deliver = spawn_link(link_to_n1(node_context(2, None), address, WAIT_LIMIT), &inbox);
     wait_until("the message arrives", || try_deliver(1)).await;
 

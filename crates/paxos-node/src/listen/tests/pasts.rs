@@ -1,5 +1,8 @@
 //! Tests how peers exchange their *pasts*, the summaries of what each has stored on disk, to detect a node that is
 //! running on an old copy of its data.
+//!
+//! A *witness* is a peer that remembers a node's past. It reports that past in the handshake, in a field called the
+//! *testimony*.
 
 use super::*;
 use crate::{
@@ -14,13 +17,13 @@ async fn a_peer_learns_a_nodes_past_from_heartbeats_and_stops_an_old_copy() {
     let original = node_with_empty_log(1, &key);
     let witness = node_with_empty_log(2, &key);
     let (original_listener, inbox) = new_listener(original.clone(), 1000);
-    let _send = spawn_link(
+    let _try_deliver = spawn_link(
         link_to_n1(witness.clone(), spawn_listener(&original_listener).await.into(), SILENCE_TIMEOUT),
         &inbox,
     );
 
     // The witness (n2) knows about command 5 once its testimony would stop an n1 that has no records.
-    original.pasts.record_proved(Past::proposed(5));
+    original.pasts.record_own_past(Past::proposed(5));
     let witness_knows_past = || {
         let info = witness.read_state(|handshake| handshake.reply(Some(NodeId(1))));
         node_with_empty_log(1, &key).update_state(|handshake| handshake.on_admitted(NodeId(2), &info)).is_err()
@@ -42,7 +45,8 @@ async fn a_peer_learns_a_nodes_past_from_heartbeats_and_stops_an_old_copy() {
     assert!(old_copy.pasts.old_copy().is_some());
 }
 
-/// The copy was made before the two nodes first met, so it still claims that its disk is new to n1.
+/// The copy was made before the two nodes first met, so it still tells n1 that it is a new disk that replaces a lost
+/// one.
 #[tokio::test]
 async fn an_old_copy_of_a_joined_node_is_not_mistaken_for_a_lost_disk() {
     let key = Key::from_bytes([1; 32]);
@@ -61,6 +65,7 @@ async fn an_old_copy_of_a_joined_node_is_not_mistaken_for_a_lost_disk() {
     assert!(link_to_n1(joined_node, address.clone(), SILENCE_TIMEOUT).connect().await.is_ok());
     witness.pasts.record_peer_past(NodeId(2), Past::proposed(5));
 
+    // The old copy is detected every time it starts.
     for _ in 0..2 {
         let old_copy = start_node(2, &copy_directory, Origin::Earlier);
         assert!(link_to_n1(old_copy.clone(), address.clone(), SILENCE_TIMEOUT).connect().await.is_err());
@@ -72,7 +77,7 @@ async fn an_old_copy_of_a_joined_node_is_not_mistaken_for_a_lost_disk() {
 #[tokio::test]
 async fn a_peer_that_sends_no_testimony_gets_empty_heartbeats() {
     let context = node_context(1, None);
-    context.pasts.record_proved(Past::proposed(5));
+    context.pasts.record_own_past(Past::proposed(5));
     let Identity { membership, protocol, .. } = context.identity.clone();
     let (listener, _inbox) = new_listener(context, 1000);
 

@@ -13,7 +13,9 @@ use paxos_host::peers::OWN_PEERS_ONLY_PERIOD;
 use super::*;
 use crate::{KnownNodes, Origin, Roster, link::Admission};
 
+/// The reason with which a peer rejects a node that is no longer a member.
 const REMOVED_MESSAGE: &str = "n2 was removed from the cluster";
+/// The reason with which a node that supports only version 7 of the handshake rejects version 8.
 const OLDER_VERSION_MESSAGE: &str = "it speaks version 8 of the protocol, this node speaks 7";
 
 /// Returns the context for a node whose cluster supports membership changes.
@@ -41,7 +43,7 @@ async fn spawn_rejecting_server(reason: &'static str) -> (SocketAddr, Arc<Mutex<
         while let Ok((stream, _)) = socket.accept().await {
             let mut caller = Channel::new(stream);
             let hello = caller.read_payload().await.unwrap();
-            recorded_versions.lock().unwrap().push(hello[0]);
+            recorded_versions.lock().unwrap().push(hello[0]); // a `Hello` starts with its version
             caller.reject(reason).await;
         }
     });
@@ -67,6 +69,7 @@ async fn spawn_forging_proxy(target: SocketAddr, forged: Vec<u8>) -> SocketAddr 
     address
 }
 
+/// Wraps `payload` in a frame without an authentication tag.
 fn frame_of(payload: &[u8]) -> Vec<u8> {
     let mut outbound = Outbound::new(Authenticator::disabled());
     outbound.push_frame(payload);
@@ -78,7 +81,9 @@ async fn a_node_learns_of_its_removal_with_or_without_a_key() {
     for key in [None, Some(Key::generate().unwrap())] {
         let n1 = context_with_roster(1, key.as_ref());
         n1.roster.as_ref().unwrap().change([], NodeSet::only(NodeId(2)));
-        assert!(believes_it_was_removed(key.as_ref(), spawn_listener(&new_listener(n1, 1000).0).await).await);
+        let (listener, _) = new_listener(n1, 1000);
+        let address = spawn_listener(&listener).await;
+        assert!(believes_it_was_removed(key.as_ref(), address).await);
     }
 }
 
@@ -92,6 +97,7 @@ async fn a_joining_node_initially_calls_only_live_members() {
     context.roster.as_ref().unwrap().call_first(NodeSet::only(NodeId(3)));
     let mut link = link_to_n1(NodeContext { known_nodes: Some(known_nodes), ..context }, address.into(), WAIT_LIMIT);
 
+    // Move the node's start time to simulate a node that has just started, and one whose waiting period is over.
     for (opened_at, has_just_started) in
         [(Instant::now() + 1_000 * OWN_PEERS_ONLY_PERIOD, true), (Instant::now() - OWN_PEERS_ONLY_PERIOD, false)]
     {
@@ -104,14 +110,17 @@ async fn a_joining_node_initially_calls_only_live_members() {
 #[tokio::test]
 async fn a_program_without_the_key_cannot_remove_a_node() {
     let key = Key::generate().unwrap();
-    assert!(!believes_it_was_removed(Some(&key), spawn_rejecting_server(REMOVED_MESSAGE).await.0).await);
+    let (address, _) = spawn_rejecting_server(REMOVED_MESSAGE).await;
+    assert!(!believes_it_was_removed(Some(&key), address).await);
 
+    // A proxy can borrow a real node's proof, but it can't authenticate the admission that follows.
     let rejection = Admission::Err(REMOVED_MESSAGE.into());
     for forged in
         [to_frame(&rejection), to_frame(&(&rejection, [0_u8; 32])), to_frame(&Admission::Ok(()))].map(Result::unwrap)
     {
         for node in 1..=3 {
-            let address = spawn_listener(&new_listener(context_with_roster(node, Some(&key)), 1000).0).await;
+            let (listener, _) = new_listener(context_with_roster(node, Some(&key)), 1000);
+            let address = spawn_listener(&listener).await;
             assert!(
                 !believes_it_was_removed(Some(&key), spawn_forging_proxy(address, forged.clone()).await).await,
                 "with the proof of n{node}"
@@ -125,11 +134,13 @@ async fn a_program_without_the_key_cannot_remove_a_node() {
 async fn a_rejection_across_versions_counts_only_from_the_expected_peer() {
     let key = Key::generate().unwrap();
     for node in [1, 3] {
-        let address = spawn_listener(&new_listener(node_context(node, Some(&key)), 1000).0).await;
+        let (listener, _) = new_listener(node_context(node, Some(&key)), 1000);
+        let address = spawn_listener(&listener).await;
         let address = spawn_forging_proxy(address, to_frame(&Admission::Err(REMOVED_MESSAGE.into())).unwrap()).await;
         let Identity { node: id, membership, protocol, .. } = node_context(2, None).identity;
         let role = Role::Peer { id, to: NodeId(1), membership, protocol };
-        let caller = CallerHandshake::new("test", Some(&key), role, Some(decode(&[0; 8]).unwrap())).unwrap();
+        let empty_fields = decode(&[0; 8]).unwrap(); // a list of length 0
+        let caller = CallerHandshake::new("test", Some(&key), role, Some(empty_fields)).unwrap();
 
         let error =
             Channel::new(TcpStream::connect(address).await.unwrap()).initiate_handshake(&caller).await.unwrap_err();
@@ -154,7 +165,8 @@ async fn version_7_is_tried_only_if_the_peer_may_be_running_it() {
     };
 
     // Once n2 has reached n1 with version 8, it no longer falls back to version 7.
-    let n1_address = spawn_listener(&new_listener(start_node(1), 1000).0).await;
+    let (n1_listener, _) = new_listener(start_node(1), 1000);
+    let n1_address = spawn_listener(&n1_listener).await;
     for n2 in [start_node(2), node_context(2, Some(&key))] {
         assert_eq!(versions_tried(&n2).await, [8, 7]);
         assert!(link_to_n1(n2.clone(), n1_address.into(), WAIT_LIMIT).connect().await.is_ok());
@@ -166,7 +178,7 @@ async fn version_7_is_tried_only_if_the_peer_may_be_running_it() {
 
     // The operator has downgraded n1 to version 7, and n1 now calls n2.
     let (n2_listener, _inbox) =
-        new_listener_with(n2.clone(), 1000, |listener| listener.peers = NodeSet::only(NodeId(1)));
+        new_listener_with(n2.clone(), 1000, |listener| listener.initial_peers = NodeSet::only(NodeId(1)));
     let Identity { node: id, membership, protocol, .. } = node_context(1, None).identity;
     let caller =
         CallerHandshake::new("test", Some(&key), Role::Peer { id, to: NodeId(2), membership, protocol }, None).unwrap();
@@ -179,6 +191,7 @@ async fn version_7_is_tried_only_if_the_peer_may_be_running_it() {
 
 #[test]
 fn a_rejection_wakes_the_links_but_replying_to_a_hello_does_not() {
+    /// A waker that records whether it has been woken.
     struct WakeFlag(OnceLock<()>);
     impl Wake for WakeFlag {
         fn wake(self: Arc<Self>) {

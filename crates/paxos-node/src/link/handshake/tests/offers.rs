@@ -1,4 +1,7 @@
 //! Tests that both ends negotiate the same algorithm for authentication tags, and that an attacker can't downgrade it.
+//!
+//! An end *offers* AES-GCM-SIV by starting its handshake nonce with [`GCM_SIV_OFFER`]. Unless both ends do, they use
+//! HMAC.
 
 use tokio::{
     io::{DuplexStream, duplex},
@@ -14,11 +17,13 @@ use crate::{
 /// A nonce from an older version, which doesn't offer AES-GCM-SIV.
 const LEGACY_NONCE: Nonce = [7; 32];
 
-/// Returns a client's fields in version 8 and in version 7. Anyone can force a client to fall back to version 7.
+/// Returns a client's handshake fields in version 8 (an empty list) and in version 7 (none). Anyone can force a client
+/// to fall back to version 7.
 fn fields_of_both_versions() -> [Option<Fields>; 2] {
     [Some(Fields::default()), None]
 }
 
+/// Returns the caller's and the node's end of an in-memory connection.
 fn channel_pair() -> (Channel<DuplexStream>, Channel<DuplexStream>) {
     let (caller, node) = duplex(4 * MAX_HANDSHAKE_BYTES);
     (Channel::new(caller), Channel::new(node))
@@ -72,10 +77,8 @@ async fn a_node_offers_gcm_siv_and_uses_the_algorithm_that_the_caller_supports()
         };
 
         let (secret, node) = join!(run_caller, accept_as_node(node));
-        assert_eq!(
-            first_frame(node.unwrap().authenticator),
-            first_frame(secret.authenticators(Side::Node, &caller_nonce).0)
-        );
+        let (expected_outgoing, _) = secret.authenticators(Side::Node, &caller_nonce);
+        assert_eq!(first_frame(node.unwrap().authenticator), first_frame(expected_outgoing));
     }
 }
 
@@ -93,7 +96,8 @@ fn a_caller_offers_gcm_siv_and_uses_the_algorithm_that_the_node_supports() {
         let keyed = Some((node_nonce, secret.proof(Side::Node)));
         let outcome = caller.verify_reply(Ok(Challenge { node: NodeId(1), keyed, fields })).unwrap();
 
-        assert_eq!(first_frame(outcome.outgoing), first_frame(secret.authenticators(Side::Caller, &node_nonce).0));
+        let (expected_outgoing, _) = secret.authenticators(Side::Caller, &node_nonce);
+        assert_eq!(first_frame(outcome.outgoing), first_frame(expected_outgoing));
     }
 }
 
@@ -104,6 +108,7 @@ async fn removing_an_offer_in_transit_breaks_the_handshake() {
             let caller = CallerHandshake::new("ours", Some(&test_key()), Role::Client, fields.clone()).unwrap();
             let (mut attacker, node) = channel_pair();
 
+            // The attacker relays the handshake, and removes an offer by flipping a bit in the nonce's prefix.
             let relay = async {
                 let mut hello = Hello::decode(&caller.hello_frame()[FRAME_HEADER..]).unwrap();
                 hello.nonce[0] ^= u8::from(corrupt_caller_offer);
@@ -120,10 +125,10 @@ async fn removing_an_offer_in_transit_breaks_the_handshake() {
                 proof
             };
 
-            let (proof, node) = join!(relay, accept_as_node(node));
+            let (caller_result, node_result) = join!(relay, accept_as_node(node));
             let is_unchanged = !corrupt_caller_offer && !corrupt_node_offer;
             assert_eq!(
-                [proof.is_ok(), node.is_ok()],
+                [caller_result.is_ok(), node_result.is_ok()],
                 [is_unchanged; 2],
                 "{fields:?}, {corrupt_caller_offer}, {corrupt_node_offer}"
             );
