@@ -56,7 +56,7 @@ pub struct Acceptor<V> {
     /// The highest ballot in which this acceptor has voted. That ballot's election is over, so the acceptor ignores any
     /// further `Prepare` for it.
     voted: Option<Ballot>,
-    /// All slots below this one are known to be chosen, and their votes have been discarded.
+    /// The first slot that isn't known to be chosen. The votes in all earlier slots have been discarded.
     from: Slot,
     /// The highest vote in each slot, starting at `from`.
     votes: SharedSlots<Vote<Entry<V>>>,
@@ -132,19 +132,21 @@ impl<V: Value> Acceptor<V> {
         self.check_invariants();
     }
 
-    /// Completes the recovery of an acceptor that has lost its data. `promised` must be at least as high as every
-    /// ballot in which a lost promise may count towards a quorum. Every slot in which a lost vote may count towards a
-    /// quorum must be below `from`, and this node must know the chosen values of all slots below `from`.
-    pub fn recall(&mut self, promised: Option<Ballot>, from: Slot, out: &mut Effects<V>) {
+    /// Completes the recovery of an acceptor that has lost its data. Does nothing if the acceptor isn't recovering.
+    ///
+    /// `promised` must be at least as high as every ballot in which a lost promise may count towards a quorum. Every
+    /// slot in which a lost vote may count towards a quorum must be below `chosen_below`, and this node must know the
+    /// chosen values of all those slots.
+    pub fn recall(&mut self, promised: Option<Ballot>, chosen_below: Slot, out: &mut Effects<V>) {
         if self.mute {
-            out.persist(Record::Recalled(promised, from));
-            self.replay(Record::Recalled(promised, from));
+            out.persist(Record::Recalled(promised, chosen_below));
+            self.replay(Record::Recalled(promised, chosen_below));
         }
     }
 
-    /// Phase 1b, for every slot from `first` onwards. In *Paxos Made Simple*, §3, a new leader "executes phase 1 for
-    /// infinitely many instances", and an acceptor replies with "a single reasonably short message".
-    fn prepare(&mut self, from: NodeId, ballot: Ballot, first: Slot, out: &mut Effects<V>) {
+    /// Phase 1b, for every slot from `first_slot` onwards. In *Paxos Made Simple*, §3, a new leader "executes phase 1
+    /// for infinitely many instances", and an acceptor replies with "a single reasonably short message".
+    fn prepare(&mut self, from: NodeId, ballot: Ballot, first_slot: Slot, out: &mut Effects<V>) {
         if let Some(promised) = self.promised.filter(|promised| ballot < *promised) {
             return refuse(from, ballot, promised, Phase::Elect, out);
         }
@@ -160,10 +162,11 @@ impl<V: Value> Acceptor<V> {
         }
 
         // A resent promise must also wait for the disk, because the original's record may not be synced yet.
-        pages::send(&self.votes, self.from, (NodeSet::only(from), ballot, first), out);
+        pages::send(&self.votes, self.from, (NodeSet::only(from), ballot, first_slot), out);
     }
 
-    /// Phase 2b for one slot. Returns true if the acceptor votes for this value or resends its vote for it.
+    /// Phase 2b: handles node `from`'s proposal for one slot. Returns true if the acceptor votes for this value or
+    /// resends its vote for it.
     pub fn accept(&mut self, from: NodeId, slot: Slot, ballot: Ballot, value: &Entry<V>, out: &mut Effects<V>) -> bool {
         if self.mute || slot < self.from || slot == Slot::END {
             return false; // the acceptor has lost its data, or no vote is needed in this slot
@@ -204,8 +207,8 @@ impl<V: Value> Acceptor<V> {
         self.voted = Some(ballot);
     }
 
-    /// Every function that changes the state ends with this check, because a replica may call those functions directly,
-    /// without going through `step`.
+    /// Checks that no vote is above the promise or in a discarded slot. Every function that changes the state ends with
+    /// this check, because a replica may call those functions directly, without going through `step`.
     fn check_invariants(&self) {
         debug_assert!(self.voted <= self.promised, "PromisesOnlyGrow: voted above the promise in {self:?}");
         debug_assert!(self.votes.iter().next().is_none_or(|(slot, _)| slot >= self.from), "a vote below {}", self.from);
@@ -214,8 +217,8 @@ impl<V: Value> Acceptor<V> {
 
 /// Tells a proposer that a higher ballot has been promised (*Paxos Made Simple*, §2.2). A refusal doesn't commit the
 /// acceptor to anything, so it needn't wait for the disk.
-fn refuse<V>(from: NodeId, ballot: Ballot, promised: Ballot, phase: Phase, out: &mut Effects<V>) {
-    out.send(NodeSet::only(from), Message::Refused { ballot, promised, phase });
+fn refuse<V>(proposer: NodeId, ballot: Ballot, promised: Ballot, phase: Phase, out: &mut Effects<V>) {
+    out.send(NodeSet::only(proposer), Message::Refused { ballot, promised, phase });
 }
 
 impl<V: Value> Process for Acceptor<V> {
@@ -225,11 +228,12 @@ impl<V: Value> Process for Acceptor<V> {
     type Request = Request<V>;
     type Output = Output<V>;
 
+    /// Handles `Prepare`, `Accept` and `AcceptAll`, and ignores all other events.
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         if let Event::Receive { from, message } = event {
             match message {
                 Message::Prepare { .. } if self.mute => {}
-                Message::Prepare { ballot, from: first } => self.prepare(from, ballot, first, out),
+                Message::Prepare { ballot, from: first_slot } => self.prepare(from, ballot, first_slot, out),
                 Message::Accept { ballot, slot, value, .. } => _ = self.accept(from, slot, ballot, &value, out),
                 Message::AcceptAll { proposals, .. } => _ = self.accept_all(from, &proposals, out),
                 Message::Probe { .. }
@@ -251,6 +255,8 @@ impl<V: Value> Process for Acceptor<V> {
         }
     }
 
+    /// Restores the state that `record` describes.
+    ///
     /// # Panics
     ///
     /// Panics if a promise or vote has a lower ballot than the one before it, or if a ballot is promised twice. Such a
@@ -274,13 +280,15 @@ impl<V: Value> Process for Acceptor<V> {
                 self.has_voted(proposals.ballot());
                 self.votes.insert_all(proposals.slots().start, proposals.votes());
             }
+            // The node has lost its data, so the acceptor stays silent until a `Recalled` record follows.
             Record::Forgotten(_) => *self = Self { from: self.from, ..Self::without_memory() },
-            Record::Recalled(promised, from) => {
+            // Either the recovery has finished, or a checkpoint has replaced the votes in chosen slots.
+            Record::Recalled(promised, chosen_below) => {
                 if !self.mute {
                     self.voted = promised.max(self.voted); // this record belongs to a checkpoint
                 }
                 self.promised = promised.max(self.promised);
-                self.forget_below(from);
+                self.forget_below(chosen_below);
                 self.mute = false;
             }
             _ => {} // other roles' records
@@ -296,8 +304,8 @@ impl<V: Value> Process for Acceptor<V> {
     /// 2. `Recalled`, which stands in for the discarded votes. It holds the ballot of the highest vote and the first
     ///    slot that isn't known to be chosen. Without it, the acceptor would report a chosen slot as empty.
     /// 3. The promise, if it is higher than all votes.
-    /// 4. `Forgotten(0)`, if the acceptor is recovering. A node that numbers its starts writes its own `Forgotten`
-    ///    record instead.
+    /// 4. `Forgotten(0)`, if the acceptor is recovering. A node that numbers its incarnations writes its own
+    ///    `Forgotten` record instead.
     fn checkpoint(&self) -> Vec<Record<V>> {
         let mut votes: Vec<_> = self.votes.iter().collect();
         votes.sort_by_key(|(slot, vote)| (vote.ballot, *slot));

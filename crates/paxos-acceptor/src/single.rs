@@ -1,4 +1,5 @@
-//! The acceptor for single-decree Paxos.
+//! The acceptor for single-decree Paxos. It replies to `Prepare` with a promise and to `Accept` with a vote, unless it
+//! has promised a higher ballot. It sends either reply only once the matching record is on disk.
 
 mod past;
 
@@ -40,7 +41,7 @@ impl<V: Value> Acceptor<V> {
         self.accepted.as_ref()
     }
 
-    /// The durable state, in the form that checkers use.
+    /// The acceptor's promise and vote, in the protocol-independent form that safety checkers use.
     #[must_use]
     pub fn memory(&self) -> Memory<V> {
         let votes = self.accepted.iter().map(|vote| (Slot::ONLY, vote.clone())).collect();
@@ -100,7 +101,7 @@ impl<V: Value> Acceptor<V> {
     }
     // ANCHOR_END: accept
 
-    /// Every function that changes the state ends with this check.
+    /// Checks that the vote isn't above the promise. Every function that changes the state ends with this check.
     fn check_invariants(&self) {
         debug_assert!(
             self.accepted.as_ref().is_none_or(|vote| Some(vote.ballot) <= self.promised),
@@ -109,10 +110,10 @@ impl<V: Value> Acceptor<V> {
     }
 }
 
-/// An acceptor that has promised a higher ballot "should probably inform the proposer" (*Paxos Made Simple*, §2.2). A
-/// refusal doesn't commit the acceptor to anything, so it needn't wait for the disk.
-fn refuse<V>(from: NodeId, ballot: Ballot, promised: Ballot, phase: Phase, out: &mut Effects<V>) {
-    out.send(NodeSet::only(from), Message::Refused { ballot, promised, phase });
+/// Sends a refusal. An acceptor that has promised a higher ballot "should probably inform the proposer" (*Paxos Made
+/// Simple*, §2.2). A refusal doesn't commit the acceptor to anything, so it needn't wait for the disk.
+fn refuse<V>(proposer: NodeId, ballot: Ballot, promised: Ballot, phase: Phase, out: &mut Effects<V>) {
+    out.send(NodeSet::only(proposer), Message::Refused { ballot, promised, phase });
 }
 
 impl<V: Value> Process for Acceptor<V> {
@@ -122,6 +123,7 @@ impl<V: Value> Process for Acceptor<V> {
     type Request = Request<V>;
     type Output = Output<V>;
 
+    /// Handles `Prepare` and `Accept`, and ignores all other events.
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         if let Event::Receive { from, message } = event {
             match message {
@@ -135,6 +137,8 @@ impl<V: Value> Process for Acceptor<V> {
         }
     }
 
+    /// Restores the promise or vote in `record`.
+    ///
     /// # Panics
     ///
     /// Panics if the ballots in the records don't increase, except that a vote may have the same ballot as the promise

@@ -1,6 +1,6 @@
-//! Test helpers shared by both acceptors.
+//! Test fixtures and assertions shared by the single-decree and Multi-Paxos acceptors.
 
-use alloc::vec::Vec;
+use alloc::{vec, vec::Vec};
 use core::fmt::Debug;
 
 use paxos_messages::Ballot;
@@ -13,11 +13,35 @@ pub(crate) const fn ballot(round: u64, node: u8) -> Ballot {
     Ballot { round, node: NodeId(node) }
 }
 
-/// The effects of a step: the records, the promises and votes that wait for them, and the refusals.
-pub(crate) type Reply<A> = (Vec<<A as Process>::Record>, Vec<<A as Process>::Message>, Vec<<A as Process>::Message>);
+/// The effects with which an acceptor replies to one message.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Reply<R, M> {
+    pub(crate) records: Vec<R>,
+    /// The promises and votes, which may be sent only once the records are synced.
+    pub(crate) commitments: Vec<M>,
+    /// The refusals, which may be sent immediately.
+    pub(crate) refusals: Vec<M>,
+}
+
+impl<R, M> Reply<R, M> {
+    /// The acceptor ignores the message.
+    pub(crate) const fn none() -> Self {
+        Self::after_sync(Vec::new(), Vec::new())
+    }
+
+    /// The acceptor writes `records` and then sends `commitments`.
+    pub(crate) const fn after_sync(records: Vec<R>, commitments: Vec<M>) -> Self {
+        Self { records, commitments, refusals: Vec::new() }
+    }
+
+    /// The acceptor sends only this refusal.
+    pub(crate) fn refusal(message: M) -> Self {
+        Self { refusals: vec![message], ..Self::none() }
+    }
+}
 
 /// Delivers `message` from [`SENDER`] and returns the acceptor's reply.
-pub(crate) fn receive<A: Process>(acceptor: &mut A, message: A::Message) -> Reply<A> {
+pub(crate) fn receive<A: Process>(acceptor: &mut A, message: A::Message) -> Reply<A::Record, A::Message> {
     let mut out = Effects::new();
     acceptor.step(Event::Receive { from: SENDER, message }, &mut out);
     assert!(out.timers.is_empty() && out.outputs.is_empty(), "an acceptor has no timers and no outputs");
@@ -26,7 +50,7 @@ pub(crate) fn receive<A: Process>(acceptor: &mut A, message: A::Message) -> Repl
         assert!(sends.iter().all(|sent| sent.to == NodeSet::only(SENDER)), "only the sender gets an answer");
         sends.into_iter().map(|sent| sent.message).collect()
     };
-    (out.records, messages(out.sends_after_sync), messages(out.sends))
+    Reply { records: out.records, commitments: messages(out.sends_after_sync), refusals: messages(out.sends) }
 }
 
 /// Creates an acceptor and replays these records, as a node does after a restart.
@@ -58,17 +82,18 @@ where
 pub(crate) fn assert_records_restore_state<A: Process<Message: Clone, Record: Clone> + Default + Debug + Eq>(
     messages: &[A::Message],
 ) {
-    // A sequence is a four-digit number in this base, and each digit selects a message.
+    const LENGTH: u32 = 4;
+
+    // A sequence is a number with `LENGTH` digits in this base, and each digit selects a message.
     let base = messages.len();
-    for sequence in 0..base.pow(4) {
-        for checkpoint_after in 0..4 {
+    for sequence in 0..base.pow(LENGTH) {
+        for checkpoint_after in 0..LENGTH {
             let mut acceptor = A::default();
             let mut records = Vec::new();
 
-            for position in 0..4_u32 {
+            for position in 0..LENGTH {
                 let message = messages[sequence / base.pow(position) % base].clone();
-                let (new_records, _, _) = receive(&mut acceptor, message);
-                records.extend(new_records);
+                records.extend(receive(&mut acceptor, message).records);
                 if position == checkpoint_after {
                     records = acceptor.checkpoint();
                 }

@@ -1,4 +1,4 @@
-//! Tests that an acceptor stops allocating memory after its first steps. Its state has a fixed size, and the driver
+//! Tests that an acceptor stops allocating memory after its first steps. Its state has a fixed size, and its caller
 //! reuses one `Effects` value for every step.
 
 use paxos_acceptor::single::Acceptor;
@@ -8,13 +8,14 @@ use paxos_messages::{
 };
 use paxos_process::{NodeId, Process};
 
-/// Sends a `Prepare` and an `Accept` for each round's ballot, and then clears the effects as a driver would.
+/// Sends a `Prepare` and an `Accept` for each round's ballot, and clears the effects after each round as a real node
+/// would.
 fn run_rounds(acceptor: &mut Acceptor<u64>, out: &mut Effects<u64>, rounds: std::ops::Range<u64>) {
-    let from = NodeId(1);
+    let proposer = NodeId(1);
     for round in rounds {
-        let ballot = Ballot { round, node: from };
-        acceptor.step(Event::Receive { from, message: Message::Prepare { ballot } }, out);
-        acceptor.step(Event::Receive { from, message: Message::Accept { ballot, value: round } }, out);
+        let ballot = Ballot { round, node: proposer };
+        acceptor.step(Event::Receive { from: proposer, message: Message::Prepare { ballot } }, out);
+        acceptor.step(Event::Receive { from: proposer, message: Message::Accept { ballot, value: round } }, out);
         assert_eq!((out.records.len(), out.sends_after_sync.len()), (2, 2));
         out.clear();
     }

@@ -75,6 +75,7 @@ impl<V: Value> Process for Replica<V> {
     type Output = Output<V>;
 
     // ANCHOR: routing
+    /// Routes `event` to the role that handles it. Once the value is known, the learner responds to all requests.
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match &event {
             Event::Start => {}
@@ -107,11 +108,15 @@ impl<V: Value> Process for Replica<V> {
         records
     }
 
+    /// Summarises what `node` is known to have stored, so that a node with a stale copy of its disk can be detected.
+    /// For this node, that is its own ballot, promise and vote. For another node, it is the highest of that node's
+    /// ballots that this acceptor has stored.
     fn past(&self, node: NodeId) -> Past {
-        let opened = self.proposer.opened().map_or(Past::NONE, Ballot::as_opened);
-        if node == self.id { self.acceptor.own_past().merge(opened) } else { self.acceptor.past_of(node) }
+        let proposer_past = self.proposer.opened().map_or(Past::NONE, Ballot::as_opened);
+        if node == self.id { self.acceptor.own_past().merge(proposer_past) } else { self.acceptor.past_of(node) }
     }
 
+    /// Summarises what the sender of `message` must have stored before sending it.
     fn past_in(message: &Message<V>) -> Past {
         message.past()
     }

@@ -1,5 +1,5 @@
-//! Tests for behaviour that scripts can't express: when a node's proposer stops, and how a single log on disk restores
-//! all roles.
+//! Tests for behaviour that the scripted runs in `tests/scripts` can't express: when a node's proposer stops, and how a
+//! single log on disk restores all roles.
 
 use alloc::{vec, vec::Vec};
 
@@ -19,6 +19,7 @@ fn new_replica() -> Replica<char> {
     Replica::new(NodeId(1), Quorums::majority(NodeSet::first(3)).unwrap())
 }
 
+/// Delivers `message` from node `from` and returns the replica's effects.
 fn receive(replica: &mut Replica<char>, from: u8, message: Message<char>) -> Effects<char> {
     let mut out = Effects::new();
     replica.step(Event::Receive { from: NodeId(from), message }, &mut out);
@@ -52,6 +53,7 @@ fn one_log_restores_all_roles() {
     let mut log = Vec::new();
     let mut out = Effects::new();
 
+    // Open a ballot, promise it and vote in it, collecting the records of both roles.
     original.step(Event::Request(Request::Propose('a')), &mut out);
     log.append(&mut out.records);
     log.append(&mut receive(&mut original, 1, Message::Prepare { ballot: BALLOT }).records);
@@ -60,6 +62,7 @@ fn one_log_restores_all_roles() {
     let vote = Vote { ballot: BALLOT, value: 'a' };
     assert_eq!(log, [Record::Round(BALLOT), Record::Promised(BALLOT), Record::Accepted(vote.clone())]);
 
+    // The full log and a checkpoint must restore the same state.
     for records in [log, original.checkpoint()] {
         let mut restarted = new_replica();
         for record in records {

@@ -8,7 +8,10 @@ use paxos_sim::{World, golden};
 #[test]
 fn scripts_match_their_golden_output() {
     let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scripts");
-    let script_count =
-        golden(directory, |header| World::new(header.setting(), |id| Replica::<String>::new(id, header.quorums)));
+    // `golden` runs each script on a simulated cluster, which it builds from the script's header, and compares the
+    // output.
+    let script_count = golden(directory, |header| {
+        World::new(header.setting(), |node_id| Replica::<String>::new(node_id, header.quorums))
+    });
     assert!(script_count >= 9, "scripts are missing: {script_count}");
 }

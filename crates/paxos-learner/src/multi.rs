@@ -76,16 +76,17 @@ use self::{
 pub struct Learner<V> {
     quorums: Quorums,
     log: Log<V>,
-    /// The votes for the slots beyond the end of the log.
+    /// The votes for the *open* slots, which lie beyond the end of the log.
     open: OpenSlots,
     /// The values for those slots, either from proposals or as reported chosen by other nodes.
     proposed: SharedSlots<Vote<Entry<V>>>,
-    /// All slots below this one are recorded as chosen.
+    /// The highest mark that has been written to disk. All slots below it are recorded as chosen.
     recorded: Slot,
     /// Another node has reported that all slots below this one are chosen, so their values can be fetched.
     goal: Slot,
-    /// The page that this node has requested and is still waiting for.
+    /// The page (a limited run of values or snapshot parts) that this node has requested and is still waiting for.
     fetching: Option<Fetching>,
+    /// The proposers and learners that this learner listens to in addition to the acceptors.
     #[cfg_attr(feature = "serde", serde(skip))]
     peers: Peers,
     /// Replaces `fetching` in a learner that detects loss.
@@ -189,6 +190,7 @@ impl<V: Value> Learner<V> {
     /// may be a node that this learner doesn't know about yet.
     pub fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         match message {
+            // This learner doesn't know whether a local acceptor has recorded the value, so it passes `false`.
             Message::Accept { ballot, slot, value, chosen } => {
                 self.proposal(slot, ballot, value, false);
                 self.mark_chosen_below(ballot, chosen, out);
@@ -198,7 +200,7 @@ impl<V: Value> Learner<V> {
                 self.mark_chosen_below(proposals.ballot(), chosen, out);
             }
             Message::Accepted { ballot, slot } => self.vote(from, slot, ballot, out),
-            Message::AcceptedAll { ballot, from: first, until } => self.votes(from, first..until, ballot, out),
+            Message::AcceptedAll { ballot, from: start, until } => self.votes(from, start..until, ballot, out),
             Message::Heartbeat { ballot, chosen, everywhere, .. } => {
                 self.mark_chosen_below(ballot, chosen, out);
                 self.learned_by_all(everywhere);
@@ -211,8 +213,8 @@ impl<V: Value> Learner<V> {
             Message::Snapshot(part) | Message::SnapshotAndMembers(part, _) => {
                 self.receive_part(from, part, Record::Snapshot, out);
             }
-            Message::Fetch { from: slot, partial } => {
-                self.log.send_page(from, slot, partial, Message::Snapshot, out);
+            Message::Fetch { from: first_slot, partial } => {
+                self.log.send_page(from, first_slot, partial, Message::Snapshot, out);
             }
             _ => {} // messages for other roles
         }
@@ -225,20 +227,22 @@ impl<V: Value> Learner<V> {
 
     /// Learns all values up to the first gap, because commands are executed in slot order (*Paxos Made Simple*, §3).
     fn advance(&mut self, out: &mut Effects<V>) {
-        while let Some((end, recorded)) = self.open.pop_chosen(self.learned()) {
-            self.log.learn(end, recorded, &mut self.proposed, out);
+        while let Some((end, is_recorded)) = self.open.pop_chosen(self.learned()) {
+            self.log.learn(end, is_recorded, &mut self.proposed, out);
         }
         self.check_invariants();
     }
 
-    /// Every function that learns something about a slot ends with this check. `log.rs` checks the learned slots.
+    /// Checks that only learned slots are recorded and that none of them is still open. Every function that learns
+    /// something about a slot ends with this check. `log.rs` checks the learned slots.
     fn check_invariants(&self) {
         let learned = self.learned();
         debug_assert!(self.recorded <= learned, "{} is recorded, but not learned", self.recorded);
         debug_assert!(self.open.first().is_none_or(|slot| slot >= learned), "a slot below {learned} is still open");
     }
 
-    /// Replaces all slots below `upto` with `state`. Some are kept for nodes that are behind: see `Log::truncate`.
+    /// Replaces all slots below `upto` with the snapshot `state`, provided that they have all been learned. Some are
+    /// kept for nodes that are behind: see `Log::truncate`.
     fn compact(&mut self, upto: Slot, state: Bytes) {
         if upto <= self.learned() {
             self.log.compact(upto, state);
@@ -271,6 +275,7 @@ impl<V: Value> Process for Learner<V> {
     /// Rebuilds the log from the votes, which show what was proposed, and the stored marks, which show which of those
     /// values are chosen.
     fn replay(&mut self, record: Record<V>) {
+        // The effects are discarded: the records are already on disk, and `tell` delivers the values later.
         let out = &mut Effects::new();
         match record {
             Record::Accepted(slot, Vote { ballot, value }) => self.proposal(slot, ballot, value, true),

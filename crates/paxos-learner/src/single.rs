@@ -1,4 +1,5 @@
-//! The learner for single-decree Paxos.
+//! The learner for single-decree Paxos. It counts the acceptors' votes and, once a quorum has cast the same vote,
+//! announces the chosen value to the other learners.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -76,7 +77,8 @@ impl<V: Value> Learner<V> {
         self.check_invariants();
     }
 
-    /// Every function that counts a vote or learns a value ends with this check.
+    /// Checks that no votes are kept once the value is known. Every function that counts a vote or learns a value ends
+    /// with this check.
     fn check_invariants(&self) {
         debug_assert!(self.learned.is_none() || self.voters.is_empty(), "votes after the decision: {self:?}");
     }
@@ -89,6 +91,8 @@ impl<V: Value> Process for Learner<V> {
     type Request = Request<V>;
     type Output = Output<V>;
 
+    /// Counts a member's vote, learns the value that a member reports, or responds to a request.
+    ///
     /// # Panics
     ///
     /// Panics if a member reports a value that differs from the learned one, which violates `Agreement`.

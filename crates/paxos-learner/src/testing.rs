@@ -1,4 +1,4 @@
-//! Test helpers shared by both learners.
+//! Test fixtures shared by the single-decree and Multi-Paxos learners.
 
 use paxos_messages::Ballot;
 use paxos_process::{Effects, EffectsOf, Event, EventOf, NodeId, Process};
@@ -18,6 +18,7 @@ pub(crate) fn step<L: Process>(learner: &mut L, event: EventOf<L>) -> EffectsOf<
     out
 }
 
+/// Delivers `message` from node `from` and returns the learner's effects.
 pub(crate) fn receive<L: Process>(learner: &mut L, from: NodeId, message: L::Message) -> EffectsOf<L> {
     step(learner, Event::Receive { from, message })
 }

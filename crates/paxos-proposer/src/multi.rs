@@ -68,7 +68,7 @@ pub struct Proposer<V> {
     window: u64,
     /// The highest ballot that this proposer has ever opened. It is written to disk so that no ballot is opened twice.
     opened: Option<Ballot>,
-    /// The highest ballot that has been reported to this proposer.
+    /// The highest ballot that has been reported to this proposer. Its next ballot must be higher.
     outbid: Option<Ballot>,
     /// This node knows that all slots below this one are chosen.
     chosen: Slot,
@@ -151,16 +151,18 @@ impl<V: Value> Proposer<V> {
         if let Stage::Leading(lead) = &self.stage { lead.chosen } else { self.chosen }
     }
 
-    /// Opens a ballot higher than any known one, and requests the votes in all slots that aren't known to be chosen. To
-    /// be elected, the proposer needs a quorum that includes every node in `needed`. That set is empty except when a
-    /// node is recovering from a lost disk.
-    pub fn open(&mut self, needed: NodeSet, out: &mut Effects<V>) {
+    /// Phase 1a: opens a ballot higher than any known one, and requests the votes in all slots that aren't known to be
+    /// chosen. If the round numbers have run out, the proposer stops instead.
+    ///
+    /// To be elected, the proposer needs a quorum that includes every node in `required`. That set is empty except when
+    /// a node is recovering from a lost disk.
+    pub fn open(&mut self, required: NodeSet, out: &mut Effects<V>) {
         let Some(ballot) = Ballot::above(self.opened.max(self.outbid), self.id) else {
             return self.stop(); // there is no higher round
         };
 
         self.opened = Some(ballot);
-        self.stage = Stage::Electing(Election::new(self.chosen, needed));
+        self.stage = Stage::Electing(Election::new(self.chosen, required));
         out.persist(Record::Round(ballot));
         out.send_after_sync(self.voters.quorums.members(), Message::Prepare { ballot, from: self.chosen });
     }
@@ -171,13 +173,13 @@ impl<V: Value> Proposer<V> {
     pub fn ask_again(&self, out: &mut Effects<V>) {
         let (Stage::Electing(election), Some(ballot)) = (&self.stage, self.opened) else { return };
         for acceptor in self.voters.quorums.members().iter() {
-            if let Some(from) = election.gap(acceptor) {
-                out.send_after_sync(NodeSet::only(acceptor), Message::Prepare { ballot, from });
+            if let Some(first_missing) = election.gap(acceptor) {
+                out.send_after_sync(NodeSet::only(acceptor), Message::Prepare { ballot, from: first_missing });
             }
         }
     }
 
-    /// Call this when any node has promised or opened `ballot`, so that this proposer's next ballot will be higher.
+    /// Notes that some node has promised or opened `ballot`, so that this proposer's next ballot will be higher.
     pub fn heard_of(&mut self, ballot: Option<Ballot>) {
         self.outbid = self.outbid.max(ballot);
     }
@@ -193,6 +195,7 @@ impl<V: Value> Proposer<V> {
             return; // already elected or stopped, so further promises change nothing
         };
 
+        // An acceptor limits the size of its reply, so the rest may have to be requested.
         if let Some(next_slot) = election.promise(from, message) {
             out.send(NodeSet::only(from), Message::Prepare { ballot, from: next_slot });
         }
@@ -201,6 +204,7 @@ impl<V: Value> Proposer<V> {
         if self.voters.quorums.is_phase1(elected_by) && election.needed.is_subset(elected_by) {
             let (recovered, chosen) = election.outcome(elected_by);
             self.stage = Stage::Leading(Lead::new(elected_by, recovered, chosen, self.voters.switch));
+            // Start re-proposing the recovered values.
             self.learned(self.chosen, |_| None, out); // there are no proposals to compare yet
         }
     }
@@ -215,6 +219,7 @@ impl<V: Value> Proposer<V> {
         }
     }
 
+    /// Handles a promise or refusal for the current ballot, and ignores all other messages.
     fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         if !self.voters.quorums.members().contains(from) {
             return; // only replies from members count
@@ -245,6 +250,8 @@ impl<V: Value> Process for Proposer<V> {
         }
     }
 
+    /// Restores the highest ballot that this proposer may have opened.
+    ///
     /// # Panics
     ///
     /// Panics if a ballot belongs to another node or isn't higher than the one before it. Such a log is corrupt or
@@ -260,13 +267,14 @@ impl<V: Value> Process for Proposer<V> {
                 );
                 self.opened = Some(ballot);
             }
+            // The node has recovered from a lost disk, which may have held any ballot up to this one.
             Record::Recalled(highest, _) => self.heard_of(highest),
             _ => {} // other roles' records
         }
     }
 
-    /// Records this node's ballot just below the one it would open next. That can be higher than `opened`, because a
-    /// lost disk may have held any ballot up to the one in `Recalled`.
+    /// Returns a record of this node's ballot just below the one it would open next, unless that would be round 0. The
+    /// ballot can be higher than `opened`, because a lost disk may have held any ballot up to the one in `Recalled`.
     fn checkpoint(&self) -> Vec<Record<V>> {
         let next_ballot = Ballot::above(self.opened.max(self.outbid), self.id);
         let round = next_ballot.map_or(u64::MAX, |ballot| ballot.round.max(1) - 1);

@@ -1,4 +1,4 @@
-//! The proposer for single-decree Paxos.
+//! The proposer for single-decree Paxos, which collects a quorum of promises and then proposes a safe value.
 
 use alloc::vec::Vec;
 
@@ -170,7 +170,7 @@ impl<V: Value> Proposer<V> {
         }
     }
 
-    /// Ends the current ballot and the request, because the answer is known.
+    /// Ends the current ballot and the request, because the outcome is known.
     fn stop(&mut self, out: &mut Effects<V>) {
         if self.stage != Stage::Idle {
             out.cancel_timer(Timer::Retry);
@@ -200,7 +200,7 @@ impl<V: Value> Proposer<V> {
         }
     }
 
-    /// Every function that opens or continues a ballot ends with this check.
+    /// Checks the ballots and the quorum. Every function that opens or continues a ballot ends with this check.
     fn check_invariants(&self) {
         debug_assert!(self.outbid.is_none() || self.outbid > self.opened, "refused for a lower ballot: {self:?}");
         if let Stage::Proposing { elected_by } = self.stage {

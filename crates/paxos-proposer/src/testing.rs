@@ -1,4 +1,4 @@
-//! Test helpers shared by both proposers.
+//! Test fixtures shared by the single-decree and Multi-Paxos proposers.
 
 use paxos_messages::Ballot;
 use paxos_process::{Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Process};
@@ -18,12 +18,14 @@ pub(crate) fn quorums() -> Quorums {
     Quorums::majority(NodeSet::first(3)).unwrap()
 }
 
+/// Runs one step and returns its effects.
 pub(crate) fn step<P: Process>(proposer: &mut P, event: EventOf<P>) -> EffectsOf<P> {
     let mut out = Effects::new();
     proposer.step(event, &mut out);
     out
 }
 
+/// Delivers `message` from node `from` and returns the proposer's effects.
 pub(crate) fn receive<P: Process>(proposer: &mut P, from: u8, message: P::Message) -> EffectsOf<P> {
     step(proposer, Event::Receive { from: NodeId(from), message })
 }

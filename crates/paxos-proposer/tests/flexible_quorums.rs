@@ -9,6 +9,7 @@ use paxos_proposer::{
 
 /// The sizes of the phase 1 and phase 2 quorums among five acceptors.
 const QUORUM_SIZES: [(u8, u8); 2] = [(4, 2), (2, 4)];
+/// The first ballot of node 1, which is the proposer.
 const BALLOT: Ballot = Ballot { round: 1, node: NodeId(1) };
 
 #[test]
@@ -23,6 +24,7 @@ fn single_decree_proposer_waits_for_a_phase_1_quorum() {
         let mut proposer = Proposer::new(BALLOT.node, quorums);
         proposer.step(Event::Request(Request::Propose('a')), &mut Effects::new());
 
+        // Nodes 1, 2 and so on promise in turn, so the count is also the sender's ID.
         for promise_count in 1..=phase1_size {
             let mut out = Effects::new();
             let message = Message::Promise { ballot: BALLOT, accepted: None };
@@ -46,6 +48,7 @@ fn multi_paxos_proposer_waits_for_a_phase_1_quorum() {
         let mut proposer = Proposer::new(BALLOT.node, quorums, 1);
         proposer.step(Event::Request(Request::Campaign), &mut Effects::new());
 
+        // Nodes 1, 2 and so on promise in turn, so the count is also the sender's ID.
         for promise_count in 1..=phase1_size {
             let mut out = Effects::new();
             let message =

@@ -1,24 +1,25 @@
-//! The quorums of Egalitarian Paxos.
+//! The quorums of Egalitarian Paxos, a leaderless protocol in which each node proposes its own commands.
 
 use crate::{NodeSet, Quorums};
 
-/// Majorities, and fast quorums that are smaller than those of Fast Paxos: 2 of 3, 3 of 5, 5 of 7.
+/// The quorums of Egalitarian Paxos: majorities, and fast quorums that are smaller than those of Fast Paxos (2 of 3, 3
+/// of 5, 5 of 7).
 ///
 /// In Fast Paxos, several values compete in the fast ballot. In Egalitarian Paxos, the only value in that ballot is the
-/// one from the command's owner, and a recovering node can ask whether that value is safe. With `n` nodes, of which a
-/// majority may leave out `f` and a fast quorum may leave out `e`, the protocol requires `2e + f - 1 <= n` (Ryabinin,
-/// Gotsman and Sutra, OPODIS 2025).
+/// one from the command's owner (the node that proposed it), and a recovering node can ask whether that value is safe.
+/// With `n` nodes, of which a majority may leave out `f` and a fast quorum may leave out `e`, the protocol requires
+/// `2e + f - 1 <= n` (Ryabinin, Gotsman and Sutra, OPODIS 2025).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Egalitarian(NodeSet);
 
 impl Egalitarian {
-    /// The quorums for the members of `quorums`.
+    /// Creates the quorums for the members of `quorums`, whose own quorum sizes are ignored.
     #[must_use]
     pub const fn of(quorums: &Quorums) -> Self {
         Self(quorums.members())
     }
 
-    /// All nodes.
+    /// The members: all nodes of the cluster.
     #[must_use]
     pub const fn members(self) -> NodeSet {
         self.0
@@ -30,13 +31,13 @@ impl Egalitarian {
         self.0.len() as u8 / 2 + 1
     }
 
-    /// The number of nodes that a fast quorum may leave out, `e`.
+    /// The number of nodes that a fast quorum may leave out, `e`. It never exceeds `f`.
     #[must_use]
     pub const fn outside_fast(self) -> u8 {
         let max_failures = self.0.len() as u8 - self.majority();
         // The largest `e` that satisfies `2e + f - 1 <= n`.
-        let limit = self.majority().div_ceil(2);
-        if max_failures < limit { max_failures } else { limit }
+        let largest_safe = self.majority().div_ceil(2);
+        if max_failures < largest_safe { max_failures } else { largest_safe }
     }
 
     /// Whether `nodes` are a majority. Nodes that are not members do not count.
@@ -58,6 +59,7 @@ mod tests {
 
     #[test]
     fn fast_quorums_are_as_small_as_the_paper_allows() {
+        // `n`, `f` and `e` have the same meaning as in the documentation of `Egalitarian`.
         for n in 1..20 {
             let quorums = Egalitarian::of(&Quorums::majority(NodeSet::first(n)).unwrap());
             let f = n - quorums.majority();

@@ -4,7 +4,7 @@ use core::fmt;
 
 use crate::NodeSet;
 
-/// Why quorums cannot be created.
+/// The reason why a constructor of [`Quorums`](crate::Quorums) has rejected its arguments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum QuorumError {
     /// There are no acceptors.
@@ -18,8 +18,8 @@ pub enum QuorumError {
         /// The number of members, or the sum of their weights.
         total: u8,
     },
-    /// A classic quorum and two fast quorums have no node in common. After a collision, a proposer would be unable to
-    /// tell which of two values was chosen.
+    /// The fast quorums are too small: a classic quorum and two fast quorums have no node in common. If the votes in a
+    /// fast ballot were split between two values, a proposer would be unable to tell which one was chosen.
     TooFast {
         /// A set that could elect a proposer.
         classic: NodeSet,
@@ -37,7 +37,7 @@ pub enum QuorumError {
         /// The number of members, or the sum of their weights.
         total: u8,
     },
-    /// The members do not fill all rows of a grid.
+    /// The members do not fill all rows of a grid, or the grid has no columns.
     RaggedGrid {
         /// The number of columns.
         columns: u8,

@@ -1,4 +1,4 @@
-//! Joint quorums, which a log uses during a membership change.
+//! Joint quorums, which a log uses during a membership change so that both the old and the new voters take part.
 
 use crate::{NodeSet, Quorums};
 

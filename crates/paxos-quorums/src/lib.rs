@@ -92,8 +92,8 @@ impl Quorums {
     ///
     /// [`QuorumError::NoMembers`] if `members` is empty.
     pub fn majority(members: NodeSet) -> Result<Self, QuorumError> {
-        let count = (members.len() / 2 + 1) as u8;
-        Self::flexible(members, count, count)
+        let majority_size = (members.len() / 2 + 1) as u8;
+        Self::flexible(members, majority_size, majority_size)
     }
 
     // ANCHOR: flexible
@@ -131,12 +131,12 @@ impl Quorums {
     /// - [`QuorumError::RaggedGrid`] if the members do not fill all rows, or if `columns` is 0.
     /// - [`QuorumError::NoMembers`] if `members` is empty.
     pub const fn grid(members: NodeSet, columns: u8) -> Result<Self, QuorumError> {
-        let count = members.len() as u8;
-        if count == 0 {
+        let member_count = members.len() as u8;
+        if member_count == 0 {
             return Err(QuorumError::NoMembers);
         }
-        if columns == 0 || !count.is_multiple_of(columns) {
-            return Err(QuorumError::RaggedGrid { columns, members: count });
+        if columns == 0 || !member_count.is_multiple_of(columns) {
+            return Err(QuorumError::RaggedGrid { columns, members: member_count });
         }
         Ok(Self { members, family: Family::Grid { columns } })
     }
@@ -176,13 +176,16 @@ impl Quorums {
     ///
     /// [`QuorumError::NoMembers`] if `members` is empty.
     pub fn fast(members: NodeSet) -> Result<Self, QuorumError> {
-        let count = members.len() as u8;
-        let classic = count / 2 + 1;
-        Self::fast_of(members, classic, (2 * count - classic) / 2 + 1)
+        let member_count = members.len() as u8;
+        let classic = member_count / 2 + 1;
+        // The smallest size for which `classic + 2 * fast > 2 * member_count`: see `fast_of`.
+        let fast = (2 * member_count - classic) / 2 + 1;
+        Self::fast_of(members, classic, fast)
     }
 
-    /// Any `classic` members are a quorum in both phases, and any `fast` members can choose a value in a fast ballot.
-    /// In a fast ballot, each acceptor votes for the first value that it receives.
+    /// Quorums for Fast Paxos with explicit sizes. Any `classic` members are a quorum in both phases, and any `fast`
+    /// members can choose a value in a fast ballot. In a fast ballot, each acceptor votes for the first value that it
+    /// receives.
     ///
     /// If several values receive votes in a fast ballot, none of them may get enough, which is called a *collision*. A
     /// proposer then queries a classic quorum and must work out from the replies which value a fast quorum might have
@@ -195,20 +198,21 @@ impl Quorums {
     /// [`QuorumError::TooFast`] if some classic quorum and two fast quorums have no node in common. The other errors
     /// are the same as for [`flexible`](Self::flexible).
     pub fn fast_of(members: NodeSet, classic: u8, fast: u8) -> Result<Self, QuorumError> {
+        // Any two classic quorums must intersect.
         Self::flexible(members, classic, classic)?;
-        let count = members.len() as u8;
-        if fast > count {
-            return Err(QuorumError::OutOfReach { phase1: classic, phase2: fast, total: count });
+        let member_count = members.len() as u8;
+        if fast > member_count {
+            return Err(QuorumError::OutOfReach { phase1: classic, phase2: fast, total: member_count });
         }
 
-        if classic + 2 * fast <= 2 * count {
+        if classic + 2 * fast <= 2 * member_count {
             // Build a counterexample by placing the three sets one after another around a circle of the members.
             // Together they go round at most twice, so no node is in all three.
             let fast_sets = [wrapping_range(members, classic, fast), wrapping_range(members, classic + fast, fast)];
             return Err(QuorumError::TooFast {
                 classic: wrapping_range(members, 0, classic),
                 fast: fast_sets,
-                members: count,
+                members: member_count,
             });
         }
         Ok(Self { members, family: Family::Fast { classic, fast } })
@@ -237,6 +241,7 @@ impl Quorums {
         match self.family {
             Family::Counts { phase2, .. } => self.count_members(nodes) >= phase2,
             Family::Fast { classic, .. } => self.count_members(nodes) >= classic,
+            // Some column must have a node of `nodes` in every row.
             Family::Grid { columns } => (0..columns).any(|column| {
                 self.rows(columns).all(|row| row.iter().nth(column.into()).is_some_and(|node| nodes.contains(node)))
             }),
@@ -257,18 +262,20 @@ impl Quorums {
     /// The [`Rule`] with the shortest text form that creates these quorums.
     #[must_use]
     pub fn rule(&self) -> Rule {
-        let rule = match self.family {
+        let explicit_rule = match self.family {
             Family::Counts { phase1, phase2 } => Rule::Flexible(phase1, phase2),
             Family::Grid { columns } => Rule::Grid(columns),
             Family::Weighted { weights, phase1, phase2 } => Rule::Weighted(phase1, phase2, weights),
             Family::Fast { classic, fast } => Rule::FastOf(classic, fast),
         };
+        // Prefer a rule without parameters if it creates the same quorums.
         [Rule::Majority, Rule::Fast]
             .into_iter()
             .find(|shorthand| shorthand.of(self.members) == Ok(*self))
-            .unwrap_or(rule)
+            .unwrap_or(explicit_rule)
     }
 
+    /// The number of `nodes` that are members.
     const fn count_members(&self, nodes: NodeSet) -> u8 {
         nodes.intersection(self.members).len() as u8
     }

@@ -65,23 +65,28 @@ impl fmt::Display for Rule {
     }
 }
 
+/// How many numbers the parser reads. No rule takes this many, so surplus numbers are an error.
+const MAX_NUMBERS: usize = 20;
+
 impl FromStr for Rule {
     type Err = NoRule;
 
     fn from_str(text: &str) -> Result<Self, NoRule> {
         let mut words = text.trim().split([' ', ':', ',']);
         let name = words.next();
-        let mut numbers = [None; 20]; // more than any rule takes, so that surplus numbers are an error
+        // Read the numbers after the name into a fixed array, because this crate doesn't allocate.
+        let mut numbers = [None; MAX_NUMBERS];
         for number in &mut numbers {
             *number = words.next().map(|word| word.parse().map_err(|_| NoRule)).transpose()?;
         }
 
+        // A trailing `None` requires that no further number follows.
         match (name, numbers) {
             (Some("majority"), [None, ..]) => Ok(Self::Majority),
             (Some("flexible"), [Some(phase1), Some(phase2), None, ..]) => Ok(Self::Flexible(phase1, phase2)),
             (Some("grid"), [Some(columns), None, ..]) => Ok(Self::Grid(columns)),
-            (Some("weighted"), [Some(phase1), Some(phase2), Some(first), rest @ ..]) => {
-                let weights = Weights::of([first].into_iter().chain(rest.into_iter().flatten()));
+            (Some("weighted"), [Some(phase1), Some(phase2), Some(first_weight), other_weights @ ..]) => {
+                let weights = Weights::of([first_weight].into_iter().chain(other_weights.into_iter().flatten()));
                 weights.map(|weights| Self::Weighted(phase1, phase2, weights)).map_err(|_| NoRule)
             }
             (Some("fast"), [None, ..]) => Ok(Self::Fast),

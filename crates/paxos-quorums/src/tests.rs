@@ -1,4 +1,5 @@
-//! Tests quorum intersection for every family and every pair of subsets of up to six nodes.
+//! Tests that quorums intersect, by trying every pair of subsets in small clusters of every family. Also tests the
+//! error messages and the text form of rules.
 
 extern crate alloc;
 
@@ -19,8 +20,8 @@ fn quorums_intersect(quorums: &Quorums) -> bool {
 
 #[test]
 fn majorities_share_a_node_in_odd_and_even_clusters() {
-    for (nodes, majority) in [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3), (6, 4)] {
-        let quorums = Quorums::majority(NodeSet::first(nodes)).unwrap();
+    for (node_count, majority) in [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3), (6, 4)] {
+        let quorums = Quorums::majority(NodeSet::first(node_count)).unwrap();
         assert!(quorums_intersect(&quorums), "{quorums}");
         assert!(quorums.is_phase1(NodeSet::first(majority)) && !quorums.is_phase1(NodeSet::first(majority - 1)));
         assert!(quorums.is_phase2(NodeSet::first(majority)) && !quorums.is_phase2(NodeSet::first(majority - 1)));
@@ -29,10 +30,12 @@ fn majorities_share_a_node_in_odd_and_even_clusters() {
 
 #[test]
 fn flexible_quorums_must_share_a_node() {
-    for nodes in 1..=6u8 {
-        for (phase1, phase2) in (0..=nodes + 1).flat_map(|phase1| (0..=nodes + 1).map(move |phase2| (phase1, phase2))) {
-            let is_in_range = (1..=nodes).contains(&phase1) && (1..=nodes).contains(&phase2);
-            match Quorums::flexible(NodeSet::first(nodes), phase1, phase2) {
+    for node_count in 1..=6u8 {
+        for (phase1, phase2) in
+            (0..=node_count + 1).flat_map(|phase1| (0..=node_count + 1).map(move |phase2| (phase1, phase2)))
+        {
+            let is_in_range = (1..=node_count).contains(&phase1) && (1..=node_count).contains(&phase2);
+            match Quorums::flexible(NodeSet::first(node_count), phase1, phase2) {
                 Ok(quorums) => assert!(is_in_range && quorums_intersect(&quorums), "{quorums}"),
                 Err(QuorumError::OutOfReach { .. }) => assert!(!is_in_range),
                 Err(QuorumError::MayMiss { phase1: phase1_set, phase2: phase2_set, .. }) => {
@@ -47,8 +50,8 @@ fn flexible_quorums_must_share_a_node() {
 
 #[test]
 fn rows_and_columns_of_a_full_grid_share_a_node() {
-    for (nodes, columns) in [(1, 1), (4, 2), (6, 2), (6, 3), (6, 6), (6, 1)] {
-        assert!(quorums_intersect(&Quorums::grid(NodeSet::first(nodes), columns).unwrap()));
+    for (node_count, columns) in [(1, 1), (4, 2), (6, 2), (6, 3), (6, 6), (6, 1)] {
+        assert!(quorums_intersect(&Quorums::grid(NodeSet::first(node_count), columns).unwrap()));
     }
 
     // The rows of this grid:
@@ -68,15 +71,16 @@ fn rows_and_columns_of_a_full_grid_share_a_node() {
 /// tries all weights from 1 to 4 for up to four members.
 #[test]
 fn weights_are_accepted_only_if_quorums_share_a_node() {
-    let mut cases_within_total = 0;
-    for nodes in 1..=4u8 {
+    // Counts the valid quorums for which `phase1 + phase2` doesn't exceed the total weight.
+    let mut valid_cases_with_low_sum = 0;
+    for node_count in 1..=4u8 {
         // Use IDs that have gaps and don't start at 1. Weights are assigned to the members in ID order, so the IDs
         // themselves must not matter.
-        let members: NodeSet = (0..nodes).map(|index| NodeId(3 * index + 2)).collect();
+        let members: NodeSet = (0..node_count).map(|index| NodeId(3 * index + 2)).collect();
 
-        for combination in 0..4u32.pow(nodes.into()) {
+        for combination in 0..4u32.pow(node_count.into()) {
             // Each pair of bits in `combination` selects one member's weight.
-            let weights: Vec<u8> = (0..nodes).map(|index| (combination >> (2 * index) & 3) as u8 + 1).collect();
+            let weights: Vec<u8> = (0..node_count).map(|index| (combination >> (2 * index) & 3) as u8 + 1).collect();
             let weight_of = |set: NodeSet| -> u8 {
                 members.iter().zip(&weights).filter(|(node, _)| set.contains(*node)).map(|(_, weight)| weight).sum()
             };
@@ -97,7 +101,7 @@ fn weights_are_accepted_only_if_quorums_share_a_node() {
                             assert!(quorums.is_phase1(set) == (weight_of(set) >= phase1), "{quorums}");
                             assert!(quorums.is_phase2(set) == (weight_of(set) >= phase2), "{quorums}");
                         }
-                        cases_within_total += u32::from(phase1 + phase2 <= total);
+                        valid_cases_with_low_sum += u32::from(phase1 + phase2 <= total);
                     }
                     Err(QuorumError::MayMiss { phase1: phase1_set, phase2: phase2_set, .. }) => {
                         assert!(
@@ -113,7 +117,7 @@ fn weights_are_accepted_only_if_quorums_share_a_node() {
         }
     }
 
-    assert!(cases_within_total > 0, "some valid quorums do not add up to more than the total weight");
+    assert!(valid_cases_with_low_sum > 0, "some valid quorums do not add up to more than the total weight");
 }
 
 #[test]
@@ -138,26 +142,27 @@ fn weights_must_fit_the_members() {
         assert_eq!(weighted(&[2, 1, 1], phase1, phase2), Err(QuorumError::OutOfReach { phase1, phase2, total: 4 }));
     }
 
+    // Sixteen members of weight 15: eight weigh exactly 120, so 121 takes nine.
     let largest = Quorums::weighted(NodeSet::first(16), Weights::of([15; 16]).unwrap(), 121, 120).unwrap();
-    let eight = NodeSet::first(8);
-    let nine = NodeSet::first(9);
-    assert!(largest.is_phase1(nine) && !largest.is_phase1(eight) && largest.is_phase2(eight));
+    let eight_nodes = NodeSet::first(8);
+    let nine_nodes = NodeSet::first(9);
+    assert!(largest.is_phase1(nine_nodes) && !largest.is_phase1(eight_nodes) && largest.is_phase2(eight_nodes));
 }
 
 #[test]
 fn a_classic_and_two_fast_quorums_share_a_node() {
-    for (nodes, classic, fast) in [(1, 1, 1), (2, 2, 2), (3, 2, 3), (4, 3, 3), (5, 3, 4), (6, 4, 5), (7, 4, 6)] {
-        let quorums = Quorums::fast(NodeSet::first(nodes)).unwrap();
-        assert_eq!(quorums.to_string(), format!("{classic} of {nodes}, fast {fast}"));
+    for (node_count, classic, fast) in [(1, 1, 1), (2, 2, 2), (3, 2, 3), (4, 3, 3), (5, 3, 4), (6, 4, 5), (7, 4, 6)] {
+        let quorums = Quorums::fast(NodeSet::first(node_count)).unwrap();
+        assert_eq!(quorums.to_string(), format!("{classic} of {node_count}, fast {fast}"));
         assert!(quorums.is_fast(NodeSet::first(fast)) && !quorums.is_fast(NodeSet::first(fast - 1)));
     }
 
     // Fast quorums are rejected if and only if a classic quorum and two fast quorums have no node in common. This loop
     // tries all sizes and all sets.
-    for nodes in 1..=5u8 {
-        let subsets = Vec::from_iter(NodeSet::first(nodes).subsets());
+    for node_count in 1..=5u8 {
+        let subsets = Vec::from_iter(NodeSet::first(node_count).subsets());
         let sets_of_size = |size: u8| subsets.iter().filter(move |set| set.len() == usize::from(size));
-        for (classic, fast) in (1..=nodes).flat_map(|classic| (1..=nodes).map(move |fast| (classic, fast))) {
+        for (classic, fast) in (1..=node_count).flat_map(|classic| (1..=node_count).map(move |fast| (classic, fast))) {
             let intersect_every_classic = |first: &NodeSet, second: &NodeSet| {
                 sets_of_size(classic)
                     .all(|classic_set| !first.intersection(*second).intersection(*classic_set).is_empty())
@@ -165,11 +170,11 @@ fn a_classic_and_two_fast_quorums_share_a_node() {
             let always_intersect =
                 sets_of_size(fast).all(|first| sets_of_size(fast).all(|second| intersect_every_classic(first, second)));
 
-            match Quorums::fast_of(NodeSet::first(nodes), classic, fast) {
+            match Quorums::fast_of(NodeSet::first(node_count), classic, fast) {
                 Ok(quorums) => assert!(always_intersect, "{quorums}"),
-                Err(QuorumError::MayMiss { .. }) => assert!(2 * classic <= nodes),
+                Err(QuorumError::MayMiss { .. }) => assert!(2 * classic <= node_count),
                 Err(QuorumError::TooFast { classic: classic_set, fast: [first, second], .. }) => {
-                    assert!(!always_intersect, "{classic} and {fast} of {nodes}");
+                    assert!(!always_intersect, "{classic} and {fast} of {node_count}");
                     assert!(
                         classic_set.intersection(first).intersection(second).is_empty(),
                         "{classic_set} {first} {second}"
@@ -202,37 +207,37 @@ fn an_empty_cluster_has_no_quorums() {
 
 #[test]
 fn errors_contain_an_example_and_a_remedy() {
-    let check = |rule: &str, nodes, message| {
-        let error = rule.parse::<Rule>().unwrap().of(NodeSet::first(nodes)).unwrap_err();
+    let assert_error_message = |rule: &str, node_count, message| {
+        let error = rule.parse::<Rule>().unwrap().of(NodeSet::first(node_count)).unwrap_err();
         assert_eq!(error.to_string(), message);
     };
 
-    check(
+    assert_error_message(
         "flexible:2,2",
         4,
         "{n1,n2} could elect a proposer and {n3,n4} could choose a value, but they share no node, so two values could \
          be chosen. Increase the phase-1 or phase-2 quorum until the two add up to more than 4",
     );
-    check(
+    assert_error_message(
         "weighted:3,3:3,1,1,1",
         4,
         "{n1} could elect a proposer and {n2,n3,n4} could choose a value, but they share no node, so two values could \
          be chosen. Increase the phase-1 or phase-2 quorum until the two add up to more than 6",
     );
-    check(
+    assert_error_message(
         "fast:3,3",
         5,
         "{n1,n4,n5} and {n2,n3,n4} could each choose a value in a fast ballot, and {n1,n2,n3} could elect a proposer, \
          but no node is in all three sets, so the proposer could not tell which value was chosen. Increase the \
          quorums until the classic quorum plus twice the fast quorum is more than 10",
     );
-    check(
+    assert_error_message(
         "flexible:4,0",
         3,
         "invalid quorum sizes 4 and 0: each must be between 1 and 3, the total number of votes in the cluster",
     );
-    check("grid:2", 5, "a grid with 2 columns needs a multiple of 2 nodes, not 5");
-    check(
+    assert_error_message("grid:2", 5, "a grid with 2 columns needs a multiple of 2 nodes, not 5");
+    assert_error_message(
         "weighted:1,1:1",
         2,
         "each member needs exactly one weight, as in weighted:2,2:1,1,1 for three members. Weights range from 1 to 15, \
@@ -242,19 +247,19 @@ fn errors_contain_an_example_and_a_remedy() {
 
 #[test]
 fn rules_can_be_parsed_from_their_text() {
-    let check = |text: &str, rule: Rule| {
+    let assert_round_trip = |text: &str, rule: Rule| {
         assert_eq!(text.parse(), Ok(rule), "{text}");
         assert_eq!(rule.to_string().parse(), Ok(rule), "{rule}");
         assert_eq!(rule.of(NodeSet::first(4)).unwrap().rule(), rule);
     };
 
-    check("majority", Rule::Majority);
-    check("flexible:3,2", Rule::Flexible(3, 2));
-    check("flexible 2 4", Rule::Flexible(2, 4));
-    check("grid:2", Rule::Grid(2));
-    check("fast", Rule::Fast);
-    check("fast:4,3", Rule::FastOf(4, 3));
-    check("weighted:4,3:2,1,1,1", Rule::Weighted(4, 3, Weights::of([2, 1, 1, 1]).unwrap()));
+    assert_round_trip("majority", Rule::Majority);
+    assert_round_trip("flexible:3,2", Rule::Flexible(3, 2));
+    assert_round_trip("flexible 2 4", Rule::Flexible(2, 4));
+    assert_round_trip("grid:2", Rule::Grid(2));
+    assert_round_trip("fast", Rule::Fast);
+    assert_round_trip("fast:4,3", Rule::FastOf(4, 3));
+    assert_round_trip("weighted:4,3:2,1,1,1", Rule::Weighted(4, 3, Weights::of([2, 1, 1, 1]).unwrap()));
 
     let invalid_sizes = ["flexible", "flexible:3", "flexible:3,x", "flexible:3,2,1", "grid:", "majority:2", "fast:3"];
     let invalid_weights = ["weighted", "weighted:4", "weighted:4,3", "weighted:4,3:0,1", "weighted:4,3:16"];
@@ -262,6 +267,7 @@ fn rules_can_be_parsed_from_their_text() {
         assert!(invalid.parse::<Rule>().is_err(), "{invalid:?}");
     }
 
+    // A rule can have 16 weights, but not 17.
     let longest_rule = format!("weighted 9 8:{}1", "1,".repeat(15));
     assert_eq!(longest_rule.parse::<Rule>().unwrap().to_string(), longest_rule);
     assert_eq!(format!("{longest_rule},1").parse::<Rule>(), Err(NoRule));

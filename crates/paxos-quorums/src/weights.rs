@@ -11,7 +11,7 @@ use crate::{NodeId, NodeSet, QuorumError};
 pub struct Weights(u64);
 
 impl Weights {
-    /// Creates the weights, one for each member.
+    /// Packs the weights, one for each member in ascending order of node ID.
     ///
     /// # Errors
     ///
@@ -29,6 +29,7 @@ impl Weights {
 
     /// The weights, in ascending order of node ID.
     pub(crate) fn iter(self) -> impl Iterator<Item = u8> {
+        // No weight is 0, so the first empty group of bits ends the list.
         (0..MAX_MEMBERS)
             .map(move |index| (self.0 >> (BITS_PER_WEIGHT * index)) as u8 & MAX_WEIGHT)
             .take_while(|weight| *weight > 0)
@@ -93,6 +94,7 @@ impl serde::Serialize for Weights {
     }
 }
 
+/// The number of weights that fit in a `u64`.
 const MAX_MEMBERS: usize = 16;
 const BITS_PER_WEIGHT: usize = 4;
 /// The largest weight, which is also the mask for one packed weight.

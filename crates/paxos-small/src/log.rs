@@ -1,4 +1,5 @@
-//! The interface that a layer requires of the log below it.
+//! The interface that a layer requires of the log below it. A *layer*, such as [`Reads`](crate::Reads), wraps a log and
+//! adds one feature.
 
 use paxos_messages::{
     Slot,
@@ -28,7 +29,8 @@ pub trait Log:
     ///
     /// # Errors
     ///
-    /// Returns a refusal if this node may not propose at the moment.
+    /// [`Refusal::NotLeader`] if this node isn't the leader, or [`Refusal::Busy`] if the membership can change and the
+    /// leader doesn't have promises from the next slot's voters yet.
     fn append(&mut self, value: Entry<Self::Command>, out: &mut Effects<Self::Command>) -> Result<Slot, Refusal>;
 }
 
@@ -40,9 +42,9 @@ impl<V: Value> Log for Replica<V> {
     }
 
     fn append(&mut self, value: Entry<V>, out: &mut Effects<V>) -> Result<Slot, Refusal> {
-        let lead = self.lead.as_mut().filter(|lead| lead.is_elected).ok_or(Refusal::NotLeader(None))?;
-        let slot = lead.next;
-        Self::propose(lead, self.nodes, value, out);
+        let leader = self.lead.as_mut().filter(|leader| leader.is_elected).ok_or(Refusal::NotLeader(None))?;
+        let slot = leader.next;
+        Self::propose(leader, self.nodes, value, out);
         Ok(slot)
     }
 }

@@ -17,7 +17,7 @@ use paxos_quorums::Quorums;
 
 use crate::{Effects, Log, Message, Record, Replica, Votes};
 
-/// A log whose membership can be changed by commands.
+/// A log that supports membership changes, which are proposed and chosen like any other command.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Changing<V> {
     log: Replica<V>,
@@ -26,8 +26,9 @@ pub struct Changing<V> {
 }
 
 impl<V: Value> Changing<V> {
-    /// Enables membership changes on a newly created node. All nodes must use the same initial members, `alpha` and
-    /// `commands`.
+    /// Enables membership changes on a newly created node. A change takes effect `alpha` slots after the one in which
+    /// it is chosen, and `commands` converts between changes and the application's commands. All nodes must use the
+    /// same initial members, `alpha` and `commands`.
     ///
     /// # Panics
     ///
@@ -41,15 +42,17 @@ impl<V: Value> Changing<V> {
     /// The voters of `slot`, which are unknown until every slot that could change them has been delivered.
     fn voters(&self, slot: Slot) -> Option<Quorums> {
         let alpha = self.members.first().members.window;
-        let first_unknown = self.log.delivered.0.saturating_add(alpha);
-        (slot.0 < first_unknown).then(|| self.members.at(slot).voters(slot))
+        // `delivered` is the first slot that hasn't been delivered yet.
+        let first_unknown_slot = self.log.delivered.0.saturating_add(alpha);
+        (slot.0 < first_unknown_slot).then(|| self.members.at(slot).voters(slot))
     }
 
     /// Whether the leader may propose in its next slot. That requires promises from the slot's own voters, because
     /// earlier voters know nothing about the votes cast there.
     fn may_propose(&self) -> bool {
         let Some(lead) = &self.log.lead else { return false };
-        self.voters(lead.next).is_some_and(|voters| voters.is_phase1(lead.promises.keys().copied().collect()))
+        let promised_by: NodeSet = lead.promises.keys().copied().collect();
+        self.voters(lead.next).is_some_and(|voters| voters.is_phase1(promised_by))
     }
 
     /// Whether this node may vote for `value`. It votes for `Settle`, which lets the old voters stop, only if it has
@@ -61,23 +64,30 @@ impl<V: Value> Changing<V> {
     /// Handles a `Prepare`. A candidate that has missed a change asks voters that may have stopped. It can't win, but
     /// its ballots can keep everyone else from winning. Whichever node is behind, the candidate or this one, is
     /// therefore sent the values that it is missing.
-    fn on_prepare(&mut self, from: NodeId, ballot: Ballot, first: Slot, out: &mut Effects<V>) {
-        if self.log.delivered < first {
-            out.send(NodeSet::only(from), Message::Alive { missing: self.log.delivered });
+    fn on_prepare(&mut self, candidate: NodeId, ballot: Ballot, first_slot: Slot, out: &mut Effects<V>) {
+        if self.log.delivered < first_slot {
+            out.send(NodeSet::only(candidate), Message::Alive { missing: self.log.delivered });
         }
 
         // The log treats `Alive` as a request for the chosen values from `missing` on.
-        let is_outdated = self.members.at(first) != self.members.newest();
-        let message = if is_outdated { Message::Alive { missing: first } } else { Message::Prepare { ballot, first } };
-        self.log.step(Event::Receive { from, message }, out);
+        let is_outdated = self.members.at(first_slot) != self.members.newest();
+        let message = if is_outdated {
+            Message::Alive { missing: first_slot }
+        } else {
+            Message::Prepare { ballot, first: first_slot }
+        };
+        self.log.step(Event::Receive { from: candidate, message }, out);
     }
 
+    /// Stores a promise for the current ballot, even after the election, because later slots may have other voters.
     fn on_promise(&mut self, from: NodeId, ballot: Ballot, votes: Votes<V>) {
         if let Some(lead) = self.log.lead.as_mut().filter(|lead| lead.ballot == ballot) {
             lead.promises.insert(from, votes);
         }
     }
 
+    /// Proposes a client's command. It is rejected if this node can't propose now, or if it is a membership change that
+    /// isn't allowed at the moment.
     fn on_command(&mut self, command: V, out: &mut Effects<V>) {
         let is_valid = self.members.recognise(&command).is_none_or(|change| self.members.newest().may_propose(&change));
         let result = if is_valid { self.append(Entry::Command(command.clone()), out) } else { Err(Refusal::Busy) };
@@ -94,10 +104,10 @@ impl<V: Value> Changing<V> {
         }
     }
 
-    /// Applies the membership changes that have been delivered from slot `first` on. A change takes effect only once it
+    /// Applies the membership changes that have been delivered from `first_slot` on. A change takes effect only once it
     /// is delivered, because until then another value can replace it.
-    fn apply_changes(&mut self, first: Slot) {
-        for (slot, value) in self.log.chosen.range(first..self.log.delivered) {
+    fn apply_changes(&mut self, first_slot: Slot) {
+        for (slot, value) in self.log.chosen.range(first_slot..self.log.delivered) {
             if let Some(change) = self.members.change(value) {
                 self.members.apply(*slot, &change);
             }
@@ -131,11 +141,13 @@ impl<V: Value> Changing<V> {
                 Replica::become_leader(lead, out);
             }
 
+            // First re-propose the values that the promises report. `switch_slot` is the new voters' first slot.
             let value = match (Replica::take_over(lead.next, &lead.promises), self.members.newest().switch()) {
                 (Some(value), _) => value,
                 (None, Some(switch_slot)) if lead.next < switch_slot => Entry::Noop,
                 (None, Some(switch_slot)) => {
                     let settle = Entry::Command(self.members.command(&Change::Settle(switch_slot)));
+                    // `Settle` is proposed only once.
                     if lead.open.values().any(|(value, _)| *value == settle) {
                         return;
                     }
@@ -156,14 +168,17 @@ impl<V: Value> Process for Changing<V> {
     type Request = Request<V>;
     type Output = Output<V>;
 
+    /// Intercepts the events that depend on the membership, passes the others to the log, and then acts on any changes
+    /// that the log has delivered.
     fn step(&mut self, event: EventOf<Self>, out: &mut Effects<V>) {
-        let delivered_before = self.log.delivered;
+        let first_undelivered = self.log.delivered;
         match event {
             Event::Request(Request::Propose(command)) => self.on_command(command, out),
             Event::Receive { from, message: Message::Promise { ballot, votes } } => {
                 self.on_promise(from, ballot, votes);
             }
             Event::Receive { message: Message::Accept { ref value, .. }, .. } if !self.may_vote_for(value) => {}
+            // Count each vote against the quorums of its own slot, and drop it if they aren't known yet.
             Event::Receive { message: Message::Accepted { slot, .. }, .. } => {
                 let Some(voters) = self.voters(slot) else { return };
                 self.log.quorums = voters;
@@ -173,11 +188,11 @@ impl<V: Value> Process for Changing<V> {
                 self.on_prepare(from, ballot, first, out);
             }
             // A lagging proposer may depend on voters that have stopped, so it yields to a node that knows more.
-            Event::Receive { message: Message::Learn { slot, .. }, .. } if slot >= delivered_before => {
+            Event::Receive { message: Message::Learn { slot, .. }, .. } if slot >= first_undelivered => {
                 self.log.step_down(out);
                 self.log.step(event, out);
             }
-            Event::Receive { message: Message::Alive { missing }, .. } if missing > delivered_before => {
+            Event::Receive { message: Message::Alive { missing }, .. } if missing > first_undelivered => {
                 self.log.step_down(out);
             }
             // A non-member receives no heartbeats, so if it campaigned it would depose one leader after another.
@@ -189,7 +204,7 @@ impl<V: Value> Process for Changing<V> {
             event => self.log.step(event, out),
         }
 
-        self.apply_changes(delivered_before);
+        self.apply_changes(first_undelivered);
         self.update_nodes(out);
         self.take_over_and_finish_change(out);
     }

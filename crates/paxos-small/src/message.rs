@@ -1,4 +1,4 @@
-//! The log's messages and records, and how scripts display them. This file contains no protocol rules.
+//! The log's messages and records, and their text form in scripted runs. This file contains no protocol rules.
 
 use alloc::collections::BTreeMap;
 use core::fmt;
@@ -50,7 +50,7 @@ pub enum Record<V> {
 /// An acceptor's latest vote in each slot.
 pub type Votes<V> = BTreeMap<Slot, Vote<Entry<V>>>;
 
-/// The effects that a node produces.
+/// The effects of a step: messages to send, records to write, timers to set and outputs for the application.
 pub type Effects<V> = paxos_process::Effects<Message<V>, Record<V>, Timer, Output<V>>;
 
 impl<V: fmt::Display> fmt::Display for Message<V> {

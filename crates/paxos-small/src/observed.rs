@@ -1,4 +1,5 @@
-//! Translates the messages and outputs of the log and its layers into facts for the checkers.
+//! Lets the checkers, the test tools that verify the safety of a run, observe the log and its layers. They work with
+//! protocol-independent [`Fact`]s, such as "this acceptor has voted for this value".
 
 use alloc::{
     string::{String, ToString},
@@ -17,10 +18,12 @@ use crate::{Changing, Log, Message, Reads, Replica};
 impl<V: Value> Observed for Replica<V> {
     type Decree = Entry<V>;
 
+    /// The fact that sending `message` establishes, if any.
     fn said(&self, message: &Message<V>) -> Option<Fact<Entry<V>>> {
         match message.clone() {
             Message::Prepare { ballot, .. } => Some(Fact::Opened { ballot }),
             Message::Promise { ballot, .. } => {
+                // The message contains only the requested votes, whereas the fact lists all of them.
                 Some(Fact::Promised { ballot, from: Slot(0), votes: self.memory().votes })
             }
             Message::Accept { ballot, slot, value } => {
@@ -32,18 +35,22 @@ impl<V: Value> Observed for Replica<V> {
         }
     }
 
+    /// The fact that `output` reports to the application, if any.
     fn told(&self, output: &Output<V>) -> Option<Fact<Entry<V>>> {
         output.fact()
     }
 
+    /// The value that `request` proposes, if any.
     fn wanted(request: &Request<V>) -> Option<Entry<V>> {
         request.wanted()
     }
 
+    /// The number of the read that `request` starts, if any.
     fn read(request: &Request<V>) -> Option<u64> {
         request.read()
     }
 
+    /// The values that can be chosen although no client has proposed them.
     fn unasked() -> Vec<Entry<V>> {
         vec![Entry::Noop]
     }
@@ -52,9 +59,10 @@ impl<V: Value> Observed for Replica<V> {
         self.memory_of(Slot(0), Slot::END)
     }
 
-    fn memory_of(&self, first: Slot, last: Slot) -> Memory<Entry<V>> {
-        let votes = self.votes.range(first..).take_while(|(slot, _)| **slot <= last);
-        let votes = votes.map(|(slot, vote)| (*slot, vote.clone())).collect();
+    /// The acceptor's promise, and its votes from `first_slot` to `last_slot`, inclusive.
+    fn memory_of(&self, first_slot: Slot, last_slot: Slot) -> Memory<Entry<V>> {
+        let votes_in_range = self.votes.range(first_slot..).take_while(|(slot, _)| **slot <= last_slot);
+        let votes = votes_in_range.map(|(slot, vote)| (*slot, vote.clone())).collect();
         Memory { promised: self.promised, promises: Vec::new(), from: Slot(0), votes }
     }
 
@@ -68,6 +76,7 @@ impl<V: Value> Observed for Replica<V> {
     }
 }
 
+/// The read layer adds no messages or records, so the checkers observe the log below it.
 impl<L: Log + Observed> Wrapper for Reads<L> {
     type Inner = L;
 
@@ -76,6 +85,7 @@ impl<L: Log + Observed> Wrapper for Reads<L> {
     }
 }
 
+/// A log with membership changes reports the same facts as its [`Replica`], along with its members.
 impl<V: Value> Observed for Changing<V> {
     type Decree = Entry<V>;
 
@@ -99,10 +109,12 @@ impl<V: Value> Observed for Changing<V> {
         Replica::unasked()
     }
 
+    /// The initial members, as text.
     fn first_members(&self) -> Option<String> {
         Some(self.members.first().members.to_string())
     }
 
+    /// The membership change that `value` contains, if any, as text.
     fn change_of_members(&self, value: &Entry<V>) -> Option<String> {
         Some(self.members.change(value)?.to_string())
     }
@@ -111,12 +123,13 @@ impl<V: Value> Observed for Changing<V> {
         self.memory_of(Slot(0), Slot::END)
     }
 
-    /// A vote for `Settle` requires the earlier values to be on disk, so the checkers must see how much of the log is
-    /// stored.
-    fn memory_of(&self, first: Slot, last: Slot) -> Memory<Entry<V>> {
+    /// Like the replica's `memory_of`, but reports the slots whose chosen values are stored in place of their votes. A
+    /// vote for `Settle`, which lets the old voters stop, requires the earlier values to be on disk, so the checkers
+    /// must see how much of the log is stored.
+    fn memory_of(&self, first_slot: Slot, last_slot: Slot) -> Memory<Entry<V>> {
         let log = self.replica();
         let first_missing = log.delivered.and_later().find(|slot| !log.chosen.contains_key(slot)).unwrap_or(Slot::END);
-        Memory { from: first_missing, ..log.memory_of(first.max(first_missing), last) }
+        Memory { from: first_missing, ..log.memory_of(first_slot.max(first_missing), last_slot) }
     }
 
     fn phase(message: &Message<V>) -> Phase {

@@ -39,8 +39,11 @@ impl<S, A: Clone> Once<S, A> {
         &self.state
     }
 
-    /// Executes a delivered command unless it is a duplicate, and returns its reply. Returns `None` for a duplicate
-    /// that arrives so late that its client has already sent a newer command.
+    /// Executes a delivered command unless it is a duplicate, and returns its reply. `number` is the command's position
+    /// in the sequence of `client`'s commands.
+    ///
+    /// A duplicate of the client's latest command gets the stored reply. An older one returns `None`, because its
+    /// client has already moved on.
     pub fn apply(&mut self, client: u64, number: u64, execute: impl FnOnce(&mut S) -> A) -> Option<A> {
         match self.last.get(&client) {
             Some((latest_number, _)) if number < *latest_number => None,

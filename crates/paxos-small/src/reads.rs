@@ -16,21 +16,21 @@ use paxos_messages::{
 };
 use paxos_process::{Event, EventOf, Process};
 
-use crate::{Effects, Log, Message, Record, Replica};
+use crate::{Effects, Log, Message, Record};
 
 /// A log that also serves [`Request::Read`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Reads<L> {
     log: L,
-    /// The number of each pending read, keyed by the slot of its no-op.
-    waiting: BTreeMap<Slot, u64>,
+    /// The number that identifies each pending read, keyed by the slot of its no-op.
+    pending_reads: BTreeMap<Slot, u64>,
 }
 
 impl<L: Log> Reads<L> {
     /// Adds support for reads to a newly created node.
     #[must_use]
     pub const fn new(log: L) -> Self {
-        Self { log, waiting: BTreeMap::new() }
+        Self { log, pending_reads: BTreeMap::new() }
     }
 
     /// The log below this layer.
@@ -41,18 +41,18 @@ impl<L: Log> Reads<L> {
 
     /// Starts a read by proposing a no-op. Each read needs a fresh one, because votes cast before the read don't show
     /// that this node still leads.
-    fn on_read(&mut self, read: u64, out: &mut Effects<L::Command>) {
+    fn on_read(&mut self, read_id: u64, out: &mut Effects<L::Command>) {
         match self.log.append(Entry::Noop, out) {
-            Ok(slot) => _ = self.waiting.insert(slot, read),
-            Err(reason) => out.emit(Output::Unreadable { read, why: reason }),
+            Ok(slot) => _ = self.pending_reads.insert(slot, read_id),
+            Err(reason) => out.emit(Output::Unreadable { read: read_id, why: reason }),
         }
     }
 
     /// Completes the reads whose no-ops have been delivered. Being chosen isn't enough, because the state must reflect
     /// all earlier slots.
     fn complete_reads(&mut self, out: &mut Effects<L::Command>) {
-        let Replica { delivered, .. } = self.log.replica();
-        while let Some(oldest) = self.waiting.first_entry().filter(|entry| entry.key() < delivered) {
+        let first_undelivered = self.log.replica().delivered;
+        while let Some(oldest) = self.pending_reads.first_entry().filter(|entry| *entry.key() < first_undelivered) {
             out.emit(Output::Readable(oldest.remove()));
         }
     }
@@ -60,8 +60,8 @@ impl<L: Log> Reads<L> {
     /// Fails the pending reads. A former leader may still learn their slots, but that proves nothing: another leader
     /// may have filled those slots before the reads began.
     fn fail_reads(&mut self, out: &mut Effects<L::Command>) {
-        for read in mem::take(&mut self.waiting).into_values() {
-            out.emit(Output::Unreadable { read, why: Refusal::NotLeader(None) });
+        for read_id in mem::take(&mut self.pending_reads).into_values() {
+            out.emit(Output::Unreadable { read: read_id, why: Refusal::NotLeader(None) });
         }
     }
 }
@@ -73,9 +73,10 @@ impl<L: Log> Process for Reads<L> {
     type Request = Request<L::Command>;
     type Output = Output<L::Command>;
 
+    /// Starts a read or passes the event to the log, and then completes or fails the pending reads.
     fn step(&mut self, event: EventOf<Self>, out: &mut Effects<L::Command>) {
         match event {
-            Event::Request(Request::Read(read)) => self.on_read(read, out),
+            Event::Request(Request::Read(read_id)) => self.on_read(read_id, out),
             event => self.log.step(event, out),
         }
 

@@ -20,7 +20,7 @@ pub struct Replica<V> {
     pub(crate) votes: Votes<V>,
     // The proposer, while this node is a candidate or the leader.
     pub(crate) lead: Option<Lead<V>>,
-    // The learner: the values known to be chosen, and the first slot that has not been delivered yet.
+    // The learner: the values known to be chosen. All slots below `delivered` have been passed to the application.
     pub(crate) chosen: BTreeMap<Slot, Entry<V>>,
     pub(crate) delivered: Slot,
 }
@@ -31,7 +31,7 @@ pub(crate) struct Lead<V> {
     pub(crate) ballot: Ballot,
     pub(crate) promises: BTreeMap<NodeId, Votes<V>>,
     pub(crate) is_elected: bool,
-    // The slot for the next proposal, and the proposals that are not chosen yet, each with its voters so far.
+    // The slot for the next proposal, and the open (not yet chosen) proposals, each with its voters so far.
     pub(crate) next: Slot,
     pub(crate) open: BTreeMap<Slot, (Entry<V>, NodeSet)>,
 }
@@ -98,7 +98,8 @@ impl<V: Value> Replica<V> {
 
     // ---- Elect: phase 1, once for all slots ----
 
-    /// `Prepare` carries no value, so one message covers all slots, even those that have no command yet (§3).
+    /// Phase 1a: opens a new ballot. `Prepare` carries no value, so one message covers all slots, even those that have
+    /// no command yet (§3).
     fn campaign(&mut self, out: &mut Effects<V>) {
         let Some(ballot) = Ballot::above(self.promised, self.id) else { return };
         self.promise(ballot, out); // synced before `Prepare` is sent, so a restart never reuses the ballot
@@ -109,6 +110,7 @@ impl<V: Value> Replica<V> {
         out.set_timer(Timer::Election);
     }
 
+    /// Phase 1b: promises the ballot if possible, and reports this acceptor's votes from slot `first` on.
     fn on_prepare(&mut self, from: NodeId, ballot: Ballot, first: Slot, out: &mut Effects<V>) {
         if self.promise_or_refuse(from, ballot, out) {
             let votes = self.votes.range(first..).map(|(slot, vote)| (*slot, vote.clone())).collect();
@@ -116,7 +118,7 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// An acceptor takes part in a ballot unless it has promised a higher one (§2.2, P1a).
+    /// Promises `ballot` and returns true, or refuses it because a higher one has been promised (§2.2, P1a).
     fn promise_or_refuse(&mut self, from: NodeId, ballot: Ballot, out: &mut Effects<V>) -> bool {
         match self.promised {
             Some(promised) if ballot < promised => out.send(NodeSet::only(from), Message::Refused { promised }),
@@ -125,7 +127,7 @@ impl<V: Value> Replica<V> {
         self.promised == Some(ballot)
     }
 
-    /// The promised ballot only increases. When it does, this node's own proposer is outbid and gives up.
+    /// Raises the promise to `ballot` if that is higher. This node's own proposer is then outbid and gives up.
     fn promise(&mut self, ballot: Ballot, out: &mut Effects<V>) {
         if self.promised < Some(ballot) {
             self.promised = Some(ballot);
@@ -134,6 +136,7 @@ impl<V: Value> Replica<V> {
         }
     }
 
+    /// Abandons this node's ballot. A former leader becomes a follower.
     pub(crate) fn step_down(&mut self, out: &mut Effects<V>) {
         if self.lead.take().is_some_and(|lead| lead.is_elected) {
             out.emit(Output::Follows { leader: None });
@@ -142,6 +145,7 @@ impl<V: Value> Replica<V> {
         }
     }
 
+    /// Counts a promise. With a quorum, this node becomes the leader and finishes the slots of earlier leaders.
     fn on_promise(&mut self, from: NodeId, ballot: Ballot, votes: Votes<V>, out: &mut Effects<V>) {
         let Some(lead) = self.lead.as_mut().filter(|lead| lead.ballot == ballot && !lead.is_elected) else { return };
         lead.promises.insert(from, votes);
@@ -182,7 +186,7 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Each proposal takes a new slot, so a ballot never proposes two values in the same slot.
+    /// Proposes `value` in the next slot. Each slot is used once, so a ballot never proposes two values in it.
     pub(crate) fn propose(lead: &mut Lead<V>, to: NodeSet, value: Entry<V>, out: &mut Effects<V>) {
         out.send(to, Message::Accept { ballot: lead.ballot, slot: lead.next, value: value.clone() });
         lead.open.insert(lead.next, (value, NodeSet::EMPTY));
@@ -191,7 +195,7 @@ impl<V: Value> Replica<V> {
 
     // ---- Decide: phase 2b ----
 
-    /// The reply is sent only once the vote is on disk, because later leaders rely on that vote (§2.5).
+    /// Votes unless a higher ballot is promised. The reply waits for the disk, as later leaders rely on it (§2.5).
     fn on_accept(&mut self, from: NodeId, slot: Slot, vote: Vote<Entry<V>>, out: &mut Effects<V>) {
         if self.promise_or_refuse(from, vote.ballot, out) {
             out.persist(Record::Accepted(slot, vote.clone()));
@@ -200,7 +204,7 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// A value is chosen when a quorum has voted for it in the same ballot (§2.2).
+    /// Counts a vote. A value is chosen when a quorum has voted for it in the same ballot (§2.2).
     fn on_accepted(&mut self, from: NodeId, ballot: Ballot, slot: Slot, out: &mut Effects<V>) {
         let Some(lead) = self.lead.as_mut().filter(|lead| lead.ballot == ballot) else { return };
         let Some((value, voters)) = lead.open.remove(&slot) else { return };
@@ -213,7 +217,7 @@ impl<V: Value> Replica<V> {
 
     // ---- Learn: the leader informs the other nodes (§2.3) ----
 
-    /// The leader also retransmits its open proposals, because messages can be lost.
+    /// Tells the followers how much of the log is chosen, and retransmits the open proposals in case they were lost.
     fn send_heartbeat(&self, out: &mut Effects<V>) {
         let Some(Lead { ballot, ref open, .. }) = self.lead else { return };
         out.send(self.nodes.without(self.id), Message::Heartbeat { ballot, chosen_below: self.delivered });
@@ -223,6 +227,7 @@ impl<V: Value> Replica<V> {
         out.set_timer(Timer::Heartbeat);
     }
 
+    /// Learns the slots that the leader reports as chosen, and replies with the first one that is still missing.
     fn on_heartbeat(&mut self, from: NodeId, ballot: Ballot, chosen_below: Slot, out: &mut Effects<V>) {
         if self.promise_or_refuse(from, ballot, out) {
             self.learn_own_votes(ballot, chosen_below, out);
@@ -232,7 +237,8 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// A vote in the leader's ballot is for the leader's value. A vote in an earlier ballot may be for one that lost.
+    /// Learns the values below `chosen_below` from this node's own votes. A vote in the leader's ballot is for the
+    /// leader's value, but a vote in an earlier ballot may be for one that lost.
     fn learn_own_votes(&mut self, ballot: Ballot, chosen_below: Slot, out: &mut Effects<V>) {
         for slot in (self.delivered.0..chosen_below.0).map(Slot) {
             let Some(vote) = self.votes.get(&slot).filter(|vote| vote.ballot == ballot) else { return };
@@ -240,14 +246,16 @@ impl<V: Value> Replica<V> {
         }
     }
 
+    /// Sends a follower the chosen values from slot `missing` on.
     fn on_alive(&self, from: NodeId, missing: Slot, out: &mut Effects<V>) {
         for (&slot, value) in self.chosen.range(missing..) {
             out.send(NodeSet::only(from), Message::Learn { slot, value: value.clone() });
         }
     }
 
-    /// A proposer ignores `Learn`. A higher ballot may have chosen a different value from the one it proposed, and its
-    /// next heartbeat would then tell the followers that their votes for the losing value were chosen.
+    /// Learns a value from another node, unless this node is a proposer. A higher ballot may have chosen a different
+    /// value from the one it proposed, and its next heartbeat would then tell the followers that their votes for the
+    /// losing value were chosen.
     fn on_learn(&mut self, slot: Slot, value: Entry<V>, out: &mut Effects<V>) {
         if self.lead.is_none() {
             self.learn(slot, value, out);
@@ -260,7 +268,7 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Slots can be chosen in any order, but the application receives them in slot order, up to the first gap (§3).
+    /// Passes the chosen values to the application in slot order, up to the first gap (§3).
     fn deliver(&mut self, out: &mut Effects<V>) {
         while let Some(value) = self.chosen.get(&self.delivered) {
             out.emit(Output::Chosen { slot: self.delivered, value: value.clone() });

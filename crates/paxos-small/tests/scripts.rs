@@ -1,4 +1,5 @@
-//! Golden scripts: runs of `paxos-small`, each stored with its expected output.
+//! Golden tests, which run scripts on a simulated `paxos-small` cluster and compare the result with the stored output,
+//! and a test of deduplication.
 //!
 //! `UPDATE_GOLDEN=1 cargo test -p paxos-small` rewrites the expected output. Review the diff before you commit it.
 
@@ -13,13 +14,16 @@ fn scripts_match_their_golden_output() {
     assert!(script_count >= 7, "scripts are missing: {script_count}");
 }
 
-/// No other test runs these scripts, because the catalogue's `small` protocol has a fixed membership.
+/// No other test runs these scripts, because the `small` protocol that the other tools use has a fixed membership.
 #[test]
 fn membership_scripts_match_their_golden_output() {
+    // A change takes effect this many slots after the one in which it is chosen.
+    const ALPHA: u64 = 2;
+
     let initial_quorums = Quorums::majority(NodeSet::first(1)).unwrap();
     let script_count = golden(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/members"), |header| {
         World::new(header.setting(), |id| {
-            Changing::new(Replica::<String>::new(id, initial_quorums), 2, Commands::text())
+            Changing::new(Replica::<String>::new(id, initial_quorums), ALPHA, Commands::text())
         })
     });
     assert!(script_count > 0, "scripts are missing");
@@ -28,6 +32,7 @@ fn membership_scripts_match_their_golden_output() {
 #[test]
 fn duplicate_command_gets_the_original_reply_and_changes_nothing() {
     let mut text = Once::new(String::new());
+    // Each entry is `(client, command number, letter)`. The third, fifth and sixth are duplicates.
     let log = [(7, 1, 'a'), (8, 1, 'b'), (7, 1, 'a'), (7, 2, 'c'), (7, 1, 'a'), (8, 1, 'b')];
 
     // Each command appends a letter and replies with the new length.

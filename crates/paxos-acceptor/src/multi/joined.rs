@@ -1,4 +1,4 @@
-//! Voting on a batch of proposals for consecutive slots, which arrive in one message.
+//! Phase 2b for a batch: voting on proposals for consecutive slots that arrive in one `AcceptAll` message.
 
 use core::ops::Range;
 
@@ -11,8 +11,8 @@ use paxos_process::{NodeId, NodeSet, Value};
 use super::Acceptor;
 
 impl<V: Value> Acceptor<V> {
-    /// Phase 2b for a batch of slots. Returns true if the acceptor votes for all of the values or resends its votes for
-    /// them. Slots that are known to be chosen are skipped.
+    /// Phase 2b for a batch of proposals from node `from`. Returns true if the acceptor votes for all of the values or
+    /// resends its votes for them. Slots that are known to be chosen are skipped.
     ///
     /// In a slot that has no vote yet, the outcome of [`accept`](Self::accept) depends only on the ballot. If the
     /// acceptor has no votes from the batch's first slot onwards, the outcome is therefore the same in every slot, and
@@ -21,6 +21,8 @@ impl<V: Value> Acceptor<V> {
         let Range { start, end } = proposals.slots();
         let ballot = proposals.ballot();
 
+        // Fast path: vote for the whole batch at once. `self.from` is the first slot that isn't known to be chosen, and
+        // `self.mute` is true while the acceptor is recovering from data loss.
         let are_slots_unused = start >= self.votes.end() && start >= self.from;
         if are_slots_unused && !self.mute && !self.refuses(ballot) {
             self.promised = Some(ballot);

@@ -1,4 +1,5 @@
-//! Splits the reply to a `Prepare`, which covers all slots, into pages.
+//! Splits the reply to a `Prepare`, which covers all slots, into *pages*. A page is a `Promise` message that covers a
+//! range of slots and reports at most one vote, which is in the first slot of that range.
 
 use paxos_messages::{
     Ballot, SharedSlots, Slot, Vote,
@@ -7,13 +8,16 @@ use paxos_messages::{
 use paxos_process::{NodeSet, Value};
 
 /// Sends the votes from slot `first` onwards, one per page. If there is no vote in the first slots, an extra page at
-/// the start covers them. The reply stops after [`PAGE`] votes, and the proposer must ask for the rest.
+/// the start covers them. The reply stops after [`PAGE`] votes, and the proposer must request the rest.
+///
+/// Every page also reports `chosen`, the slot below which the acceptor knows that all slots are chosen.
 pub(super) fn send<V: Value>(
     votes: &SharedSlots<Vote<Entry<V>>>,
     chosen: Slot,
     (to, ballot, first): (NodeSet, Ballot, Slot),
     out: &mut Effects<V>,
 ) {
+    // Sends the page that starts at slot `from`.
     let mut page = |from, until, accepted| {
         out.send_after_sync(to, Message::Promise { ballot, from, until, chosen, accepted });
     };

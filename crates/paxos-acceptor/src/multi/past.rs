@@ -1,4 +1,5 @@
-//! What an acceptor knows about its own disk and the proposers' disks, for detecting stale copies: see [`Past`].
+//! Detection of stale disks. A [`Past`] summarises what a node has stored durably. Nodes compare these summaries to
+//! find one that has restarted from an old copy of its disk.
 
 use paxos_messages::Ballot;
 use paxos_process::{NodeId, Past, Value};
@@ -6,11 +7,14 @@ use paxos_process::{NodeId, Past, Value};
 use super::Acceptor;
 
 impl<V: Value> Acceptor<V> {
-    /// This acceptor's promise, and the slot at which its votes in that ballot end. Votes in lower ballots don't count,
-    /// because they would hide a missing vote in an earlier slot. A slot that is known to be chosen counts as a vote. A
-    /// recovering acceptor doesn't rely on its disk, so it reports that nothing is missing.
+    /// Summarises what this acceptor has stored: its promise, and the slot at which its votes in that ballot end.
+    ///
+    /// Votes in lower ballots don't count, because they would hide a missing vote in an earlier slot. A slot that is
+    /// known to be chosen counts as a vote. A recovering acceptor doesn't rely on its disk, so it reports that nothing
+    /// is missing.
     #[must_use]
     pub fn own_past(&self) -> Past {
+        // A `mute` acceptor has lost its data and is still recovering.
         if self.mute {
             return Past::ALL;
         }
@@ -20,8 +24,9 @@ impl<V: Value> Acceptor<V> {
         promised.as_voted(last_vote.map_or(self.from, |(slot, _)| slot.next()))
     }
 
-    /// The ballot of the latest vote, if that ballot belongs to `proposer`. Promises don't count, because a proposer
-    /// that loses its disk recovers only the ballots in which it was elected.
+    /// Summarises what `proposer` must have stored: the ballot of this acceptor's latest vote, if that ballot belongs
+    /// to `proposer`. Promises don't count, because a proposer that loses its disk recovers only the ballots in which
+    /// it was elected.
     #[must_use]
     pub fn past_of(&self, proposer: NodeId) -> Past {
         self.voted.filter(|ballot| ballot.node == proposer).map_or(Past::NONE, Ballot::as_opened)

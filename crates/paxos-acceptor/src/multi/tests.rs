@@ -1,5 +1,6 @@
-//! Tests every message in every state of a small acceptor. The tests for `Prepare` and `Accept` restate the rules as a
-//! table of expected results.
+//! Tests the Multi-Paxos acceptor with every message in every state of a small log, and also covers paged replies,
+//! recovery from data loss and replay. The tests for `Prepare` and `Accept` restate the rules as a table of expected
+//! results.
 //!
 //! In all of these states, slot 0 is known to be chosen, so the tests cover slots below, at and above the first slot
 //! that holds votes.
@@ -13,7 +14,9 @@ use paxos_messages::{
 use paxos_process::Past;
 
 use super::*;
-use crate::testing::{SENDER, assert_events_ignored, assert_records_restore_state, ballot, receive, restore_from};
+use crate::testing::{
+    Reply, SENDER, assert_events_ignored, assert_records_restore_state, ballot, receive, restore_from,
+};
 
 /// Three ballots cover every case: a message's ballot can be lower than, equal to or higher than the acceptor's promise
 /// and vote.
@@ -33,7 +36,8 @@ fn possible_votes(promised: Option<Ballot>) -> Vec<Option<Vote<Entry<char>>>> {
 }
 
 /// Every state: each promise, combined with every vote up to its ballot in slots 1 and 2. The highest vote may also
-/// have been cast in slot 0, whose votes are discarded. Each state occurs both with and without `mute`.
+/// have been cast in slot 0, whose votes are discarded. Each state occurs twice: once normally, and once while
+/// recovering from data loss (`mute`).
 fn all_states() -> Vec<Acceptor<char>> {
     let mut states = Vec::new();
     for promised in [None, Some(BALLOTS[0]), Some(BALLOTS[1]), Some(BALLOTS[2])] {
@@ -48,9 +52,17 @@ fn all_states() -> Vec<Acceptor<char>> {
                     votes.insert(Slot(2), vote.clone());
                 }
 
-                let highest = votes.iter().map(|(_, vote)| vote.ballot).max();
-                for (voted, mute) in [(highest, false), (highest, true), (promised, false), (promised, true)] {
-                    states.push(Acceptor { promised, voted, from: FIRST_OPEN_SLOT, votes: votes.clone(), mute });
+                let highest_vote = votes.iter().map(|(_, vote)| vote.ballot).max();
+                for (voted, is_recovering) in
+                    [(highest_vote, false), (highest_vote, true), (promised, false), (promised, true)]
+                {
+                    states.push(Acceptor {
+                        promised,
+                        voted,
+                        from: FIRST_OPEN_SLOT,
+                        votes: votes.clone(),
+                        mute: is_recovering,
+                    });
                 }
             }
         }
@@ -58,47 +70,50 @@ fn all_states() -> Vec<Acceptor<char>> {
     states
 }
 
-/// The expected reply to a `Prepare` that starts at slot `first`. Each vote starts a new page.
-fn expected_pages(acceptor: &Acceptor<char>, ballot: Ballot, first: Slot) -> Vec<Message<char>> {
-    let votes: Vec<_> = acceptor.votes.iter().filter(|(slot, _)| *slot >= first).collect();
+/// The expected reply to a `Prepare` that starts at `first_slot`. Each vote starts a new page, which is one `Promise`
+/// message.
+fn expected_pages(acceptor: &Acceptor<char>, ballot: Ballot, first_slot: Slot) -> Vec<Message<char>> {
+    let votes: Vec<_> = acceptor.votes.iter().filter(|(slot, _)| *slot >= first_slot).collect();
     let mut page_starts: Vec<Slot> = votes.iter().map(|(slot, _)| *slot).collect();
-    if page_starts.first() != Some(&first) {
-        page_starts.insert(0, first);
+    if page_starts.first() != Some(&first_slot) {
+        page_starts.insert(0, first_slot);
     }
 
-    let page = |(index, from): (usize, &Slot)| {
-        let accepted = votes.iter().find(|(slot, _)| slot == from).map(|(_, vote)| (*vote).clone());
+    let page = |(index, start): (usize, &Slot)| {
+        let accepted = votes.iter().find(|(slot, _)| slot == start).map(|(_, vote)| (*vote).clone());
         let until = page_starts.get(index + 1).map_or(Until::End, |next| Until::Next(*next));
-        Message::Promise { ballot, from: *from, until, chosen: acceptor.from, accepted }
+        Message::Promise { ballot, from: *start, until, chosen: acceptor.from, accepted }
     };
     page_starts.iter().enumerate().map(page).collect()
 }
 
 #[test]
 fn prepare_follows_the_rules_in_every_state() {
+    // How often each row of the table below has applied. Every row must apply at least once.
     let mut case_counts = [0; 5];
     for before in &all_states() {
         for ballot in BALLOTS {
-            for first in (0..4).map(Slot) {
+            for first_slot in (0..4).map(Slot) {
                 let mut after = before.clone();
-                let reply = receive(&mut after, Message::Prepare { ballot, from: first });
+                let reply = receive(&mut after, Message::Prepare { ballot, from: first_slot });
 
-                let promise = expected_pages(before, ballot, first);
+                let promise = expected_pages(before, ballot, first_slot);
                 let state_with_promise = Acceptor { promised: Some(ballot), ..before.clone() };
-                let no_reply = || (vec![], vec![], vec![]);
                 let (case, expected_reply, expected_state) = match before.promised {
-                    _ if before.mute => (0, no_reply(), before),
+                    _ if before.mute => (0, Reply::none(), before),
                     Some(promised) if ballot < promised => {
                         let refused = Message::Refused { ballot, promised, phase: Phase::Elect };
-                        (1, (vec![], vec![], vec![refused]), before)
+                        (1, Reply::refusal(refused), before)
                     }
-                    Some(promised) if ballot == promised && before.voted == Some(ballot) => (2, no_reply(), before),
-                    Some(promised) if ballot == promised => (3, (vec![], promise, vec![]), before),
-                    Some(_) | None => (4, (vec![Record::Promised(ballot)], promise, vec![]), &state_with_promise),
+                    Some(promised) if ballot == promised && before.voted == Some(ballot) => (2, Reply::none(), before),
+                    Some(promised) if ballot == promised => (3, Reply::after_sync(vec![], promise), before),
+                    Some(_) | None => {
+                        (4, Reply::after_sync(vec![Record::Promised(ballot)], promise), &state_with_promise)
+                    }
                 };
 
                 case_counts[case] += 1;
-                assert_eq!((reply, &after), (expected_reply, expected_state), "{before:?} {ballot} {first}");
+                assert_eq!((reply, &after), (expected_reply, expected_state), "{before:?} {ballot} {first_slot}");
             }
         }
     }
@@ -108,6 +123,7 @@ fn prepare_follows_the_rules_in_every_state() {
 
 #[test]
 fn accept_follows_the_rules_in_every_state() {
+    // How often each row of the table below has applied. Every row must apply at least once.
     let mut case_counts = [0; 6];
     let ballots_and_slots = || BALLOTS.into_iter().flat_map(|ballot| (0..4).map(move |slot| (ballot, Slot(slot))));
     let proposals =
@@ -121,17 +137,16 @@ fn accept_follows_the_rules_in_every_state() {
         let accepted = vec![Message::Accepted { ballot, slot }];
         let mut state_with_vote = Acceptor { promised: Some(ballot), voted: Some(ballot), ..before.clone() };
         state_with_vote.votes.insert(slot, vote.clone());
-        let no_reply = || (vec![], vec![], vec![]);
         let (case, expected_reply, expected_state) = match (before.promised, before.votes.get(slot)) {
-            _ if before.mute => (0, no_reply(), before),
-            _ if slot < before.from => (1, no_reply(), before),
+            _ if before.mute => (0, Reply::none(), before),
+            _ if slot < before.from => (1, Reply::none(), before),
             (Some(promised), _) if ballot < promised => {
                 let refused = Message::Refused { ballot, promised, phase: Phase::Decide };
-                (2, (vec![], vec![], vec![refused]), before)
+                (2, Reply::refusal(refused), before)
             }
-            (_, Some(previous)) if *previous == vote => (3, (vec![], accepted, vec![]), before),
-            (_, Some(previous)) if previous.ballot == ballot => (4, no_reply(), before),
-            _ => (5, (vec![Record::Accepted(slot, vote)], accepted, vec![]), &state_with_vote),
+            (_, Some(previous)) if *previous == vote => (3, Reply::after_sync(vec![], accepted), before),
+            (_, Some(previous)) if previous.ballot == ballot => (4, Reply::none(), before),
+            _ => (5, Reply::after_sync(vec![Record::Accepted(slot, vote)], accepted), &state_with_vote),
         };
 
         case_counts[case] += 1;
@@ -151,9 +166,10 @@ fn unbatch<T: Clone, I: Iterator<Item = T>>(item: &T, parts: Option<I>) -> Vec<T
 fn accept_all_matches_individual_accepts_in_every_state() {
     let mut batched_vote_count = 0;
     for (before, ballot) in all_states().iter().flat_map(|state| BALLOTS.map(|ballot| (state, ballot))) {
-        for first in (0..4).map(Slot) {
-            let proposals = Proposals::new(first, ballot, ['a', 'b'].map(Entry::Command)).unwrap();
+        for first_slot in (0..4).map(Slot) {
+            let proposals = Proposals::new(first_slot, ballot, ['a', 'b'].map(Entry::Command)).unwrap();
 
+            // Compute the expected result by voting on the proposals one at a time.
             let mut one_by_one = before.clone();
             let mut expected_effects = Effects::new();
             let mut has_voted = true;
@@ -162,9 +178,11 @@ fn accept_all_matches_individual_accepts_in_every_state() {
             }
             assert_eq!(before.clone().accept_all(SENDER, &proposals, &mut Effects::new()), has_voted);
 
+            // The batch must lead to the same state, and to the same records and messages once they are split up.
             let mut after = before.clone();
-            let (records, votes, refusals) = receive(&mut after, Message::AcceptAll { proposals, chosen: Slot(0) });
-            assert_eq!(after, one_by_one, "{before:?} {ballot} {first}");
+            let Reply { records, commitments: votes, refusals } =
+                receive(&mut after, Message::AcceptAll { proposals, chosen: Slot(0) });
+            assert_eq!(after, one_by_one, "{before:?} {ballot} {first_slot}");
 
             assert!(records.iter().flat_map(|record| unbatch(record, record.parts())).eq(expected_effects.records));
             let individual_votes = expected_effects.sends_after_sync.into_iter().map(|sent| sent.message);
@@ -172,11 +190,12 @@ fn accept_all_matches_individual_accepts_in_every_state() {
             assert!(refusals.into_iter().eq(expected_effects.sends.into_iter().take(1).map(|sent| sent.message)));
             batched_vote_count += usize::from(matches!(votes[..], [Message::AcceptedAll { .. }]));
 
+            // Its records must restore that state too.
             let mut restarted = before.clone();
             for record in records {
                 restarted.replay(record);
             }
-            assert_eq!(restarted, after, "{before:?} {ballot} {first}");
+            assert_eq!(restarted, after, "{before:?} {ballot} {first_slot}");
         }
     }
 
@@ -185,22 +204,22 @@ fn accept_all_matches_individual_accepts_in_every_state() {
 
 #[test]
 fn ignores_events_for_other_roles() {
-    let low = BALLOTS[0];
-    let high = BALLOTS[2];
+    let low_ballot = BALLOTS[0];
+    let high_ballot = BALLOTS[2];
     let slot = Slot(7);
     let messages = [
         Message::Probe { round: 1 },
-        Message::Willing { round: 1, promised: Some(high) },
+        Message::Willing { round: 1, promised: Some(high_ballot) },
         Message::Campaign,
-        Message::Promise { ballot: high, from: slot, until: Until::End, chosen: slot, accepted: None },
-        Message::Accepted { ballot: high, slot },
-        Message::Refused { ballot: low, promised: high, phase: Phase::Elect },
-        Message::Heartbeat { ballot: high, round: 1, chosen: slot, everywhere: slot },
-        Message::Alive { ballot: high, round: 1, learned: slot },
+        Message::Promise { ballot: high_ballot, from: slot, until: Until::End, chosen: slot, accepted: None },
+        Message::Accepted { ballot: high_ballot, slot },
+        Message::Refused { ballot: low_ballot, promised: high_ballot, phase: Phase::Elect },
+        Message::Heartbeat { ballot: high_ballot, round: 1, chosen: slot, everywhere: slot },
+        Message::Alive { ballot: high_ballot, round: 1, learned: slot },
         Message::Fetch { from: slot, partial: None },
         Message::Learn { slot, value: Entry::Noop },
         Message::Recall { life: 1 },
-        Message::Remind { life: 1, highest: Some(high) },
+        Message::Remind { life: 1, highest: Some(high_ballot) },
     ];
     let mut events = messages.map(|message| Event::Receive { from: SENDER, message }).to_vec();
     events.extend([Event::Start, Event::Timeout(Timer::Election)]);
@@ -209,8 +228,8 @@ fn ignores_events_for_other_roles() {
     assert_events_ignored(&all_states(), &events);
 }
 
-/// A proposer that follows up on each `Ask` receives every vote exactly once, in contiguous pages, with at most `PAGE`
-/// votes per reply.
+/// A proposer that sends another `Prepare` for each `Until::Ask` receives every vote exactly once, in contiguous pages,
+/// with at most `PAGE` votes per reply.
 #[test]
 fn long_reply_reports_every_vote_exactly_once() {
     for vote_count in [0, 1, PAGE - 1, PAGE, PAGE + 1, 2 * PAGE, 2 * PAGE + 1] {
@@ -225,15 +244,16 @@ fn long_reply_reports_every_vote_exactly_once() {
         let mut next_request = Some(Slot(0));
         let mut page_start = Slot(0);
         let mut reply_count = 0;
-        while let Some(first) = next_request.take() {
+        while let Some(first_slot) = next_request.take() {
             reply_count += 1;
-            let (_, pages, _) = receive(&mut acceptor, Message::Prepare { ballot: BALLOTS[2], from: first });
+            let prepare = Message::Prepare { ballot: BALLOTS[2], from: first_slot };
+            let pages = receive(&mut acceptor, prepare).commitments;
             assert!(pages.len() <= PAGE + 1, "{vote_count}: {} pages at once", pages.len());
 
             for (index, page) in pages.iter().enumerate() {
-                let Message::Promise { from, until, accepted, .. } = page else { panic!("{page:?}") };
-                assert_eq!(*from, page_start, "{vote_count}: a page begins at the end of the last page");
-                reported_slots.extend(accepted.iter().map(|_| *from));
+                let Message::Promise { from: start, until, accepted, .. } = page else { panic!("{page:?}") };
+                assert_eq!(*start, page_start, "{vote_count}: a page begins at the end of the last page");
+                reported_slots.extend(accepted.iter().map(|_| *start));
                 match until {
                     Until::Next(next) => page_start = *next,
                     Until::Ask(next) => {
@@ -258,9 +278,9 @@ fn forget_below_discards_only_votes_in_chosen_slots() {
             let mut after = before.clone();
             after.forget_below(slot);
 
-            let from = slot.max(before.from);
-            assert_eq!(after.from, from, "the first slot with votes never decreases");
-            assert!(after.votes.iter().eq(before.votes.iter().filter(|(slot, _)| *slot >= from)));
+            let first_kept_slot = slot.max(before.from);
+            assert_eq!(after.from, first_kept_slot, "the first slot with votes never decreases");
+            assert!(after.votes.iter().eq(before.votes.iter().filter(|(slot, _)| *slot >= first_kept_slot)));
             assert_eq!((after.promised, after.voted), (before.promised, before.voted), "a promise stays valid");
         }
     }
@@ -271,7 +291,7 @@ fn does_not_reply_after_data_loss_until_recovered() {
     for recalled_promise in [None, Some(BALLOTS[1])] {
         let mut acceptor = Acceptor::<char>::without_memory();
         let reply = receive(&mut acceptor, Message::Prepare { ballot: BALLOTS[2], from: Slot(0) });
-        assert!(reply == (vec![], vec![], vec![]) && acceptor.is_recovering());
+        assert!(reply == Reply::none() && acceptor.is_recovering());
 
         let mut out = Effects::new();
         acceptor.recall(recalled_promise, Slot(2), &mut out);
@@ -284,8 +304,8 @@ fn does_not_reply_after_data_loss_until_recovered() {
     }
 }
 
-/// Other nodes know what the acceptor promised before it lost its disk. That must not cause it to be stopped as a stale
-/// copy.
+/// Nodes compare summaries of their disks (`Past`) and stop any node that has started from a stale copy. Other nodes
+/// know what this acceptor promised before it lost its disk, but that must not cause it to be stopped.
 #[test]
 fn recovering_acceptor_does_not_look_like_a_stale_copy() {
     assert_eq!(Acceptor::<char>::without_memory().own_past(), Past::ALL);
@@ -294,16 +314,16 @@ fn recovering_acceptor_does_not_look_like_a_stale_copy() {
 
 #[test]
 fn replay_never_lowers_the_promise_or_restores_a_forgotten_vote() {
-    let low = Some(BALLOTS[0]);
-    let high = BALLOTS[2];
-    let records = [Record::Accepted(Slot(3), vote(high, 'a')), Record::Recalled(low, FIRST_OPEN_SLOT)];
+    let low_ballot = Some(BALLOTS[0]);
+    let high_ballot = BALLOTS[2];
+    let records = [Record::Accepted(Slot(3), vote(high_ballot, 'a')), Record::Recalled(low_ballot, FIRST_OPEN_SLOT)];
     let mut acceptor: Acceptor<char> = restore_from(records);
-    assert_eq!(acceptor.promised(), Some(high));
+    assert_eq!(acceptor.promised(), Some(high_ballot));
 
-    let reply = receive(&mut acceptor, Message::Prepare { ballot: high, from: Slot(0) });
-    assert_eq!(reply, (vec![], vec![], vec![]), "the acceptor has voted in this ballot");
+    let reply = receive(&mut acceptor, Message::Prepare { ballot: high_ballot, from: Slot(0) });
+    assert_eq!(reply, Reply::none(), "the acceptor has voted in this ballot");
 
-    acceptor.replay(Record::Accepted(Slot(0), vote(high, 'b')));
+    acceptor.replay(Record::Accepted(Slot(0), vote(high_ballot, 'b')));
     assert_eq!(acceptor.accepted(Slot(0)), None);
 }
 
@@ -312,7 +332,8 @@ fn memory_matches_the_promise_and_votes_in_every_state() {
     for state in all_states() {
         let Memory { promised, votes, .. } = state.memory();
         assert_eq!(state.promised(), promised);
-        assert!((0..4).map(Slot).filter_map(|slot| Some((slot, state.accepted(slot)?.clone()))).eq(votes), "{state:?}");
+        let stored_votes = (0..4).map(Slot).filter_map(|slot| Some((slot, state.accepted(slot)?.clone())));
+        assert!(stored_votes.eq(votes), "{state:?}");
     }
 }
 
@@ -341,8 +362,9 @@ fn tolerates_extreme_slots_and_ballots() {
     for slot in [Slot(u64::MAX), Slot(0), Slot(u64::MAX - 1)] {
         let value = Entry::Command('a');
         receive(&mut acceptor, Message::Accept { ballot: BALLOTS[0], slot, value, chosen: Slot(u64::MAX) });
-        let (_, pages, _) = receive(&mut acceptor, Message::Prepare { ballot: max_ballot, from: slot });
+        let pages = receive(&mut acceptor, Message::Prepare { ballot: max_ballot, from: slot }).commitments;
         assert!(pages.len() <= 3);
+        // Lower the promise so that the next proposal isn't refused.
         acceptor = Acceptor { promised: Some(BALLOTS[0]), ..acceptor };
     }
 

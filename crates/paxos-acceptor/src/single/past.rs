@@ -1,4 +1,5 @@
-//! What an acceptor knows about its own disk and the proposers' disks, for detecting stale copies: see [`Past`].
+//! Detection of stale disks. A [`Past`] summarises what a node has stored durably. Nodes compare these summaries to
+//! find one that has restarted from an old copy of its disk.
 
 use paxos_messages::{Ballot, Slot};
 use paxos_process::{NodeId, Past, Value};
@@ -6,16 +7,19 @@ use paxos_process::{NodeId, Past, Value};
 use super::Acceptor;
 
 impl<V: Value> Acceptor<V> {
-    /// This acceptor's promise, and whether it has voted in that ballot.
+    /// Summarises what this acceptor has stored: its promise, and whether it has voted in that ballot.
     #[must_use]
     pub fn own_past(&self) -> Past {
-        let voted = self.accepted.as_ref().map_or(Past::NONE, |vote| vote.ballot.as_voted(Slot::END));
-        self.promised.map_or(Past::NONE, Ballot::as_promised).merge(voted)
+        // Without a log, a vote counts as covering all slots.
+        let vote_summary = self.accepted.as_ref().map_or(Past::NONE, |vote| vote.ballot.as_voted(Slot::END));
+        self.promised.map_or(Past::NONE, Ballot::as_promised).merge(vote_summary)
     }
 
-    /// The highest ballot of `proposer` that this acceptor has stored.
+    /// Summarises what `proposer` must have stored: the highest of its ballots that this acceptor has promised or voted
+    /// in. A proposer records each ballot before it uses it.
     #[must_use]
     pub fn past_of(&self, proposer: NodeId) -> Past {
+        // The promise comes first, because it is never lower than the vote.
         let ballots = [self.promised, self.accepted.as_ref().map(|vote| vote.ballot)];
         ballots.into_iter().flatten().find(|ballot| ballot.node == proposer).map_or(Past::NONE, Ballot::as_opened)
     }

@@ -4,7 +4,9 @@
 use alloc::{vec, vec::Vec};
 
 use super::*;
-use crate::testing::{SENDER, assert_events_ignored, assert_records_restore_state, ballot, receive, restore_from};
+use crate::testing::{
+    Reply, SENDER, assert_events_ignored, assert_records_restore_state, ballot, receive, restore_from,
+};
 
 /// Four ballots cover every case: a message's ballot can be lower than, equal to or higher than the acceptor's promise
 /// and vote.
@@ -25,6 +27,7 @@ fn all_states() -> Vec<Acceptor<char>> {
 
 #[test]
 fn prepare_follows_the_rules_in_every_state() {
+    // How often each row of the table below has applied. Every row must apply at least once.
     let mut case_counts = [0; 4];
     for before in all_states() {
         for ballot in BALLOTS {
@@ -33,19 +36,19 @@ fn prepare_follows_the_rules_in_every_state() {
 
             let promise = vec![Message::Promise { ballot, accepted: before.accepted.clone() }];
             let has_voted = before.accepted.as_ref().is_some_and(|vote| vote.ballot == ballot);
-            let (case, expected_reply, expected_ballot) = match before.promised {
+            let (case, expected_reply, expected_promise) = match before.promised {
                 Some(promised) if ballot < promised => {
                     let refused = Message::Refused { ballot, promised, phase: Phase::Elect };
-                    (0, (vec![], vec![], vec![refused]), promised)
+                    (0, Reply::refusal(refused), promised)
                 }
-                Some(promised) if ballot == promised && has_voted => (1, (vec![], vec![], vec![]), promised),
-                Some(promised) if ballot == promised => (2, (vec![], promise, vec![]), promised),
-                Some(_) | None => (3, (vec![Record::Promised(ballot)], promise, vec![]), ballot),
+                Some(promised) if ballot == promised && has_voted => (1, Reply::none(), promised),
+                Some(promised) if ballot == promised => (2, Reply::after_sync(vec![], promise), promised),
+                Some(_) | None => (3, Reply::after_sync(vec![Record::Promised(ballot)], promise), ballot),
             };
 
             case_counts[case] += 1;
             assert_eq!(reply, expected_reply, "{before:?} {ballot}");
-            assert_eq!(after, Acceptor { promised: Some(expected_ballot), ..before.clone() });
+            assert_eq!(after, Acceptor { promised: Some(expected_promise), ..before.clone() });
         }
     }
 
@@ -54,6 +57,7 @@ fn prepare_follows_the_rules_in_every_state() {
 
 #[test]
 fn accept_follows_the_rules_in_every_state() {
+    // How often each row of the table below has applied. Every row must apply at least once.
     let mut case_counts = [0; 4];
     let votes = BALLOTS.into_iter().flat_map(|ballot| ['a', 'b'].map(|value| Vote { ballot, value }));
     for (before, vote) in votes.flat_map(|vote| all_states().into_iter().map(move |state| (state, vote.clone()))) {
@@ -66,11 +70,11 @@ fn accept_follows_the_rules_in_every_state() {
         let (case, expected_reply, expected_state) = match (before.promised, &before.accepted) {
             (Some(promised), _) if ballot < promised => {
                 let refused = Message::Refused { ballot, promised, phase: Phase::Decide };
-                (0, (vec![], vec![], vec![refused]), &before)
+                (0, Reply::refusal(refused), &before)
             }
-            (_, Some(previous)) if *previous == vote => (1, (vec![], accepted, vec![]), &before),
-            (_, Some(previous)) if previous.ballot == ballot => (2, (vec![], vec![], vec![]), &before),
-            _ => (3, (vec![Record::Accepted(vote)], accepted, vec![]), &state_with_vote),
+            (_, Some(previous)) if *previous == vote => (1, Reply::after_sync(vec![], accepted), &before),
+            (_, Some(previous)) if previous.ballot == ballot => (2, Reply::none(), &before),
+            _ => (3, Reply::after_sync(vec![Record::Accepted(vote)], accepted), &state_with_vote),
         };
 
         case_counts[case] += 1;
@@ -82,12 +86,12 @@ fn accept_follows_the_rules_in_every_state() {
 
 #[test]
 fn ignores_events_for_other_roles() {
-    let low = BALLOTS[0];
-    let high = BALLOTS[3];
+    let low_ballot = BALLOTS[0];
+    let high_ballot = BALLOTS[3];
     let messages = [
-        Message::Promise { ballot: high, accepted: None },
-        Message::Accepted { ballot: high, value: 'c' },
-        Message::Refused { ballot: low, promised: high, phase: Phase::Elect },
+        Message::Promise { ballot: high_ballot, accepted: None },
+        Message::Accepted { ballot: high_ballot, value: 'c' },
+        Message::Refused { ballot: low_ballot, promised: high_ballot, phase: Phase::Elect },
         Message::Learn { value: 'c' },
     ];
     let mut events = messages.map(|message| Event::Receive { from: SENDER, message }).to_vec();

@@ -1,5 +1,7 @@
-//! Catching up: fetches missing values from other nodes, one page at a time. A learner that detects loss uses
-//! `selective.rs` instead.
+//! Catching up: fetches missing values from other nodes, one *page* at a time. A page is the reply to one `Fetch`, and
+//! holds either up to [`PAGE`] values or up to [`PARTS`] parts of a snapshot.
+//!
+//! A learner that detects loss uses `selective.rs` to decide what to request. Both kinds receive snapshots here.
 
 use paxos_messages::{
     Slot,
@@ -15,8 +17,9 @@ use super::{Learner, PAGE, held::Held, transfers::is_opening_part};
 pub(super) struct Fetching {
     until: Slot,
     bytes: u64,
-    /// The progress at the last call of `fetch` or `fetch_again`.
+    /// The slots learned and snapshot bytes received as of the last call of `fetch` or `fetch_again`.
     progress: (Slot, u64),
+    /// The backoff that decides when the request is retried.
     patience: Patience,
 }
 
@@ -44,15 +47,16 @@ impl<V: Value> Learner<V> {
             return self.fetch_selectively(targets, out);
         }
 
-        let patience = self.fetching.take().map_or_else(Patience::default, |page| page.patience);
+        let backoff = self.fetching.take().map_or_else(Patience::default, |page| page.patience);
         if self.is_behind() && !targets.is_empty() {
             if self.log.cannot_resume_from(targets) {
                 self.log.discard_partial_snapshot(); // another node's copy of the snapshot may have different bytes
             }
 
+            // Nothing has been requested yet beyond what this node already has.
             let until = self.learned();
             let progress = self.progress();
-            self.fetching = Some(Fetching { until, bytes: progress.1, progress, patience });
+            self.fetching = Some(Fetching { until, bytes: progress.1, progress, patience: backoff });
             self.request_next_page(targets, out);
         }
     }
@@ -60,21 +64,23 @@ impl<V: Value> Learner<V> {
     /// Asks for the page after the values that this node has already requested.
     fn request_next_page(&mut self, targets: NodeSet, out: &mut Effects<V>) {
         let Some(page) = &mut self.fetching else { return };
+        // Tell the sender what this node already has: the start of a snapshot, or the next value that it knows.
         let next_known = self.open.first_chosen().filter(|next_known| *next_known > page.until);
-        let (from, held) = match self.log.partial_snapshot() {
+        let (first_slot, already_held) = match self.log.partial_snapshot() {
             Some((upto, _)) => (self.log.end, Held::Snapshot { upto, bytes: page.bytes }),
             None => (page.until, next_known.map_or(Held::Nothing, Held::Value)),
         };
 
         page.until = Slot(page.until.0.saturating_add(PAGE)).min(next_known.unwrap_or(Slot::END));
         page.bytes += PAGE_BYTES;
-        out.send(targets, Message::Fetch { from, partial: held.to_partial() });
+        out.send(targets, Message::Fetch { from: first_slot, partial: already_held.to_partial() });
     }
 
-    /// The end (exclusive) of the range of slots that this node would send in reply to a `Fetch` with these fields.
+    /// The end (exclusive) of the range of slots that this node would send in reply to a `Fetch` for `first_slot` with
+    /// this `partial` field.
     #[must_use]
-    pub fn page_end(&self, from: Slot, partial: Option<(Slot, u64)>) -> Slot {
-        self.log.page_end(from, partial)
+    pub fn page_end(&self, first_slot: Slot, partial: Option<(Slot, u64)>) -> Slot {
+        self.log.page_end(first_slot, partial)
     }
 
     /// Whether the reply to a [`fetch`](Self::fetch) is still incomplete.
@@ -83,7 +89,7 @@ impl<V: Value> Learner<V> {
         self.fetching.is_some() || !self.requests.source.is_empty()
     }
 
-    /// Asks the nodes in `targets` for missing values, unless the rest of a reply may still be in flight (see
+    /// Retries the fetch from the nodes in `targets`, unless the rest of a reply may still be in flight (see
     /// [`Patience`] for the timeout). Call this at regular intervals.
     pub fn fetch_again(&mut self, targets: NodeSet, out: &mut Effects<V>) {
         if self.requests.is_enabled {
@@ -97,30 +103,33 @@ impl<V: Value> Learner<V> {
         });
 
         if is_lost {
+            // During a snapshot transfer, try the current sender a few more times first.
             let targets = self.log.transfers.retry_sender().unwrap_or(targets);
             self.fetch(targets, out);
         }
     }
 
-    /// Asks `from` for the next page before the earlier ones have fully arrived, so that the link is never idle. Ends
-    /// the transfer once no values are missing.
+    /// Continues the transfer after a reply from node `from`. It requests the next page before the earlier ones have
+    /// fully arrived, so that the link is never idle, and ends the transfer once no values are missing.
     pub fn turn_page(&mut self, from: NodeId, out: &mut Effects<V>) {
         if self.requests.is_enabled {
             return self.on_reply(from, out);
         }
 
         let Some(page) = self.fetching else { return };
-        let (learned, bytes) = self.progress();
+        let (learned, received_bytes) = self.progress();
         let sender = NodeSet::only(from);
         if self.is_behind() && self.log.cannot_resume_from(sender) {
             return; // a late reply must not end a transfer from another node
         }
-        if !self.is_behind() || learned >= page.until || bytes >= page.bytes {
+        // If everything requested has arrived, start a new request or end the transfer.
+        if !self.is_behind() || learned >= page.until || received_bytes >= page.bytes {
             return self.fetch(sender, out);
         }
 
-        let needs_next_page = if bytes > 0 {
-            page.bytes - bytes <= PREFETCH_THRESHOLD_BYTES && page.bytes < self.log.incoming_size()
+        // Otherwise request more once little is left in flight, provided that there is more to fetch.
+        let needs_next_page = if received_bytes > 0 {
+            page.bytes - received_bytes <= PREFETCH_THRESHOLD_BYTES && page.bytes < self.log.incoming_size()
         } else {
             let is_next_value_known = self.open.first_chosen() == Some(page.until);
             page.until.0 - learned.0 <= PAGE / 2 && page.until < self.goal && !is_next_value_known
@@ -130,7 +139,8 @@ impl<V: Value> Learner<V> {
         }
     }
 
-    /// Handles one part of a snapshot, following the rules in `transfers.rs`.
+    /// Handles one part of a snapshot, following the numbered rules in `transfers.rs`. `make_record` wraps the part so
+    /// that it can be written to disk.
     pub(super) fn receive_part(
         &mut self,
         from: NodeId,
@@ -143,6 +153,7 @@ impl<V: Value> Learner<V> {
         }
 
         let sender = NodeSet::only(from);
+        // An *opening part* is a short first part that makes up a whole reply.
         let is_opening = is_opening_part(&part);
         // An empty opening part means that the sender can't continue, so the transfer has to start over (rule 2).
         if is_opening && part.part.is_empty() {

@@ -1,18 +1,18 @@
-//! Interprets the `partial` field of a `Fetch`.
+//! Interprets the `partial` field of a `Fetch`, the request with which a learner catches up on missing values. The
+//! field says what the requester already has.
 
 use paxos_messages::Slot;
 
 /// What the sender of a `Fetch` already has, so that the reply can omit it.
 #[derive(Clone, Copy)]
 pub(super) enum Held {
+    /// The requester has nothing that the reply could omit.
     Nothing,
-    /// The chosen value of this later slot, or a separate request for it. The reply stops just before it.
+    /// The requester has this later slot's chosen value, or has requested it separately. The reply stops just before
+    /// it.
     Value(Slot),
     /// The first `bytes` bytes of the snapshot that covers all slots below `upto`. The reply resumes after them.
-    Snapshot {
-        upto: Slot,
-        bytes: u64,
-    },
+    Snapshot { upto: Slot, bytes: u64 },
 }
 
 impl Held {

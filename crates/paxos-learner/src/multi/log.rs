@@ -2,8 +2,10 @@
 //!
 //! A slot can be removed once a snapshot of the application covers it. It is still *kept* for members that haven't
 //! learned it, but only while it is among the last `retain` slots, and no longer than `Snapshots` allows. Members that
-//! need older slots receive the snapshot instead. (Mutant M21 in `paxos-mutants` is a node that removes a slot as soon
-//! as it has executed the command.)
+//! need older slots receive the snapshot instead. (`paxos-mutants` demonstrates the bug of removing a slot as soon as
+//! its command is executed, under the name M21.)
+//!
+//! The log also replies to `Fetch` requests, one size-limited *page* at a time, and assembles incoming snapshots.
 
 use alloc::vec::Vec;
 
@@ -33,11 +35,13 @@ pub(super) struct Log<V> {
     incoming: Incoming,
     /// The slot after the last learned value.
     pub(super) end: Slot,
+    /// The snapshot transfers in progress, to and from this node.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(super) transfers: Transfers,
 }
 
 impl<V: Value> Log<V> {
+    /// Creates an empty log that keeps up to `retain` slots that a snapshot covers.
     pub(super) const fn new(retain: u64) -> Self {
         Self {
             first: Slot(0),
@@ -61,17 +65,18 @@ impl<V: Value> Log<V> {
         self.values.from(slot).map(|(slot, vote)| (slot, vote.value.clone()))
     }
 
-    /// Learns the proposed values below `end`, which are now chosen. `recorded` is true if they are already recorded.
+    /// Moves the values below `end`, which are now chosen, from `proposed` into the log and delivers them. Also writes
+    /// a record for each of them unless `is_recorded` is true.
     pub(super) fn learn(
         &mut self,
         end: Slot,
-        recorded: bool,
+        is_recorded: bool,
         proposed: &mut SharedSlots<Vote<Entry<V>>>,
         out: &mut Effects<V>,
     ) {
         proposed.move_below(end, &mut self.values, |first, votes| {
             let values = || first.and_later().zip(votes.iter().map(|vote| vote.value.clone()));
-            if !recorded {
+            if !is_recorded {
                 out.records.extend(values().map(|(slot, value)| Record::Learned(slot, value)));
             }
             out.outputs.extend(values().map(|(slot, value)| Output::Chosen { slot, value }));
@@ -106,6 +111,7 @@ impl<V: Value> Log<V> {
         }
     }
 
+    /// Notes that all members have learned the slots below `slot`, and removes those that are no longer needed.
     pub(super) fn note_learned_by_all(&mut self, slot: Slot) {
         if slot > self.everywhere {
             self.everywhere = slot;
@@ -120,13 +126,14 @@ impl<V: Value> Log<V> {
         let snapshot_end = self.snapshot_end();
         // A member that has lost its disk may need slots that it had learned before.
         let keep_from = self.everywhere.max(Slot(self.end.0.saturating_sub(self.retain)));
+        // `floor` also keeps the slots that a node is currently fetching. Slots beyond the snapshot always stay.
         self.first = self.first.max(snapshot_end.min(self.snapshots.floor(keep_from)));
         self.values.forget_below(self.first);
         self.check_invariants();
     }
 
-    /// Every function that adds or removes a value ends with this check that the values extend from `first` to `end`
-    /// and that the snapshot covers all earlier slots.
+    /// Checks that the values extend from `first` to `end` and that the snapshot covers all earlier slots. Every
+    /// function that adds or removes a value ends with this check.
     fn check_invariants(&self) {
         let is_stored = |slot| slot >= self.end || self.values.get(slot).is_some();
         let last = Slot(self.end.0.saturating_sub(1));
@@ -140,13 +147,14 @@ impl<V: Value> Log<V> {
     pub(super) fn send_page(
         &mut self,
         receiver: NodeId,
-        from: Slot,
+        first_slot: Slot,
         partial: Option<(Slot, u64)>,
         make_message: impl Fn(SnapshotPart) -> Message<V>,
         out: &mut Effects<V>,
     ) {
         let to = NodeSet::only(receiver);
-        if from < self.first
+        if first_slot < self.first
+            // A transfer may have to start with a single short part: see `transfers.rs`.
             && let Some((upto, state, offset)) = self.snapshots.select(partial)
         {
             match self.transfers.opening_part(receiver, upto, state, offset) {
@@ -155,26 +163,29 @@ impl<V: Value> Log<V> {
                     for part in next_parts(upto, state, offset) {
                         out.send(to, make_message(part));
                     }
+                    // Note that a node is receiving this snapshot.
                 }
             }
             return self.snapshots.read(upto);
+            // Note which slots a node is receiving, so that they aren't removed.
         }
 
-        self.snapshots.read_log(from);
-        for slot in (from.0..self.page_end(from, partial).0).map(Slot) {
+        self.snapshots.read_log(first_slot);
+        for slot in (first_slot.0..self.page_end(first_slot, partial).0).map(Slot) {
             if let Some(value) = self.value(slot) {
                 out.send(to, Message::Learn { slot, value: value.clone() });
             }
         }
     }
 
-    /// The slot after the page of values that starts at `from`.
-    pub(super) fn page_end(&self, from: Slot, partial: Option<(Slot, u64)>) -> Slot {
+    /// The slot after the page of values that starts at `first_slot`. The page ends with the log, after [`PAGE`] slots,
+    /// or at a value that the requester already has, whichever comes first.
+    pub(super) fn page_end(&self, first_slot: Slot, partial: Option<(Slot, u64)>) -> Slot {
         let end = match Held::from_partial(partial) {
             Held::Value(slot) => slot,
             Held::Nothing | Held::Snapshot { .. } => Slot::END,
         };
-        self.end.min(end).min(Slot(from.0.saturating_add(PAGE)))
+        self.end.min(end).min(Slot(first_slot.0.saturating_add(PAGE)))
     }
 
     /// The slot of the snapshot that is being received, and the number of bytes that have arrived.

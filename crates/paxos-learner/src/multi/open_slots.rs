@@ -1,7 +1,8 @@
-//! The slots that haven't been learned yet, with their votes and the leader's report of how much of the log is chosen.
+//! The *open* slots, which haven't been learned yet, with their votes and the leader's *mark*: its report that all
+//! slots below a given one are chosen.
 //!
-//! The rule for counting votes is in `tally.rs`. Consecutive slots share a tally as long as their messages are batched
-//! together, and this module splits the tally when a message concerns only some of them.
+//! A *tally* counts the votes in a slot, by the rule in `tally.rs`. Consecutive slots share a tally as long as their
+//! messages are batched together, and this module splits the tally when a message concerns only some of them.
 
 use core::ops::Range;
 
@@ -35,6 +36,7 @@ impl OpenSlots {
         match &mut self.mark {
             Some((mark_ballot, mark_end)) if *mark_ballot == ballot => *mark_end = upto.max(*mark_end),
             Some((mark_ballot, _)) if ballot < *mark_ballot => {} // the leader of a higher ballot has the newer report
+            // A mark at slot 0 confirms nothing.
             Some(_) | None if upto == Slot(0) => {}
             Some(_) | None => {
                 self.confirm(); // the new mark replaces the old one
@@ -43,7 +45,7 @@ impl OpenSlots {
         }
     }
 
-    /// Returns the slot below which the mark confirms this tally's values.
+    /// Returns the slot below which the mark confirms this tally's values, or slot 0 if it confirms none of them.
     fn marked(mark: Option<(Ballot, Slot)>, tally: &Tally) -> Slot {
         match mark {
             Some((leader, upto)) if leader == tally.ballot && tally.known => upto,
@@ -51,7 +53,7 @@ impl OpenSlots {
         }
     }
 
-    /// Applies the mark to all tallies.
+    /// Marks every tally that the mark confirms as chosen.
     fn confirm(&mut self) {
         let Some((_, upto)) = self.mark else { return };
         self.cut(upto);
@@ -60,18 +62,18 @@ impl OpenSlots {
         }
     }
 
-    /// Adds proposals, and calls `store_values` for the slots whose values this node needs. `voted` is true if the
-    /// local acceptor has already recorded them.
+    /// Adds proposals, and calls `store_values` for the slots whose values this node needs. `is_recorded` is true if
+    /// the local acceptor has already recorded them.
     pub(super) fn add_proposals(
         &mut self,
         slots: Range<Slot>,
         ballot: Ballot,
-        voted: bool,
+        is_recorded: bool,
         quorums: &Quorums,
         mut store_values: impl FnMut(Range<Slot>),
     ) {
         self.change(slots, ballot, |first, tally| {
-            if tally.on_accept(ballot, voted, quorums) {
+            if tally.on_accept(ballot, is_recorded, quorums) {
                 store_values(first..tally.end);
             }
         });
@@ -81,7 +83,7 @@ impl OpenSlots {
     /// value is known, because they may still hold a value from a lower ballot.
     pub(super) fn count_votes(
         &mut self,
-        from: NodeId,
+        voter: NodeId,
         slots: Range<Slot>,
         ballot: Ballot,
         quorums: &Quorums,
@@ -91,7 +93,7 @@ impl OpenSlots {
             if !tally.known {
                 forget_values(first..tally.end);
             }
-            tally.on_accepted(from, ballot, quorums);
+            tally.on_accepted(voter, ballot, quorums);
         });
     }
 
@@ -128,6 +130,7 @@ impl OpenSlots {
             }
         }
 
+        // Slow path: align the tallies with the range, and apply the mark before a higher ballot can reset them.
         self.divide(slots.clone(), ballot);
         let mark = self.mark;
         for (first, tally) in self.tallies.range_mut(slots) {

@@ -1,4 +1,4 @@
-//! The nodes whose messages a learner handles.
+//! The nodes whose messages a learner handles: the acceptors, plus any *peers* that have only a proposer or a learner.
 
 use core::hash::{Hash, Hasher};
 
@@ -31,7 +31,8 @@ impl<V: Value> Learner<V> {
     }
 }
 
-/// Leaves the hash unchanged, because the peers never change and saved searches contain hashes of learners.
+/// Hashes nothing. The peers never change, and the model checker's saved searches contain hashes of learners, which
+/// must stay valid.
 impl Hash for Peers {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }

@@ -1,6 +1,8 @@
-//! The bookkeeping for `selective.rs`: what a learner has requested, and what it requests next.
+//! The bookkeeping for a learner that catches up with loss detection (`selective.rs`): what it has requested, and what
+//! it requests next.
 //!
-//! The learner fetches numbered *items*. These are slots or, while it receives a snapshot, the snapshot's parts.
+//! The learner fetches numbered *items*. These are slots or, while it receives a snapshot, the snapshot's parts. A
+//! *page* is the reply to one `Fetch`: up to [`PAGE`] slots or [`PARTS`] parts.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::hash::{Hash, Hasher};
@@ -18,7 +20,7 @@ use super::{PAGE, held::Held};
 pub(super) struct Requests {
     /// Whether the learner detects loss. If not, the other fields are unused.
     pub(super) is_enabled: bool,
-    /// The nodes that the learner is asking.
+    /// The nodes from which the learner is fetching.
     pub(super) source: NodeSet,
     /// A leader whose proposals appear to be queued on a slow link, and for how many more intervals to assume so.
     lagging_leader: Option<(NodeId, u8)>,
@@ -26,6 +28,7 @@ pub(super) struct Requests {
     layout: Option<Layout>,
     /// The first item that hasn't been considered for a request yet.
     next_item: u64,
+    /// The items that have been requested but haven't arrived.
     outstanding: Outstanding,
     /// The items to request in this step.
     unsent: BTreeSet<u64>,
@@ -58,13 +61,13 @@ impl Requests {
         }
     }
 
-    /// Forgets all requests.
+    /// Forgets all requests, but keeps the source and the lagging leader.
     pub(super) fn clear(&mut self) {
         *self = Self { source: self.source, lagging_leader: self.lagging_leader, ..Self::new(self.is_enabled) };
     }
 
-    /// Called when `leader`'s proposal for `slot` arrives. It is late if the slots below `goal`, which another node
-    /// has reported as chosen, include it.
+    /// Notes that `leader` is lagging if its proposal for `slot` is late, which means that another node has already
+    /// reported the slot as chosen. All slots below `goal` have been reported.
     #[inline]
     pub(super) fn on_proposal(&mut self, leader: NodeId, slot: Slot, goal: Slot) {
         if self.is_enabled && slot < goal {
@@ -82,8 +85,8 @@ impl Requests {
         !self.outstanding.is_empty()
     }
 
-    /// Brings the requests up to date with the learner's log, which ends at `learned`. `partial` and `total` describe
-    /// the snapshot that the learner is receiving, if any.
+    /// Brings the requests up to date with the learner's log, which ends at `learned`. If the learner is receiving a
+    /// snapshot, `partial` holds its slot and the bytes received so far, and `total` is its size.
     pub(super) fn sync_with_log(&mut self, learned: Slot, partial: Option<(Slot, u64)>, total: u64) {
         let layout = partial.map(|(upto, bytes)| Layout { upto, total, base_offset: bytes % PART_BYTES });
         let needed_item = partial.map_or(learned.0, |(_, bytes)| bytes / PART_BYTES);
@@ -104,6 +107,7 @@ impl Requests {
         if self.layout.is_none() && self.outstanding.contains(slot.0) {
             self.outstanding.arrived(slot.0);
         } else if self.is_waiting() {
+            // The value wasn't requested, but it shows that the link isn't silent.
             self.outstanding.heard();
         }
     }
@@ -175,18 +179,20 @@ impl Requests {
         self.unsent.insert(slot.0);
     }
 
-    /// Returns the fields of the next `Fetch` to send, and records its items as sent. `was_idle` is true if no items
-    /// were outstanding before this step.
+    /// Returns the `from` and `partial` fields of the next `Fetch` to send, and records its items as sent. `was_idle`
+    /// is true if no items were outstanding before this step.
     pub(super) fn next_fetch(&mut self, learned: Slot, was_idle: bool) -> Option<(Slot, Option<(Slot, u64)>)> {
+        // Add the items that are due for a retry.
         while let Some(item) = self.outstanding.pop_due() {
             self.unsent.insert(item);
         }
 
         if let Some(layout) = self.layout {
-            let bytes = layout.base_offset + self.next_page_of_parts(layout)? * PART_BYTES;
-            return Some((learned, Held::Snapshot { upto: layout.upto, bytes }.to_partial()));
+            let offset = layout.base_offset + self.next_page_of_parts(layout)? * PART_BYTES;
+            return Some((learned, Held::Snapshot { upto: layout.upto, bytes: offset }.to_partial()));
         }
 
+        // One `Fetch` covers a run of consecutive slots.
         let first = *self.unsent.first()?;
         let mut end = first;
         while self.unsent.remove(&end) {
@@ -204,6 +210,7 @@ impl Requests {
     fn next_page_of_parts(&mut self, layout: Layout) -> Option<u64> {
         let has_capacity =
             self.outstanding.items().len() + PARTS <= MAX_PARTS_IN_FLIGHT && self.early_parts.len() < MAX_EARLY_PARTS;
+        // Lost parts come first. New ones are requested only within the limits.
         let first = match self.unsent.first() {
             Some(lost_item) => *lost_item,
             None if has_capacity && self.next_item < layout.item_count() => self.next_item,
@@ -223,12 +230,14 @@ impl Requests {
 }
 
 impl Layout {
+    /// The number of parts, not counting the short first one.
     const fn item_count(self) -> u64 {
         (self.total - self.base_offset).div_ceil(PART_BYTES)
     }
 }
 
-/// Hashes nothing unless the learner is fetching, because saved searches contain hashes of learners.
+/// Hashes nothing unless the learner is fetching, so that the hashes of learners in the model checker's saved searches
+/// stay valid.
 impl Hash for Requests {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if *self != Self::new(self.is_enabled) {

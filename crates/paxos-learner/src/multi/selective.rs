@@ -21,8 +21,8 @@ impl<V: Value> Learner<V> {
         self
     }
 
-    /// Starts requesting the missing values from `targets`, unless the learner is already waiting for one of those
-    /// nodes.
+    /// Starts requesting the missing values from `targets`. If these include the current *source*, the nodes from which
+    /// the learner is already fetching, it only retries the lost requests.
     pub(super) fn fetch_selectively(&mut self, targets: NodeSet, out: &mut Effects<V>) {
         if self.requests.source.is_subset(targets) {
             self.retry_lost(targets, out);
@@ -60,7 +60,7 @@ impl<V: Value> Learner<V> {
         self.send_requests(out);
     }
 
-    /// Called before the learner handles a `Learn` for `slot`.
+    /// Notes that node `from` has sent the value of `slot`. Call this before the learner handles the `Learn`.
     pub(super) fn note_value_received(&mut self, from: NodeId, slot: Slot) {
         // A node that sends the value needed next still has the log, so it won't send the rest of a snapshot.
         if slot == self.learned() && self.requests.source.contains(from) {
@@ -69,7 +69,8 @@ impl<V: Value> Learner<V> {
         self.requests.on_value(slot);
     }
 
-    /// Handles a part from a node that may continue the transfer, and any later parts that have arrived before it.
+    /// Handles a snapshot part from a node that may continue the transfer, and any later parts that have arrived before
+    /// it.
     pub(super) fn on_part(
         &mut self,
         from: NodeId,
@@ -77,6 +78,7 @@ impl<V: Value> Learner<V> {
         make_record: impl Fn(SnapshotPart) -> Record<V>,
         out: &mut Effects<V>,
     ) {
+        // A first part starts the transfer and fixes its sender. Any other part is buffered until it is next in line.
         let is_first = part.offset == 0 && part.upto > self.learned();
         let has_more_parts = !is_opening_part(&part);
         if is_first {
@@ -89,11 +91,13 @@ impl<V: Value> Learner<V> {
             self.requests.on_part(&part);
         }
 
+        // Add the buffered parts that follow on from the bytes received so far.
         while let Some(next_part) = self.requests.take_early_part(self.progress().1) {
             self.add_snapshot_part(next_part, &make_record, out);
         }
         self.log.transfers.set_sender(self.log.partial_snapshot().map(|_| from));
 
+        // A full-size first part is followed by the rest of its reply, which needn't be requested.
         if is_first && has_more_parts {
             self.sync_requests_with_log();
             self.requests.expect_first_page();
@@ -127,11 +131,12 @@ impl<V: Value> Learner<V> {
             }
         }
 
-        while let Some((from, partial)) = self.requests.next_fetch(self.learned(), was_idle) {
-            out.send(self.requests.source, Message::Fetch { from, partial });
+        while let Some((first_slot, partial)) = self.requests.next_fetch(self.learned(), was_idle) {
+            out.send(self.requests.source, Message::Fetch { from: first_slot, partial });
         }
     }
 
+    /// Tells the request bookkeeping how far the log and any incoming snapshot have got.
     fn sync_requests_with_log(&mut self) {
         self.requests.sync_with_log(self.learned(), self.log.partial_snapshot(), self.log.incoming_size());
     }

@@ -28,6 +28,7 @@ pub(super) struct Tally {
 }
 
 impl Tally {
+    /// Creates a tally without a proposal or any votes.
     pub(super) const fn new(ballot: Ballot, end: Slot) -> Self {
         Self { end, ballot, known: false, voters: NodeSet::EMPTY, chosen: false, recorded: false }
     }
@@ -41,13 +42,14 @@ impl Tally {
         }
     }
 
-    /// Handles a proposal from the leader of `ballot`. Returns whether the learner must keep its value.
+    /// Handles a proposal from the leader of `ballot`. `is_recorded` is true if the value is already on this node's
+    /// disk. Returns whether the learner must keep the value.
     #[inline]
-    pub(super) fn on_accept(&mut self, ballot: Ballot, recorded: bool, quorums: &Quorums) -> bool {
+    pub(super) fn on_accept(&mut self, ballot: Ballot, is_recorded: bool, quorums: &Quorums) -> bool {
         let is_needed = !self.chosen && self.ballot == ballot;
         if is_needed {
             self.known = true;
-            self.recorded = recorded;
+            self.recorded = is_recorded;
             self.check_quorum(quorums);
         }
         is_needed
@@ -55,9 +57,9 @@ impl Tally {
 
     /// Counts an acceptor's vote in `ballot`. The voters are a set, so a duplicate vote counts only once.
     #[inline]
-    pub(super) fn on_accepted(&mut self, from: NodeId, ballot: Ballot, quorums: &Quorums) {
+    pub(super) fn on_accepted(&mut self, voter: NodeId, ballot: Ballot, quorums: &Quorums) {
         if self.ballot == ballot {
-            self.voters.insert(from);
+            self.voters.insert(voter);
             self.check_quorum(quorums);
         }
     }

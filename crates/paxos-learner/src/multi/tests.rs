@@ -1,5 +1,7 @@
 //! Tests for the Multi-Paxos learner, and the fixtures that its test modules share. The main test compares all short
 //! sequences of messages against a second implementation of the rules.
+//!
+//! A *mark* is the leader's report, in a heartbeat or proposal, that all slots below a given one are chosen.
 
 mod batched;
 mod catching_up;
@@ -15,7 +17,8 @@ use rand::{RngExt, SeedableRng};
 use super::*;
 use crate::testing::{BALLOTS, ballot, receive, step};
 
-const ME: NodeId = NodeId(2);
+/// The node of the learner under test.
+const LEARNER_ID: NodeId = NodeId(2);
 const LEADER: NodeId = NodeId(1);
 
 const fn command(value: u64) -> Entry<u64> {
@@ -26,6 +29,7 @@ fn quorums() -> Quorums {
     Quorums::majority(NodeSet::first(3)).unwrap()
 }
 
+/// A learner in a three-node cluster that keeps no slots once a snapshot covers them.
 fn new_learner() -> Learner<u64> {
     Learner::new(quorums(), 0)
 }
@@ -59,6 +63,7 @@ fn restore(records: impl IntoIterator<Item = Record<u64>>) -> Learner<u64> {
     learner
 }
 
+/// The value of each learned slot, or `None` where a snapshot has replaced it.
 fn learned_values(learner: &Learner<u64>) -> Vec<Option<Entry<u64>>> {
     (0..learner.learned().0).map(|slot| learner.chosen(Slot(slot)).cloned()).collect()
 }
@@ -70,15 +75,18 @@ fn redelivered_outputs(learner: &Learner<u64>) -> Vec<Output<u64>> {
     out.outputs
 }
 
+/// The part that starts at `offset` in a snapshot of `total` bytes, which covers the slots below `upto`.
 fn snapshot_part(upto: Slot, total: u64, offset: u64, bytes: &[u8]) -> SnapshotPart {
     SnapshotPart { upto, total, offset, part: bytes.into() }
 }
 
+/// A heartbeat with the mark `chosen`.
 const fn heartbeat(ballot: Ballot, chosen: Slot) -> Message<u64> {
     Message::Heartbeat { ballot, round: 0, chosen, everywhere: Slot(0) }
 }
 
-/// Proposals, votes and marks for two slots in two ballots. The second ballot proposes different values.
+/// Proposals, votes and marks for two slots in two ballots, each with its sender. The second ballot proposes different
+/// values, and voter 9 isn't a member.
 fn possible_messages() -> Vec<(NodeId, Message<u64>)> {
     let mut messages = Vec::new();
     for ballot in BALLOTS {
@@ -119,15 +127,16 @@ fn a_learner_learns_only_chosen_values_in_slot_order() {
     let mut unconfirmed_mark_cases = 0;
     let mut exact_cases = 0;
 
-    for number in 0..count.pow(4) {
+    for sequence in 0..count.pow(4) {
         let mut learner = new_learner();
         let mut outputs = Vec::new();
-        // The digits of `number`, in base `count`, select four messages.
-        let received = [0, 1, 2, 3].map(|position| &messages[number / count.pow(position) % count]);
+        // The digits of `sequence`, in base `count`, select four messages.
+        let received = [0, 1, 2, 3].map(|position| &messages[sequence / count.pow(position) % count]);
         for (from, message) in received {
             outputs.extend(receive(&mut learner, *from, message.clone()).outputs);
         }
 
+        // Every delivered value must be confirmed, and delivered in order.
         for (slot, output) in (0..).map(Slot).zip(&outputs) {
             let Output::Chosen { slot: output_slot, value } = output else { panic!("{output:?}") };
             assert_eq!(*output_slot, slot, "slot order, without gaps and repetitions: {received:?}");
@@ -135,6 +144,7 @@ fn a_learner_learns_only_chosen_values_in_slot_order() {
         }
         assert_eq!(learner.learned().0, outputs.len() as u64);
 
+        // The learner is behind if and only if a mark lies beyond what it has learned.
         let marks_missing_slot = |message: &Message<u64>| match message {
             Message::Heartbeat { chosen, .. } => *chosen > learner.learned(),
             _ => false,
@@ -340,12 +350,12 @@ fn a_learner_survives_extreme_values_in_messages() {
         }
     }
 
-    // Try every sequence of three of these messages.
+    // Try every sequence of three of these messages. The digits of `sequence`, in base `count`, select them.
     let count = messages.len();
-    for number in 0..count.pow(3) {
+    for sequence in 0..count.pow(3) {
         let mut learner = new_learner();
         for position in 0..3_u32 {
-            let message = messages[number / count.pow(position) % count].clone();
+            let message = messages[sequence / count.pow(position) % count].clone();
             let out = receive(&mut learner, LEADER, message);
             assert!(out.sends.len() <= PAGE as usize && out.outputs.len() <= 4);
         }
@@ -363,17 +373,17 @@ fn a_learner_survives_extreme_values_in_messages() {
 fn a_learner_knows_the_voters_of_the_highest_ballot() {
     let mut learner = new_learner();
     let [low, high] = BALLOTS;
-    let higher = ballot(3, 1);
+    let highest = ballot(3, 1);
     receive(&mut learner, LEADER, Message::Accept { ballot: high, slot: Slot(0), value: command(1), chosen: Slot(0) });
 
-    // `expected` is the voter in each of the three ballots, or 0 if there is none.
-    for (voter, ballot, expected) in [(3, high, (0, 3, 0)), (1, low, (0, 3, 0)), (1, higher, (0, 0, 1))] {
+    // `expected` holds the voter in `low`, `high` and `highest`, or 0 if there is none.
+    for (voter, ballot, expected) in [(3, high, (0, 3, 0)), (1, low, (0, 3, 0)), (1, highest, (0, 0, 1))] {
         receive(&mut learner, NodeId(voter), Message::Accepted { ballot, slot: Slot(0) });
         let voter_in = |ballot| learner.voters(Slot(0), Some(ballot)).iter().next().map_or(0, |node| node.0);
-        assert_eq!((voter_in(low), voter_in(high), voter_in(higher)), expected, "n{voter} in {ballot}");
+        assert_eq!((voter_in(low), voter_in(high), voter_in(highest)), expected, "n{voter} in {ballot}");
     }
 
-    assert_eq!(learner.voters(Slot(0), None).union(learner.voters(Slot(1), Some(higher))), NodeSet::EMPTY);
+    assert_eq!(learner.voters(Slot(0), None).union(learner.voters(Slot(1), Some(highest))), NodeSet::EMPTY);
 }
 
 /// A mark is recorded only once, and only up to the last learned slot.
@@ -394,7 +404,8 @@ fn a_learner_records_a_mark_once() {
     );
 }
 
-/// This ballot's leader may have proposed a losing value in a slot that it hasn't marked.
+/// The recorded mark stops where the received one does, even if the learner knows later slots. This ballot's leader may
+/// have proposed a losing value in a slot that it hasn't marked.
 #[test]
 fn a_recorded_mark_never_exceeds_the_received_one() {
     let out = receive(&mut learner_with_slots(3), LEADER, heartbeat(BALLOTS[0], Slot(1)));
@@ -405,9 +416,11 @@ fn a_recorded_mark_never_exceeds_the_received_one() {
 fn a_learner_records_a_value_unless_its_acceptor_already_has() {
     let record = Record::Learned(Slot(0), command(0));
     let mut learner = new_learner();
+    // The last argument says that the local acceptor has recorded the value in its vote.
     learner.proposal(Slot(0), BALLOTS[0], command(0), true);
     assert!(!receive(&mut learner, LEADER, heartbeat(BALLOTS[0], Slot(1))).records.contains(&record));
 
+    // Here the acceptor has voted for a different value from the chosen one.
     let mut learner = new_learner();
     learner.proposal(Slot(0), BALLOTS[0], command(9), true);
     let out = receive(&mut learner, LEADER, Message::Learn { slot: Slot(0), value: command(0) });

@@ -1,4 +1,5 @@
-//! Prevents parts of two different snapshots from being mixed.
+//! Prevents parts of two different snapshots from being mixed during a transfer. A snapshot is sent in parts of up to
+//! [`PART`] bytes.
 //!
 //! Two snapshots of the same slot can have the same state and size but different bytes, such as two encodings of a hash
 //! map. A part doesn't identify which of them it belongs to. Unless the application declares that its snapshots are
@@ -33,6 +34,7 @@ pub(super) struct Transfers {
 }
 
 impl Transfers {
+    /// The initial state, with no transfers.
     pub(super) const NONE: Self = Self { snapshots_are_equal: false, sender: None, started: BTreeMap::new() };
 
     /// Rule 1: whether one of `nodes` may continue the transfer in progress.
@@ -53,21 +55,29 @@ impl Transfers {
         Some(NodeSet::only(*sender))
     }
 
-    /// Rules 2 and 3. If `to` can't be sent full-size parts of this snapshot starting at `offset`, returns the single
-    /// part to send instead.
-    pub(super) fn opening_part(&mut self, to: NodeId, upto: Slot, state: &Bytes, offset: u64) -> Option<SnapshotPart> {
+    /// Applies rules 2 and 3. Returns `None` if `receiver` can be sent full-size parts of this snapshot starting at
+    /// `offset`. Otherwise returns the *opening part* to send instead, which is a short or empty first part.
+    pub(super) fn opening_part(
+        &mut self,
+        receiver: NodeId,
+        upto: Slot,
+        state: &Bytes,
+        offset: u64,
+    ) -> Option<SnapshotPart> {
         if self.snapshots_are_equal || state.len() <= PART {
             return None;
         }
 
-        let sent_length = self.started.get(&to).filter(|(slot, _)| *slot == upto).map(|(_, length)| *length);
+        let sent_length = self.started.get(&receiver).filter(|(slot, _)| *slot == upto).map(|(_, length)| *length);
         let length = match sent_length {
+            // The offset lines up with the first part that this node sent, so the transfer continues.
             Some(length) if offset % PART as u64 == length as u64 => return None,
-            _ if offset != 0 => 0, // rule 2
+            _ if offset != 0 => 0, // rule 2: an empty part makes the receiver start over
+            // The receiver is starting from the beginning, so send or resend the first part (rule 3).
             Some(length) => length,
             None => {
                 let length = first_length(state);
-                self.started.insert(to, (upto, length));
+                self.started.insert(receiver, (upto, length));
                 length
             }
         };
@@ -79,18 +89,22 @@ impl Transfers {
 /// multiplicative hashing.
 fn first_length(state: &Bytes) -> usize {
     let mix = |hash: u64, word: u64| (hash.rotate_left(29) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    let (words, rest) = state.as_slice().as_chunks();
+    // Hash the snapshot eight bytes at a time, followed by the remaining bytes.
+    let (words, remaining_bytes) = state.as_slice().as_chunks();
     let words = words.iter().map(|word| u64::from_le_bytes(*word));
-    let hash = words.chain(rest.iter().map(|byte| u64::from(*byte))).fold(1, mix);
+    let hash = words.chain(remaining_bytes.iter().map(|byte| u64::from(*byte))).fold(1, mix);
+    // Use the upper half of the hash, which the multiplication mixes best.
     1 + (hash >> 32) as usize % (PART - 1)
 }
 
-/// Whether this part is the entire reply to a request, under rule 2 or 3.
+/// Whether this is an opening part: a short or empty first part that is the entire reply to a request, under rule 2 or
+/// 3.
 pub(super) fn is_opening_part(part: &SnapshotPart) -> bool {
     part.offset == 0 && part.part.len() < PART && part.total > PART as u64
 }
 
-/// Leaves the hash unchanged unless there is a multi-part transfer, because saved searches contain hashes of learners.
+/// Hashes nothing unless there is a multi-part transfer, so that the hashes of learners in the model checker's saved
+/// searches stay valid.
 impl Hash for Transfers {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if self.sender.is_some() || !self.started.is_empty() {

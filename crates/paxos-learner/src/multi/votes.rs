@@ -1,4 +1,5 @@
-//! How a learner works out which values are chosen from proposals, votes and the leader's mark.
+//! How a learner works out which values are chosen from proposals, votes and the leader's *mark*, which is its report
+//! that all slots below a given one are chosen.
 
 use core::ops::Range;
 
@@ -12,13 +13,14 @@ use paxos_quorums::Quorums;
 use super::Learner;
 
 impl<V: Value> Learner<V> {
-    /// Adds a proposal. If `voted` is true, the acceptor on this node has already recorded the value in its vote.
-    pub fn proposal(&mut self, slot: Slot, ballot: Ballot, value: Entry<V>, voted: bool) {
+    /// Adds a proposal, unless its slot is already learned. `has_voted` is true if the acceptor on this node has
+    /// already recorded the value in its vote.
+    pub fn proposal(&mut self, slot: Slot, ballot: Ballot, value: Entry<V>, has_voted: bool) {
         if self.is_open(slot) {
             self.requests.on_proposal(ballot.node, slot, self.goal);
 
             let mut is_needed = false;
-            self.open.add_proposals(slot..slot.next(), ballot, voted, &self.quorums, |_| is_needed = true);
+            self.open.add_proposals(slot..slot.next(), ballot, has_voted, &self.quorums, |_| is_needed = true);
             if is_needed {
                 self.proposed.insert(slot, Vote { ballot, value });
             }
@@ -26,30 +28,31 @@ impl<V: Value> Learner<V> {
         }
     }
 
-    /// Adds a batch of proposals for consecutive slots.
-    pub fn proposals(&mut self, proposals: &Proposals<V>, voted: bool) {
+    /// Adds a batch of proposals for consecutive slots, as [`proposal`](Self::proposal) does for one.
+    pub fn proposals(&mut self, proposals: &Proposals<V>, has_voted: bool) {
         let slots = self.trim_learned(proposals.slots());
         self.requests.on_proposal(proposals.ballot().node, slots.start, self.goal.min(slots.end));
 
+        // Store only the values that the tallies still need.
         let values = &mut self.proposed;
-        self.open.add_proposals(slots, proposals.ballot(), voted, &self.quorums, |slots| {
+        self.open.add_proposals(slots, proposals.ballot(), has_voted, &self.quorums, |slots| {
             values.insert_part(slots, proposals.slots().start, proposals.votes());
         });
         self.check_invariants();
     }
 
     /// Counts an acceptor's vote for the proposal in this slot and ballot.
-    pub fn vote(&mut self, from: NodeId, slot: Slot, ballot: Ballot, out: &mut Effects<V>) {
+    pub fn vote(&mut self, voter: NodeId, slot: Slot, ballot: Ballot, out: &mut Effects<V>) {
         if self.is_open(slot) {
-            self.votes(from, slot..slot.next(), ballot, out);
+            self.votes(voter, slot..slot.next(), ballot, out);
         }
     }
 
     /// Counts an acceptor's votes in this ballot, one for each of `slots`.
-    pub fn votes(&mut self, from: NodeId, slots: Range<Slot>, ballot: Ballot, out: &mut Effects<V>) {
+    pub fn votes(&mut self, voter: NodeId, slots: Range<Slot>, ballot: Ballot, out: &mut Effects<V>) {
         let slots = self.trim_learned(slots);
         let values = &mut self.proposed;
-        self.open.count_votes(from, slots, ballot, &self.quorums, |slots| values.forget(slots));
+        self.open.count_votes(voter, slots, ballot, &self.quorums, |slots| values.forget(slots));
         self.advance(out);
     }
 
@@ -65,7 +68,8 @@ impl<V: Value> Learner<V> {
         self.open.voters(slot, ballot)
     }
 
-    /// Handles a report from the leader of `ballot` that all slots below `upto` are chosen.
+    /// Handles a mark: a report from the leader of `ballot` that all slots below `upto` are chosen. Learns the values
+    /// that the mark confirms, and records it as far as they reach.
     pub fn mark_chosen_below(&mut self, ballot: Ballot, upto: Slot, out: &mut Effects<V>) {
         self.goal = self.goal.max(upto);
         self.open.mark(ballot, upto);

@@ -1,4 +1,4 @@
-//! Tests all short sequences of votes, and every message in several states.
+//! Tests the single-decree learner with all short sequences of votes, and with every message in several states.
 
 use alloc::{vec, vec::Vec};
 
@@ -8,13 +8,13 @@ use paxos_process::Outgoing;
 use super::*;
 use crate::testing::{BALLOTS, receive, step};
 
-const ME: NodeId = NodeId(1);
+const LEARNER_ID: NodeId = NodeId(1);
 
 fn new_learner() -> Learner<char> {
-    Learner::new(ME, Quorums::majority(NodeSet::first(3)).unwrap())
+    Learner::new(LEARNER_ID, Quorums::majority(NodeSet::first(3)).unwrap())
 }
 
-/// Every vote for two values in two ballots, from three acceptors and one non-member.
+/// Every vote for two values in two ballots, paired with its sender: one of three acceptors, or the non-member 9.
 fn possible_votes() -> Vec<(u8, Vote<char>)> {
     [1, 2, 3, 9]
         .into_iter()
@@ -28,15 +28,17 @@ fn a_learner_learns_when_a_quorum_has_cast_the_same_vote() {
     // Try every sequence of three votes, and compute the expected result by counting the distinct members that have
     // cast each vote.
     let votes = possible_votes();
-    for number in 0..votes.len().pow(3) {
-        let sequence = [0, 1, 2].map(|position| votes[number / votes.len().pow(position) % votes.len()].clone());
+    for sequence_number in 0..votes.len().pow(3) {
+        // The digits of `sequence_number`, in base `votes.len()`, select three votes.
+        let sequence =
+            [0, 1, 2].map(|position| votes[sequence_number / votes.len().pow(position) % votes.len()].clone());
         let mut learner = new_learner();
         let mut outputs = Vec::new();
 
         for (from, Vote { ballot, value }) in sequence.clone() {
             let out = receive(&mut learner, NodeId(from), Message::Accepted { ballot, value });
             assert_eq!(out.records, [], "the learner of one decision has no records");
-            let report = Outgoing { to: NodeSet::first(3).without(ME), message: Message::Learn { value } };
+            let report = Outgoing { to: NodeSet::first(3).without(LEARNER_ID), message: Message::Learn { value } };
             assert_eq!(out.sends, vec![report; out.outputs.len()], "a value learned from votes is sent once");
             outputs.extend(out.outputs);
         }
@@ -55,13 +57,13 @@ fn classic_and_fast_ballots_need_their_own_quorum_sizes() {
     for (quorums, ballot, quorum_size) in
         [(majority_of_four, BALLOTS[0], 3), (fast_quorums, BALLOTS[0], 3), (fast_quorums, Ballot::FAST, 4)]
     {
-        let mut learner = Learner::new(ME, quorums);
+        let mut learner = Learner::new(LEARNER_ID, quorums);
         let votes_needed = (1..=5)
             .find(|from| !receive(&mut learner, NodeId(*from), Message::Accepted { ballot, value: 'a' }).is_empty());
         assert_eq!(votes_needed, Some(quorum_size), "{quorums}");
     }
 
-    let mut learner = Learner::new(ME, fast_quorums);
+    let mut learner = Learner::new(LEARNER_ID, fast_quorums);
     // Votes for different values aren't added together.
     for (from, value) in [(1, 'a'), (2, 'a'), (3, 'a'), (4, 'b'), (5, 'b')] {
         assert!(receive(&mut learner, NodeId(from), Message::Accepted { ballot: Ballot::FAST, value }).is_empty());
@@ -100,6 +102,7 @@ fn a_learner_ignores_non_members_and_messages_for_other_roles() {
     let mut with_value = new_learner();
     receive(&mut with_value, NodeId(2), Message::Learn { value: 'a' });
 
+    // Each message is paired with its sender. Node 9 isn't a member.
     let messages = [
         (9, Message::Learn { value: 'z' }),
         (9, Message::Accepted { ballot: BALLOTS[0], value: 'a' }),

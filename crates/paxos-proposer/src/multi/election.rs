@@ -1,7 +1,8 @@
 //! An election for all slots at once, which collects the promises and votes as they arrive.
 //!
-//! An acceptor sends its reply in pages, which can arrive in any order. The reply is complete once its pages cover
-//! everything from the first requested slot to the end, without gaps (`s3` means slot 3):
+//! An acceptor sends its reply as *pages*: `Promise` messages that each cover a range of slots and can arrive in any
+//! order. The reply is complete once its pages cover everything from the first requested slot to the end, without gaps
+//! (`s3` means slot 3):
 //!
 //! ```text
 //! s0..s3  s3..s7  s7..    complete
@@ -22,7 +23,7 @@ use paxos_process::{NodeId, NodeSet, Value};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub(super) struct Election<V> {
-    /// The first slot that the proposer has asked for.
+    /// The first slot whose votes the proposer has requested.
     from: Slot,
     /// Nodes that must be among the acceptors that elect the proposer.
     pub(super) needed: NodeSet,
@@ -45,13 +46,14 @@ struct Answer {
 }
 
 impl Answer {
-    const fn new(from: Slot) -> Self {
-        Self { pages: BTreeMap::new(), chosen: None, gap: Some(from) }
+    /// Creates a reply that has no pages yet, so that everything from `first_slot` on is missing.
+    const fn new(first_slot: Slot) -> Self {
+        Self { pages: BTreeMap::new(), chosen: None, gap: Some(first_slot) }
     }
 
     /// Adds a page. Returns false if the same page has arrived before.
-    fn take(&mut self, from: Slot, until: Until) -> bool {
-        let is_new = self.pages.insert(from, until) != Some(until);
+    fn take(&mut self, page_start: Slot, until: Until) -> bool {
+        let is_new = self.pages.insert(page_start, until) != Some(until);
 
         // Move the gap past all the pages that now follow on from it.
         while let Some(gap) = self.gap {
@@ -67,23 +69,24 @@ impl Answer {
 }
 
 impl<V: Value> Election<V> {
-    /// Creates an election that has no replies yet.
-    pub(super) const fn new(from: Slot, needed: NodeSet) -> Self {
-        Self { from, needed, answers: BTreeMap::new(), reports: BTreeMap::new() }
+    /// Creates an election for the slots from `first_slot` on, which has no replies yet.
+    pub(super) const fn new(first_slot: Slot, required: NodeSet) -> Self {
+        Self { from: first_slot, needed: required, answers: BTreeMap::new(), reports: BTreeMap::new() }
     }
 
-    /// Adds one page of a reply. If the acceptor must be asked for more, returns the slot at which to continue.
+    /// Adds one page of a reply. If the acceptor has cut its reply short, returns the slot from which to request the
+    /// rest.
     pub(super) fn promise(&mut self, acceptor: NodeId, page: Message<V>) -> Option<Slot> {
-        let Message::Promise { from, until, chosen, accepted, .. } = page else { return None };
+        let Message::Promise { from: page_start, until, chosen, accepted, .. } = page else { return None };
         let answer = self.answers.entry(acceptor).or_insert_with(|| Answer::new(self.from));
-        if !answer.take(from, until) {
+        if !answer.take(page_start, until) {
             return None; // a duplicate message
         }
 
         answer.chosen = answer.chosen.max(Some(chosen));
-        if let Some(vote) = accepted.filter(|_| from < Slot::END) {
-            let reported = self.reports.entry((from, acceptor)).or_insert_with(|| vote.clone());
-            // Votes are compared by their ballots.
+        if let Some(vote) = accepted.filter(|_| page_start < Slot::END) {
+            let reported = self.reports.entry((page_start, acceptor)).or_insert_with(|| vote.clone());
+            // Keep the vote with the higher ballot.
             if reported.ballot < vote.ballot {
                 *reported = vote;
             }
@@ -118,10 +121,12 @@ impl<V: Value> Election<V> {
     /// the leader proposes                  b         no-op  d         new commands
     /// ```
     pub(super) fn outcome(&self, quorum: NodeSet) -> (Slots<Entry<V>>, Slot) {
+        // Skip the slots that any acceptor in the quorum knows to be chosen.
         let quorum_replies = self.answers.iter().filter(|(acceptor, _)| quorum.contains(**acceptor));
         let highest_chosen = quorum_replies.filter_map(|(_, answer)| answer.chosen).max();
         let first = highest_chosen.map_or(self.from, |chosen| chosen.max(self.from));
 
+        // In each remaining slot, find the vote with the highest ballot that the quorum has reported.
         let mut highest = Slots::<&Vote<Entry<V>>>::new();
         for ((slot, acceptor), vote) in self.reports.range((first, NodeId(0))..) {
             if quorum.contains(*acceptor) && highest.get(*slot).is_none_or(|other| other.ballot < vote.ballot) {

@@ -1,4 +1,8 @@
-//! The state of an elected proposer: the values that it must re-propose, and its proposals in flight.
+//! Phase 2 of the Multi-Paxos proposer. An elected leader first re-proposes the values that may already be chosen, then
+//! proposes new commands, and retransmits any proposals that don't receive enough votes.
+//!
+//! The *window* limits how many slots may be in flight. A *thrifty* leader saves messages by sending its proposals to
+//! only a quorum, and *spares* the other acceptors.
 
 use paxos_messages::{
     Ballot, SharedSlots, Slot, Slots, Vote,
@@ -19,7 +23,7 @@ pub(super) struct Lead<V> {
     pub(super) chosen: Slot,
     /// Values that may have been chosen in lower ballots and that this leader hasn't re-proposed yet.
     recovered: Slots<Entry<V>>,
-    /// The first slot after the recovered values.
+    /// The first slot available for new commands. It lies after all recovered values.
     serves_from: Slot,
     /// The slot for the next proposal.
     next: Slot,
@@ -27,7 +31,8 @@ pub(super) struct Lead<V> {
     proposed: SharedSlots<Vote<Entry<V>>>,
     /// Proposals below this slot were already in flight at the last heartbeat.
     stale: Slot,
-    /// The first slot that was not known to be chosen at the last heartbeat.
+    /// The first slot that was not known to be chosen at the last heartbeat. If it has moved, the log is making
+    /// progress.
     progress: Slot,
     /// The backoff that decides when overdue proposals are retransmitted.
     patience: Patience,
@@ -61,10 +66,15 @@ enum Repeat {
 
 impl<V: Value> Lead<V> {
     /// Creates a leader that hasn't proposed anything yet. All slots below `chosen` are chosen, and none of them
-    /// appears in `recovered`. If the voters change at `switch`, the leader fills all earlier slots so that the old
-    /// voters can retire soon.
-    pub(super) fn new(elected_by: NodeSet, recovered: Slots<Entry<V>>, chosen: Slot, switch: Option<Slot>) -> Self {
-        let serves_from = recovered.last().map_or(chosen, |(slot, _)| slot.next()).max(switch.unwrap_or(Slot(0)));
+    /// appears in `recovered`. If the voters change at `switch_slot`, the leader fills all earlier slots so that the
+    /// old voters can retire soon.
+    pub(super) fn new(
+        elected_by: NodeSet,
+        recovered: Slots<Entry<V>>,
+        chosen: Slot,
+        switch_slot: Option<Slot>,
+    ) -> Self {
+        let serves_from = recovered.last().map_or(chosen, |(slot, _)| slot.next()).max(switch_slot.unwrap_or(Slot(0)));
         Self {
             elected_by,
             chosen,
@@ -80,8 +90,9 @@ impl<V: Value> Lead<V> {
         }
     }
 
-    /// Checks this leader's proposals below `slot`, where all slots are known to be chosen. Returns false if the chosen
-    /// value for any of them is different or unknown, which means that a leader with a higher ballot has taken over.
+    /// Whether this leader's proposals below `slot` were all chosen. All of those slots are known to be chosen, and
+    /// `chosen` returns their values. A different or unknown value means that a leader with a higher ballot has taken
+    /// over.
     fn stands<'a>(&self, slot: Slot, chosen: impl Fn(Slot) -> Option<&'a Entry<V>>) -> bool
     where
         V: 'a,
@@ -91,7 +102,7 @@ impl<V: Value> Lead<V> {
     }
 
     /// Notes that all slots below `slot` are chosen, with the values that this leader proposed for them. Returns
-    /// whether the leader is still recovering.
+    /// whether the leader still has to fill slots below `serves_from`.
     fn note_chosen_below(&mut self, slot: Slot) -> bool {
         self.recovered.forget_below(slot);
         self.next = self.next.max(slot);
@@ -144,7 +155,8 @@ impl<V: Value> Lead<V> {
         self.check_invariants();
     }
 
-    /// Every function that moves `next` or changes a proposal ends with this check.
+    /// Checks that `next` lies after all proposals and not after any recovered value, so that no slot gets two
+    /// proposals. Every function that moves `next` or changes a proposal ends with this check.
     fn check_invariants(&self) {
         let next = self.next;
         let recovered_slots_are_ahead = || self.recovered.first().is_none_or(|(slot, _)| slot >= next);
@@ -154,6 +166,8 @@ impl<V: Value> Lead<V> {
         );
     }
 
+    /// Stops sparing acceptors if the proposals have stalled, and returns which proposals to retransmit.
+    ///
     /// A thrifty leader sends its proposals to only some of the acceptors. If a proposal has been waiting for votes
     /// since before the last heartbeat, one of those acceptors isn't responding. The leader then goes back to sending
     /// all proposals to all acceptors, including the proposals already in flight.
@@ -169,7 +183,13 @@ impl<V: Value> Lead<V> {
 
     /// Retransmits the proposals that have been waiting since before the last heartbeat, unless their votes may still
     /// be in flight (see [`Patience`]). Each proposal goes only to the acceptors that haven't voted for it.
-    fn retransmit(&mut self, selection: Repeat, voted: impl Fn(Slot) -> NodeSet, terms: &Terms, out: &mut Effects<V>) {
+    fn retransmit(
+        &mut self,
+        selection: Repeat,
+        voters_of: impl Fn(Slot) -> NodeSet,
+        terms: &Terms,
+        out: &mut Effects<V>,
+    ) {
         let Terms { ballot, chosen, to, .. } = *terms;
         let has_progressed = core::mem::replace(&mut self.progress, chosen) != chosen;
         let has_overdue = self.proposed.first().is_some_and(|slot| slot < self.stale);
@@ -184,7 +204,7 @@ impl<V: Value> Lead<V> {
         };
         let overdue = self.proposed.iter().take_while(|(slot, _)| *slot < self.stale);
         for (slot, Vote { value, .. }) in overdue.take(limit) {
-            let recipients = to.difference(voted(slot));
+            let recipients = to.difference(voters_of(slot));
             if !recipients.is_empty() {
                 out.send(recipients, Message::Accept { ballot, slot, value: value.clone(), chosen });
             }
@@ -198,14 +218,15 @@ impl<V: Value> Lead<V> {
     fn retransmit_lost(
         &mut self,
         quorums: &Quorums,
-        voted: impl Fn(Slot) -> NodeSet,
+        voters_of: impl Fn(Slot) -> NodeSet,
         terms: &Terms,
         out: &mut Effects<V>,
     ) {
         let Terms { ballot, chosen, to, .. } = *terms;
         // If the first slot has a quorum but isn't learned, the local learner has missed the proposal itself.
-        let is_complete = |slot| slot != chosen && quorums.is_phase2(voted(slot));
+        let is_complete = |slot| slot != chosen && quorums.is_phase2(voters_of(slot));
 
+        // Cross off the proposals that have a quorum, and count another interval for the rest.
         self.outstanding.arrived_below(chosen.0);
         for (slot, _) in self.proposed.iter() {
             if is_complete(slot) {
@@ -222,9 +243,10 @@ impl<V: Value> Lead<V> {
         }
         self.stale = self.next;
 
+        // Resend each proposal that is due to the nodes that haven't voted for it.
         while let Some(slot_number) = self.outstanding.pop_due() {
             let slot = Slot(slot_number);
-            let recipients = to.difference(voted(slot));
+            let recipients = to.difference(voters_of(slot));
             if let Some(Vote { value, .. }) = self.proposed.get(slot)
                 && !recipients.is_empty()
             {
@@ -236,7 +258,7 @@ impl<V: Value> Lead<V> {
 
 /// The methods for phase 2.
 impl<V: Value> Proposer<V> {
-    /// Call this when all slots below `slot` are known to be chosen, to free up room in the window. The `chosen`
+    /// Notes that all slots below `slot` are known to be chosen, which frees up room in the window. The `chosen`
     /// closure returns a slot's chosen value, or `None` if a snapshot has replaced it.
     ///
     /// If a chosen value is unknown or differs from this leader's proposal, a leader with a higher ballot has taken
@@ -261,6 +283,7 @@ impl<V: Value> Proposer<V> {
         self.chosen = slot;
         let Stage::Leading(lead) = &mut self.stage else { return };
 
+        // The window has moved, so there may be room for more of the recovered values.
         if lead.note_chosen_below(slot)
             && let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage)
         {
@@ -281,7 +304,8 @@ impl<V: Value> Proposer<V> {
         if let Stage::Leading(lead) = &self.stage { Some(lead.serves_from) } else { None }
     }
 
-    /// Whether this proposer would propose a command now.
+    /// Whether this proposer would propose a command now: it leads, all recovered values are chosen, and its window
+    /// isn't full.
     #[must_use]
     pub fn has_room(&self) -> bool {
         matches!((self.terms(), &self.stage), (Some(terms), Stage::Leading(lead)) if lead.can_serve(&terms))
@@ -310,35 +334,36 @@ impl<V: Value> Proposer<V> {
             lead.propose_all(commands.by_ref().take(free_slots).map(Entry::Command), &terms, out);
         }
 
+        // The remaining commands don't fit, so `on_propose` rejects each of them.
         for command in commands {
             self.on_propose(command, out);
         }
     }
 
     /// Retransmits proposals that have been waiting for votes since before the last heartbeat, in case messages were
-    /// lost. `voted` returns the acceptors that are known to have voted in a slot, which don't receive the proposal
+    /// lost. `voters_of` returns the acceptors that are known to have voted in a slot, which don't receive the proposal
     /// again.
-    pub fn again(&mut self, voted: impl Fn(Slot) -> NodeSet, out: &mut Effects<V>) {
+    pub fn again(&mut self, voters_of: impl Fn(Slot) -> NodeSet, out: &mut Effects<V>) {
         if let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage) {
             let selection = lead.stop_sparing_if_stalled();
-            lead.retransmit(selection, voted, &terms, out);
+            lead.retransmit(selection, voters_of, &terms, out);
         }
     }
 
     /// Like [`again`](Self::again), but uses the votes to tell lost proposals from delayed ones, which keeps a leader
     /// fast on a lossy network. Call this at each `Heartbeat` timeout **instead of** passing the timeout to `step`.
-    /// `voted` must return the votes that the local learner has counted, from `Learner::voters`.
-    pub fn retransmit_lost(&mut self, voted: impl Fn(Slot) -> NodeSet, out: &mut Effects<V>) {
+    /// `voters_of` must return the votes that the local learner has counted, from `Learner::voters`.
+    pub fn retransmit_lost(&mut self, voters_of: impl Fn(Slot) -> NodeSet, out: &mut Effects<V>) {
         if let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage) {
             match lead.stop_sparing_if_stalled() {
-                Repeat::All => lead.retransmit(Repeat::All, voted, &terms, out),
+                Repeat::All => lead.retransmit(Repeat::All, voters_of, &terms, out),
                 // A leader proposes only in the slots of the first set of voters: see `set_voters`.
-                Repeat::Overdue => lead.retransmit_lost(&self.voters.quorums.first, voted, &terms, out),
+                Repeat::Overdue => lead.retransmit_lost(&self.voters.quorums.first, voters_of, &terms, out),
             }
         }
     }
 
-    /// The nodes that still receive proposals, if this leader [spares](Self::spare) the others.
+    /// The nodes that still receive proposals, or `None` unless this is a leader that [spares](Self::spare) some nodes.
     #[must_use]
     pub fn selected(&self) -> Option<NodeSet> {
         let Stage::Leading(lead) = &self.stage else { return None };

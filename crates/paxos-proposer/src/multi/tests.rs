@@ -1,5 +1,7 @@
-//! Tests every message in every stage of a small proposer, and checks the rule that selects each slot's value against
-//! every pair of replies.
+//! Tests the Multi-Paxos proposer: elections, the choice of each slot's value, the window, retransmission and replay.
+//!
+//! An acceptor's reply to `Prepare` consists of *pages*, which are `Promise` messages that each cover a range of slots.
+//! `n1` means node 1, `s0` means slot 0, and `b1.2` is the ballot of round 1 and node 2.
 
 mod recipients;
 
@@ -14,7 +16,9 @@ use paxos_process::Outgoing;
 use super::{lead::MAX_RETRANSMITTED_SLOTS, *};
 use crate::testing::{CURRENT_BALLOT, PROPOSER_ID, ballot, quorums, receive, step};
 
+/// The ballots in which the acceptors may have voted before `CURRENT_BALLOT`, in ascending order.
 const LOWER_BALLOTS: [Ballot; 2] = [ballot(1, 1), ballot(1, 3)];
+/// The maximum number of slots in flight, for tests that don't vary it.
 const WINDOW: u64 = 64;
 
 const fn command(value: char) -> Entry<char> {
@@ -56,21 +60,21 @@ fn electing_proposer(window: u64) -> Proposer<char> {
 /// A proposer in b2.2 that has received a promise, with no votes, from node 1.
 fn proposer_with_one_promise(window: u64) -> Proposer<char> {
     let mut proposer = electing_proposer(window);
-    assert_eq!(receive_all(&mut proposer, 1, reply(&[], 0)), []);
+    assert_eq!(receive_all(&mut proposer, 1, promise_pages(&[], 0)), []);
     proposer
 }
 
 /// A leader that has no values to recover.
 fn new_leader(window: u64) -> Proposer<char> {
     let mut proposer = proposer_with_one_promise(window);
-    assert_eq!(receive_all(&mut proposer, 3, reply(&[], 0)), []);
+    assert_eq!(receive_all(&mut proposer, 3, promise_pages(&[], 0)), []);
     assert_eq!(proposer.leads(), Some(CURRENT_BALLOT));
     proposer
 }
 
 /// One page of a reply from an acceptor that doesn't know of any chosen slots.
-const fn page(from: Slot, until: Until, accepted: Option<Vote<Entry<char>>>) -> Message<char> {
-    Message::Promise { ballot: CURRENT_BALLOT, from, until, chosen: Slot(0), accepted }
+const fn page(start: Slot, until: Until, accepted: Option<Vote<Entry<char>>>) -> Message<char> {
+    Message::Promise { ballot: CURRENT_BALLOT, from: start, until, chosen: Slot(0), accepted }
 }
 
 /// The slots and values of these messages, which must be proposals in the current ballot.
@@ -84,17 +88,18 @@ fn proposals_in(sent: impl IntoIterator<Item = Message<char>>) -> Vec<(u64, Entr
 
 type Votes = Vec<(Slot, Vote<Entry<char>>)>;
 
-/// The reply of an acceptor that has cast `votes` and knows that all slots below `chosen` are chosen.
-fn reply(votes: &[(Slot, Vote<Entry<char>>)], chosen: u64) -> Vec<Message<char>> {
+/// The pages in the reply of an acceptor that has cast `votes` and knows that all slots below `chosen_below` are
+/// chosen.
+fn promise_pages(votes: &[(Slot, Vote<Entry<char>>)], chosen_below: u64) -> Vec<Message<char>> {
     let mut page_starts: Vec<_> = votes.iter().map(|(slot, vote)| (*slot, Some(vote.clone()))).collect();
     if page_starts.first().is_none_or(|(first, _)| *first != Slot(0)) {
         page_starts.insert(0, (Slot(0), None));
     }
 
     let page = |index: usize| {
-        let (from, accepted) = page_starts[index].clone();
+        let (start, accepted) = page_starts[index].clone();
         let until = page_starts.get(index + 1).map_or(Until::End, |(next, _)| Until::Next(*next));
-        Message::Promise { ballot: CURRENT_BALLOT, from, until, chosen: Slot(chosen), accepted }
+        Message::Promise { ballot: CURRENT_BALLOT, from: start, until, chosen: Slot(chosen_below), accepted }
     };
     (0..page_starts.len()).map(page).collect()
 }
@@ -107,9 +112,9 @@ fn possible_reports() -> Vec<Option<Vote<Entry<char>>>> {
 
 /// Every combination of votes in slots 1 and 2. Slot 0 has no vote, and slot 1 can be a gap before a vote in slot 2.
 fn possible_vote_lists() -> Vec<Votes> {
-    let in_slot = |slot| possible_reports().into_iter().map(move |vote| vote.map(|vote| (Slot(slot), vote)));
-    in_slot(1)
-        .flat_map(|first| in_slot(2).map(move |second| first.clone().into_iter().chain(second).collect()))
+    let votes_in_slot = |slot| possible_reports().into_iter().map(move |vote| vote.map(|vote| (Slot(slot), vote)));
+    votes_in_slot(1)
+        .flat_map(|first| votes_in_slot(2).map(move |second| first.clone().into_iter().chain(second).collect()))
         .collect()
 }
 
@@ -119,9 +124,9 @@ fn leader_proposes_the_highest_vote_or_a_noop_in_each_slot() {
         for n3_votes in possible_vote_lists() {
             for (n1_chosen, n3_chosen) in (0..4).flat_map(|n1| (0..4).map(move |n3| (n1, n3))) {
                 let mut proposer = electing_proposer(WINDOW);
-                let sent = receive_all(&mut proposer, 1, reply(&n1_votes, n1_chosen));
+                let sent = receive_all(&mut proposer, 1, promise_pages(&n1_votes, n1_chosen));
                 assert_eq!(sent, [], "one promise is not a quorum");
-                let sent = receive_all(&mut proposer, 3, reply(&n3_votes, n3_chosen));
+                let sent = receive_all(&mut proposer, 3, promise_pages(&n3_votes, n3_chosen));
 
                 // This restates the rule in a different form. In a real run, equal ballots carry equal values, so
                 // either value is correct.
@@ -158,7 +163,7 @@ fn counts_only_complete_replies() {
         (Slot(2), vote(LOWER_BALLOTS[1], 'b')),
         (Slot(5), vote(LOWER_BALLOTS[0], 'c')),
     ];
-    let pages = reply(&votes, 0);
+    let pages = promise_pages(&votes, 0);
     assert_eq!(pages.len(), 4);
 
     // Try every sequence of five pages. Each base-4 digit of `sequence` selects one page.
@@ -173,6 +178,7 @@ fn counts_only_complete_replies() {
             assert_eq!(proposer.leads().is_some(), is_complete, "{order:?} after {index}");
         }
 
+        // An elected leader fills slots 0 to 5.
         let expected_proposals = if proposer.leads().is_some() { 6 } else { 0 };
         assert_eq!(sent.len(), expected_proposals, "{order:?}: the leader proposes each value once");
     }
@@ -184,9 +190,9 @@ fn requests_the_rest_of_an_incomplete_reply() {
     let mut proposer = electing_proposer(WINDOW);
     let vote = Some(Vote { ballot: LOWER_BALLOTS[0], value: command('a') });
     let first_page = page(Slot(0), Until::Ask(Slot(7)), vote.clone());
-    receive_all(&mut proposer, 3, reply(&[], 0));
-    let prepare = |from| Message::Prepare { ballot: CURRENT_BALLOT, from: Slot(from) };
-    let prepare_to = |node, from| Outgoing { to: NodeSet::only(NodeId(node)), message: prepare(from) };
+    receive_all(&mut proposer, 3, promise_pages(&[], 0));
+    let prepare = |first_slot| Message::Prepare { ballot: CURRENT_BALLOT, from: Slot(first_slot) };
+    let prepare_to = |node, first_slot| Outgoing { to: NodeSet::only(NodeId(node)), message: prepare(first_slot) };
 
     assert_eq!(receive(&mut proposer, 1, first_page.clone()).sends, [prepare_to(1, 7)]);
     assert!(receive(&mut proposer, 1, first_page).is_empty(), "a repeated message has no effect");
@@ -205,9 +211,9 @@ fn requests_the_rest_of_an_incomplete_reply() {
 #[test]
 fn uses_the_highest_chosen_slot_of_all_pages() {
     let vote = Some(Vote { ballot: LOWER_BALLOTS[0], value: command('a') });
-    let from = Slot(0);
+    let start = Slot(0);
     let until = Until::Next(Slot(5));
-    let newer_page = Message::Promise { ballot: CURRENT_BALLOT, from, until, chosen: Slot(5), accepted: None };
+    let newer_page = Message::Promise { ballot: CURRENT_BALLOT, from: start, until, chosen: Slot(5), accepted: None };
     let older_page = page(Slot(5), Until::End, vote);
 
     for pages in [vec![newer_page.clone(), older_page.clone()], vec![older_page, newer_page]] {
@@ -286,17 +292,18 @@ fn opens_a_ballot_above_all_known_ballots() {
     assert!(!proposer.is_electing() && proposer.leads().is_none());
 }
 
+/// An election waits for the nodes that `open` requires, even if the others form a quorum.
 #[test]
-fn waits_for_a_needed_nodes_promise() {
+fn waits_for_a_required_nodes_promise() {
     let mut proposer = Proposer::<char>::new(PROPOSER_ID, quorums(), WINDOW);
     proposer.replay(Record::Round(ballot(1, 2)));
     proposer.open(NodeSet::only(NodeId(1)), &mut Effects::new());
 
-    receive_all(&mut proposer, 2, reply(&[], 0));
-    receive_all(&mut proposer, 3, reply(&[], 0));
+    receive_all(&mut proposer, 2, promise_pages(&[], 0));
+    receive_all(&mut proposer, 3, promise_pages(&[], 0));
     assert!(proposer.is_electing(), "the promise of the needed node is missing");
 
-    receive_all(&mut proposer, 1, reply(&[], 0));
+    receive_all(&mut proposer, 1, promise_pages(&[], 0));
     assert_eq!(proposer.promised_by(), NodeSet::first(3));
 }
 
@@ -336,7 +343,7 @@ fn leader_proposes_recovered_values_first() {
     for window in 1..6 {
         let mut proposer = proposer_with_one_promise(window);
         let last_vote = (Slot(3), Vote { ballot: LOWER_BALLOTS[0], value: command('a') });
-        let mut sent = receive_all(&mut proposer, 3, reply(&[last_vote], 0));
+        let mut sent = receive_all(&mut proposer, 3, promise_pages(&[last_vote], 0));
 
         for chosen_below in 0..4 {
             sent.extend(mark_chosen_below(&mut proposer, chosen_below));
@@ -356,7 +363,7 @@ fn leader_does_not_repropose_learned_slots() {
     let mut proposer = proposer_with_one_promise(1);
     let votes: Votes =
         (0..4).map(|slot| (Slot(slot), Vote { ballot: LOWER_BALLOTS[0], value: command('a') })).collect();
-    assert_eq!(receive_all(&mut proposer, 3, reply(&votes, 0)).len(), 1, "s0: the window is 1");
+    assert_eq!(receive_all(&mut proposer, 3, promise_pages(&votes, 0)).len(), 1, "s0: the window is 1");
     assert_eq!(proposals_in(mark_chosen_below(&mut proposer, 3)), [(3, command('a'))], "s1 and s2 are already learned");
 }
 
@@ -364,6 +371,7 @@ fn leader_does_not_repropose_learned_slots() {
 /// higher ballot has then replaced it.
 #[test]
 fn replaced_leader_steps_down() {
+    // Each case is `(chosen_below, conflicting_slot, should_step_down)`.
     let cases = [(1, 0, true), (2, 0, true), (2, 1, true), (1, 1, false), (2, 2, false), (0, 0, false)];
     for (chosen_below, conflicting_slot, should_step_down) in cases {
         for chosen in [Some(command('z')), Some(Entry::Noop), None] {
@@ -406,9 +414,10 @@ fn leader_retransmits_only_to_acceptors_that_have_not_voted() {
     step(&mut proposer, Event::Timeout(Timer::Heartbeat));
 
     let members = quorums().members();
-    let voted = |slot: Slot| [NodeSet::EMPTY, members.without(NodeId(3)), members][slot.0 as usize];
+    // Slot 0 has no votes, slot 1 is missing node 3's vote, and slot 2 has all three.
+    let voters_of = |slot: Slot| [NodeSet::EMPTY, members.without(NodeId(3)), members][slot.0 as usize];
     let mut out = Effects::new();
-    proposer.again(voted, &mut out);
+    proposer.again(voters_of, &mut out);
 
     let recipients: Vec<_> = out.sends.iter().map(|sent| sent.to).collect();
     assert_eq!(recipients, [members, NodeSet::only(NodeId(3))]);
@@ -431,6 +440,7 @@ fn leader_retransmits_proposals_after_two_heartbeats() {
     propose(&mut proposer);
     assert_eq!(heartbeat(&mut proposer), proposals_for([0, 1]));
 
+    // Progress postpones the next retransmission.
     mark_chosen_below(&mut proposer, 1);
     assert_eq!([1, 2, 3].map(|_| heartbeat(&mut proposer)), [vec![], vec![], proposals_for([1, 2])]);
 
@@ -450,8 +460,13 @@ fn tolerates_extreme_slots_in_promises() {
         for until in extreme_slots.iter().flat_map(|slot| [Until::Next(*slot), Until::Ask(*slot), Until::End]) {
             let mut proposer = proposer_with_one_promise(WINDOW);
             let vote = Some(Vote { ballot: LOWER_BALLOTS[0], value: command('a') });
-            let page =
-                |from, until, accepted| Message::Promise { ballot: CURRENT_BALLOT, from, until, chosen, accepted };
+            let page = |start, until, accepted| Message::Promise {
+                ballot: CURRENT_BALLOT,
+                from: start,
+                until,
+                chosen,
+                accepted,
+            };
             let pages = vec![page(Slot(0), until, vote.clone()), page(slot, until, vote), page(slot, Until::End, None)];
 
             let mut sent_count = receive_all(&mut proposer, 3, pages).len();
@@ -459,6 +474,8 @@ fn tolerates_extreme_slots_in_promises() {
             sent_count += mark_chosen_below(&mut proposer, 5).len();
             sent_count += step(&mut proposer, Event::Timeout(Timer::Heartbeat)).sends.len();
 
+            // A loose bound: three page requests and one command, two windows of recovered slots, and one
+            // retransmission.
             assert!(
                 sent_count <= 4 + 2 * WINDOW as usize + MAX_RETRANSMITTED_SLOTS,
                 "{slot} {chosen} {until:?}: {sent_count}"
@@ -513,6 +530,7 @@ fn replay_panics_on_another_nodes_ballot() {
 #[test]
 fn keeps_the_higher_of_two_votes_from_one_acceptor() {
     let vote = |round, value| Some(Vote { ballot: ballot(round, 1), value: command(value) });
+    // Each page carries a `(value, round)`. The value 'n' has the higher round.
     for pages in [[('o', 0), ('n', 1)], [('n', 1), ('o', 0)]] {
         let mut proposer = electing_proposer(WINDOW);
         for ((value, round), until) in pages.into_iter().zip([5, 9]) {
@@ -520,7 +538,11 @@ fn keeps_the_higher_of_two_votes_from_one_acceptor() {
         }
         receive(&mut proposer, 1, page(Slot(5), Until::End, None));
 
-        assert_eq!(proposals_in(receive_all(&mut proposer, 3, reply(&[], 0))), [(0, command('n'))], "{pages:?}");
+        assert_eq!(
+            proposals_in(receive_all(&mut proposer, 3, promise_pages(&[], 0))),
+            [(0, command('n'))],
+            "{pages:?}"
+        );
     }
 }
 

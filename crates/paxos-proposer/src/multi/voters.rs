@@ -22,6 +22,7 @@ pub(super) struct Voters {
 }
 
 impl Voters {
+    /// Creates the view of a fixed membership, in which the members of `quorums` vote and receive the proposals.
     pub(super) const fn new(quorums: Quorums) -> Self {
         Self { quorums: Joint::only(quorums), switch: None, nodes: quorums.members(), may_propose: true }
     }
@@ -38,23 +39,25 @@ impl<V: Value> Proposer<V> {
         self
     }
 
-    /// Call this when the membership changes. `quorums` describes the voters for the first slot that isn't known to be
-    /// chosen, and `next` those that take over at a later slot. Proposals are sent to `nodes`.
+    /// Updates the voters after a membership change. `quorums` describes the voters for the first slot that isn't known
+    /// to be chosen. `next_voters` holds the slot at which other voters take over, along with their quorums. Proposals
+    /// are sent to `recipients`.
     ///
     /// An election requires a quorum from each set of voters, and the leader then fills the first set's slots. It
     /// proposes only in those slots, and only if it belongs to the first set and was elected by a quorum of that set.
     /// After a change, you must therefore call [`open`](Self::open), and then call this method again once the first
     /// set's slots are chosen.
-    pub fn set_voters(&mut self, quorums: Quorums, next: Option<(Slot, Quorums)>, nodes: NodeSet) {
+    pub fn set_voters(&mut self, quorums: Quorums, next_voters: Option<(Slot, Quorums)>, recipients: NodeSet) {
+        // The acceptors that a thrifty leader has left out (spared) may be needed for a quorum of the new voters.
         if quorums != self.voters.quorums.first
             && let Stage::Leading(lead) = &mut self.stage
         {
             lead.spared = NodeSet::EMPTY;
         }
 
-        self.voters.quorums = Joint { first: quorums, next: next.map(|(_, next)| next) };
-        self.voters.switch = next.map(|(slot, _)| slot);
-        self.voters.nodes = nodes;
+        self.voters.quorums = Joint { first: quorums, next: next_voters.map(|(_, next_quorums)| next_quorums) };
+        self.voters.switch = next_voters.map(|(slot, _)| slot);
+        self.voters.nodes = recipients;
         self.voters.may_propose = quorums.members().contains(self.id);
     }
 
@@ -64,7 +67,8 @@ impl<V: Value> Proposer<V> {
         self.voters.quorums
     }
 
-    /// The first set of [`voters`](Self::voters) is known to vote in all slots below this one.
+    /// The slot below which the first set of [`voters`](Self::voters) is known to vote: the end of the window, or the
+    /// slot at which the next set takes over if that is earlier.
     #[must_use]
     pub fn known_voters(&self) -> Slot {
         Slot(self.chosen.0.saturating_add(self.window)).min(self.voters.switch.unwrap_or(Slot::END))
@@ -84,6 +88,7 @@ impl<V: Value> Proposer<V> {
 
     /// The parameters that all proposals share, or `None` if no ballot has ever been opened.
     pub(super) fn terms(&self) -> Option<Terms> {
+        // An `end` of slot 0 rules out all proposals.
         let is_elected = self.voters.may_propose && self.voters.quorums.first.is_phase1(self.promised_by());
         let end = if is_elected { self.known_voters() } else { Slot(0) };
         self.opened.map(|ballot| Terms { ballot, chosen: self.chosen, end, to: self.voters.nodes })

@@ -1,5 +1,5 @@
-//! Tests every message in every stage of a small proposer, and checks the rule that selects the value against every
-//! pair of reports.
+//! Tests the single-decree proposer with every message in every stage, and checks the rule that selects the value
+//! against every pair of votes that two promises can report.
 
 use alloc::{vec, vec::Vec};
 
@@ -9,6 +9,7 @@ use paxos_process::{Outgoing, TimerOp};
 use super::*;
 use crate::testing::{CURRENT_BALLOT, PROPOSER_ID, ballot, quorums, receive, step};
 
+/// Four ballots in ascending order, of which the last is [`CURRENT_BALLOT`].
 const BALLOTS: [Ballot; 4] = [ballot(1, 1), ballot(1, 2), ballot(2, 1), ballot(2, 2)];
 
 /// A proposer that opened b1.2 (round 1 of node 2) before a restart and is now opening b2.2.
@@ -26,6 +27,7 @@ fn electing_proposer(request: Request<char>) -> Proposer<char> {
     proposer
 }
 
+/// A promise for [`CURRENT_BALLOT`] that reports the vote `accepted`.
 fn promise(accepted: Option<Vote<char>>) -> Message<char> {
     Message::Promise { ballot: CURRENT_BALLOT, accepted }
 }
@@ -88,6 +90,7 @@ fn proposes_the_value_of_the_highest_vote() {
 #[test]
 fn ignores_irrelevant_messages_in_every_stage() {
     let refused = |ballot, phase| Message::Refused { ballot, promised: self::ballot(9, 1), phase };
+    // Each message is paired with its sender. Node 9 isn't a member.
     let mut messages = vec![
         (9, promise(None)),
         (9, refused(CURRENT_BALLOT, Phase::Elect)),
@@ -181,7 +184,7 @@ fn learn_request_needs_promises_made_after_it_arrived() {
 
 #[test]
 fn keeps_the_first_requested_value() {
-    for (first_request, value) in [(Request::Propose('m'), 'm'), (Request::Learn, 'n')] {
+    for (first_request, expected_value) in [(Request::Propose('m'), 'm'), (Request::Learn, 'n')] {
         let mut proposer = electing_proposer(first_request);
         for request in [Request::Propose('n'), Request::Learn] {
             assert!(step(&mut proposer, Event::Request(request)).is_empty(), "the ballot is already open");
@@ -189,7 +192,7 @@ fn keeps_the_first_requested_value() {
 
         assert_eq!(
             elect(&mut proposer, CURRENT_BALLOT, None).sends[0].message,
-            Message::Accept { ballot: CURRENT_BALLOT, value }
+            Message::Accept { ballot: CURRENT_BALLOT, value: expected_value }
         );
     }
 }

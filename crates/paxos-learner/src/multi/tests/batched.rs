@@ -1,4 +1,5 @@
-//! Tests for consecutive slots that share a tally because their proposals or votes arrived in one message.
+//! Tests for consecutive slots that share a *tally* (one count of votes) because their proposals or votes arrived in
+//! one message. A *mark* is the leader's report that all slots below a given one are chosen.
 
 use core::ops::Range;
 
@@ -6,7 +7,8 @@ use paxos_messages::multi::Proposals;
 
 use super::*;
 
-/// Each ballot proposes different values.
+/// A batch of proposals for `slots`. The command in slot n is `100 * round + n`, so each ballot proposes different
+/// values.
 fn proposals(ballot: Ballot, slots: Range<u64>) -> Proposals<u64> {
     Proposals::new(Slot(slots.start), ballot, slots.map(|slot| command(100 * ballot.round + slot))).unwrap()
 }
@@ -14,16 +16,17 @@ fn proposals(ballot: Ballot, slots: Range<u64>) -> Proposals<u64> {
 /// A message about some of the first eight slots. It never reports a value for a slot below `learned`.
 fn random_message(rng: &mut ChaCha8Rng, learned: Slot) -> Message<u64> {
     let ballot = BALLOTS[rng.random_range(0..2)];
-    let from = rng.random_range(0..6);
+    let start = rng.random_range(0..6);
     let chosen = Slot(rng.random_range(0..7));
-    let until = from + rng.random_range(1..=3);
+    let end = start + rng.random_range(1..=3);
 
+    // The width of each range sets how often that kind of message occurs.
     match rng.random_range(0..20) {
-        0..4 => Message::AcceptAll { proposals: proposals(ballot, from..until), chosen: Slot(0) },
-        4..6 => Message::AcceptAll { proposals: proposals(ballot, from..until), chosen: chosen.min(Slot(from)) },
-        6..13 => Message::AcceptedAll { ballot, from: Slot(from), until: Slot(until) },
+        0..4 => Message::AcceptAll { proposals: proposals(ballot, start..end), chosen: Slot(0) },
+        4..6 => Message::AcceptAll { proposals: proposals(ballot, start..end), chosen: chosen.min(Slot(start)) },
+        6..13 => Message::AcceptedAll { ballot, from: Slot(start), until: Slot(end) },
         13..16 => heartbeat(ballot, chosen),
-        16..19 => Message::Learn { slot: Slot(learned.0 + from / 2), value: command(7) },
+        16..19 => Message::Learn { slot: Slot(learned.0 + start / 2), value: command(7) },
         _ => Message::Snapshot(snapshot_part(chosen, 0, 0, b"")),
     }
 }
@@ -37,14 +40,14 @@ fn a_batched_message_has_the_same_effect_as_its_parts() {
         let mut history = Vec::new();
 
         for _ in 0..12 {
-            let from = NodeId(rng.random_range(1..=3));
+            let sender = NodeId(rng.random_range(1..=3));
             let message = random_message(&mut rng, batched.learned());
             let parts = message.parts().map_or_else(|| vec![message.clone()], Iterator::collect);
             let expected: Vec<_> =
-                parts.into_iter().flat_map(|part| receive(&mut unbatched, from, part).outputs).collect();
+                parts.into_iter().flat_map(|part| receive(&mut unbatched, sender, part).outputs).collect();
 
-            history.push((from, message.clone()));
-            assert_eq!(receive(&mut batched, from, message).outputs, expected, "{history:?}");
+            history.push((sender, message.clone()));
+            assert_eq!(receive(&mut batched, sender, message).outputs, expected, "{history:?}");
         }
     }
 }
@@ -66,6 +69,7 @@ fn a_mark_inside_a_batch_confirms_only_the_slots_below_it() {
     }
 }
 
+/// A stored mark (`Chosen`) confirms only proposals from its own ballot, whereas `Settled` confirms any ballot.
 #[test]
 fn replayed_batches_are_confirmed_by_a_matching_mark_or_a_settled_record() {
     let [low, high] = BALLOTS;

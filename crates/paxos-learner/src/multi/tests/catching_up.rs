@@ -1,28 +1,31 @@
-//! Tests for learners that are missing values and catch up by fetching pages and snapshots from other nodes.
+//! Tests for learners that are missing values and catch up by fetching them from other nodes.
+//!
+//! A *page* is the reply to one `Fetch`: up to `PAGE` values, or up to `PARTS` parts of a snapshot. Snapshots are
+//! *equal* if the application declares that all nodes produce the same bytes for a slot.
 
 extern crate std;
 
 use super::*;
 
-/// Runs a transfer from `ahead` to `behind` until no messages are left, and returns the number of replies. The replies
-/// are numbered from 1, and those that `is_lost` selects are dropped.
-fn catch_up(behind: &mut Learner<u64>, ahead: &mut Learner<u64>, mut is_lost: impl FnMut(usize) -> bool) -> usize {
+/// Runs a transfer from `sender` to `receiver` until no messages are left, and returns the number of replies. The
+/// replies are numbered from 1, and those that `is_lost` selects are dropped.
+fn catch_up(receiver: &mut Learner<u64>, sender: &mut Learner<u64>, mut is_lost: impl FnMut(usize) -> bool) -> usize {
     let mut out = Effects::new();
-    behind.note_chosen_below(ahead.learned());
-    behind.fetch(NodeSet::only(LEADER), &mut out);
+    receiver.note_chosen_below(sender.learned());
+    receiver.fetch(NodeSet::only(LEADER), &mut out);
 
     let mut reply_count = 0;
     let mut requests = VecDeque::from(out.sends);
     while let Some(Outgoing { message, .. }) = requests.pop_front() {
         assert!(matches!(message, Message::Fetch { .. }) && requests.len() < 4, "few pages are on their way");
 
-        let replies = receive(ahead, ME, message).sends;
+        let replies = receive(sender, LEARNER_ID, message).sends;
         assert!(replies.len() <= PARTS.max(PAGE as usize), "the size of an answer is limited");
         for Outgoing { to, message } in replies {
-            assert_eq!(to, NodeSet::only(ME));
+            assert_eq!(to, NodeSet::only(LEARNER_ID));
             reply_count += 1;
             if !is_lost(reply_count) {
-                requests.extend(receive(behind, LEADER, message).sends);
+                requests.extend(receive(receiver, LEADER, message).sends);
             }
         }
     }
@@ -30,21 +33,22 @@ fn catch_up(behind: &mut Learner<u64>, ahead: &mut Learner<u64>, mut is_lost: im
     reply_count
 }
 
-/// A learner that has learned `slots` slots and has a snapshot of those below `upto`. Its snapshots are declared equal.
-fn learner_with_snapshot(slots: u64, upto: u64, state: Bytes) -> Learner<u64> {
-    let mut learner = learner_with_slots(slots).with_equal_snapshots(true);
+/// A learner that has learned `slot_count` slots and has a snapshot of those below `upto`. Its snapshots are declared
+/// equal.
+fn learner_with_snapshot(slot_count: u64, upto: u64, state: Bytes) -> Learner<u64> {
+    let mut learner = learner_with_slots(slot_count).with_equal_snapshots(true);
     step(&mut learner, Event::Request(Request::Compact { upto: Slot(upto), state }));
     learner
 }
 
 #[test]
 fn a_learner_that_is_behind_fetches_all_pages() {
-    for slots in [0, 1, PAGE - 1, PAGE, PAGE + 1, 3 * PAGE, 3 * PAGE + 5] {
-        let mut behind = new_learner();
-        let mut ahead = learner_with_slots(slots);
-        assert_eq!(catch_up(&mut behind, &mut ahead, |_| false) as u64, slots, "each slot is sent once");
-        assert_eq!(learned_values(&behind), learned_values(&ahead));
-        assert!(!behind.is_behind());
+    for slot_count in [0, 1, PAGE - 1, PAGE, PAGE + 1, 3 * PAGE, 3 * PAGE + 5] {
+        let mut receiver = new_learner();
+        let mut sender = learner_with_slots(slot_count);
+        assert_eq!(catch_up(&mut receiver, &mut sender, |_| false) as u64, slot_count, "each slot is sent once");
+        assert_eq!(learned_values(&receiver), learned_values(&sender));
+        assert!(!receiver.is_behind());
     }
 }
 
@@ -61,13 +65,13 @@ fn any_report_of_a_later_slot_shows_that_a_learner_is_behind() {
 }
 
 #[test]
-fn a_learner_asks_for_the_next_page_when_half_a_page_has_arrived() {
-    let mut behind = new_learner();
-    behind.note_chosen_below(Slot(2 * PAGE));
-    behind.fetch(NodeSet::only(LEADER), &mut Effects::new());
+fn a_learner_requests_the_next_page_when_half_a_page_has_arrived() {
+    let mut receiver = new_learner();
+    receiver.note_chosen_below(Slot(2 * PAGE));
+    receiver.fetch(NodeSet::only(LEADER), &mut Effects::new());
 
-    learn(&mut behind, 0..PAGE / 2 - 1);
-    let out = receive(&mut behind, LEADER, Message::Learn { slot: Slot(PAGE / 2 - 1), value: command(7) });
+    learn(&mut receiver, 0..PAGE / 2 - 1);
+    let out = receive(&mut receiver, LEADER, Message::Learn { slot: Slot(PAGE / 2 - 1), value: command(7) });
     assert_eq!(out.sends[0].message, Message::Fetch { from: Slot(PAGE), partial: None });
 }
 
@@ -80,35 +84,39 @@ fn a_page_stops_at_the_end_of_the_log() {
 fn a_learner_that_is_far_behind_gets_a_snapshot() {
     for size in [0, 1, PART - 1, PART, PART + 1, PART * PARTS, PART * PARTS + 1, 3 * PART * PARTS] {
         let state = Bytes::from(vec![7; size]);
-        let mut behind = new_learner();
-        let mut ahead = learner_with_snapshot(9, 5, state.clone());
-        assert_eq!(ahead.first(), Slot(5), "no slot is kept for other nodes");
+        let mut receiver = new_learner();
+        let mut sender = learner_with_snapshot(9, 5, state.clone());
+        assert_eq!(sender.first(), Slot(5), "no slot is kept for other nodes");
 
-        let parts = size.div_ceil(PART).max(1);
-        assert_eq!(catch_up(&mut behind, &mut ahead, |_| false), parts + 4, "the snapshot, and four slots after it");
-        assert!(!behind.is_fetching() && !behind.is_behind(), "the learner waits for no further answer");
-        assert_eq!(redelivered_outputs(&behind)[0], Output::Installed { upto: Slot(5), state });
-        assert_eq!((redelivered_outputs(&behind).len(), behind.learned()), (5, Slot(9)), "size {size}");
+        let part_count = size.div_ceil(PART).max(1);
+        assert_eq!(
+            catch_up(&mut receiver, &mut sender, |_| false),
+            part_count + 4,
+            "the snapshot, and four slots after it"
+        );
+        assert!(!receiver.is_fetching() && !receiver.is_behind(), "the learner waits for no further answer");
+        assert_eq!(redelivered_outputs(&receiver)[0], Output::Installed { upto: Slot(5), state });
+        assert_eq!((redelivered_outputs(&receiver).len(), receiver.learned()), (5, Slot(9)), "size {size}");
     }
 }
 
 /// With equal snapshots, a transfer resumes wherever it was interrupted, and only the missing parts are sent.
 #[test]
 fn an_interrupted_transfer_resumes() {
-    let parts = 2 * PARTS + 3;
+    let part_count = 2 * PARTS + 3;
     let state = Bytes::from(vec![7; PART * (2 * PARTS + 3)]);
 
-    for first_lost in 1..=parts {
-        let mut behind = new_learner();
-        let mut ahead = learner_with_snapshot(5, 5, state.clone());
-        catch_up(&mut behind, &mut ahead, |reply| reply >= first_lost);
-        let received_bytes = behind.log.partial_snapshot().map_or(0, |(_, bytes)| bytes);
+    for first_lost in 1..=part_count {
+        let mut receiver = new_learner();
+        let mut sender = learner_with_snapshot(5, 5, state.clone());
+        catch_up(&mut receiver, &mut sender, |reply| reply >= first_lost);
+        let received_bytes = receiver.log.partial_snapshot().map_or(0, |(_, bytes)| bytes);
         assert_eq!(received_bytes, (PART * (first_lost - 1)) as u64);
 
         // The node restarts from a checkpoint before the transfer resumes.
-        let mut restarted = restore(behind.checkpoint()).with_equal_snapshots(true);
-        let replies = catch_up(&mut restarted, &mut ahead, |_| false);
-        assert_eq!(replies, parts - (first_lost - 1), "only missing parts are sent");
+        let mut restarted = restore(receiver.checkpoint()).with_equal_snapshots(true);
+        let reply_count = catch_up(&mut restarted, &mut sender, |_| false);
+        assert_eq!(reply_count, part_count - (first_lost - 1), "only missing parts are sent");
         assert_eq!(restarted.learned(), Slot(5));
     }
 }
@@ -118,6 +126,7 @@ fn sender_with_bytes(byte: u8) -> Learner<u64> {
     learner_with_snapshot(5, 5, Bytes::from(vec![byte; 3 * PART])).with_equal_snapshots(false)
 }
 
+/// Whether `learner` has installed the snapshot of `sender_with_bytes(byte)`.
 fn has_installed(learner: &Learner<u64>, byte: u8) -> bool {
     redelivered_outputs(learner) == [Output::Installed { upto: Slot(5), state: vec![byte; 3 * PART].into() }]
 }
@@ -126,13 +135,13 @@ fn has_installed(learner: &Learner<u64>, byte: u8) -> bool {
 #[test]
 fn a_restarted_sender_does_not_resume_a_transfer() {
     for lost_reply in 0..=5 {
-        let mut behind = new_learner();
+        let mut receiver = new_learner();
         let mut restarted = sender_with_bytes(2);
-        catch_up(&mut behind, &mut sender_with_bytes(1), |reply| reply > 2);
+        catch_up(&mut receiver, &mut sender_with_bytes(1), |reply| reply > 2);
 
-        catch_up(&mut behind, &mut restarted, |reply| reply == lost_reply);
-        catch_up(&mut behind, &mut restarted, |_| false);
-        assert!(has_installed(&behind, 2), "answer {lost_reply} is lost");
+        catch_up(&mut receiver, &mut restarted, |reply| reply == lost_reply);
+        catch_up(&mut receiver, &mut restarted, |_| false);
+        assert!(has_installed(&receiver, 2), "answer {lost_reply} is lost");
     }
 }
 
@@ -140,32 +149,32 @@ fn a_restarted_sender_does_not_resume_a_transfer() {
 /// restart arrive late too.
 #[test]
 fn messages_from_before_a_restart_do_not_mix_snapshots() {
-    let mut behind = new_learner();
+    let mut receiver = new_learner();
     let mut original = sender_with_bytes(1);
     let mut restarted = sender_with_bytes(2);
 
-    catch_up(&mut behind, &mut original, |reply| reply > 1);
-    let resume = Message::Fetch { from: Slot(0), partial: behind.log.partial_snapshot() };
-    let late_parts = receive(&mut original, ME, resume).sends;
+    catch_up(&mut receiver, &mut original, |reply| reply > 1);
+    let resume = Message::Fetch { from: Slot(0), partial: receiver.log.partial_snapshot() };
+    let late_parts = receive(&mut original, LEARNER_ID, resume).sends;
 
-    receive(&mut restarted, ME, Message::Fetch { from: Slot(0), partial: None });
-    catch_up(&mut behind, &mut restarted, |reply| reply > 2);
+    receive(&mut restarted, LEARNER_ID, Message::Fetch { from: Slot(0), partial: None });
+    catch_up(&mut receiver, &mut restarted, |reply| reply > 2);
     for late_part in late_parts {
-        assert!(receive(&mut behind, LEADER, late_part.message).records.is_empty());
+        assert!(receive(&mut receiver, LEADER, late_part.message).records.is_empty());
     }
 
-    catch_up(&mut behind, &mut restarted, |_| false);
-    assert!(has_installed(&behind, 2));
+    catch_up(&mut receiver, &mut restarted, |_| false);
+    assert!(has_installed(&receiver, 2));
 }
 
 #[test]
 fn a_receiver_retries_its_sender_three_times_before_switching() {
-    let mut behind = new_learner();
-    catch_up(&mut behind, &mut sender_with_bytes(1), |reply| reply > 2);
+    let mut receiver = new_learner();
+    catch_up(&mut receiver, &mut sender_with_bytes(1), |reply| reply > 2);
 
     let mut out = Effects::new();
     for _ in 0..100 {
-        behind.fetch_again(NodeSet::only(NodeId(3)), &mut out);
+        receiver.fetch_again(NodeSet::only(NodeId(3)), &mut out);
     }
 
     let requests = out.sends.iter().map(|request| {
@@ -173,15 +182,16 @@ fn a_receiver_retries_its_sender_three_times_before_switching() {
         let is_resuming = matches!(request.message, Message::Fetch { partial: Some(_), .. });
         (is_to_sender, is_resuming)
     });
+    // Three requests resume the transfer from its sender, and the fourth starts over with node 3.
     assert_eq!(requests.take(4).collect::<Vec<_>>(), [(true, true), (true, true), (true, true), (false, false)]);
 }
 
 /// A learner that has received the first two parts of a snapshot from the leader.
 fn learner_in_mid_transfer() -> Learner<u64> {
-    let mut behind = new_learner();
-    let mut ahead = learner_with_snapshot(5, 5, Bytes::from(vec![1; 3 * PARTS * PART])).with_equal_snapshots(false);
-    catch_up(&mut behind, &mut ahead, |reply| reply > 2);
-    behind
+    let mut receiver = new_learner();
+    let mut sender = learner_with_snapshot(5, 5, Bytes::from(vec![1; 3 * PARTS * PART])).with_equal_snapshots(false);
+    catch_up(&mut receiver, &mut sender, |reply| reply > 2);
+    receiver
 }
 
 #[test]
@@ -191,16 +201,16 @@ fn a_late_or_invalid_reply_from_another_node_does_not_end_a_transfer() {
     let too_long = snapshot_part(Slot(5), 1, 0, b"xx");
 
     for message in [learn, Message::Snapshot(empty), Message::Snapshot(too_long)] {
-        let mut behind = learner_in_mid_transfer();
-        let (_, bytes) = behind.progress();
-        assert_eq!(receive(&mut behind, NodeId(3), message).sends, []);
-        assert_eq!(behind.progress().1, bytes);
+        let mut receiver = learner_in_mid_transfer();
+        let (_, bytes) = receiver.progress();
+        assert_eq!(receive(&mut receiver, NodeId(3), message).sends, []);
+        assert_eq!(receiver.progress().1, bytes);
     }
 }
 
 #[test]
 fn after_a_transfer_a_learner_no_longer_prefers_its_sender() {
-    let other = NodeSet::only(NodeId(3));
+    let other_node = NodeSet::only(NodeId(3));
 
     // The transfer ends either because the learner gets the values elsewhere or because it switches to another node.
     let mut caught_up = learner_in_mid_transfer();
@@ -208,15 +218,15 @@ fn after_a_transfer_a_learner_no_longer_prefers_its_sender() {
     for slot in 0..5 {
         caught_up.learn_chosen(Slot(slot), command(slot), &mut Effects::new());
     }
-    switched.fetch(other, &mut Effects::new());
+    switched.fetch(other_node, &mut Effects::new());
 
     for mut learner in [caught_up, switched] {
         let mut out = Effects::new();
         learner.note_chosen_below(Slot(9));
         for _ in 0..9 {
-            learner.fetch_again(other, &mut out);
+            learner.fetch_again(other_node, &mut out);
         }
-        assert_eq!(out.sends[0].to, other);
+        assert_eq!(out.sends[0].to, other_node);
     }
 }
 
@@ -224,15 +234,16 @@ fn after_a_transfer_a_learner_no_longer_prefers_its_sender() {
 fn parts_from_different_senders_are_not_mixed_even_in_a_replay() {
     let mut learner = new_learner();
     let mut records = Vec::new();
-    let other = NodeId(3);
+    let other_node = NodeId(3);
+    // Each part is `(sender, offset, bytes)`. The first part from node 3 restarts the transfer.
     let parts = [
         (LEADER, 0, b"a"),
-        (other, 1, b"Y"),
+        (other_node, 1, b"Y"),
         (LEADER, 1, b"b"),
-        (other, 0, b"X"),
+        (other_node, 0, b"X"),
         (LEADER, 1, b"b"),
-        (other, 1, b"Y"),
-        (other, 2, b"Z"),
+        (other_node, 1, b"Y"),
+        (other_node, 2, b"Z"),
     ];
 
     for (from, offset, bytes) in parts {
@@ -247,12 +258,13 @@ fn parts_from_different_senders_are_not_mixed_even_in_a_replay() {
 
 #[test]
 fn a_restarted_receiver_starts_the_transfer_over() {
-    let mut behind = new_learner();
-    let mut ahead = sender_with_bytes(1);
-    catch_up(&mut behind, &mut ahead, |reply| reply > 2);
+    let mut receiver = new_learner();
+    let mut sender = sender_with_bytes(1);
+    catch_up(&mut receiver, &mut sender, |reply| reply > 2);
 
-    assert_eq!(catch_up(&mut behind.clone(), &mut ahead, |_| false), 2);
-    assert_eq!(catch_up(&mut restore(behind.checkpoint()), &mut ahead, |_| false), 4);
+    // A running receiver needs only the two missing parts, whereas a restarted one needs all four.
+    assert_eq!(catch_up(&mut receiver.clone(), &mut sender, |_| false), 2);
+    assert_eq!(catch_up(&mut restore(receiver.checkpoint()), &mut sender, |_| false), 4);
 }
 
 /// If the sender now has a different snapshot, whether newer or older, the transfer restarts with that one, because the
@@ -260,28 +272,32 @@ fn a_restarted_receiver_starts_the_transfer_over() {
 #[test]
 fn a_transfer_restarts_if_the_sender_has_a_different_snapshot() {
     let state = |upto: u64| Bytes::from(vec![upto as u8; 3 * PART]);
-    for (first, second) in [(5, 8), (8, 5)] {
+    for (first_upto, second_upto) in [(5, 8), (8, 5)] {
         let [mut first_sender, mut second_sender] =
-            [first, second].map(|upto| learner_with_snapshot(9, upto, state(upto)));
-        let mut behind = new_learner();
+            [first_upto, second_upto].map(|upto| learner_with_snapshot(9, upto, state(upto)));
+        let mut receiver = new_learner();
 
-        catch_up(&mut behind, &mut first_sender, |reply| reply > 2);
-        assert_eq!(behind.log.partial_snapshot(), Some((Slot(first), 2 * PART as u64)));
+        catch_up(&mut receiver, &mut first_sender, |reply| reply > 2);
+        assert_eq!(receiver.log.partial_snapshot(), Some((Slot(first_upto), 2 * PART as u64)));
 
-        catch_up(&mut behind, &mut second_sender, |reply| reply > 1);
-        assert_eq!(behind.log.partial_snapshot(), Some((Slot(second), PART as u64)));
+        catch_up(&mut receiver, &mut second_sender, |reply| reply > 1);
+        assert_eq!(receiver.log.partial_snapshot(), Some((Slot(second_upto), PART as u64)));
 
-        let late_part =
-            SnapshotPart::cut(Slot(first), &state(first), 2 * PART as u64, PART).next().expect("a third part");
+        let late_part = SnapshotPart::cut(Slot(first_upto), &state(first_upto), 2 * PART as u64, PART)
+            .next()
+            .expect("a third part");
         assert!(
-            receive(&mut behind, LEADER, Message::Snapshot(late_part)).records.is_empty(),
+            receive(&mut receiver, LEADER, Message::Snapshot(late_part)).records.is_empty(),
             "a part of the first one"
         );
 
-        catch_up(&mut behind, &mut second_sender, |_| false);
-        catch_up(&mut behind, &mut second_sender, |_| false);
-        assert_eq!(redelivered_outputs(&behind)[0], Output::Installed { upto: Slot(second), state: state(second) });
-        assert_eq!(behind.learned(), Slot(9));
+        catch_up(&mut receiver, &mut second_sender, |_| false);
+        catch_up(&mut receiver, &mut second_sender, |_| false);
+        assert_eq!(
+            redelivered_outputs(&receiver)[0],
+            Output::Installed { upto: Slot(second_upto), state: state(second_upto) }
+        );
+        assert_eq!(receiver.learned(), Slot(9));
     }
 }
 
@@ -323,39 +339,40 @@ fn a_learner_accepts_only_the_next_part_of_a_snapshot() {
 
 #[test]
 fn a_learner_retries_an_unanswered_request() {
-    let mut behind = new_learner();
-    behind.note_chosen_below(Slot(2));
-    let count_requests = |behind: &mut Learner<u64>| {
+    let mut receiver = new_learner();
+    receiver.note_chosen_below(Slot(2));
+    let count_requests = |receiver: &mut Learner<u64>| {
         let mut out = Effects::new();
-        behind.fetch_again(NodeSet::only(LEADER), &mut out);
+        receiver.fetch_again(NodeSet::only(LEADER), &mut out);
         out.sends.len()
     };
 
-    assert!(!behind.is_fetching());
-    assert_eq!(count_requests(&mut behind), 1);
-    assert!(behind.is_fetching());
-    assert_eq!(count_requests(&mut behind), 1, "no value has arrived since then");
+    assert!(!receiver.is_fetching());
+    assert_eq!(count_requests(&mut receiver), 1);
+    assert!(receiver.is_fetching());
+    assert_eq!(count_requests(&mut receiver), 1, "no value has arrived since then");
 
-    receive(&mut behind, LEADER, Message::Learn { slot: Slot(0), value: command(0) });
-    assert_eq!(count_requests(&mut behind), 0, "a value has arrived, so the rest may follow");
-    assert_eq!([1, 2, 3, 4].map(|_| count_requests(&mut behind)), [0, 1, 0, 1], "no other value has arrived");
+    receive(&mut receiver, LEADER, Message::Learn { slot: Slot(0), value: command(0) });
+    assert_eq!(count_requests(&mut receiver), 0, "a value has arrived, so the rest may follow");
+    // The backoff spaces out the retries.
+    assert_eq!([1, 2, 3, 4].map(|_| count_requests(&mut receiver)), [0, 1, 0, 1], "no other value has arrived");
 
-    receive(&mut behind, LEADER, Message::Learn { slot: Slot(1), value: command(1) });
-    assert!(!behind.is_fetching());
-    assert_eq!(count_requests(&mut behind) + count_requests(&mut behind), 0, "no value is missing");
+    receive(&mut receiver, LEADER, Message::Learn { slot: Slot(1), value: command(1) });
+    assert!(!receiver.is_fetching());
+    assert_eq!(count_requests(&mut receiver) + count_requests(&mut receiver), 0, "no value is missing");
 }
 
 /// A node that reconnects receives new proposals immediately, so it fetches only the values that it missed.
 #[test]
 fn a_learner_does_not_fetch_values_that_it_knows() {
-    let mut behind = new_learner();
-    let mut ahead = learner_with_slots(9);
+    let mut receiver = new_learner();
+    let mut sender = learner_with_slots(9);
     for message in [accept(BALLOTS[0], 5), accept(BALLOTS[0], 6), heartbeat(BALLOTS[0], Slot(9))] {
-        receive(&mut behind, LEADER, message);
+        receive(&mut receiver, LEADER, message);
     }
 
-    assert_eq!(catch_up(&mut behind, &mut ahead, |_| false), 9 - 2, "all slots except s5 and s6");
-    assert_eq!(learned_values(&behind), learned_values(&ahead));
+    assert_eq!(catch_up(&mut receiver, &mut sender, |_| false), 9 - 2, "all slots except s5 and s6");
+    assert_eq!(learned_values(&receiver), learned_values(&sender));
 }
 
 /// A learner keeps every slot that no snapshot covers. It keeps a covered slot only if a member may need it and it is
@@ -364,24 +381,29 @@ fn a_learner_does_not_fetch_values_that_it_knows() {
 fn a_learner_keeps_slots_that_a_member_may_need() {
     let cases =
         (0..7).flat_map(|retain| (0..7).flat_map(move |upto| (0..7).map(move |everywhere| (retain, upto, everywhere))));
-    for (retain, upto, everywhere) in cases {
+    for (retain, upto, learned_by_all) in cases {
         let mut learner = Learner::new(quorums(), retain);
         learn(&mut learner, 0..5);
         step(&mut learner, Event::Request(Request::Compact { upto: Slot(upto), state: Bytes::default() }));
         let ballot = BALLOTS[0];
         let chosen = Slot(0);
-        receive(&mut learner, LEADER, Message::Heartbeat { ballot, round: 0, chosen, everywhere: Slot(everywhere) });
+        receive(
+            &mut learner,
+            LEADER,
+            Message::Heartbeat { ballot, round: 0, chosen, everywhere: Slot(learned_by_all) },
+        );
 
+        // A request to compact slots that haven't been learned is ignored.
         let covered = if upto <= 5 { upto } else { 0 };
-        let is_kept = |slot: u64| slot >= covered || (slot >= everywhere && 5 - slot <= retain);
+        let is_kept = |slot: u64| slot >= covered || (slot >= learned_by_all && 5 - slot <= retain);
         let first = (0..5).find(|slot| is_kept(*slot)).unwrap_or(5);
-        assert_eq!(learner.first(), Slot(first), "retain {retain}, upto {upto}, everywhere {everywhere}");
+        assert_eq!(learner.first(), Slot(first), "retain {retain}, upto {upto}, everywhere {learned_by_all}");
         assert!((0..5).all(|slot| learner.chosen(Slot(slot)).is_some() == (slot >= first)));
     }
 }
 
-/// If these slots were removed, a slow node might never catch up, because each new snapshot would remove the slots that
-/// it needs next.
+/// A learner keeps the slots that another node is fetching. If they were removed, a slow node might never catch up,
+/// because each new snapshot would remove the slots that it needs next.
 #[test]
 fn slots_being_fetched_are_kept_until_all_nodes_have_them() {
     let mut learner = Learner::new(quorums(), 4);
@@ -392,7 +414,7 @@ fn slots_being_fetched_are_kept_until_all_nodes_have_them() {
     };
     assert_eq!(compact(&mut learner, 6), Slot(2));
 
-    receive(&mut learner, ME, Message::Fetch { from: Slot(3), partial: None });
+    receive(&mut learner, LEARNER_ID, Message::Fetch { from: Slot(3), partial: None });
     assert_eq!(compact(&mut learner, 20), Slot(3));
 
     learner.learned_by_all(Slot(20));
@@ -409,10 +431,10 @@ fn a_learner_does_not_offer_slots_that_it_has_only_in_a_snapshot() {
 
 #[test]
 fn a_learner_rejects_snapshots_above_one_gibibyte() {
-    for (total, received) in [(1 << 30, 3), ((1 << 30) + 1, 0)] {
+    for (total, expected_bytes) in [(1 << 30, 3), ((1 << 30) + 1, 0)] {
         let mut learner = new_learner();
         receive(&mut learner, LEADER, Message::Snapshot(snapshot_part(Slot(9), total, 0, b"abc")));
-        assert_eq!(learner.progress(), (Slot(0), received), "of {total} bytes");
+        assert_eq!(learner.progress(), (Slot(0), expected_bytes), "of {total} bytes");
     }
 }
 
@@ -420,16 +442,16 @@ fn a_learner_rejects_snapshots_above_one_gibibyte() {
 /// must not depend on how many slots are already open. The test usually takes less than a hundredth of its time limit.
 #[test]
 fn many_open_slots_do_not_slow_down_catching_up() {
-    let count = 150_000;
+    let missed_slots = 150_000;
     let start = std::time::Instant::now();
     let mut learner = new_learner();
 
-    for slot in (count..2 * count).map(Slot) {
+    for slot in (missed_slots..2 * missed_slots).map(Slot) {
         let value = command(slot.0);
         receive(&mut learner, LEADER, Message::Accept { ballot: BALLOTS[0], slot, value, chosen: slot });
     }
-    learn(&mut learner, 0..count);
+    learn(&mut learner, 0..missed_slots);
 
-    assert_eq!(learner.learned(), Slot(2 * count - 1));
+    assert_eq!(learner.learned(), Slot(2 * missed_slots - 1));
     assert!(start.elapsed().as_secs() < 20, "{:?}", start.elapsed());
 }

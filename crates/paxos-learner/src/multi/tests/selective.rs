@@ -1,19 +1,21 @@
-//! Tests for learners that detect lost values and request them selectively.
+//! Tests for learners that detect lost values and request them selectively. `s0` means slot 0, and a snapshot travels
+//! in parts of up to `PART` bytes.
 
 use super::*;
 
-const OTHER: NodeId = NodeId(3);
+const OTHER_NODE: NodeId = NodeId(3);
 
 fn loss_detecting_learner() -> Learner<u64> {
     new_learner().with_loss_detection(true)
 }
 
-/// Lets one heartbeat interval pass with `source` as the node to ask. Returns the fields of each `Fetch` that is sent.
+/// Lets one heartbeat interval pass with `source` as the node to fetch from. Returns the `from` and `partial` fields of
+/// each `Fetch` that is sent.
 fn tick(learner: &mut Learner<u64>, source: NodeId) -> Vec<(Slot, Option<(Slot, u64)>)> {
     let mut out = Effects::new();
     learner.fetch_again(NodeSet::only(source), &mut out);
     let fields = out.sends.into_iter().map(|request| match request.message {
-        Message::Fetch { from, partial } => (from, partial),
+        Message::Fetch { from: first_slot, partial } => (first_slot, partial),
         other => panic!("{other:?} is not a Fetch"),
     });
     fields.collect()
@@ -23,8 +25,9 @@ fn tick(learner: &mut Learner<u64>, source: NodeId) -> Vec<(Slot, Option<(Slot, 
 fn a_learner_requests_all_gaps_together() {
     let mut learner = loss_detecting_learner();
     learn(&mut learner, [2, 3, 5, 9]);
-    let ranges = [(0, 2), (4, 5), (6, 9)].map(|(from, end)| (Slot(from), Some((Slot(end), 0))));
-    assert_eq!(tick(&mut learner, LEADER), ranges);
+    // A `partial` field of `(end, 0)` limits a request to the slots below `end`.
+    let expected_requests = [(0, 2), (4, 5), (6, 9)].map(|(start, end)| (Slot(start), Some((Slot(end), 0))));
+    assert_eq!(tick(&mut learner, LEADER), expected_requests);
 }
 
 /// A heartbeat has overtaken the proposals for s0 to s9, and the first of them has now arrived.
@@ -40,17 +43,18 @@ fn learner_behind_a_slow_link() -> Learner<u64> {
 fn a_learner_waits_for_proposals_that_are_only_late() {
     let mut learner = learner_behind_a_slow_link();
     let intervals_waited = (0..100).position(|_| !tick(&mut learner, LEADER).is_empty());
+    // A late proposal makes the leader count as lagging until the eighth interval.
     assert_eq!(intervals_waited, Some(7));
 }
 
 #[test]
 fn a_learner_does_not_wait_for_a_former_leaders_proposals() {
-    assert_eq!(tick(&mut learner_behind_a_slow_link(), OTHER), [(Slot(1), None)]);
+    assert_eq!(tick(&mut learner_behind_a_slow_link(), OTHER_NODE), [(Slot(1), None)]);
 }
 
 /// Returns the parts that `sender` sends in reply to the requests in `out`.
 fn replies(sender: &mut Learner<u64>, out: Effects<u64>) -> Vec<Message<u64>> {
-    let replies = out.sends.into_iter().flat_map(|request| receive(sender, ME, request.message).sends);
+    let replies = out.sends.into_iter().flat_map(|request| receive(sender, LEARNER_ID, request.message).sends);
     replies.map(|reply| reply.message).collect()
 }
 
@@ -69,7 +73,7 @@ fn early_parts_from_different_senders_are_not_mixed() {
         receive(&mut learner, LEADER, message);
     }
     for message in snapshot_messages(2) {
-        receive(&mut learner, OTHER, message);
+        receive(&mut learner, OTHER_NODE, message);
     }
 
     assert!(
@@ -92,6 +96,7 @@ fn a_transfer_that_restarts_requests_all_parts_again() {
 
 #[test]
 fn parts_that_arrive_in_reverse_order_are_recorded_in_order() {
+    // 251 is prime, so no two parts have the same bytes.
     let state = Bytes::from((0..5 * PART).map(|index| (index % 251) as u8).collect::<Vec<_>>());
     let mut sender = learner_with_slots(5);
     step(&mut sender, Event::Request(Request::Compact { upto: Slot(5), state: state.clone() }));
@@ -101,8 +106,9 @@ fn parts_that_arrive_in_reverse_order_are_recorded_in_order() {
     learner.note_chosen_below(Slot(5));
     learner.fetch(NodeSet::only(LEADER), &mut out);
 
-    let opening = replies(&mut sender, out).remove(0);
-    let mut out = receive(&mut learner, LEADER, opening);
+    // The short first part arrives alone, and makes the learner request the others.
+    let first_part = replies(&mut sender, out).remove(0);
+    let mut out = receive(&mut learner, LEADER, first_part);
     let mut records = core::mem::take(&mut out.records);
     for message in replies(&mut sender, out).into_iter().rev() {
         records.extend(receive(&mut learner, LEADER, message).records);

@@ -1,4 +1,5 @@
-//! Tests which nodes receive which proposals, covering learners, batches, spared acceptors and changes of voters.
+//! Tests which nodes receive which proposals, covering learners, batches, thrifty leaders and membership changes. A
+//! *thrifty* leader sends its proposals to only a quorum, and *spares* the other acceptors.
 
 use paxos_messages::multi::Proposals;
 
@@ -12,7 +13,7 @@ fn retransmission_recipients(proposer: &mut Proposer<char>) -> Vec<NodeSet> {
 }
 
 /// Majority quorums over nodes 2, 3 and 4.
-fn new_voters() -> Quorums {
+fn next_voters() -> Quorums {
     Quorums::majority(NodeSet::first(4).without(NodeId(1))).unwrap()
 }
 
@@ -25,10 +26,11 @@ fn learners_receive_proposals_but_do_not_count_in_elections() {
     proposer.ask_again(&mut out);
     assert!(out.sends_after_sync.iter().all(|sent| sent.to.is_subset(quorums().members())));
 
-    receive_all(&mut proposer, 9, reply(&[], 0));
+    // A learner's promise doesn't count.
+    receive_all(&mut proposer, 9, promise_pages(&[], 0));
     assert!(proposer.is_electing());
 
-    receive_all(&mut proposer, 3, reply(&[], 0));
+    receive_all(&mut proposer, 3, promise_pages(&[], 0));
     assert_eq!(propose(&mut proposer).sends[0].to, quorums().members().union(learners));
 }
 
@@ -67,10 +69,12 @@ fn stalled_thrifty_leader_sends_all_proposals_to_all_acceptors() {
 fn backoff_resets_once_no_proposal_is_overdue() {
     let mut proposer = new_leader(WINDOW);
     propose(&mut proposer);
+    // Let the backoff grow over many heartbeats without a vote.
     for _ in 0..20 {
         retransmission_recipients(&mut proposer);
     }
 
+    // The next proposal is retransmitted at its second heartbeat, as if there had been no backoff.
     mark_chosen_below(&mut proposer, 1);
     propose(&mut proposer);
     assert_eq!([1, 2].map(|_| retransmission_recipients(&mut proposer).len()), [0, 1]);
@@ -81,18 +85,23 @@ fn backoff_resets_once_no_proposal_is_overdue() {
 #[test]
 fn membership_change_needs_both_quorums_and_fills_the_old_slots() {
     let mut proposer = electing_proposer(WINDOW);
-    proposer.set_voters(quorums(), Some((Slot(2), new_voters())), NodeSet::first(4));
+    proposer.set_voters(quorums(), Some((Slot(2), next_voters())), NodeSet::first(4));
 
-    receive_all(&mut proposer, 1, reply(&[], 0));
-    receive_all(&mut proposer, 3, reply(&[], 0));
+    receive_all(&mut proposer, 1, promise_pages(&[], 0));
+    receive_all(&mut proposer, 3, promise_pages(&[], 0));
     assert!(proposer.is_electing(), "only one new voter has promised");
 
-    assert_eq!(proposals_in(receive_all(&mut proposer, 4, reply(&[], 0))), [(0, Entry::Noop), (1, Entry::Noop)]);
+    // With both quorums, the leader fills the old voters' slots, but proposes nothing beyond them.
+    assert_eq!(
+        proposals_in(receive_all(&mut proposer, 4, promise_pages(&[], 0))),
+        [(0, Entry::Noop), (1, Entry::Noop)]
+    );
     mark_chosen_below(&mut proposer, 2);
     assert!(!proposer.has_room(), "s2 has other voters");
 
+    // Completing the change ends the sparing.
     proposer.spare(NODE_3);
-    proposer.set_voters(new_voters(), None, NodeSet::first(5));
+    proposer.set_voters(next_voters(), None, NodeSet::first(5));
     assert_eq!(propose(&mut proposer).sends[0].to, NodeSet::first(5), "the new voters may need n3");
 }
 
