@@ -1,4 +1,8 @@
-//! Reads the process options, tuning and quorums from the header of a script or recorded run.
+//! Reads the process options, tuning and quorums from the *header* of a script or recorded run.
+//!
+//! The header names the protocol, gives the cluster's quorums, and lists options as pairs of a name and a number. A
+//! flag is enabled if its number isn't 0. `kv` and the names that start with `kv-` refer to the key-value store on top
+//! of a protocol.
 
 use paxos::{
     messages::Tuning,
@@ -20,9 +24,11 @@ impl Options {
         let is_egalitarian = header.protocol == Protocol::Epaxos.world();
         let mut supported = match find(&header.protocol) {
             Some((entry, _)) if is_egalitarian => [entry.options, &["pipeline", "batch_commands"]].concat(),
-            Some((entry, true)) if entry.is_log() => [LOG_OPTIONS, STORE_OPTIONS, entry.options].concat(),
-            Some((entry, false)) if entry.has_limits() => [LOG_OPTIONS, entry.options].concat(),
-            Some((entry, false)) => entry.options.to_vec(),
+            Some((entry, is_store)) if is_store && entry.is_log() => {
+                [LOG_OPTIONS, STORE_OPTIONS, entry.options].concat()
+            }
+            Some((entry, is_store)) if !is_store && entry.has_limits() => [LOG_OPTIONS, entry.options].concat(),
+            Some((entry, is_store)) if !is_store => entry.options.to_vec(),
             _ => Vec::new(),
         };
         supported.extend(tuning_options(&header.protocol));
@@ -33,39 +39,39 @@ impl Options {
         }
 
         let defaults = Self::default();
-        let option = |name: &str, default: u64| header.options.get(name).copied().unwrap_or(default);
-        let usize_option =
-            |name: &str, default: usize| usize::try_from(option(name, default as u64)).unwrap_or(usize::MAX);
+        let option_or = |name: &str, default: u64| header.options.get(name).copied().unwrap_or(default);
+        let usize_option_or =
+            |name: &str, default: usize| usize::try_from(option_or(name, default as u64)).unwrap_or(usize::MAX);
 
-        if option("window", 1) == 0 {
+        if option_or("window", 1) == 0 {
             return Err("invalid value for option `window`: expected at least 1".to_owned());
         }
         let has_batch_limit = header.options.contains_key("batch_commands");
-        if is_egalitarian && has_batch_limit && option("pipeline", 0).min(option("batch_commands", 0)) == 0 {
+        if is_egalitarian && has_batch_limit && option_or("pipeline", 0).min(option_or("batch_commands", 0)) == 0 {
             return Err("option `batch_commands` must be at least 1 and requires a `pipeline` of at least 1".to_owned());
         }
 
         Ok(Self {
             log: paxos::multi::Options {
-                window: option("window", defaults.log.window),
-                retain: option("retain", defaults.log.retain),
+                window: option_or("window", defaults.log.window),
+                retain: option_or("retain", defaults.log.retain),
             },
-            thrifty: option("thrifty", 0) != 0,
-            leases: option("leases", 0) != 0,
+            thrifty: option_or("thrifty", 0) != 0,
+            leases: option_or("leases", 0) != 0,
             store: paxos_kv::Options {
-                pipeline: usize_option("pipeline", if is_egalitarian { 0 } else { defaults.store.pipeline }),
-                batch_bytes: usize_option("batch_bytes", defaults.store.batch_bytes),
-                batch_commands: usize_option("batch_commands", defaults.store.batch_commands),
-                queue_bytes: usize_option("queue_bytes", defaults.store.queue_bytes),
-                compact_after: option("compact_after", defaults.store.compact_after),
+                pipeline: usize_option_or("pipeline", if is_egalitarian { 0 } else { defaults.store.pipeline }),
+                batch_bytes: usize_option_or("batch_bytes", defaults.store.batch_bytes),
+                batch_commands: usize_option_or("batch_commands", defaults.store.batch_commands),
+                queue_bytes: usize_option_or("queue_bytes", defaults.store.queue_bytes),
+                compact_after: option_or("compact_after", defaults.store.compact_after),
             },
             answers: None,
         })
     }
 }
 
-/// Looks up a protocol by its own name or by the name of the store that runs on it. The flag is `true` if `name` refers
-/// to the store.
+/// Looks up a protocol by its own name or by the name of the store that runs on it. Returns its entry and whether
+/// `name` refers to the store, or `None` if the name is unknown.
 #[must_use]
 pub fn find(name: &str) -> Option<(&'static Entry, bool)> {
     match Protocol::ALL.into_iter().find(|protocol| protocol.world() == name) {
@@ -81,8 +87,9 @@ pub fn tuning<I>(header: &Header<I>) -> Tuning {
     Tuning::named(&enabled.map(|(name, _)| name.as_str()).collect::<Vec<_>>())
 }
 
-/// Converts `tuning` to header options for a run of `protocol`. Each enabled option is listed separately, so that the
-/// run still replays after more options are added to [`Tuning::SHIPPED`].
+/// Converts `tuning` to header options for a run of `protocol`, omitting those that the protocol doesn't support. Each
+/// enabled option is listed separately, so that the run still replays after more options are added to
+/// [`Tuning::SHIPPED`].
 pub fn options_for(protocol: &str, tuning: Tuning) -> impl Iterator<Item = (String, u64)> {
     tuning.names().filter(|name| tuning_options(protocol).contains(name)).map(|name| (name.to_owned(), 1))
 }
@@ -140,8 +147,9 @@ pub fn has_short_waits<I>(header: &Header<I>) -> bool {
 
 /// Returns the quorums of the nodes that act as acceptors.
 ///
-/// Not every node has to be an acceptor. For `cas`, the `acceptors` option limits their number. For a log, the
-/// `members` option gives the number of initial members, and the other nodes can join later.
+/// Not every node has to be an acceptor. For `cas`, the `acceptors` option limits their number, and they use
+/// majorities. For a log, the `members` option gives the number of initial members, and the other nodes can join later.
+/// These members use the header's quorum rule, or majorities if that rule doesn't fit their number.
 ///
 /// # Errors
 ///
@@ -155,15 +163,19 @@ pub fn acceptors<I>(header: &Header<I>) -> Result<Quorums, String> {
         return Ok(header.quorums);
     };
 
-    let count = u8::try_from(*requested).ok().filter(|count| usize::from(*count) <= header.quorums.members().len());
+    let acceptor_count = u8::try_from(*requested)
+        .ok()
+        .filter(|acceptor_count| usize::from(*acceptor_count) <= header.quorums.members().len());
     let rule = if header.options.contains_key("members") { header.quorums.rule() } else { Rule::Majority };
-    let acceptors = count.map(NodeSet::first);
-    let quorums = acceptors.and_then(|set| rule.of(set).or_else(|_| Quorums::majority(set)).ok());
+    let acceptors = acceptor_count.map(NodeSet::first);
+    let quorums = acceptors.and_then(|nodes| rule.of(nodes).or_else(|_| Quorums::majority(nodes)).ok());
 
-    let option = if header.options.contains_key("acceptors") { "acceptors" } else { "members" };
+    let option_name = if header.options.contains_key("acceptors") { "acceptors" } else { "members" };
     let node_count = header.quorums.members().len();
     quorums.ok_or_else(|| {
-        format!("invalid value {requested} for option `{option}`: expected 1 to {node_count} (the number of nodes)")
+        format!(
+            "invalid value {requested} for option `{option_name}`: expected 1 to {node_count} (the number of nodes)"
+        )
     })
 }
 

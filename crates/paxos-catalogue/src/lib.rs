@@ -1,8 +1,10 @@
 //! The catalogue: the single list of all protocols, with their names and the processes that implement them.
 //!
 //! A protocol either makes a single decision, replicates a log, replicates registers or orders conflicting commands
-//! (see [`Purpose`]). Each is implemented as a *process*, a state machine without I/O, and so is a store built on a
-//! protocol. [`enter`] looks up a protocol by name and passes a [`Visitor`] the function that creates its processes.
+//! (see [`Purpose`]). Each is implemented as a *process*, a state machine without I/O. A *store* is a process that runs
+//! the key-value service on top of one of these protocols.
+//!
+//! [`enter`] looks up a protocol or store by name and passes a [`Visitor`] the function that creates its processes.
 //! This lets scripts, simulations, the model checker and real nodes work with every protocol without keeping their own
 //! lists.
 //!
@@ -152,6 +154,7 @@ pub const ENTRIES: &[Entry] = {
     ]
 };
 
+/// Creates an entry from positional arguments, which keeps the table above compact.
 const fn new_entry(
     name: &'static str,
     about: &'static str,
@@ -189,51 +192,60 @@ pub enum Protocol {
     Epaxos,
 }
 
+/// The strings that identify a [`Protocol`] in different places.
+struct Names {
+    name: &'static str,
+    title: &'static str,
+    format_id: &'static str,
+    store_name: &'static str,
+    entry_name: &'static str,
+}
+
 impl Protocol {
     /// All protocols that a store can run on.
     pub const ALL: [Self; 6] = [Self::Multi, Self::Raft, Self::Basic, Self::Fast, Self::Cas, Self::Epaxos];
 
-    /// The strings that identify the protocol, for `name`, `title`, `words`, `world` and `entry`, in that order.
-    const fn names(self) -> [&'static str; 5] {
-        match self {
+    const fn names(self) -> Names {
+        let [name, title, format_id, store_name, entry_name] = match self {
             Self::Multi => ["multi", "Multi-Paxos", "paxos-log/1", "kv", "multi"],
             Self::Raft => ["raft", "Raft", "raft-log/1", "kv-raft", "raft"],
             Self::Basic => ["basic", "Basic Paxos for each slot", "basic-log/1", "kv-basic", "log-basic"],
             Self::Fast => ["fast", "Fast Paxos for each slot", "fast-log/1", "kv-fast", "log-fast"],
             Self::Cas => ["cas", "CASPaxos", "cas-registers/1", "kv-cas", "cas"],
             Self::Epaxos => ["epaxos", "Egalitarian Paxos", "epaxos-keys/1", "kv-epaxos", "epaxos"],
-        }
+        };
+        Names { name, title, format_id, store_name, entry_name }
     }
 
     /// The protocol's name on the command line and in files.
     #[must_use]
     pub const fn name(self) -> &'static str {
-        self.names()[0]
+        self.names().name
     }
 
     /// The human-readable name, for messages to users.
     #[must_use]
     pub const fn title(self) -> &'static str {
-        self.names()[1]
+        self.names().title
     }
 
     /// The format identifier of a node's records and messages, such as `paxos-log/1`. The version number increases
     /// whenever the format of the protocol, or of the `paxos-kv` commands that it carries, changes.
     #[must_use]
     pub const fn words(self) -> &'static str {
-        self.names()[2]
+        self.names().format_id
     }
 
     /// The name that scripts and recorded runs use for a store on this protocol, such as `kv-raft`.
     #[must_use]
     pub const fn world(self) -> &'static str {
-        self.names()[3]
+        self.names().store_name
     }
 
     /// The catalogue entry for the underlying protocol.
     #[must_use]
     pub fn entry(self) -> &'static Entry {
-        entry(self.names()[4]).expect("the catalogue has this entry")
+        entry(self.names().entry_name).expect("the catalogue has this entry")
     }
 
     /// Whether the protocol can recover a node that has lost its data. If it can't, such a node must not be restarted.
@@ -287,11 +299,11 @@ pub struct Options {
 
 /// Looks up a protocol by name and passes `visitor` the function that creates its processes.
 ///
-/// `name` is either the name of an [`Entry`] or the [`world`](Protocol::world) of a store. `V` is the type of the
-/// values that the protocol chooses, except for registers and stores, which have their own value types. Returns `None`
-/// if the name is unknown.
+/// `name` is either the name of an [`Entry`] or that of a store, as [`Protocol::world`] returns it. `V` is the type of
+/// the values that the protocol chooses, except for registers and stores, which have their own value types. Returns
+/// `None` if the name is unknown.
 pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) -> Option<W::Output> {
-    let Options { log, thrifty, leases, store: store_options, answers: max_responses } = *options;
+    let Options { log: log_options, thrifty, leases, store: store_options, answers: max_responses } = *options;
     let tuning = visitor.tuning();
     let store_tuning = visitor::store_tuning(&visitor);
 
@@ -299,24 +311,22 @@ pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) 
         "basic" => visitor.decision(basic::Replica::<V>::new),
         "fast" => visitor.decision(fast::Replica::<V>::new),
         "multi" => visitor.log(move |id, quorums| {
-            multi::Replica::<V>::new(id, quorums, log).thrifty(thrifty).leased(leases).tuned(tuning)
+            multi::Replica::<V>::new(id, quorums, log_options).thrifty(thrifty).leased(leases).tuned(tuning)
         }),
         "small" => visitor.log(|id, quorums| small::Reads::new(small::Replica::<V>::new(id, quorums))),
-        "raft" => {
-            visitor.log(move |id, quorums| raft::Replica::<V>::new(id, quorums, log).leased(leases).tuned(tuning))
-        }
+        "raft" => visitor
+            .log(move |id, quorums| raft::Replica::<V>::new(id, quorums, log_options).leased(leases).tuned(tuning)),
         "cas" => visitor.registers(cas::Replica::<char, cas::Edit, Vec<cas::Edit>>::new),
-        "epaxos" => {
-            visitor.graph(move |id, quorums| epaxos::Replica::new(id, quorums).retaining(log.retain).tuned(tuning))
-        }
-        "log-basic" => visitor.log_without_leader(move |id, quorums| OfBasic::<V>::new(id, quorums, log)),
-        "log-fast" => visitor.log_without_leader(move |id, quorums| OfFast::<V>::new(id, quorums, log)),
+        "epaxos" => visitor
+            .graph(move |id, quorums| epaxos::Replica::new(id, quorums).retaining(log_options.retain).tuned(tuning)),
+        "log-basic" => visitor.log_without_leader(move |id, quorums| OfBasic::<V>::new(id, quorums, log_options)),
+        "log-fast" => visitor.log_without_leader(move |id, quorums| OfFast::<V>::new(id, quorums, log_options)),
         "kv-cas" => visitor.store(move |id, quorums| match max_responses {
             None => Registers::new(id, quorums),
             Some(limit) => Registers::new(id, quorums).remembering(limit),
         }),
         "kv-epaxos" => visitor.store(move |id, quorums| {
-            let mut store = Egalitarian::new(id, quorums).retaining(log.retain).tuned(store_tuning);
+            let mut store = Egalitarian::new(id, quorums).retaining(log_options.retain).tuned(store_tuning);
             if store_options.pipeline > 0 {
                 store = store
                     .pipelining(store_options.pipeline, store_options.batch_commands)
@@ -329,26 +339,30 @@ pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) 
 }
 
 /// Like [`enter`], but creates a service with the state `S` in place of the key-value store. Returns `None` if `name`
-/// isn't the [`world`](Protocol::world) of a log-based store.
+/// isn't the name of a log-based store, as [`Protocol::world`] returns it.
 pub fn enter_with<S: State, V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) -> Option<W::Output> {
-    let Options { log, thrifty, leases, store: store_options, .. } = *options;
+    let Options { log: log_options, thrifty, leases, store: store_options, .. } = *options;
     let tuning = visitor::store_tuning(&visitor);
 
     Some(match name {
         "kv" => visitor.store(move |id, quorums| {
-            let replica =
-                multi::Replica::new(id, quorums, log).thrifty(thrifty).leased(leases).with_equal_snapshots(true);
+            let replica = multi::Replica::new(id, quorums, log_options)
+                .thrifty(thrifty)
+                .leased(leases)
+                .with_equal_snapshots(true);
             Service::<_, S>::of(replica.changeable(Batch::CHANGES), store_options).changeable().tuned(tuning)
         }),
         "kv-raft" => visitor.store(move |id, quorums| {
-            let replica = raft::Replica::new(id, quorums, log).leased(leases).with_equal_snapshots(true);
+            let replica = raft::Replica::new(id, quorums, log_options).leased(leases).with_equal_snapshots(true);
             Service::<_, S>::of(replica.changeable(Batch::CHANGES), store_options).changeable().tuned(tuning)
         }),
         "kv-basic" => visitor.store(move |id, quorums| {
-            Service::<_, S>::of(OfBasic::new(id, quorums, log).with_equal_snapshots(true), store_options).tuned(tuning)
+            Service::<_, S>::of(OfBasic::new(id, quorums, log_options).with_equal_snapshots(true), store_options)
+                .tuned(tuning)
         }),
         "kv-fast" => visitor.store(move |id, quorums| {
-            Service::<_, S>::of(OfFast::new(id, quorums, log).with_equal_snapshots(true), store_options).tuned(tuning)
+            Service::<_, S>::of(OfFast::new(id, quorums, log_options).with_equal_snapshots(true), store_options)
+                .tuned(tuning)
         }),
         _ => return None,
     })
@@ -365,6 +379,7 @@ mod tests {
 
     /// A visitor that reports whether a store's node can recover after losing its data.
     struct CanRecover {
+        /// Identifies the start of the node that follows the data loss.
         incarnation: u64,
     }
 
@@ -391,10 +406,8 @@ mod tests {
             let mut header = paxos_run::Header::<()>::new(protocol, 3).unwrap();
             header.options.extend(options_for(protocol, Tuning::SHIPPED));
 
-            assert!(
-                tuning(&header).names().eq(Tuning::SHIPPED.names().filter(|name| *name != unsupported_option)),
-                "{protocol}"
-            );
+            let expected = Tuning::SHIPPED.names().filter(|name| *name != unsupported_option);
+            assert!(tuning(&header).names().eq(expected), "{protocol}");
             assert_eq!(Options::of(&header), Ok(Options::default()));
         }
     }

@@ -1,4 +1,9 @@
-//! Implements the traits from `visitor.rs` for each protocol's process, and for each store built on a protocol.
+//! Implements the traits from `visitor.rs` for each protocol's process, and for each key-value store built on a
+//! protocol.
+//!
+//! [`Subject`] lets the simulator and the other tools run a process, and marker traits such as [`Log`] say which kind
+//! of protocol it is. [`StoreNode`] lets a driver inspect a store's state and messages without knowing its protocol.
+//! Where a method seems to call itself, it forwards to the inherent method of the same name.
 
 use std::any::Any;
 
@@ -68,6 +73,7 @@ impl Subject for epaxos::Replica<epaxos::Note> {}
 impl Graph for epaxos::Replica<epaxos::Note> {}
 
 impl<S: State> Subject for Service<multi::Replica<Batch>, S> {}
+/// The store on Multi-Paxos.
 impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
     fn measured(self) -> Self {
         self.measured().map_replica(multi::Replica::measured)
@@ -77,6 +83,7 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
         Some(self.counters())
     }
 
+    /// The sender's first slot that isn't known to be chosen, which heartbeats and proposals carry.
     fn chosen_in(message: &Message<Batch>) -> Option<Slot> {
         use Message::{Accept, AcceptAll, Heartbeat};
         if let Heartbeat { chosen, .. } | Accept { chosen, .. } | AcceptAll { chosen, .. } = message {
@@ -86,10 +93,12 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
         }
     }
 
+    /// The first slot that a follower hasn't learned, which it reports in its reply to a heartbeat.
     fn progress_in(message: &Message<Batch>) -> Option<Slot> {
         if let Message::Alive { learned, .. } = message { Some(*learned) } else { None }
     }
 
+    /// Counts this node's consecutive votes after the slots that it has learned.
     fn unconfirmed(&self) -> u64 {
         let unlearned_slots = self.replica().learner().learned().and_later();
         unlearned_slots.map_while(|slot| self.replica().acceptor().accepted(slot)).count() as u64
@@ -99,18 +108,21 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
         Some(self.machine().state())
     }
 
+    /// The ballot and the slot that `message` refers to. For a range of slots, this is the first one.
     fn about(message: &Message<Batch>) -> (Option<String>, Option<Slot>) {
         let (ballot, slot) = match message {
-            Message::Prepare { ballot, from } | Message::Promise { ballot, from, .. } => (Some(ballot), Some(*from)),
+            Message::Prepare { ballot, from: first_slot } | Message::Promise { ballot, from: first_slot, .. } => {
+                (Some(ballot), Some(*first_slot))
+            }
             Message::Accept { ballot, slot, .. } | Message::Accepted { ballot, slot } => (Some(ballot), Some(*slot)),
             Message::AcceptAll { proposals, .. } => {
                 return (Some(proposals.ballot().to_string()), Some(proposals.slots().start));
             }
-            Message::AcceptedAll { ballot, from, .. } => (Some(ballot), Some(*from)),
+            Message::AcceptedAll { ballot, from: first_slot, .. } => (Some(ballot), Some(*first_slot)),
             Message::Refused { ballot, .. } => (Some(ballot), None),
             Message::Heartbeat { ballot, chosen, .. } => (Some(ballot), Some(*chosen)),
             Message::Alive { ballot, learned, .. } => (Some(ballot), Some(*learned)),
-            Message::Fetch { from, .. } => (None, Some(*from)),
+            Message::Fetch { from: first_slot, .. } => (None, Some(*first_slot)),
             Message::Learn { slot, .. } => (None, Some(*slot)),
             Message::Snapshot(part) | Message::SnapshotAndMembers(part, _) => (None, Some(part.upto)),
             Message::Probe { .. }
@@ -133,8 +145,8 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
 
     fn recovers(record: &Record<Batch>) -> Option<bool> {
         match record {
-            Record::Forgotten(..) => Some(true),
-            Record::Recalled(..) => Some(false),
+            Record::Forgotten(..) => Some(true), // the node has lost its data and starts to recover
+            Record::Recalled(..) => Some(false), // the recovery is complete
             _ => None,
         }
     }
@@ -153,6 +165,7 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
 }
 
 impl<S: State> Subject for Service<raft::Replica<Batch>, S> {}
+/// The store on Raft.
 impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
     fn measured(self) -> Self {
         self.measured()
@@ -171,6 +184,7 @@ impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
         if let raft::Message::Appended { matched, .. } = message { Some(*matched) } else { None }
     }
 
+    /// Counts the entries in the log that this node doesn't know to be committed.
     fn unconfirmed(&self) -> u64 {
         self.replica().log().end().0 - self.replica().chosen().0
     }
@@ -187,6 +201,7 @@ impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
         Some(self.machine().state())
     }
 
+    /// The term and the slot that `message` refers to.
     fn about(message: &raft::Message<Batch>) -> (Option<String>, Option<Slot>) {
         use raft::Message;
         let slot = match message {
@@ -196,7 +211,7 @@ impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
             }
             Message::AppendEntries { chosen, entry: None, .. } => Some(*chosen),
             Message::Appended { matched, .. } => Some(*matched),
-            Message::Behind { refused, .. } => Some(*refused),
+            Message::Behind { refused: rejected_slot, .. } => Some(*rejected_slot),
             Message::InstallSnapshot { part, .. } | Message::InstallSnapshotAndMembers { part, .. } => Some(part.upto),
             Message::Received { upto, .. } => Some(*upto),
             Message::Willing { .. } | Message::Vote { .. } | Message::Refused { .. } | Message::TimeoutNow { .. } => {
@@ -230,6 +245,7 @@ impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
 }
 
 impl<S: State> Subject for Service<OfBasic<Batch>, S> {}
+/// The store on a leaderless log in which each slot is an instance of Basic Paxos.
 impl<S: State> StoreNode for Service<OfBasic<Batch>, S> {
     fn counters(&self) -> Option<Status> {
         Some(self.counters())
@@ -261,6 +277,7 @@ impl<S: State> StoreNode for Service<OfBasic<Batch>, S> {
 }
 
 impl<S: State> Subject for Service<OfFast<Batch>, S> {}
+/// The store on a leaderless log in which each slot is an instance of Fast Paxos.
 impl<S: State> StoreNode for Service<OfFast<Batch>, S> {
     fn counters(&self) -> Option<Status> {
         Some(self.counters())
@@ -291,7 +308,8 @@ impl<S: State> StoreNode for Service<OfFast<Batch>, S> {
     }
 }
 
-/// Implements [`StoreNode::about`] for both leaderless logs, which share a message type.
+/// The ballot and the slot that `message` refers to. This implements [`StoreNode::about`] for both leaderless logs,
+/// which share a message type.
 fn instance_ballot_and_slot(message: &instances::Message<Batch>) -> (Option<String>, Option<Slot>) {
     use paxos::{instances::Message, messages::single::Message as Single};
 
@@ -308,19 +326,21 @@ fn instance_ballot_and_slot(message: &instances::Message<Batch>) -> (Option<Stri
             (ballot, Some(*slot))
         }
         Message::Heard { upto, .. } | Message::Learned { upto } => (None, Some(*upto)),
-        Message::Fetch { from, .. } => (None, Some(*from)),
+        Message::Fetch { from: first_slot, .. } => (None, Some(*first_slot)),
         Message::Snapshot(part) => (None, Some(part.upto)),
         Message::Ask { .. } => (None, None),
     }
 }
 
 impl Subject for Registers {}
+/// The store on CASPaxos.
 impl StoreNode for Registers {
     fn counters(&self) -> Option<Status> {
         Some(self.status())
     }
 
-    /// Never returns a slot, because registers have none. The text form of a message includes its register's key.
+    /// The ballot that `message` refers to. There is never a slot, because registers have none, but the text form of a
+    /// message includes its register's key.
     fn about(message: &Self::Message) -> (Option<String>, Option<Slot>) {
         use paxos::cas::Message;
 
@@ -339,8 +359,10 @@ impl StoreNode for Registers {
 }
 
 impl Subject for Egalitarian {}
+/// The store on Egalitarian Paxos.
 impl StoreNode for Egalitarian {
-    /// Egalitarian Paxos has no slots, so this returns the number of committed commands instead.
+    /// The number of committed commands that a heartbeat reports. It stands in for a slot, which Egalitarian Paxos
+    /// doesn't have.
     fn chosen_in(message: &Self::Message) -> Option<Slot> {
         let epaxos::Message::Heartbeat { committed, .. } = message else { return None };
         Some(Slot(committed.iter().map(|id| id.number).fold(0, u64::saturating_add)))
@@ -350,7 +372,8 @@ impl StoreNode for Egalitarian {
         Some(self.counters())
     }
 
-    /// Never returns a slot. The text form of a message includes its command's ID.
+    /// The ballot that `message` refers to. There is never a slot, but the text form of a message includes its
+    /// command's ID.
     fn about(message: &Self::Message) -> (Option<String>, Option<Slot>) {
         (message.ballot().map(|ballot| ballot.to_string()), None)
     }

@@ -1,4 +1,8 @@
 //! The [`Visitor`] trait, and the traits that let generic code work with the processes of any protocol.
+//!
+//! A *process* is one node's protocol state machine, and a *driver* is the code that performs its I/O. Every process
+//! implements [`Subject`], along with the trait for its kind: [`Decision`], [`Log`], [`Registered`], [`Graph`] or
+//! [`StoreNode`].
 
 use std::{any::Any, fmt::Display, str::FromStr};
 
@@ -29,8 +33,8 @@ pub trait Visitor<V: Word>: Sized {
     /// The result of the task.
     type Output;
 
-    /// The tuning options to enable in the processes. A real node uses [`Tuning::SHIPPED`], whereas a run uses
-    /// [the options in its header](crate::tuning).
+    /// The tuning options to enable in the processes. A real node uses [`Tuning::SHIPPED`], whereas a script or
+    /// recorded run uses [the options in its header](crate::tuning).
     fn tuning(&self) -> Tuning {
         Tuning::NONE
     }
@@ -226,7 +230,7 @@ pub trait StoreNode:
         None
     }
 
-    /// Returns the status without the digest, in constant time regardless of the size of the store.
+    /// Returns the node's status without the digest of its state, in constant time regardless of the size of the store.
     fn counters(&self) -> Option<paxos_kv::Status> {
         None
     }
@@ -247,14 +251,16 @@ pub trait StoreNode:
         0
     }
 
-    /// Stops the node from using slot counts to estimate which nodes have caught up. Call this if the driver measures
-    /// which nodes can currently vote, and rejects membership changes and leadership transfers on that basis.
+    /// Leaves it to the driver to decide which nodes have caught up, instead of estimating this from slot counts. Call
+    /// this if the driver measures which nodes can currently vote, and rejects membership changes and leadership
+    /// transfers on that basis.
     #[must_use]
     fn measured(self) -> Self {
         self
     }
 
-    /// Returns the position up to which the log is chosen, for a protocol whose records don't contain it.
+    /// Returns the position up to which the log is chosen, for the driver to save across a restart. Only Raft has such
+    /// a *bookmark*, because its records don't contain this position.
     fn bookmark(&self) -> Option<Position> {
         None
     }

@@ -1,8 +1,11 @@
 //! The Fast Paxos proposer. It differs from the Basic Paxos proposer in `paxos_proposer::single` in three ways:
 //!
-//! - It proposes in the fast ballot first.
-//! - The coordinator counts votes in the fast ballot as promises.
+//! - It first proposes in the *fast ballot*, the lowest ballot, which any node may use without being elected.
+//! - One node, the *coordinator*, receives all votes in the fast ballot. If they are for different values (a
+//!   *collision*), it counts them as promises for the next ballot.
 //! - It selects the value with the rule in `safe_value.rs`.
+//!
+//! Section numbers refer to Lamport's *Fast Paxos* (2006).
 
 use alloc::vec::Vec;
 
@@ -40,8 +43,9 @@ pub struct Proposer<V> {
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 enum PendingRequest<V> {
     Nothing,
-    /// Find out which value is chosen. `again` is true if another request has arrived since the ballot was opened.
-    /// Promises made before that request may miss a value that was chosen in the meantime.
+    /// Find out which value is chosen. `again` is true if this request arrived after the current ballot was opened.
+    /// That ballot's promises may miss a value that was chosen in the meantime, so the proposer must open another
+    /// ballot before it can report that nothing is chosen.
     Learn {
         again: bool,
     },
@@ -118,6 +122,7 @@ impl<V: Value> Proposer<V> {
     }
     // ANCHOR_END: stand_by
 
+    /// Records the application's request and, unless a ballot is already in progress, starts one for it.
     fn on_request(&mut self, request: Request<V>, out: &mut Effects<V>) {
         self.pending = match (&self.pending, request) {
             (PendingRequest::Propose(_), _) => return, // there is only one decision, so keep the first value
@@ -162,8 +167,8 @@ impl<V: Value> Proposer<V> {
         self.opened = Some(ballot);
         self.outbid = None;
         self.recovery = None;
-        if let PendingRequest::Learn { again } = &mut self.pending {
-            *again = false;
+        if let PendingRequest::Learn { again: needs_new_ballot } = &mut self.pending {
+            *needs_new_ballot = false;
         }
         self.stage = Stage::Electing(Reports::new());
 
@@ -197,12 +202,12 @@ impl<V: Value> Proposer<V> {
     // ANCHOR_END: recover
 
     /// Collects the phase 1 replies, and proposes a value once a quorum has promised.
-    fn on_promise(&mut self, from: NodeId, reported: Option<Vote<V>>, out: &mut Effects<V>) {
+    fn on_promise(&mut self, from: NodeId, last_vote: Option<Vote<V>>, out: &mut Effects<V>) {
         let Stage::Electing(reports) = &mut self.stage else {
             return; // already elected, so more promises change nothing
         };
 
-        reports.add(from, reported);
+        reports.add(from, last_vote);
         if self.quorums.is_phase1(reports.heard()) {
             let reports = reports.clone();
             if let Some(accept) = self.make_proposal(&reports, out) {
@@ -218,6 +223,7 @@ impl<V: Value> Proposer<V> {
         let value = match (reports.safe(&self.quorums), &self.pending) {
             (Some(value), _) | (None, PendingRequest::Propose(value)) => value.clone(),
             (None, PendingRequest::Learn { again: true }) => {
+                // The promises may be older than the request, so they don't prove that nothing was chosen before it.
                 self.open_ballot(out);
                 return None;
             }
@@ -256,6 +262,7 @@ impl<V: Value> Proposer<V> {
         self.recovery = None;
     }
 
+    /// Dispatches a message from an acceptor, or a learner's announcement of the chosen value, to its handler.
     fn handle_message(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         if !self.quorums.members().contains(from) {
             return; // the sender is not an acceptor

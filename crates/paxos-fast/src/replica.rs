@@ -1,5 +1,9 @@
 //! A Fast Paxos node, which combines a proposer, an acceptor and a learner and routes each message to the roles that
 //! need it.
+//!
+//! In the *fast ballot*, any node may propose without being elected. One node, the *coordinator*, receives all the
+//! votes in that ballot and recovers if they are for different values (a *collision*). Section numbers refer to
+//! Lamport's *Fast Paxos* (2006).
 
 use alloc::vec::Vec;
 
@@ -71,6 +75,7 @@ impl<V: Value> Replica<V> {
             self.proposer.reserve_recovery_ballot(out);
         }
 
+        // Let the acceptor reply as usual, then add the coordinator to the recipients.
         let first_new_send = out.sends_after_sync.len();
         self.acceptor.step(event, out);
         for vote in &mut out.sends_after_sync[first_new_send..] {
@@ -106,6 +111,7 @@ impl<V: Value> Process for Replica<V> {
         match &event {
             Event::Start => {}
             Event::Timeout(Timer::Retry) => self.proposer.step(event, out),
+            // Once the value is known, the learner responds to requests without starting a ballot.
             Event::Request(_) if self.learner.learned().is_some() => self.learner.step(event, out),
             Event::Request(_) => self.proposer.step(event, out),
             Event::Receive { message, .. } => match message {
@@ -134,11 +140,14 @@ impl<V: Value> Process for Replica<V> {
         records
     }
 
+    /// What `node` is known to have stored on its disk. Drivers compare this to detect a node that was restarted from
+    /// an old copy of its data.
     fn past(&self, node: NodeId) -> Past {
-        let opened = self.proposer.opened().map_or(Past::NONE, Ballot::as_opened);
-        if node == self.id { self.acceptor.own_past().merge(opened) } else { self.acceptor.past_of(node) }
+        let own_ballot = self.proposer.opened().map_or(Past::NONE, Ballot::as_opened);
+        if node == self.id { self.acceptor.own_past().merge(own_ballot) } else { self.acceptor.past_of(node) }
     }
 
+    /// What `message` proves that its sender has stored.
     fn past_in(message: &Message<V>) -> Past {
         message.past()
     }

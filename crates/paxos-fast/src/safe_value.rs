@@ -1,5 +1,8 @@
 //! The rule for selecting a value that is safe to propose in a new ballot. This is the rule that Fast Paxos adds to
 //! Basic Paxos.
+//!
+//! In the *fast* ballot, any node may propose, so the acceptors can vote for different values. All other ballots are
+//! *classic*: they have one proposer and one value. "The paper" is Lamport's *Fast Paxos* (2006).
 
 use alloc::collections::BTreeMap;
 
@@ -40,14 +43,14 @@ impl<V: Value> Reports<V> {
         self.voters.len() > 1
     }
 
-    /// Adds an acceptor's reply. `reported` is its highest vote, or `None` if it hasn't voted. Only the first reply
-    /// from each acceptor counts.
-    pub fn add(&mut self, from: NodeId, reported: Option<Vote<V>>) {
+    /// Adds the reply of acceptor `from`. `last_vote` is its highest vote, or `None` if it hasn't voted. Only the first
+    /// reply from each acceptor counts.
+    pub fn add(&mut self, from: NodeId, last_vote: Option<Vote<V>>) {
         if !self.heard.insert(from) {
             return; // the network can deliver a message twice
         }
 
-        let Some(Vote { ballot, value }) = reported else { return };
+        let Some(Vote { ballot, value }) = last_vote else { return };
         if Some(ballot) < self.highest {
             return; // only the highest ballot matters
         }

@@ -1,5 +1,5 @@
-//! Tests that can't be written as scripts, such as those for quorum sizes and mixed-version clusters. The tests in
-//! `paxos-models` measure the cost of a decision.
+//! Tests that can't be written as scripts (the text files in `tests/scripts`), such as those for quorum sizes and
+//! mixed-version clusters. The tests in `paxos-models` measure the cost of a decision.
 
 use alloc::vec;
 
@@ -26,6 +26,8 @@ fn new_replica(id: u8) -> Replica<char> {
     Replica::new(NodeId(id), fast_quorums(3))
 }
 
+/// Creates a simulated cluster whose disks sync immediately. `loopback` determines how a node's messages to itself are
+/// delivered.
 fn new_world(quorums: Quorums, loopback: Loopback) -> World<Replica<char>> {
     World::new(Setting { quorums, disk: Disk::AtOnce, loopback }, |id| Replica::new(id, quorums))
 }
@@ -34,29 +36,29 @@ fn new_world(quorums: Quorums, loopback: Loopback) -> World<Replica<char>> {
 fn only_a_fast_quorum_decides_without_a_timeout() {
     for node_count in 1..=5 {
         let quorums = fast_quorums(node_count);
-        for running in quorums.members().subsets() {
+        for running_nodes in quorums.members().subsets() {
             let mut world = new_world(quorums, Loopback::AtOnce);
-            for id in quorums.members().difference(running) {
+            for id in quorums.members().difference(running_nodes) {
                 world.apply(&Choice::Crash(id), &mut ());
             }
 
-            let Some(proposer) = running.iter().last() else { continue };
+            let Some(proposer) = running_nodes.iter().last() else { continue };
             world.apply(&Choice::Request(proposer, Request::Propose('a')), &mut ());
             world.stabilize(&mut ());
 
             // The proposer counts the votes and notifies the other nodes.
             let nodes_that_learned = |world: &World<Replica<char>>| {
-                running.iter().filter(|id| world.process(*id).learner().learned().is_some()).collect::<NodeSet>()
+                running_nodes.iter().filter(|id| world.process(*id).learner().learned().is_some()).collect::<NodeSet>()
             };
-            let expected = if quorums.is_fast(running) { running } else { NodeSet::EMPTY };
-            assert_eq!(nodes_that_learned(&world), expected, "{quorums} of {running}");
+            let expected = if quorums.is_fast(running_nodes) { running_nodes } else { NodeSet::EMPTY };
+            assert_eq!(nodes_that_learned(&world), expected, "{quorums} of {running_nodes}");
 
             // Without a fast quorum, the proposer has to wait for its retry timer, after which a majority is enough.
-            if !quorums.is_fast(running) {
+            if !quorums.is_fast(running_nodes) {
                 world.apply(&Choice::Fire(proposer, Timer::Retry), &mut ());
                 world.stabilize(&mut ());
-                let expected = if quorums.is_phase1(running) { running } else { NodeSet::EMPTY };
-                assert_eq!(nodes_that_learned(&world), expected, "{quorums} of {running}");
+                let expected = if quorums.is_phase1(running_nodes) { running_nodes } else { NodeSet::EMPTY };
+                assert_eq!(nodes_that_learned(&world), expected, "{quorums} of {running_nodes}");
             }
 
             assert_eq!(world.violated(&Invariant::ALL), None);
@@ -74,13 +76,15 @@ fn a_mixed_version_cluster_decides_without_a_timeout() {
     for old_nodes_mask in 0..1 << 3 {
         let is_lost = |packet: &Packet<Message<char>>| {
             let is_fast_vote = matches!(packet.message, Message::Accepted { ballot: Ballot::FAST, .. });
-            let is_from_old_node = old_nodes_mask >> (packet.from.0 - 1) & 1 == 1;
+            let is_from_old_node = old_nodes_mask & (1 << (packet.from.0 - 1)) != 0;
             is_fast_vote && packet.to != COORDINATOR && is_from_old_node
         };
 
         for proposer in quorums.members().iter() {
             let mut world = new_world(quorums, Loopback::InFlight);
             world.apply(&Choice::Request(proposer, Request::Propose('a')), &mut ());
+
+            // Deliver the messages in order, without firing any timers.
             while let Some(packet) = world.network().first() {
                 let choice = if is_lost(packet) { Choice::Drop(0) } else { Choice::Deliver(0) };
                 world.apply(&choice, &mut ());

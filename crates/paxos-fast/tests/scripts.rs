@@ -1,4 +1,5 @@
-//! Golden scripts: runs of Fast Paxos, each stored with its expected output.
+//! Golden tests. Each *script* is a text file that describes a run of Fast Paxos step by step, together with its
+//! expected output.
 //!
 //! `UPDATE_GOLDEN=1 cargo test -p paxos-fast` rewrites the expected output. Review the diff before you commit it.
 
@@ -13,5 +14,7 @@ fn scripts_match_their_golden_output() {
     let new_world = |header: &Header| World::new(header.setting(), |id| Replica::<String>::new(id, header.quorums));
 
     let script_counts = ["scripts", "rare"].map(|directory| golden(tests_dir.join(directory), new_world));
-    assert!(script_counts[0] >= 8 && script_counts[1] >= 2, "scripts are missing: {script_counts:?}");
+    // Guard against a test that passes only because it found no scripts.
+    let [regular_count, rare_count] = script_counts;
+    assert!(regular_count >= 8 && rare_count >= 2, "scripts are missing: {script_counts:?}");
 }

@@ -1,4 +1,6 @@
-//! The hooks through which `replica.rs` and `phases.rs` call the extensions.
+//! The hooks through which the protocol from the Raft paper (`replica.rs` and `phases.rs`) calls the *extensions*, such
+//! as leases, membership changes and leadership transfer. A `may_…` hook can veto a step, and a `notify_…` hook reacts
+//! to one. A hook that belongs to a single extension is defined in that extension's file:
 //!
 //! | hook | implemented in |
 //! |---|---|
@@ -20,8 +22,8 @@ impl<V: Value> Replica<V> {
     }
 
     /// Whether this leader may append the application's commands. It may not during a leadership transfer, or once it
-    /// has appended the final entry of a change that removes it. A removed leader thus commits all its commands before
-    /// it transfers leadership, and none of its clients has to wait for a timeout.
+    /// has appended the entry that completes its own removal from the cluster. A removed leader thus commits all its
+    /// commands before it transfers leadership, and none of its clients has to wait for a timeout.
     #[inline]
     pub(crate) fn may_append(&self) -> bool {
         !self.is_transferring() && (self.members.are_fixed() || self.is_voter(self.id))
@@ -35,12 +37,12 @@ impl<V: Value> Replica<V> {
         self.send_timeout_now_if_ready(out);
     }
 
-    /// Called when a follower replies in the current term. The reply shows that the follower knew of no higher term
-    /// when it received the message with this `round`.
+    /// Called when a follower replies in the current term. The reply shows that the follower is alive, and that it knew
+    /// of no higher term when it received the message from this heartbeat `round`.
     pub(crate) fn notify_reply(&mut self, from: NodeId, round: u64, out: &mut Effects<V>) {
         if self.leads().is_some() && from != self.id {
             self.detector.alive(from);
-            self.receipts.answer(from, round);
+            self.receipts.answer(from, round); // earlier messages to this follower are no longer queued
             self.confirm_reads(from, round, out);
             self.transfer_if_caught_up(from, out);
         }

@@ -1,4 +1,8 @@
 //! Maintaining a single leader: pre-votes before an election, heartbeats and stepping down.
+//!
+//! A *pre-vote* is a trial election that doesn't change any node's term. The node's failure `detector` tracks the
+//! current leader, counts the pre-votes and sets the timers. Citations refer to the Raft paper and Ongaro's
+//! dissertation (both 2014).
 
 use alloc::collections::BTreeMap;
 
@@ -17,11 +21,11 @@ impl<V: Value> Replica<V> {
         let had_leader = self.detector.leader().is_some();
         let is_quorum_alone = self.detector.on_election_timeout(out);
 
-        let others = self.other_voters();
+        let other_voters = self.other_voters();
         let round = self.detector.round();
         let last = self.log.last();
-        if !others.is_empty() && self.may_lead() {
-            out.send(others, Message::PreVote { round, last });
+        if !other_voters.is_empty() && self.may_lead() {
+            out.send(other_voters, Message::PreVote { round, last });
         }
 
         if is_quorum_alone {
@@ -34,14 +38,14 @@ impl<V: Value> Replica<V> {
     /// Handles a pre-vote request from a node that has lost contact with the leader (dissertation, §9.6). This node
     /// replies only if it would vote for the sender. A node that can't win therefore never starts an election, which
     /// would raise the other nodes' terms and depose a working leader.
-    pub(crate) fn on_pre_vote(&mut self, from: NodeId, round: u64, last: Position, out: &mut Effects<V>) {
-        if self.detector.is_willing() && self.log.last() <= last {
+    pub(crate) fn on_pre_vote(&mut self, from: NodeId, round: u64, candidate_last: Position, out: &mut Effects<V>) {
+        if self.detector.is_willing() && self.log.last() <= candidate_last {
             out.send(NodeSet::only(from), Message::Willing { round, term: self.term });
         }
         self.add_follower(from, out); // the sender may not know that it has been removed
     }
 
-    /// Handles a granted pre-vote, and starts the election once a quorum has granted one.
+    /// Handles `Willing`, which grants a pre-vote, and starts the election once a quorum has granted one.
     pub(crate) fn on_willing(&mut self, from: NodeId, round: u64, term: Term, out: &mut Effects<V>) {
         if term > self.term {
             self.enter_term(term, out);
@@ -52,7 +56,7 @@ impl<V: Value> Replica<V> {
     }
 
     /// Called when the leader has been silent for the minimum election timeout. From now on, this node is willing to
-    /// help replace it.
+    /// help replace it, so it starts any election and handles any vote request that it had to postpone.
     pub(crate) fn on_suspicion_timeout(&mut self, out: &mut Effects<V>) {
         if self.detector.suspect() {
             self.campaign(out);
@@ -60,6 +64,7 @@ impl<V: Value> Replica<V> {
         self.handle_deferred_request_vote(out);
     }
 
+    /// The voting members other than this node.
     pub(crate) fn other_voters(&self) -> NodeSet {
         self.voters().members().without(self.id)
     }
@@ -72,6 +77,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn on_heartbeat_timeout(&mut self, out: &mut Effects<V>) {
         let Some(overdue_followers) = self.detect_lost_messages(out) else { return };
 
+        // This heartbeat also confirms the pending reads, and may renew the lease.
         self.reads.tick(out);
         self.confirm_leadership(out);
 
@@ -86,6 +92,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn send_heartbeat(&self, out: &mut Effects<V>) {
         let Role::Leader(leader) = &self.role else { return };
 
+        // Followers with the same match index get the same message.
         let mut followers_by_match = BTreeMap::<Slot, NodeSet>::new();
         for (node, matched) in leader.match_indexes() {
             followers_by_match.entry(matched).or_default().insert(node);
@@ -94,7 +101,8 @@ impl<V: Value> Replica<V> {
         for (matched, followers) in followers_by_match {
             // These followers are known to have every entry before this position, so they can't reject the heartbeat.
             let before = self.log.position(matched).unwrap_or(Position::ORIGIN);
-            out.send(followers, self.append_entries_message(before, false));
+            let with_entry = false;
+            out.send(followers, self.append_entries_message(before, with_entry));
         }
     }
 }

@@ -56,7 +56,7 @@
 //! | `log.rs` | a node's entries and snapshot |
 //! | `leadership.rs` | pre-votes, heartbeats and stepping down |
 //! | `progress.rs`, `catch_up.rs` | what the leader sends to each follower next, and snapshots |
-//! | `restart.rs`, `past.rs` | replay, checkpoints, and the numbers that nodes use to detect an outdated copy of their data |
+//! | `restart.rs`, `past.rs` | replay, checkpoints, and detecting a node that was restarted from an old copy of its data |
 //! | `extensions.rs` | the points where the extensions below hook into the paper's protocol |
 //! | `tuning.rs` | which extensions a real node enables: [`Tuning`] |
 //! | `reads.rs`, `replica/leases.rs` | reads that don't append an entry, [`Replica::with_overlapping_reads`], and reads that don't send messages: [`Replica::leased`] |

@@ -1,4 +1,7 @@
 //! A node's log: the entries with their terms, and the snapshot that replaces the oldest entries.
+//!
+//! A *slot* is a log index, counted from 0. A snapshot is identified by `upto`, the first slot that it doesn't cover,
+//! and is sent and stored in *parts*. Citations refer to the Raft paper.
 
 use alloc::{sync::Arc, vec::Vec};
 use core::ops::Range;
@@ -137,6 +140,9 @@ impl<V: Value> Log<V> {
 
     /// Stores `state` as the snapshot of the application after all slots below `upto`, and discards the entries that
     /// are no longer needed. These slots must be committed.
+    ///
+    /// Does nothing if the current snapshot already covers them, if `upto` is beyond the end of the log, or if `state`
+    /// exceeds 1 GiB and so is too large to send to other nodes.
     pub fn compact(&mut self, upto: Slot, state: Bytes) {
         if upto > self.covered()
             && Incoming::may_travel(&state)
@@ -159,12 +165,16 @@ impl<V: Value> Log<V> {
 
     /// Discards the entries that the newest snapshot covers, except those that are retained for lagging members.
     fn discard_compacted_entries(&mut self) {
-        let retained_from = self.everywhere.max(Slot(self.end().0.saturating_sub(self.retain)));
-        if let Some(before) = self.position(self.covered().min(self.snapshots.floor(retained_from)))
-            && before.end > self.before.end
+        // Retain the last `retain` slots, except those that every member has already stored.
+        let recent_start = Slot(self.end().0.saturating_sub(self.retain));
+        let first_retained = self.snapshots.floor(self.everywhere.max(recent_start));
+        let discard_below = self.covered().min(first_retained);
+
+        if let Some(new_start) = self.position(discard_below)
+            && new_start.end > self.before.end
         {
-            self.entries.forget_below(before.end);
-            self.before = before;
+            self.entries.forget_below(new_start.end);
+            self.before = new_start;
         }
     }
 
@@ -184,7 +194,12 @@ impl<V: Value> Log<V> {
         partial: Option<(Slot, u64)>,
         out: &mut Effects<V>,
     ) -> Option<(Slot, u64)> {
-        self.send_parts_with(to, partial, |last, part| Message::InstallSnapshot { term, last, part }, out)
+        self.send_parts_with(
+            to,
+            partial,
+            |last_term, part| Message::InstallSnapshot { term, last: last_term, part },
+            out,
+        )
     }
 
     /// Like [`send_parts`](Self::send_parts), but calls `make_message` to wrap each part, passing it the term of the
@@ -196,21 +211,21 @@ impl<V: Value> Log<V> {
         make_message: impl Fn(Term, SnapshotPart) -> Message<V>,
         out: &mut Effects<V>,
     ) -> Option<(Slot, u64)> {
-        let (Position { term: last_term, end }, state, offset) = self.snapshots.select(partial)?;
+        let (Position { term: last_term, end: upto }, state, offset) = self.snapshots.select(partial)?;
         if offset > 0 && offset >= state.len() as u64 {
             return None; // all parts have already been sent
         }
 
-        for part in next_parts(end, state, offset) {
+        for part in next_parts(upto, state, offset) {
             out.send(to, make_message(last_term, part));
         }
-        Some((end, offset))
+        Some((upto, offset))
     }
 
     /// The part that starts at byte `offset` of the snapshot up to slot `upto`, and the snapshot's last term. Returns
     /// `None` if the log no longer has that snapshot.
     pub(crate) fn snapshot_part(&self, upto: Slot, offset: u64) -> Option<(Term, SnapshotPart)> {
-        // `select` returns an older snapshot only to a node that already has some of it.
+        // `select` returns an older snapshot only to a node that already has some of it, so claim to have one byte.
         let (position, state, _) = self.snapshots.select(Some((upto, 1)))?;
         let part = SnapshotPart::cut(position.end, state, offset, PART).next()?;
         (position.end == upto).then_some((position.term, part))
@@ -228,10 +243,10 @@ impl<V: Value> Log<V> {
         self.snapshots.read(upto);
     }
 
-    /// Records that a node is receiving the entries from slot `from` on. The log keeps them for as long as the transfer
-    /// continues.
-    pub fn read(&mut self, from: Slot) {
-        self.snapshots.read_log(from);
+    /// Records that a node is receiving the entries from `first_slot` on. The log keeps them for as long as the
+    /// transfer continues.
+    pub fn read(&mut self, first_slot: Slot) {
+        self.snapshots.read_log(first_slot);
     }
 
     /// The slot of the snapshot that is being received, and the number of bytes that have arrived.
@@ -264,6 +279,7 @@ impl<V: Value> Log<V> {
             self.snapshots.add(position, state);
             self.discard_compacted_entries();
         } else {
+            // This log is too short or conflicts with the snapshot, so none of it can be kept.
             self.before = position;
             self.snapshots = Snapshots::new();
             self.snapshots.add(position, state);

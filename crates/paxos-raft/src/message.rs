@@ -2,7 +2,8 @@
 //! Ousterhout, 2014), with the additions from Ongaro's dissertation (2014).
 //!
 //! Requests and outputs are the ones that `paxos_messages::multi` defines for every replicated log, so the same service
-//! can run on either protocol. The messages compare with that module's `Message` as follows:
+//! can run on either protocol. As there, a *slot* is a log index, counted from 0. The messages compare with that
+//! module's `Message` as follows:
 //!
 //! - `RequestVote` corresponds to `Prepare` and `Vote` to `Promise`, but a vote doesn't report any entries. The
 //!   candidate must already have every entry that a promise would report.
@@ -223,6 +224,8 @@ impl<V> Message<V> {
     pub const fn bulk(&self) -> Option<BulkId> {
         match self {
             Self::AppendEntries { term, before, entry: Some(_), .. } | Self::AppendAll { term, before, .. } => {
+                // Counting the term down from the maximum keeps this ID apart from a snapshot part's, which has a byte
+                // offset here.
                 Some((before.end.0, u64::MAX - term.0))
             }
             Self::InstallSnapshot { part, .. } | Self::InstallSnapshotAndMembers { part, .. } => Some(part.bulk()),
@@ -251,6 +254,7 @@ impl<V> Message<V> {
 }
 
 impl<V> Heartbeat for Message<V> {
+    /// If this message is a heartbeat, returns the sender's term as a ballot, and its commit index.
     fn sign_of_life(&self, from: NodeId) -> Option<(Ballot, Slot)> {
         if let Self::AppendEntries { term, entry: None, chosen, .. } = self {
             Some((Ballot { round: term.0, node: from }, *chosen))

@@ -33,42 +33,47 @@ const fn to_ballot(term: Term) -> Ballot {
 }
 
 impl<V: Value> Observed for Replica<V> {
+    /// The type of the value that is chosen in each slot.
     type Decree = Entry<V>;
 
+    /// A leader can truncate its followers' logs, which deletes their votes.
     const GIVES_UP_VOTES: bool = true;
 
+    /// The fact that sending `message` establishes, if any.
     fn said(&self, message: &Message<V>) -> Option<Fact<Entry<V>>> {
         match message {
             Message::RequestVote { term, .. } => Some(Fact::Opened { ballot: to_ballot(*term) }),
             Message::Vote { term } => {
-                let Memory { from, votes, .. } = self.memory();
-                Some(Fact::Promised { ballot: to_ballot(*term), from, votes })
+                let Memory { from: first_slot, votes, .. } = self.memory();
+                Some(Fact::Promised { ballot: to_ballot(*term), from: first_slot, votes })
             }
-            Message::AppendEntries { term, before, entry: Some((_, value)), .. } => Some(Fact::Proposed {
-                slot: before.end,
-                ballot: to_ballot(*term),
-                value: value.clone(),
-                quorum: if let Role::Leader(leader) = &self.role { leader.votes } else { return None },
-            }),
+            Message::AppendEntries { term, before, entry: Some((_, value)), .. } => {
+                let Role::Leader(leader) = &self.role else { return None };
+                let ballot = to_ballot(*term);
+                Some(Fact::Proposed { slot: before.end, ballot, value: value.clone(), quorum: leader.votes })
+            }
             Message::Appended { term, matched, .. } => {
+                // The reply is a vote only if the last entry that it acknowledges is from the leader's term.
                 let last = self.log.position(*matched).filter(|last| last.term == *term)?;
 
                 // Omit the votes for slots that this node knows are committed, but always include the last slot so that
                 // its vote is checked.
-                let from = self.chosen.min(Slot(last.end.0.saturating_sub(1)));
-                let values =
-                    (from.0..last.end.0).map(|slot| self.log.entry(Slot(slot)).map(|(_, value)| value.clone()));
-                Some(Fact::VotedAll { ballot: to_ballot(*term), from, values: values.collect::<Option<Vec<_>>>()? })
+                let first_slot = self.chosen.min(Slot(last.end.0.saturating_sub(1)));
+                let value_in = |slot| self.log.entry(slot).map(|(_, value)| value.clone());
+                let values = (first_slot.0..last.end.0).map(Slot).map(value_in).collect::<Option<Vec<_>>>()?;
+                Some(Fact::VotedAll { ballot: to_ballot(*term), from: first_slot, values })
             }
             // A batch yields one fact for each of its entries.
             _ => message.parts().map(|parts| Fact::All(parts.filter_map(|part| self.said(&part)).collect())),
         }
     }
 
+    /// The fact that `output` reports to the application, if any.
     fn told(&self, output: &Output<V>) -> Option<Fact<Entry<V>>> {
         output.fact()
     }
 
+    /// The entry that `request` proposes, if any.
     fn wanted(request: &Request<V>) -> Option<Entry<V>> {
         request.wanted()
     }
@@ -77,6 +82,7 @@ impl<V: Value> Observed for Replica<V> {
         request.read()
     }
 
+    /// The values that can be chosen without any application proposing them: a new leader's no-op.
     fn unasked() -> Vec<Entry<V>> {
         vec![Entry::Noop]
     }
@@ -89,14 +95,19 @@ impl<V: Value> Observed for Replica<V> {
         self.members.describe_change(value)
     }
 
+    /// Whether the model checker and random runs fire `timer`.
     fn is_searched(timer: Timer) -> bool {
-        matches!(timer, Timer::Heartbeat | Timer::Election) // see the same method of `paxos_multi::Replica`
+        // Without leases, `Election` has every effect that `Suspicion` has. Leases need a clock, which a search lacks.
+        matches!(timer, Timer::Heartbeat | Timer::Election)
     }
 
+    /// The term and the log, expressed as a Paxos acceptor's promise and votes.
     fn memory(&self) -> Memory<Entry<V>> {
         self.memory_of(self.log.first(), self.log.end())
     }
 
+    /// Like `memory`, for the slots from `first` to `last`. Every entry counts as a vote in the term of the log's last
+    /// entry.
     fn memory_of(&self, first: Slot, last: Slot) -> Memory<Entry<V>> {
         let last_ballot = to_ballot(self.log.last().term);
         let slots = (first.max(self.log.first()).0..=last.0.min(self.log.end().0)).map(Slot);

@@ -1,5 +1,8 @@
-//! Detects a node that was restarted from an old copy of its data. This file describes, as a [`Past`], what a replica
-//! has stored and what each message proves about its sender's disk.
+//! Detects a node that was restarted from an old copy of its data.
+//!
+//! A [`Past`] is a summary of what a node has stored on its disk. Nodes exchange these summaries, and a node is stopped
+//! if a peer can prove that it once stored more than it has now. This file computes the `Past` of a replica, and what
+//! each message proves about its sender.
 //!
 //! A node's term never decreases. Its log can get shorter, but within one term it keeps every entry that it has
 //! acknowledged to the leader. Until it has acknowledged them, its log may end with entries from earlier terms that the
@@ -56,8 +59,10 @@ impl<V> Message<V> {
             Self::Appended { term, matched, .. } => past_with_log(*term, *matched),
             // A leader sends entries before they reach its own disk, so these messages prove only that its term is
             // durable.
-            Self::AppendEntries { term, .. } | Self::AppendAll { term, .. } => past_with_log(*term, Slot(0))
-                .merge(self.last_position_up_to(Slot(u64::MAX)).map_or(Past::NONE, past_with_entry_before)),
+            Self::AppendEntries { term, .. } | Self::AppendAll { term, .. } => {
+                let last_position = self.last_position_up_to(Slot(u64::MAX));
+                past_with_log(*term, Slot(0)).merge(last_position.map_or(Past::NONE, past_with_entry_before))
+            }
             Self::RequestVote { term, .. }
             | Self::Vote { term }
             | Self::InstallSnapshot { term, .. }
@@ -71,17 +76,19 @@ impl<V> Message<V> {
 
     /// The last position in the leader's log that this message reveals, ignoring any beyond slot `end`.
     fn last_position_up_to(&self, end: Slot) -> Option<Position> {
+        // The position after those of `entries` that lie below `end`, or `None` if the entries start beyond it.
         let last_position_in = |before: Position, entries: &[(Term, Entry<V>)]| {
-            let count = end.0.checked_sub(before.end.0)?.min(entries.len() as u64);
-            let term = entries[..count as usize].last().map_or(before.term, |(term, _)| *term);
-            Some(Position { term, end: Slot(before.end.0 + count) })
+            let entry_count = end.0.checked_sub(before.end.0)?.min(entries.len() as u64);
+            let term = entries[..entry_count as usize].last().map_or(before.term, |(term, _)| *term);
+            Some(Position { term, end: Slot(before.end.0 + entry_count) })
         };
 
         match self {
             Self::AppendEntries { before, entry, .. } => last_position_in(*before, entry.as_slice()),
             Self::AppendAll { before, entries, .. } => last_position_in(*before, entries),
-            Self::InstallSnapshot { last, part, .. } | Self::InstallSnapshotAndMembers { last, part, .. } => {
-                last_position_in(Position { term: *last, end: part.upto }, &[])
+            Self::InstallSnapshot { last: last_term, part, .. }
+            | Self::InstallSnapshotAndMembers { last: last_term, part, .. } => {
+                last_position_in(Position { term: *last_term, end: part.upto }, &[])
             }
             Self::PreVote { .. }
             | Self::Willing { .. }

@@ -9,7 +9,8 @@
 //! learn     learn          ── `chosen` in next AppendEntries ─▶ learn
 //! ```
 //!
-//! A message's `chosen` field is the leader's commit index: all slots below it are committed.
+//! A *slot* is a log index, counted from 0, and a `Position` is a slot together with the term of the entry before it. A
+//! message's `chosen` field is the leader's commit index: all slots below it are committed.
 //!
 //! A few calls lead to extensions, and you can skip them. In the protocol from the paper, every `may_…` returns true,
 //! every `notify_…` does nothing, all nodes are `voters`, and followers reply only to the leader.
@@ -25,8 +26,8 @@ use crate::{Effects, LeaderState, Message, Position, Record, Replica, Term, repl
 
 /// Elect: each term has at most one leader (§5.2).
 impl<V: Value> Replica<V> {
-    /// A leader's messages keep restarting this timer on its followers, so if it fires on a follower, the leader may
-    /// have failed.
+    /// Called when the election timer fires. A leader's messages keep restarting this timer on its followers, so if it
+    /// fires on a follower, the leader may have failed.
     pub(crate) fn on_election_timeout(&mut self, out: &mut Effects<V>) {
         if self.leads().is_some() {
             self.step_down_if_stuck(out);
@@ -58,6 +59,7 @@ impl<V: Value> Replica<V> {
     }
 
     /// Grants this term's vote to the first candidate whose log is at least as up-to-date as this node's (§5.4.1).
+    /// `last` is the end of the candidate's log.
     ///
     /// Every committed entry is stored on a quorum, and a candidate needs a vote from at least one node in that quorum.
     /// A leader therefore has all committed entries, and votes don't have to report any.
@@ -69,6 +71,7 @@ impl<V: Value> Replica<V> {
             self.detector.election_goes_on(out);
         }
 
+        // Reply to a duplicate request too. A candidate's vote for itself is sent by `campaign`.
         if self.voted == Some(from) && from != self.id {
             out.send_after_sync(NodeSet::only(from), Message::Vote { term: self.term });
         }
@@ -85,11 +88,11 @@ impl<V: Value> Replica<V> {
         votes.insert(from);
 
         let votes = *votes;
-        let Joint { first, next } = self.voters();
+        let Joint { first: current_quorums, next: next_quorums } = self.voters();
         let wins_in =
             |quorums: Quorums| quorums.is_phase1(votes) && !quorums.is_phase1(quorums.members().difference(votes));
 
-        if wins_in(first) && next.is_none_or(wins_in) {
+        if wins_in(current_quorums) && next_quorums.is_none_or(wins_in) {
             self.role = Role::Leader(LeaderState::new(votes, self.others(), self.log.end()));
             self.detector.elected(out);
             self.become_leader(out);
@@ -141,6 +144,7 @@ impl<V: Value> Replica<V> {
         );
 
         if is_request {
+            // The phase labels the reply in traces, where the reply to a proposal belongs to the decide phase.
             let phase = if message.phase() == Phase::Propose { Phase::Decide } else { message.phase() };
             out.send(NodeSet::only(from), Message::Refused { term: self.term, phase });
         }
@@ -212,10 +216,13 @@ impl<V: Value> Replica<V> {
     /// A follower stores and acknowledges the entry, provided that its log matches the leader's up to that entry.
     #[inline(always)]
     pub(crate) fn on_append_entries(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
-        let Message::AppendEntries { before, entry, chosen, everywhere, round, .. } = message else { return };
-        let matched =
-            self.append_if_consistent(from, before, round, out, |node, out| node.write_entry(before.end, entry, out));
-        self.learn_from_leader(matched, chosen, everywhere, out);
+        let Message::AppendEntries { before, entry, chosen, everywhere: stored_by_all, round, .. } = message else {
+            return;
+        };
+
+        let write = |node: &mut Self, out: &mut Effects<V>| node.write_entry(before.end, entry, out);
+        let matched = self.append_if_consistent(from, before, round, out, write);
+        self.learn_from_leader(matched, chosen, stored_by_all, out);
     }
 
     /// Runs the consistency check (§5.3) and replies to the leader. If this log matches the leader's up to `before`, it
@@ -233,10 +240,11 @@ impl<V: Value> Replica<V> {
         let term = self.term;
 
         if !self.log_matches(before) {
-            let refused = before.end;
-            let hint = self.log.position(self.log.meet(before).max(self.chosen)).unwrap_or(Position::ORIGIN);
+            // Tell the leader how far to back up. The committed entries always match.
+            let possible_match = self.log.meet(before).max(self.chosen);
+            let hint = self.log.position(possible_match).unwrap_or(Position::ORIGIN);
             let send = if self.may_reject_before_sync() { Effects::send } else { Effects::send_after_sync };
-            send(out, NodeSet::only(from), Message::Behind { term, refused, hint, round });
+            send(out, NodeSet::only(from), Message::Behind { term, refused: before.end, hint, round });
             return self.chosen;
         }
 
@@ -261,6 +269,7 @@ impl<V: Value> Replica<V> {
     ///
     /// Panics if a committed entry would be overwritten.
     pub(crate) fn write_entry(&mut self, slot: Slot, entry: Option<(Term, Entry<V>)>, out: &mut Effects<V>) -> Slot {
+        // A heartbeat has no entry to write. An entry from a term above the leader's is invalid, and is ignored too.
         let Some((term, entry)) = entry.filter(|(term, _)| *term <= self.term) else { return slot };
 
         let is_already_stored = match self.log.entry(slot) {
@@ -296,17 +305,24 @@ impl<V: Value> Replica<V> {
         self.notify_reply(from, round, out);
     }
 
-    /// Handles a failed consistency check: the follower's entry before slot `refused` is missing or different. The
+    /// Handles a failed consistency check: the follower's entry before `rejected_slot` is missing or different. The
     /// leader backs up to the last position at which the logs may match and retries. Each step skips either all the
     /// entries that the follower is missing or a whole term.
-    pub(crate) fn on_behind(&mut self, from: NodeId, refused: Slot, hint: Position, round: u64, out: &mut Effects<V>) {
+    pub(crate) fn on_behind(
+        &mut self,
+        from: NodeId,
+        rejected_slot: Slot,
+        hint: Position,
+        round: u64,
+        out: &mut Effects<V>,
+    ) {
         let Role::Leader(leader) = &mut self.role else { return };
 
-        if leader.decrease_next_index(from, refused, self.log.meet(hint)) {
+        if leader.decrease_next_index(from, rejected_slot, self.log.meet(hint)) {
             self.replicate_to(from, out);
         }
 
-        self.current_gaps().on_behind(from, refused, hint);
+        self.current_gaps().on_behind(from, rejected_slot, hint);
         self.notify_reply(from, round, out);
     }
 
@@ -346,12 +362,19 @@ impl<V: Value> Replica<V> {
 
 /// Learn: every node delivers the committed entries in slot order.
 impl<V: Value> Replica<V> {
-    /// Adopts the leader's commit index, `chosen`, but only as far as `matched`. Beyond that slot, this log may contain
-    /// another leader's entries (§5.3: the minimum of `leaderCommit` and the index of the last new entry).
+    /// Adopts the leader's commit index, but only as far as `matched`. Beyond that slot, this log may contain another
+    /// leader's entries (§5.3: the minimum of `leaderCommit` and the index of the last new entry). Every member has the
+    /// slots below `stored_by_all`, so the log no longer has to retain them for lagging nodes.
     #[inline]
-    pub(crate) fn learn_from_leader(&mut self, matched: Slot, chosen: Slot, everywhere: Slot, out: &mut Effects<V>) {
-        self.log.learned_by_all(everywhere);
-        self.learn(chosen.min(matched), out);
+    pub(crate) fn learn_from_leader(
+        &mut self,
+        matched: Slot,
+        leader_commit: Slot,
+        stored_by_all: Slot,
+        out: &mut Effects<V>,
+    ) {
+        self.log.learned_by_all(stored_by_all);
+        self.learn(leader_commit.min(matched), out);
     }
 
     /// Raises the commit index to `upto` and delivers the newly committed entries to the application in order. As soon

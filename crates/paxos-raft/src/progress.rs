@@ -3,7 +3,7 @@
 //!
 //! The leader first *probes* a follower by sending one entry at a time, until it finds the point at which their logs
 //! match. From then on, it pipelines entries without waiting for replies. A follower that needs entries that the leader
-//! has already discarded receives the snapshot first.
+//! has already discarded receives the snapshot first, one *page* (a fixed number of parts) at a time.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::ops::Range;
@@ -41,7 +41,7 @@ struct FollowerProgress {
     state: ProgressState,
     /// Whether the follower has made progress since the last heartbeat.
     progressed: bool,
-    /// Decides how many heartbeat intervals to wait for progress before retransmitting.
+    /// The retransmission backoff, which decides how many heartbeat intervals to wait for progress.
     patience: Patience,
 }
 
@@ -125,6 +125,7 @@ impl LeaderState {
     #[inline]
     pub(crate) fn record_match(&mut self, node: NodeId, matched: Slot, stored_slots: Range<Slot>) -> bool {
         let Some(follower) = self.followers.get_mut(&node) else { return false };
+        // A follower can't have more of the leader's log than the leader does.
         if matched > stored_slots.end {
             return false;
         }
@@ -132,6 +133,7 @@ impl LeaderState {
         follower.progressed |= matched > follower.matched;
         follower.matched = follower.matched.max(matched);
 
+        // Pipelining starts once the probe has succeeded, or once the follower no longer needs the snapshot.
         let can_replicate = match follower.state {
             ProgressState::Replicate => true,
             ProgressState::Probe => follower.matched >= follower.next,
@@ -144,20 +146,20 @@ impl LeaderState {
         can_replicate
     }
 
-    /// Handles a follower's rejection of the entry in slot `refused`, given that the logs may still match below
+    /// Handles a follower's rejection of the entry in `rejected_slot`, given that the logs may still match below
     /// `possible_match`. Returns whether the leader now probes an earlier slot, which it doesn't if the rejection is
     /// stale.
-    pub(crate) fn decrease_next_index(&mut self, node: NodeId, refused: Slot, possible_match: Slot) -> bool {
+    pub(crate) fn decrease_next_index(&mut self, node: NodeId, rejected_slot: Slot, possible_match: Slot) -> bool {
         let Some(follower) = self.followers.get_mut(&node) else { return false };
 
         let is_current = match follower.state {
-            ProgressState::Probe => refused == follower.next,
-            ProgressState::Replicate => follower.matched < refused && refused <= follower.next,
+            ProgressState::Probe => rejected_slot == follower.next,
+            ProgressState::Replicate => follower.matched < rejected_slot && rejected_slot <= follower.next,
             ProgressState::Snapshot { .. } => false,
         };
 
         let next = possible_match.max(follower.matched);
-        let should_back_up = is_current && next < refused;
+        let should_back_up = is_current && next < rejected_slot;
         if should_back_up {
             follower.state = ProgressState::Probe;
             follower.next = next;
@@ -175,11 +177,11 @@ impl LeaderState {
 
     /// The followers that are receiving a snapshot.
     pub(crate) fn snapshot_receivers(&self) -> NodeSet {
-        self.followers.keys().copied().filter(|node| self.snapshot_received_by(*node).is_some()).collect()
+        self.followers.keys().copied().filter(|node| self.snapshot_progress(*node).is_some()).collect()
     }
 
     /// The slot of the snapshot that `node` is receiving, and the number of bytes that it has acknowledged.
-    pub(crate) fn snapshot_received_by(&self, node: NodeId) -> Option<(Slot, u64)> {
+    pub(crate) fn snapshot_progress(&self, node: NodeId) -> Option<(Slot, u64)> {
         match self.followers.get(&node)?.state {
             ProgressState::Snapshot { upto, bytes, .. } => Some((upto, bytes)),
             ProgressState::Probe | ProgressState::Replicate => None,
@@ -188,10 +190,10 @@ impl LeaderState {
 
     /// Treats all parts of a snapshot that `node` hasn't acknowledged as lost.
     pub(crate) fn rewind_snapshot(&mut self, node: NodeId) {
-        if let Some(FollowerProgress { state: ProgressState::Snapshot { bytes, sent, .. }, .. }) =
-            self.followers.get_mut(&node)
+        if let Some(follower) = self.followers.get_mut(&node)
+            && let ProgressState::Snapshot { bytes: acknowledged, sent, .. } = &mut follower.state
         {
-            *sent = *bytes;
+            *sent = *acknowledged;
         }
     }
 
@@ -218,7 +220,7 @@ impl LeaderState {
                         follower.state = ProgressState::Probe;
                         follower.next = follower.matched;
                     }
-                    ProgressState::Snapshot { bytes, sent, .. } => *sent = *bytes,
+                    ProgressState::Snapshot { bytes: acknowledged, sent, .. } => *sent = *acknowledged,
                     ProgressState::Probe => {}
                 }
                 overdue.insert(*node);
@@ -228,20 +230,20 @@ impl LeaderState {
         overdue
     }
 
-    /// Records that a follower has received the first `bytes` bytes of the snapshot up to `upto`, and returns whether
+    /// Records that a follower has the first `received_bytes` bytes of the snapshot up to `upto`, and returns whether
     /// it is ready for more. The leader sends more before all parts in flight have arrived, so that the link is never
     /// idle.
-    pub(crate) fn record_snapshot_ack(&mut self, node: NodeId, upto: Slot, bytes: u64) -> bool {
+    pub(crate) fn record_snapshot_ack(&mut self, node: NodeId, upto: Slot, received_bytes: u64) -> bool {
         let Some(follower) = self.followers.get_mut(&node) else { return false };
 
         if let ProgressState::Snapshot { upto: current_upto, bytes: acknowledged, sent } = &mut follower.state
             && *current_upto == upto
         {
             // A duplicated part is acknowledged twice, but only the first acknowledgement triggers more parts.
-            let is_progress = bytes > *acknowledged;
+            let is_progress = received_bytes > *acknowledged;
             follower.progressed |= is_progress;
-            *acknowledged = bytes;
-            return is_progress && *sent <= bytes.saturating_add(SEND_AHEAD_BYTES);
+            *acknowledged = received_bytes;
+            return is_progress && *sent <= received_bytes.saturating_add(SEND_AHEAD_BYTES);
         }
         false
     }
@@ -267,10 +269,10 @@ impl<V: Value> Replica<V> {
         if let Role::Leader(leader) = &self.role { leader.min_match_index() } else { Slot(0) }
     }
 
-    /// The maximum number of unacknowledged entries per follower. It is at least the window, because a lower limit
-    /// would make a large window pointless.
+    /// The maximum number of unacknowledged entries per follower. It is at least the *window*, the limit on uncommitted
+    /// entries, because a lower value would make a large window pointless.
     pub(crate) fn max_entries_in_flight(&self) -> u64 {
-        PAGE_ENTRIES.max(self.options.window)
+        MIN_IN_FLIGHT_LIMIT.max(self.options.window)
     }
 
     /// Returns the followers that have been sent every entry before `slot` and have fewer than `max_in_flight` of them
@@ -297,27 +299,35 @@ impl<V: Value> Replica<V> {
         let first_stored = self.log.first();
         let log_end = self.log.end();
         let Some(leader) = self.leader_state_mut() else { return };
+        // Work on a copy, because sending needs to borrow the whole replica. It is written back at the end.
         let Some(mut follower) = leader.followers.get(&node).copied() else { return };
 
         let to = NodeSet::only(node);
-        let partial = match follower.state {
+        let resume_at = match follower.state {
             ProgressState::Snapshot { upto, sent, .. } => Some((upto, sent)),
             ProgressState::Probe | ProgressState::Replicate => None,
         };
 
-        if partial.is_some() || follower.next < first_stored {
-            if let Some((upto, offset)) = self.send_snapshot_parts(to, partial, out) {
-                let bytes = match follower.state {
+        if resume_at.is_some() || follower.next < first_stored {
+            // Send the next page of the snapshot. If it is a different snapshot, nothing is acknowledged yet.
+            if let Some((upto, offset)) = self.send_snapshot_parts(to, resume_at, out) {
+                let acknowledged_bytes = match follower.state {
                     ProgressState::Snapshot { upto: current_upto, bytes, .. } if current_upto == upto => bytes,
                     _ => 0,
                 };
-                follower.state = ProgressState::Snapshot { upto, bytes, sent: offset.saturating_add(PAGE_BYTES) };
+                follower.state = ProgressState::Snapshot {
+                    upto,
+                    bytes: acknowledged_bytes,
+                    sent: offset.saturating_add(PAGE_BYTES),
+                };
             }
         } else if follower.state == ProgressState::Probe {
+            // Probe with a single entry, and wait for the reply.
             if let Some(before) = self.log.position(follower.next) {
                 out.send(to, self.append_entries_message(before, true));
             }
         } else {
+            // Pipeline as many entries as the limit allows, and have the log keep them while the follower catches up.
             self.log.read(follower.next);
             while follower.next < log_end
                 && follower.next.0 - follower.matched.0 < self.max_entries_in_flight()
@@ -335,7 +345,7 @@ impl<V: Value> Replica<V> {
 }
 
 /// The number of unacknowledged entries that a leader may always send to a follower, even if its window is smaller.
-pub(crate) const PAGE_ENTRIES: u64 = 64;
+pub(crate) const MIN_IN_FLIGHT_LIMIT: u64 = 64;
 /// The number of snapshot bytes that the leader sends at a time.
 const PAGE_BYTES: u64 = (PART * PARTS) as u64;
 /// The leader sends the next page of a snapshot as soon as no more than this many bytes are in flight.

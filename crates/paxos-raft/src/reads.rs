@@ -1,7 +1,8 @@
-//! Reads that don't append an entry to the log (§8).
+//! Linearizable reads that don't append an entry to the log (§8 of the Raft paper).
 //!
 //! A leader may have been replaced without knowing it, so a read waits until a quorum has replied to a heartbeat that
-//! was sent after the read arrived. `reads.rs` in `paxos-multi` works the same way.
+//! was sent after the read arrived. Heartbeats carry a *round* number, which the replies echo. `reads.rs` in
+//! `paxos-multi` works the same way.
 
 use paxos_messages::multi::{Output, Refusal};
 use paxos_process::{NodeId, Value};
@@ -18,13 +19,15 @@ impl<V: Value> Replica<V> {
         self
     }
 
-    /// Handles a read request. The application is notified once it may read its local copy of the state.
-    pub(crate) fn on_read(&mut self, read: u64, out: &mut Effects<V>) {
+    /// Handles a read request. The application is notified once it may read its local copy of the state, which is
+    /// immediately if this leader holds a lease.
+    pub(crate) fn on_read(&mut self, read_id: u64, out: &mut Effects<V>) {
         if !self.serves() {
-            out.emit(Output::Unreadable { read, why: Refusal::NotLeader(self.detector.other_leader()) });
+            out.emit(Output::Unreadable { read: read_id, why: Refusal::NotLeader(self.detector.other_leader()) });
         } else if self.reads.has_lease() {
-            out.emit(Output::Readable(read));
-        } else if self.reads.ask(read) {
+            out.emit(Output::Readable(read_id));
+        } else if self.reads.ask(read_id) {
+            // Queuing the read has started a new round, which needs a heartbeat.
             self.confirm_leadership(out);
         }
     }
@@ -34,15 +37,20 @@ impl<V: Value> Replica<V> {
     pub(crate) fn confirm_leadership(&mut self, out: &mut Effects<V>) {
         while self.leads().is_some() {
             self.send_heartbeat(out);
-            if !self.reads.confirm(self.id, self.reads.round(), &self.voters(), out) {
+
+            // If this node is a quorum by itself, its own reply completes the round and may start another.
+            let has_new_round = self.reads.confirm(self.id, self.reads.round(), &self.voters(), out);
+            if !has_new_round {
                 return;
             }
         }
     }
 
-    /// Handles a reply to a message of this round. Reads that arrived after that message need another round.
+    /// Counts a follower's reply to a message from `round`. If that completes the round and later reads are waiting,
+    /// sends the heartbeat for the next one.
     pub(crate) fn confirm_reads(&mut self, from: NodeId, round: u64, out: &mut Effects<V>) {
-        if self.reads.confirm(from, round, &self.voters(), out) {
+        let has_new_round = self.reads.confirm(from, round, &self.voters(), out);
+        if has_new_round {
             self.confirm_leadership(out);
         }
     }

@@ -1,5 +1,5 @@
 //! A Raft node, and the dispatch of each event to its handler. Read `phases.rs` next: it contains the handlers for the
-//! protocol from the paper.
+//! protocol from the Raft paper, to which all citations refer. Features beyond that protocol are called *extensions*.
 
 // The extensions that keep state in a node.
 pub(crate) mod bookmark;
@@ -27,7 +27,7 @@ use crate::{Effects, Event, LeaderState, Log, Message, Options, Record, Term};
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Replica<V> {
     // A field whose type has a module prefix belongs to the extension in that module, and is opaque to all others.
-    // Don't reorder the fields, because saved searches contain replica hashes.
+    // Don't reorder the fields, because the model checker's saved searches contain replica hashes.
     pub(crate) id: NodeId,
     /// The log's initial quorums.
     pub(crate) quorums: Quorums,
@@ -46,9 +46,11 @@ pub struct Replica<V> {
     pub(crate) role: Role,
     /// Tracks which node appears to lead, and sets the timers.
     pub(crate) detector: Detector,
+    /// The reads that are waiting for a quorum to confirm this node's leadership, and the leases.
     pub(crate) reads: Reads,
     /// A `RequestVote` that is waiting for a lease to expire.
     pub(crate) unanswered: leases::DeferredRequestVote,
+    /// Tells lost messages from those that are still queued on a slow link.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) receipts: Receipts,
     #[cfg_attr(feature = "serde", serde(skip))]
@@ -189,7 +191,9 @@ impl<V: Value> Replica<V> {
             Message::TimeoutNow { .. } => self.on_timeout_now(out),
 
             // `catch_up.rs`
-            Message::InstallSnapshot { last, part, .. } => self.on_install_snapshot(from, last, part, None, out),
+            Message::InstallSnapshot { last: last_term, part, .. } => {
+                self.on_install_snapshot(from, last_term, part, None, out)
+            }
             Message::InstallSnapshotAndMembers { .. } => self.on_install_snapshot_and_members(from, message, out),
             Message::Received { upto, bytes, .. } => self.on_received(from, upto, bytes, out),
 
@@ -203,7 +207,7 @@ impl<V: Value> Replica<V> {
             Request::Propose(command) => self.on_propose(command, out),
             Request::Campaign => self.campaign(out),
             Request::Transfer(node) => self.on_transfer(node, out),
-            Request::Read(read) => self.on_read(read, out),
+            Request::Read(read_id) => self.on_read(read_id, out),
             Request::Compact { upto, state } => self.on_compact(upto, state),
         }
     }
@@ -219,10 +223,10 @@ impl<V: Value> Replica<V> {
 
     /// Checks the node's internal invariants in debug builds. Both `step` and `replay` end by calling this.
     fn check_invariants(&self) {
-        let covered = self.log.covered();
+        let snapshot_end = self.log.covered();
         let chosen = self.chosen;
         let end = self.log.end();
-        debug_assert!(covered <= chosen && chosen <= end, "the log ends at {end}, but {chosen} is chosen");
+        debug_assert!(snapshot_end <= chosen && chosen <= end, "the log ends at {end}, but {chosen} is chosen");
 
         let has_own_vote = matches!(self.role, Role::Follower) || self.voted == Some(self.id);
         debug_assert!(has_own_vote, "Election Safety: a candidate has voted for {:?}", self.voted);
@@ -284,10 +288,12 @@ impl<V: Value> Process for Replica<V> {
         message.bulk()
     }
 
+    /// The messages that `timer` is waiting for, so that a driver can adapt its duration to slow peers.
     fn awaited(&self, timer: Timer) -> Option<Awaited> {
         self.detector.awaited(timer)
     }
 
+    /// What must happen before `timer` fires, so that a driver can lengthen it on slow links and disks.
     fn wait(&self, timer: Timer) -> Option<Wait> {
         self.detector.wait(timer, matches!(self.role, Role::Candidate(_)))
     }
@@ -296,6 +302,7 @@ impl<V: Value> Process for Replica<V> {
         self.detector.is_enough(nodes)
     }
 
+    /// What `node` is known to have stored, for detecting a restart from an old copy of its data. See `past.rs`.
     fn past(&self, node: NodeId) -> Past {
         self.past_of(node)
     }

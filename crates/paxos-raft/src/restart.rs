@@ -1,4 +1,6 @@
-//! Restoring a node's term, vote and log after a crash (Figure 2, *persistent state*).
+//! Starting a node, and restoring its term, vote and log from the records on disk (Figure 2 of the Raft paper,
+//! *persistent state*). This file also builds *checkpoints*: short lists of records that can replace all those written
+//! so far.
 
 use alloc::vec::Vec;
 
@@ -18,7 +20,8 @@ impl<V: Value> Replica<V> {
         self
     }
 
-    /// Starts or restarts the node. The application receives the stored snapshot, if there is one.
+    /// Starts or restarts the node. The application receives the stored snapshot, if there is one, followed by any
+    /// entries that a saved [`bookmark`](Self::bookmark) shows to be committed.
     pub(crate) fn on_start(&mut self, out: &mut Effects<V>) {
         self.log.tell(out);
         self.learn_from_bookmark(out);
@@ -30,6 +33,11 @@ impl<V: Value> Replica<V> {
     }
 
     /// Applies a record from the disk.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the record can't follow the earlier ones, for example because it would lower the term or change a
+    /// vote.
     pub(crate) fn restore(&mut self, record: Record<V>) {
         match record {
             Record::Term(term) => {
@@ -37,16 +45,16 @@ impl<V: Value> Replica<V> {
                 self.term = term;
                 self.voted = None;
             }
-            Record::Voted(term, node) => {
-                let is_in_order =
-                    term > self.term || (term == self.term && self.voted.is_none_or(|voted| voted == node));
+            Record::Voted(term, candidate) => {
+                let is_in_order = term > self.term
+                    || (term == self.term && self.voted.is_none_or(|voted_for| voted_for == candidate));
                 assert!(
                     is_in_order,
-                    "a vote in {term} for {node} is recorded after one in {}. {OUT_OF_ORDER}",
+                    "a vote in {term} for {candidate} is recorded after one in {}. {OUT_OF_ORDER}",
                     self.term
                 );
                 self.term = term;
-                self.voted = Some(node);
+                self.voted = Some(candidate);
             }
             Record::Appended(slot, term, entry) => {
                 assert!(
@@ -57,8 +65,8 @@ impl<V: Value> Replica<V> {
                 self.log.write(slot, term, entry);
                 self.notify_written(slot);
             }
-            Record::AppendedAll(slot, entries) => {
-                for (slot, (term, entry)) in slot.and_later().zip(entries.iter().cloned()) {
+            Record::AppendedAll(first_slot, entries) => {
+                for (slot, (term, entry)) in first_slot.and_later().zip(entries.iter().cloned()) {
                     self.restore(Record::Appended(slot, term, entry));
                 }
             }
@@ -72,7 +80,7 @@ impl<V: Value> Replica<V> {
     /// The records from which `restore` can rebuild this node's durable state.
     pub(crate) fn checkpoint_records(&self) -> Vec<Record<V>> {
         let term_record = match self.voted {
-            Some(node) => Some(Record::Voted(self.term, node)),
+            Some(candidate) => Some(Record::Voted(self.term, candidate)),
             None if self.term > Term(0) => Some(Record::Term(self.term)),
             None => None,
         };

@@ -1,5 +1,6 @@
-//! Tests that can't be written as scripts, such as those for the cost of an election, for every way in which two logs
-//! can differ, and for large snapshots.
+//! Tests that can't be written as scripts (the text files in `tests/scripts`), such as those for the cost of an
+//! election, for every way in which two logs can differ, and for large snapshots. Most of them run on a `World`, which
+//! is a simulated cluster.
 
 mod batching;
 mod early_replies;
@@ -17,9 +18,10 @@ use paxos_sim::{Choice, Disk, Happening, Invariant, Loopback, Setting, World};
 
 use crate::{Effects, Event, Message, Options, Position, Record, Replica, Term};
 
+/// The initial leader, n1.
 const LEADER: NodeId = NodeId(1);
-const SECOND: NodeId = NodeId(2);
-const THIRD: NodeId = NodeId(3);
+const N2: NodeId = NodeId(2);
+const N3: NodeId = NodeId(3);
 
 fn majority(node_count: u8) -> Quorums {
     Quorums::majority(NodeSet::first(node_count)).unwrap()
@@ -74,10 +76,10 @@ fn election_cost_is_independent_of_log_length() {
             let is_election_message = matches!(packet.message, Message::RequestVote { .. } | Message::Vote { .. });
             election_messages += usize::from(is_election_message && packet.from != packet.to);
         };
-        world.apply(&Choice::Request(SECOND, Request::Campaign), &mut count_messages);
+        world.apply(&Choice::Request(N2, Request::Campaign), &mut count_messages);
         world.stabilize(&mut count_messages);
 
-        assert_eq!((election_messages, world.process(SECOND).serves()), (8, true));
+        assert_eq!((election_messages, world.process(N2).serves()), (8, true));
     }
 }
 
@@ -90,11 +92,8 @@ fn committing_requires_a_phase2_quorum() {
             isolate(&mut world, quorums.members().difference(reachable));
 
             submit(&mut world, LEADER, Request::Propose(7));
-            assert_eq!(
-                world.process(LEADER).chosen() == Slot(2),
-                quorums.is_phase2(reachable),
-                "{quorums} of {reachable}"
-            );
+            let is_committed = world.process(LEADER).chosen() == Slot(2); // the leader's no-op and the command
+            assert_eq!(is_committed, quorums.is_phase2(reachable), "{quorums} of {reachable}");
         }
     }
 }
@@ -105,11 +104,14 @@ fn committing_requires_a_phase2_quorum() {
 fn a_large_snapshot_is_transferred_despite_lost_parts() {
     // n3 misses a command, and the other nodes then replace their logs with a snapshot.
     let mut world = cluster_with_leader(majority(3), Options { retain: 0, ..Options::default() });
-    isolate(&mut world, NodeSet::only(THIRD));
+    isolate(&mut world, NodeSet::only(N3));
     submit(&mut world, LEADER, Request::Propose(1));
     fire_timer(&mut world, LEADER, Timer::Heartbeat);
-    let state: Vec<u8> = (0..PART * (2 * PARTS + 3) + 5).map(|offset| (offset / PART) as u8).collect();
-    for id in [LEADER, SECOND] {
+
+    // The snapshot fills more than two pages of `PARTS` parts each, and ends with a short part.
+    let full_parts = 2 * PARTS + 3;
+    let state: Vec<u8> = (0..PART * full_parts + 5).map(|offset| (offset / PART) as u8).collect();
+    for id in [LEADER, N2] {
         submit(&mut world, id, Request::Compact { upto: Slot(2), state: state.clone().into() });
     }
 
@@ -117,9 +119,9 @@ fn a_large_snapshot_is_transferred_despite_lost_parts() {
     isolate(&mut world, NodeSet::EMPTY);
     let mut lost_offsets = BTreeSet::new();
     let mut rounds = 0;
-    while world.process(THIRD).chosen() < Slot(2) {
+    while world.process(N3).chosen() < Slot(2) {
         rounds += 1;
-        assert!(rounds < 50, "the transfer makes no progress: {:?}", world.process(THIRD).log().partial());
+        assert!(rounds < 50, "the transfer makes no progress: {:?}", world.process(N3).log().partial());
         world.apply(&Choice::Fire(LEADER, Timer::Heartbeat), &mut ());
         while let Some(packet) = world.network().first() {
             let is_lost = matches!(&packet.message, Message::InstallSnapshot { part, .. }
@@ -129,35 +131,36 @@ fn a_large_snapshot_is_transferred_despite_lost_parts() {
         }
     }
 
-    assert_eq!(lost_offsets.len(), (2 * PARTS + 4).div_ceil(3), "each lost part was sent again");
-    let follower = world.process(THIRD);
+    assert_eq!(lost_offsets.len(), (full_parts + 1).div_ceil(3), "each lost part was sent again");
+    let follower = world.process(N3);
     assert_eq!((follower.chosen(), follower.log().first()), (Slot(2), Slot(2)));
 
     // Normal replication continues after the snapshot.
     fire_timer(&mut world, LEADER, Timer::Heartbeat);
     submit(&mut world, LEADER, Request::Propose(2));
     fire_timer(&mut world, LEADER, Timer::Heartbeat);
-    assert_eq!(world.process(THIRD).chosen(), Slot(3));
+    assert_eq!(world.process(N3).chosen(), Slot(3));
 }
 
 /// A node with leases must take over immediately, even from a leader without leases, which keeps sending heartbeats.
 #[test]
 fn leases_do_not_delay_a_leadership_transfer() {
-    for nodes_with_leases in [NodeSet::first(3), NodeSet::only(SECOND)] {
+    for nodes_with_leases in [NodeSet::first(3), NodeSet::only(N2)] {
         let quorums = majority(3);
         let options = Options::default();
         let setting = Setting { quorums, disk: Disk::AtOnce, loopback: Loopback::AtOnce };
         let mut world =
             World::new(setting, |id| Replica::new(id, quorums, options).leased(nodes_with_leases.contains(id)));
 
+        // After it starts, a node with leases doesn't vote until this timer has fired.
         for id in nodes_with_leases {
             fire_timer(&mut world, id, Timer::Suspicion);
         }
         submit(&mut world, LEADER, Request::Campaign);
         fire_timer(&mut world, LEADER, Timer::Heartbeat);
 
-        submit(&mut world, LEADER, Request::Transfer(SECOND));
-        assert!(world.process(SECOND).serves(), "{nodes_with_leases}");
+        submit(&mut world, LEADER, Request::Transfer(N2));
+        assert!(world.process(N2).serves(), "{nodes_with_leases}");
     }
 }
 
@@ -168,22 +171,22 @@ fn leases_do_not_delay_a_leadership_transfer() {
 fn a_node_with_a_short_log_cannot_lead() {
     let all_nodes = NodeSet::first(5);
     let mut world = cluster_with_leader(majority(5), Options::default());
-    isolate(&mut world, NodeSet::only(THIRD));
+    isolate(&mut world, NodeSet::only(N3));
     submit(&mut world, LEADER, Request::Propose(1));
-    world.set_links(|from, to| from == THIRD || to == THIRD);
+    world.set_links(|from, to| from == N3 || to == N3);
 
     for round in 0..5 {
-        for id in all_nodes.without(THIRD) {
+        for id in all_nodes.without(N3) {
             fire_timer(&mut world, id, Timer::Election); // a leader without a quorum steps down
         }
-        submit(&mut world, THIRD, Request::Campaign);
+        submit(&mut world, N3, Request::Campaign);
         assert!(round == 0 || all_nodes.iter().all(|id| world.process(id).leads().is_none()), "no node leads");
     }
 
     // Restore the link between n1 and n2. Now n2, which has the whole log, is connected to a quorum too.
-    world.set_links(|from, to| from == THIRD || to == THIRD || from.0 + to.0 == 3);
-    submit(&mut world, SECOND, Request::Campaign);
-    assert!(world.process(SECOND).serves());
+    world.set_links(|from, to| from == N3 || to == N3 || [(LEADER, N2), (N2, LEADER)].contains(&(from, to)));
+    submit(&mut world, N2, Request::Campaign);
+    assert!(world.process(N2).serves());
 }
 
 /// The scripts cover the text format of all other messages.

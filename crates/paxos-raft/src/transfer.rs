@@ -1,8 +1,8 @@
-//! Leadership transfer (dissertation, §3.10).
+//! Leadership transfer (Ongaro's dissertation, §3.10).
 //!
-//! During a transfer, the leader rejects new commands so that the target can catch up with the whole log. With
-//! [`Handover`](paxos_leader::Handover) enabled, the leader doesn't start the transfer until the target has nearly
-//! caught up.
+//! During a transfer, the leader rejects new commands so that the target can catch up with the whole log. It then sends
+//! `TimeoutNow`, which tells the target to start an election. With [`Handover`](paxos_leader::Handover) enabled (the
+//! `catch_up_first` tuning option), the leader doesn't start the transfer until the target has nearly caught up.
 
 use paxos_messages::multi::Timer;
 use paxos_process::{NodeId, NodeSet, Value};
@@ -31,7 +31,8 @@ struct Transferee {
 }
 
 impl<V: Value> Replica<V> {
-    /// Handles the application's request to transfer leadership to `target`.
+    /// Handles the application's request to transfer leadership to `target`. The request is ignored if this node isn't
+    /// the leader or `target` can't take over.
     pub(crate) fn on_transfer(&mut self, target: NodeId, out: &mut Effects<V>) {
         if !self.handover.is_on() {
             self.transfer_immediately(target, out);
@@ -39,6 +40,7 @@ impl<V: Value> Replica<V> {
             && self.may_transfer_to(target)
             && self.handover.request(target, matched, self.log.end())
         {
+            // The target's reply to this heartbeat will show whether it has caught up.
             self.send_heartbeat(out);
         }
     }
@@ -47,7 +49,8 @@ impl<V: Value> Replica<V> {
     pub(crate) fn transfer_if_caught_up(&mut self, follower: NodeId, out: &mut Effects<V>) {
         let Some(matched) = self.leader_state_mut().and_then(|leader| leader.match_index_of(follower)) else { return };
 
-        if self.handover.answer(follower, matched, self.log.end())
+        let has_caught_up = self.handover.answer(follower, matched, self.log.end());
+        if has_caught_up
             && self.may_transfer_to(follower)
             && let Some(leader) = self.leader_state_mut()
         {
@@ -108,7 +111,8 @@ impl<V: Value> Replica<V> {
     pub(crate) fn abort_transfer_if_overdue(&mut self) {
         let Role::Leader(leader) = &mut self.role else { return };
         match leader.transferee.0.take() {
-            Some(transferee) if transferee.late => self.handover.fail(transferee.node),
+            Some(Transferee { node, late: true, .. }) => self.handover.fail(node),
+            // The transfer started partway through this timeout, so it gets one more.
             Some(transferee) => leader.transferee.0 = Some(Transferee { late: true, ..transferee }),
             None => {}
         }

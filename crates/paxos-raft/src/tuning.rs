@@ -1,4 +1,5 @@
-//! Applies a [`Tuning`] to a replica. A `Tuning` gathers all the tuning options in a single value.
+//! Applies a [`Tuning`] to a replica. A `Tuning` is a set of flags that enable optional behaviour, such as overlapping
+//! reads. [`Tuning::SHIPPED`] enables everything that real clusters use.
 
 use paxos_leader::Handover;
 use paxos_messages::{Tunable, Tuning};
@@ -8,6 +9,7 @@ use paxos_quorums::Quorums;
 use crate::{Options, Replica, replica::snapshot_gaps::SnapshotGaps};
 
 impl<V: Value> Tunable for Replica<V> {
+    /// Applies the options that concern Raft, and ignores the others.
     fn tuned(mut self, tuning: Tuning) -> Self {
         self.handover = Handover::new(tuning.catch_up_first).backing_off(tuning.backs_off);
         self.snapshot_gaps = SnapshotGaps::new(tuning.detects_loss);

@@ -1,5 +1,8 @@
 //! Tests of membership changes: random runs with every kind of fault, and specific tests for the rare cases that those
 //! runs don't check.
+//!
+//! A change first goes through a *joint phase*, which needs quorums of both the old and the new voters, and ends with a
+//! *final entry*. The command `members 1: n2 n3` is change number 1, and makes n2 and n3 the voters.
 
 use paxos_raft::{
     Options, Record, Replica, Term,
@@ -22,11 +25,11 @@ const N3: NodeId = NodeId(3);
 
 /// Creates six nodes, the first `initial_count` of which are the initial members. They don't retain any slots that a
 /// snapshot covers.
-fn new_cluster(initial_count: u8, leased: bool, disk: Disk) -> Cluster {
+fn new_cluster(initial_count: u8, with_leases: bool, disk: Disk) -> Cluster {
     let [quorums, initial_quorums] =
         [ALL_NODES, NodeSet::first(initial_count)].map(|nodes| Quorums::majority(nodes).unwrap());
     let new_replica =
-        |id| Replica::new(id, initial_quorums, Options { retain: 0, ..Options::default() }).leased(leased);
+        |id| Replica::new(id, initial_quorums, Options { retain: 0, ..Options::default() }).leased(with_leases);
 
     // A leader that loses its reply to itself wouldn't count its own log until its next entry.
     let loopback = Loopback::AtOnce;
@@ -37,22 +40,25 @@ fn newest_configuration(world: &Cluster, id: NodeId) -> &Configuration {
     world.process(id).configuration().unwrap()
 }
 
-/// Returns the command for a change that can follow `current`. The random `bits` select its voters, learners and
-/// quorums.
-fn random_change(current: &Configuration, bits: u64) -> String {
+/// Returns the command for a change that can follow `current`. `random_bits` selects its voters, learners and quorums.
+fn random_change(current: &Configuration, random_bits: u64) -> String {
     let available = ALL_NODES.difference(current.removed);
-    let select_nodes = |bits: u64| available.iter().filter(|id| bits >> id.0 & 1 == 1).collect::<NodeSet>();
+    // Selects each available node whose ID is the index of a set bit.
+    let select_nodes = |mask: u64| available.iter().filter(|id| mask >> id.0 & 1 == 1).collect::<NodeSet>();
 
-    let mut next = current.members.clone();
-    let voters = select_nodes(bits);
+    let mut next_members = current.members.clone();
+    let voters = select_nodes(random_bits);
     let voter_count = voters.len() as u8;
-    let phase1_size = 1 + (bits >> 24) as u8 % voter_count.max(1);
-    let flexible = Quorums::flexible(voters, phase1_size, voter_count + 1 - phase1_size).ok().filter(|_| bits & 1 == 1);
-    next.quorums = flexible.or(Quorums::majority(voters).ok()).unwrap_or(next.quorums);
 
-    next.learners = select_nodes(bits >> 8 | bits >> 16).difference(next.voters());
-    next.number += 1;
-    next.to_string()
+    // Bit 0 selects flexible quorums, and bits 24 to 31 their sizes. Without any voters, keep the current quorums.
+    let phase1_size = 1 + (random_bits >> 24) as u8 % voter_count.max(1);
+    let phase2_size = voter_count + 1 - phase1_size;
+    let flexible = Quorums::flexible(voters, phase1_size, phase2_size).ok().filter(|_| random_bits & 1 == 1);
+    next_members.quorums = flexible.or(Quorums::majority(voters).ok()).unwrap_or(next_members.quorums);
+
+    next_members.learners = select_nodes(random_bits >> 8 | random_bits >> 16).difference(next_members.voters());
+    next_members.number += 1;
+    next_members.to_string()
 }
 
 /// Returns the leader if the cluster has converged: its last change is complete, and all members have committed its
@@ -63,8 +69,10 @@ fn converged_leader(world: &Cluster) -> Option<NodeId> {
     let log_end = world.process(leader).log().end();
     let is_caught_up = |id| world.process(id).chosen() == log_end && newest_configuration(world, id) == configuration;
 
-    (world.process(leader).serves() && configuration.old.is_none() && configuration.nodes().iter().all(is_caught_up))
-        .then_some(leader)
+    let is_change_complete = configuration.old.is_none();
+    let has_converged =
+        world.process(leader).serves() && is_change_complete && configuration.nodes().iter().all(is_caught_up);
+    has_converged.then_some(leader)
 }
 
 #[test]
@@ -82,19 +90,21 @@ fn random_changes_are_safe_and_complete_once_faults_stop() {
     for seed in 0..seed_count {
         let mut world = new_cluster(1 + (seed % 4) as u8, false, Disk::Manual);
         let mut random = Random::new(seed).ticking();
-        let mut path = Vec::new();
+        let mut choices = Vec::new();
         let mut outputs = Vec::new();
-        let mut bits = seed;
+        let mut random_bits = seed;
         let blank_replica = world.process(NodeId(6)).clone();
+        // An old copy of some node, which is replaced only every seventh round.
         let mut stale_replica = blank_replica.clone();
 
         for round in 0..60 {
             // Give each node a random request, and then run with faults.
             for id in ALL_NODES {
                 // Knuth's linear congruential generator.
-                bits = bits.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                let request = match bits >> 60 {
-                    0..=4 => Request::Propose(random_change(newest_configuration(&world, id), bits >> 24)),
+                random_bits = random_bits.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+                // The top four bits select the kind of request.
+                let request = match random_bits >> 60 {
+                    0..=4 => Request::Propose(random_change(newest_configuration(&world, id), random_bits >> 24)),
                     5..=7 => Request::Propose(format!("c{round}")),
                     8..=10 => Request::Read(round * 8 + u64::from(id.0)),
                     11..=13 => Request::Compact { upto: world.process(id).chosen(), state: vec![0].into() },
@@ -103,10 +113,11 @@ fn random_changes_are_safe_and_complete_once_faults_stop() {
                 };
                 let _ = world.try_apply(&Choice::Request(id, request), &mut outputs); // the node may be down
             }
-            let tally = random.run(&mut world, &faults, &Invariant::ALL, 30, &mut path, &mut outputs);
+            let tally = random.run(&mut world, &faults, &Invariant::ALL, 30, &mut choices, &mut outputs);
             assert_eq!(tally.violated, None, "seed {seed}");
 
-            // A checkpoint must restore the configuration, and any node's bookmark must be safe to start with.
+            // A checkpoint must restore the configuration. It must also be safe to start with any node's bookmark,
+            // which is its saved commit position.
             let id = NodeId(1 + (round % 6) as u8);
             let mut restarted = blank_replica.clone();
             for record in world.process(id).checkpoint() {
@@ -133,7 +144,7 @@ fn random_changes_are_safe_and_complete_once_faults_stop() {
             |world| converged_leader(world).is_some(),
             &Invariant::ALL,
             20_000,
-            &mut path,
+            &mut choices,
             &mut outputs,
         );
         assert_eq!(world.violated(&Invariant::ALL), None, "seed {seed}");
@@ -163,10 +174,10 @@ fn start_with_bookmark(restarted: Replica<String>, source: &Replica<String>, see
     let mut restarted = restarted.with_bookmark(source.bookmark().unwrap());
     restarted.step(Event::Start, &mut out);
 
-    let delivered = out.outputs.iter().filter(|output| matches!(output, Output::Chosen { .. })).count() as u64;
-    assert_eq!(committed_before.0 + delivered, restarted.chosen().0, "seed {seed}");
+    let delivered_count = out.outputs.iter().filter(|output| matches!(output, Output::Chosen { .. })).count() as u64;
+    assert_eq!(committed_before.0 + delivered_count, restarted.chosen().0, "seed {seed}");
 
-    if delivered > 0 {
+    if delivered_count > 0 {
         for slot in (committed_before.max(source.log().first()).0..restarted.chosen().0).map(Slot) {
             assert_eq!(restarted.log().entry(slot), source.log().entry(slot), "seed {seed}");
         }
@@ -174,7 +185,7 @@ fn start_with_bookmark(restarted: Replica<String>, source: &Replica<String>, see
             [&restarted, source].map(|replica| (replica.bookmark(), replica.report().unwrap().configuration));
         assert_eq!(restarted_state, source_state, "seed {seed}");
     }
-    delivered
+    delivered_count
 }
 
 /// Applies a choice, delivers all resulting messages and checks the invariants.
@@ -275,9 +286,9 @@ fn a_membership_change_ends_the_lease() {
     }
 
     let mut outputs = Vec::new();
-    for choice in
-        [Choice::Request(N1, Request::Read(1)), propose_on_n1("members 1: n2"), Choice::Request(N1, Request::Read(2))]
-    {
+    let read_before_change = Choice::Request(N1, Request::Read(1));
+    let read_after_change = Choice::Request(N1, Request::Read(2));
+    for choice in [read_before_change, propose_on_n1("members 1: n2"), read_after_change] {
         world.apply(&choice, &mut outputs);
     }
     assert_eq!(outputs, [(N1, Output::Readable(1))]);

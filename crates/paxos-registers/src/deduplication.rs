@@ -1,9 +1,10 @@
 //! Deduplicates writes without a log, by storing the responses in the register that was written.
 //!
-//! A client that gets no response retries its request, possibly at another node, even though the first attempt may
-//! already have changed the register. A log-based store keeps each session's responses in one place, but this store
-//! can't, because changes to different registers aren't ordered. Instead, each register stores its own responses as
-//! part of its value, where the next change finds them, whichever node makes it.
+//! A client numbers its requests within a *session*. If it gets no response, it retries the request, possibly at
+//! another node, even though the first attempt may already have changed the register. A log-based store keeps each
+//! session's responses in one place, but this store can't, because changes to different registers aren't ordered.
+//! Instead, each register stores its own responses ([`Answers`]) as part of its value, where the next change finds
+//! them, whichever node makes it.
 //!
 //! The stored responses travel with every change, so their number is limited. When a register is full, its oldest
 //! session expires in that register only, and the register remembers the highest session number that has expired. A
@@ -86,15 +87,16 @@ impl Answers {
 
     /// The approximate size of the stored responses, in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        self.sessions.values().map(|session| 32 * (1 + session.answers.len())).sum()
+        const BYTES_PER_ITEM: usize = 32; // for each session and each response
+        self.sessions.values().map(|session| BYTES_PER_ITEM * (1 + session.answers.len())).sum()
     }
 
-    /// Expires the oldest sessions until there is space for one more response. Stops early if session `id` itself
+    /// Expires the oldest sessions until there is space for one more response. Stops early if `session_id` itself
     /// expires, because its response then doesn't need to be stored.
-    fn make_space(&mut self, capacity: &mut Capacity, id: SessionId) {
-        while self.expired < id.0 && capacity.used >= capacity.limit {
-            let Some((oldest, session)) = self.sessions.pop_first() else { return };
-            self.expired = oldest.0;
+    fn make_space(&mut self, capacity: &mut Capacity, session_id: SessionId) {
+        while self.expired < session_id.0 && capacity.used >= capacity.limit {
+            let Some((oldest_id, session)) = self.sessions.pop_first() else { return };
+            self.expired = oldest_id.0;
             capacity.used -= session.answers.len();
         }
     }
@@ -130,6 +132,8 @@ mod tests {
             (1..=3).flat_map(|id| [(SessionId(id), 0, 0), (SessionId(id), 1, 0), (SessionId(id), 1, 1)]).collect();
 
         for limit in 1..=3 {
+            // A depth-first search. Each state has the stored responses, the result of each executed write, and the
+            // number of requests left.
             let mut stack = vec![(Answers::default(), BTreeMap::new(), 5)];
             let mut expirations = 0;
             while let Some((before, executed, steps_left)) = stack.pop() {
@@ -143,11 +147,12 @@ mod tests {
                     let outcome = responses
                         .execute_once(&mut capacity, *request, || Outcome::Wrote(Written::Appended { length }));
 
-                    let stored: usize = responses.sessions.values().map(|session| session.answers.len()).sum();
-                    assert!(stored <= limit && stored == capacity.used, "{responses:?}");
+                    let stored_count: usize = responses.sessions.values().map(|session| session.answers.len()).sum();
+                    assert!(stored_count <= limit && stored_count == capacity.used, "{responses:?}");
                     match outcome {
                         Outcome::Wrote(written) => {
-                            let original = *executed.entry((request.0, request.1)).or_insert(written);
+                            let (session, sequence, _) = *request;
+                            let original = *executed.entry((session, sequence)).or_insert(written);
                             assert_eq!(original, written, "{request:?} to {before:?}");
                         }
                         Outcome::Failed(failure) => {

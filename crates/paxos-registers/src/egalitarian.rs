@@ -1,7 +1,8 @@
 //! The key-value store on Egalitarian Paxos (EPaxos).
 //!
-//! Each key has the same [`State`] as in the CASPaxos store. A node batches the client operations that are queued for a
-//! key into one command, proposes the command, and responds to the clients once it has been executed.
+//! Each key has the same [`State`] as in the CASPaxos store. A node batches the client operations ([`Wish`]) that are
+//! queued for a key into one command, proposes the command, and responds to the clients once it has been executed.
+//! Range reads have no single key, so they are queued under `None`.
 
 mod pipeline;
 
@@ -38,6 +39,7 @@ pub struct Egalitarian {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Operations {
+    /// The key that the command reads or writes, which determines the commands that it conflicts with.
     access: Access<Key>,
     batch: Batch,
     /// The maximum number of responses that the key keeps. The command carries this limit so that all nodes apply the
@@ -54,11 +56,14 @@ impl epaxos::Command for Operations {
         self.access.clone()
     }
 
+    /// Executes the batch on its key's state, and returns the outcome of each operation.
     fn write(&self, state: &mut State) -> Vec<Outcome> {
-        let mut capacity = state.answers.capacity(self.room as usize);
+        let max_responses = self.room as usize;
+        let mut capacity = state.answers.capacity(max_responses);
         self.batch.commands().flatten().map(|command| state.execute(&command, &mut capacity)).collect()
     }
 
+    /// Executes a batch that contains only reads, and returns the outcome of each.
     fn read(&self, keys: &Keys<Self>) -> Vec<Outcome> {
         let execute_read = |command| match command {
             Command::Do { operation: Operation::Read(query), .. } => Outcome::Found(run_query(keys, &query)),
@@ -71,6 +76,7 @@ impl epaxos::Command for Operations {
         self.batch.len() + self.access.key().map_or(0, key_len)
     }
 
+    /// The number of values (0 or 1) and bytes that this key contributes to the node's status.
     fn counts_of(key: &Key, state: &State) -> [u64; 2] {
         state.counts(key)
     }
@@ -80,6 +86,7 @@ impl epaxos::Command for Operations {
     }
 }
 
+/// The length of a key in bytes, which is 0 for the sessions register.
 fn key_len(key: &Key) -> usize {
     if let Key::Of(key) = key { key.len() } else { 0 }
 }
@@ -91,12 +98,11 @@ fn run_query(keys: &Keys<Operations>, query: &Query<&[u8]>) -> Found {
         Query::Range { start, end, limit } => {
             // Stop at `end`, or the search for the next key with a value could scan millions of deleted keys.
             let upper_bound = end.map_or(Bound::Unbounded, |end| Bound::Excluded(Key::Of(end.max(start).into())));
-            let entries = keys.range((Bound::Included(Key::Of(start.into())), upper_bound)).filter_map(
-                |(key, state)| match key {
-                    Key::Of(key) => Some((key, state.value.as_ref()?)),
-                    Key::Sessions => None,
-                },
-            );
+            let states = keys.range((Bound::Included(Key::Of(start.into())), upper_bound));
+            let entries = states.filter_map(|(key, state)| match key {
+                Key::Of(key) => Some((key, state.value.as_ref()?)),
+                Key::Sessions => None,
+            });
             Found::Page(Page::of(entries, end, limit))
         }
         Query::Custom { .. } => Found::Value(None), // already rejected by `parse_request`
@@ -176,14 +182,15 @@ impl Egalitarian {
         &self.replica
     }
 
-    /// Returns this node's status, in which `applied` is the number of executed commands. The digest is 0 unless the
-    /// node is [at rest](Replica::is_at_rest), because only then can its state be compared with another node's.
+    /// Returns this node's status, in which `applied` is the number of executed commands. The digest, a hash of the
+    /// state, is 0 unless the node is [at rest](Replica::is_at_rest), because only then can its state be compared with
+    /// another node's.
     #[must_use]
     pub fn status(&self) -> Status {
         let states = self.replica.keys().range(..);
-        let add_to_digest = |fold: Fold, (key, state): (&Key, &State)| match (key, &state.value) {
-            (Key::Of(key), Some(value)) => fold.bytes(key.as_slice()).bytes(value.as_slice()),
-            _ => fold.word(state.opened),
+        let add_to_digest = |hasher: Fold, (key, state): (&Key, &State)| match (key, &state.value) {
+            (Key::Of(key), Some(value)) => hasher.bytes(key.as_slice()).bytes(value.as_slice()),
+            _ => hasher.word(state.opened),
         };
 
         let digest = if self.replica.is_at_rest() { states.fold(Fold::new(), add_to_digest).finish() } else { 0 };
@@ -204,6 +211,8 @@ impl Egalitarian {
     fn on_client_request(&mut self, token: u64, request: Ask) -> Result<(), Option<Reply>> {
         let stale_query = if let Ask::ReadStale(query) = &request { Some(query.clone()) } else { None };
         let (key, operation) = parse_request(request, || self.status())?;
+
+        // A stale read is served from this node's own state, once it has been validated.
         if let Some(query) = stale_query {
             return Err(Some(Reply::Found(run_query(self.replica.keys(), &query.borrowed()))));
         }
@@ -215,14 +224,14 @@ impl Egalitarian {
 
     /// Proposes queued operations for as long as the pipeline has capacity.
     fn propose_queued(&mut self, out: &mut EffectsOf<Self>) {
-        while let Some((key, index, max_operations)) = self.pipeline.next_ready() {
+        while let Some((key, pipeline_index, max_operations)) = self.pipeline.next_ready() {
             // Commands can finish in any order, and we match a result to its clients only by the command's content. A
             // command must therefore wait while an identical one is in flight, because the result of the earlier read
             // could be stale.
-            if let Some((command, count)) = self.build_command(&key, index, max_operations)
+            if let Some((command, count)) = self.build_command(&key, pipeline_index, max_operations)
                 && self.pipeline.index_of(&key, &command).is_none()
             {
-                self.pipeline.start(key.clone(), index, command.clone(), self.pending.take(&key, count));
+                self.pipeline.start(key.clone(), pipeline_index, command.clone(), self.pending.take(&key, count));
                 self.schedule_if_queued(key);
                 self.step_replica(Event::Request(epaxos::Request::Propose(command)), out);
             }
@@ -237,11 +246,16 @@ impl Egalitarian {
     }
 
     /// Builds a command from the operations queued for `key`, without removing them from the queue. Returns the command
-    /// and the number of operations in it, or `None` if nothing is queued. `index` is the command's pipeline index.
-    fn build_command(&self, key: &Option<Key>, index: u64, max_operations: usize) -> Option<(Operations, usize)> {
+    /// and the number of operations in it, or `None` if nothing is queued.
+    fn build_command(
+        &self,
+        key: &Option<Key>,
+        pipeline_index: u64,
+        max_operations: usize,
+    ) -> Option<(Operations, usize)> {
         // A range read (`key` is `None`) counts as much larger, because it has up to two keys and its response can be
         // long.
-        let overhead_bytes = key.as_ref().map_or(MAX_BATCH_BYTES / 16, |key| 64 + key_len(key));
+        let overhead_bytes = key.as_ref().map_or(RANGE_READ_BYTES, |key| OPERATION_OVERHEAD_BYTES + key_len(key));
         let mut total_bytes = 0;
         let fits = |operation: &&Wish| {
             let is_first = total_bytes == 0;
@@ -251,7 +265,7 @@ impl Egalitarian {
 
         let read_command = |query| Command::Do {
             session: SessionId::NONE,
-            sequence: index, // keeps two reads of the same key from being identical
+            sequence: pipeline_index, // keeps two reads of the same key from being identical
             acknowledged: 0,
             operation: Operation::Read(query),
         };
@@ -266,7 +280,12 @@ impl Egalitarian {
             self.pending.queued(key).take(max_operations).take_while(fits).cloned().map(to_command).collect();
         let is_read_only =
             commands.iter().all(|command| matches!(command, Command::Do { operation: Operation::Read(_), .. }));
-        let access = key.clone().map_or(Access::ReadsAll, if is_read_only { Access::Reads } else { Access::Writes });
+        let access = match key.clone() {
+            None => Access::ReadsAll,
+            Some(key) if is_read_only => Access::Reads(key),
+            Some(key) => Access::Writes(key),
+        };
+
         let operations = Operations { access, batch: Batch::of(&commands), room: self.max_responses };
         (!commands.is_empty()).then_some((operations, commands.len()))
     }
@@ -275,8 +294,12 @@ impl Egalitarian {
     fn step_replica(&mut self, event: EventOf<Replica<Operations>>, out: &mut EffectsOf<Self>) {
         for output in out.inside(|out| self.replica.step(event, out)) {
             let (command, mut outcomes) = match output {
-                epaxos::Output::Executed { command, answer, is_asked: true, .. } => (command, answer.into_iter()),
-                // The clients can safely retry, because each key stores its responses.
+                // Only commands that this node has proposed since it started have clients waiting for them.
+                epaxos::Output::Executed { command, answer: outcomes, is_asked: true, .. } => {
+                    (command, outcomes.into_iter())
+                }
+                // Without any outcomes, each client gets `Reply::Unknown`. It can safely retry, because each key stores
+                // its responses.
                 epaxos::Output::Unknown(command) => (command, Vec::new().into_iter()),
                 epaxos::Output::Installed => {
                     out.emit(Output::Restored { upto: Slot(self.replica.executed()) });
@@ -317,8 +340,9 @@ impl Process for Egalitarian {
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
         match event {
             Event::Request(Request::Client { token, ask: request }) => {
-                let reply = self.on_client_request(token, request).err().flatten();
-                out.outputs.extend(reply.map(|reply| Output::Answer { token, reply }));
+                if let Err(Some(reply)) = self.on_client_request(token, request) {
+                    out.emit(Output::Answer { token, reply });
+                }
             }
             // There is no leader, and every checkpoint is already a snapshot.
             Event::Request(Request::Campaign | Request::Transfer(_) | Request::Snapshot) => {}
@@ -350,6 +374,7 @@ impl Process for Egalitarian {
         self.replica.is_quorum(nodes)
     }
 
+    /// What `node` is known to have stored, for detecting a restart from an old copy of its data.
     fn past(&self, node: NodeId) -> Past {
         self.replica.past(node)
     }
@@ -363,22 +388,26 @@ impl Process for Egalitarian {
     }
 }
 
-/// Checkers see each command's batch as the chosen value, along with its dependencies. The execution order is checked
-/// through the client history.
+/// Translates the store's behaviour into facts for the invariant checkers, which see each command's batch as the chosen
+/// value, along with its dependencies. The execution order is checked through the history of client requests and
+/// responses.
 impl Observed for Egalitarian {
     type Decree = Entry<Batch>;
 
     const PROMISES_EACH_SLOT: bool = true;
     const HAS_OWNERS: bool = true;
 
+    /// The fact that sending `message` establishes, if any.
     fn said(&self, message: &Self::Message) -> Option<Fact<Entry<Batch>>> {
         self.replica.said_as(message, to_entry)
     }
 
+    /// Of the outputs, only an installed snapshot is a fact.
     fn told(&self, output: &Output) -> Option<Fact<Entry<Batch>>> {
         if let Output::Restored { upto } = *output { Some(Fact::Installed { upto }) } else { None }
     }
 
+    /// No request proposes a value directly, because the node builds the batches itself.
     fn wanted(_: &Request) -> Option<Entry<Batch>> {
         None
     }
@@ -396,6 +425,7 @@ impl Observed for Egalitarian {
     }
 }
 
+/// Converts a command to the log entry that the checkers expect.
 fn to_entry(content: Content<Operations>) -> Entry<Batch> {
     if let Content::Command(operations, _) = content { Entry::Command(operations.batch) } else { Entry::Noop }
 }
@@ -408,3 +438,7 @@ impl fmt::Display for Operations {
 
 /// The size limit for a command's batch. A batch that holds a single operation may exceed it.
 const MAX_BATCH_BYTES: usize = 256 << 10;
+/// What an operation counts towards that limit, in addition to its key and values.
+const OPERATION_OVERHEAD_BYTES: usize = 64;
+/// What a range read counts towards that limit, so that a batch holds at most 16 of them.
+const RANGE_READ_BYTES: usize = MAX_BATCH_BYTES / 16;

@@ -1,4 +1,5 @@
-//! The key-value store without a log, in which each key is a CASPaxos register.
+//! The key-value store without a log, in which each key is a CASPaxos *register*: a replicated value that is updated in
+//! place, by applying a *change* function to it.
 //!
 //! [`Registers`] is one node. It uses the same `paxos-kv` commands and responses as the log-based
 //! [`Service`](paxos_kv::Service), so the same clients, benchmarks and checkers work with both stores and you can

@@ -1,8 +1,10 @@
-//! The [`Observed`] implementation for [`Registers`], which reports no decisions to the checkers.
+//! Implements [`Observed`] for [`Registers`]. The trait translates a node's messages and outputs into *facts* that the
+//! simulator's invariant checkers can test, but this store doesn't report any.
 //!
 //! CASPaxos guarantees that every value is derived from all earlier values, but this can't be verified from a value
 //! alone. To test the protocol, `paxos-cas` can keep the full history of changes in each register. This store's
-//! registers contain only what users need, so the store has to be checked through its client history instead.
+//! registers contain only what users need, so the store has to be checked through the history of client requests and
+//! responses instead.
 
 use paxos_kv::{Batch, Output, Request};
 use paxos_messages::{Fact, Memory, Observed, Phase, Slot, multi::Entry};
@@ -10,21 +12,26 @@ use paxos_messages::{Fact, Memory, Observed, Phase, Slot, multi::Entry};
 use crate::Registers;
 
 impl Observed for Registers {
-    /// Matches the log-based stores, so that the same tools work with both kinds. No decree is ever reported.
+    /// The type of a chosen value. It matches the log-based stores, so that the same tools work with both kinds, but no
+    /// such value is ever reported.
     type Decree = Entry<Batch>;
 
-    fn said(&self, _: &Self::Message) -> Option<Fact<Self::Decree>> {
+    /// Sending a message doesn't establish any fact.
+    fn said(&self, _message: &Self::Message) -> Option<Fact<Self::Decree>> {
         None
     }
 
-    fn told(&self, _: &Output) -> Option<Fact<Self::Decree>> {
+    /// An output doesn't report any fact.
+    fn told(&self, _output: &Output) -> Option<Fact<Self::Decree>> {
         None
     }
 
-    fn wanted(_: &Request) -> Option<Self::Decree> {
+    /// A request doesn't propose any value that the checkers track.
+    fn wanted(_request: &Request) -> Option<Self::Decree> {
         None
     }
 
+    /// Reports an empty acceptor state, with no promises and no votes.
     fn memory(&self) -> Memory<Self::Decree> {
         let promises = alloc::vec::Vec::new();
         let votes = alloc::vec::Vec::new();

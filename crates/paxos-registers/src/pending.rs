@@ -1,4 +1,4 @@
-//! Queues the client operations that a node hasn't responded to yet.
+//! Validates client requests, and queues the operations ([`Wish`]) that a node hasn't responded to yet.
 //!
 //! A register has at most one batch of operations in flight, and all operations that arrive in the meantime form the
 //! next batch. As in a log, the cost of a batch hardly depends on its size. The Egalitarian Paxos store uses the same
@@ -26,7 +26,7 @@ pub(crate) struct PendingOperations {
     bytes: usize,
 }
 
-/// The pending operations on one key, each with its client's token.
+/// The pending operations on one key, each with the token that identifies its client's request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Queue {
     in_flight: Vec<(u64, Wish)>,
@@ -107,7 +107,7 @@ impl PendingOperations {
             keys,
             bytes,
             sessions,
-            under_way: self.queues.len() as u64,
+            under_way: self.queues.len() as u64, // the number of keys with pending operations
             queued: self.queues.values().map(|queue| queue.queued.len() as u64).sum(),
             reads: 0,
         }
@@ -120,16 +120,20 @@ impl PendingOperations {
 /// immediately if there is one.
 pub(crate) fn parse_request(
     request: Ask,
-    status: impl FnOnce() -> Status,
+    current_status: impl FnOnce() -> Status,
 ) -> Result<(Option<Key>, Wish), Option<Reply>> {
-    let validated_key = |operation: Operation<&[u8]>| match operation.check().map(|()| &operation) {
-        Err(failure) => Err(Reply::Failed(failure)),
-        Ok(Operation::Custom { .. } | Operation::Read(Query::Custom { .. })) => Err(Reply::Failed(Failure::Unreadable)),
-        Ok(operation) => Ok(operation.key().map(|key| Key::Of(key.into()))),
+    // Checks an operation and returns its key. These stores can't run a custom state machine.
+    let validated_key = |operation: Operation<&[u8]>| {
+        operation.check().map_err(Reply::Failed)?;
+        if matches!(operation, Operation::Custom { .. } | Operation::Read(Query::Custom { .. })) {
+            return Err(Reply::Failed(Failure::Unreadable));
+        }
+        Ok(operation.key().map(|key| Key::Of(key.into())))
     };
 
     match request {
-        Ask::Status | Ask::Inspect | Ask::Recovery | Ask::Progress => Err(Some(Reply::Status(status()))),
+        Ask::Status | Ask::Inspect | Ask::Recovery | Ask::Progress => Err(Some(Reply::Status(current_status()))),
+        // These stores don't support membership changes.
         Ask::Members | Ask::Change(_) | Ask::Founding => Err(Some(Reply::Objection(Objection::Fixed))),
         Ask::Transfer(_) => Err(None), // there is no leader
         Ask::Read(query) | Ask::ReadStale(query) => match validated_key(Operation::Read(query.borrowed()))? {

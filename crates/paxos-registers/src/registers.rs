@@ -1,8 +1,9 @@
 //! A node of the CASPaxos store, which connects clients to the replica that holds the registers.
 //!
-//! The store is a process that wraps another process, the CASPaxos replica. All messages, records and timers belong to
-//! the replica. The store acts as the replica's application: it turns client requests into changes and sends each
-//! client its outcome.
+//! The store is a process (a state machine without I/O) that wraps another process, the CASPaxos replica. All messages,
+//! records and timers belong to the replica. The store acts as the replica's application: it turns client requests into
+//! *changes* ([`Wishes`]), which are functions from a register's old state to its new one, and sends each client its
+//! outcome.
 //!
 //! Requests that arrive for a register while a change is in flight are batched into the next change. Registers are
 //! independent, so they never wait for each other.
@@ -75,17 +76,22 @@ impl Registers {
 
     /// The state of `key` that this node last voted for.
     fn accepted_state(&self, key: &Key) -> Option<&State> {
-        self.replica.acceptors().of(key)?.accepted()?.value.value.as_ref()
+        let vote = self.replica.acceptors().of(key)?.accepted()?;
+        let register = &vote.value;
+        register.value.as_ref()
     }
 
     /// Runs `step`, which may change this node's vote for `key`, and updates the totals to match.
     fn track_totals(&mut self, key: Option<Key>, step: impl FnOnce(&mut Self)) {
         let counts =
             |node: &Self| key.as_ref().and_then(|key| Some(node.accepted_state(key)?.counts(key))).unwrap_or_default();
-        let before = counts(self);
+
+        let [keys_before, bytes_before] = counts(self);
         step(self);
-        let after = counts(self);
-        self.totals = [0, 1].map(|index| self.totals[index] + after[index] - before[index]);
+        let [keys_after, bytes_after] = counts(self);
+
+        let [total_keys, total_bytes] = self.totals;
+        self.totals = [total_keys + keys_after - keys_before, total_bytes + bytes_after - bytes_before];
     }
 
     /// Queues a client request. Every operation on a register is a change, even a read, because no single node knows
@@ -102,10 +108,8 @@ impl Registers {
     /// Batches all operations queued for `key` into one change and starts it, unless a change is already in flight.
     fn start_change(&mut self, key: Key, out: &mut EffectsOf<Self>) {
         if let Some(operations) = self.pending.start_batch(&Some(key.clone())) {
-            self.step_replica(
-                Event::Request(cas::Request::Change(key, Wishes { operations, max_responses: self.max_responses })),
-                out,
-            );
+            let change = Wishes { operations, max_responses: self.max_responses };
+            self.step_replica(Event::Request(cas::Request::Change(key, change)), out);
         }
     }
 
@@ -114,7 +118,11 @@ impl Registers {
     fn step_replica(&mut self, event: EventOf<Replica<Key, Wishes>>, out: &mut EffectsOf<Self>) {
         for output in out.inside(|out| self.replica.step(event, out)) {
             let (key, responses) = match output {
-                cas::Output::Changed { key, change, before, .. } => (key, change.execute(before.as_ref()).1),
+                // Running the change again on the same state reproduces its responses.
+                cas::Output::Changed { key, change, before, .. } => {
+                    let (_, responses) = change.execute(before.as_ref());
+                    (key, responses)
+                }
                 // The clients can safely retry, because the register stores its responses.
                 cas::Output::Unknown { key, change } => {
                     (key, change.operations.iter().map(|_| Reply::Unknown).collect())
@@ -128,7 +136,8 @@ impl Registers {
                 }
             };
 
-            for ((token, _), reply) in self.pending.finish_batch(&Some(key.clone())).into_iter().zip(responses) {
+            let finished_batch = self.pending.finish_batch(&Some(key.clone()));
+            for ((token, _), reply) in finished_batch.into_iter().zip(responses) {
                 out.emit(Output::Answer { token, reply });
             }
             self.start_change(key, out);
@@ -146,14 +155,15 @@ impl Process for Registers {
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
         match event {
             Event::Request(Request::Client { token, ask: request }) => {
-                let reply = self.on_client_request(token, request, out).err().flatten();
-                out.outputs.extend(reply.map(|reply| Output::Answer { token, reply }));
+                if let Err(Some(reply)) = self.on_client_request(token, request, out) {
+                    out.emit(Output::Answer { token, reply });
+                }
             }
             Event::Request(Request::Campaign | Request::Transfer(_) | Request::Snapshot) => {} // no leader, no log
             Event::Start => self.step_replica(Event::Start, out),
             Event::Receive { from, message } => {
                 // Only these messages can change this node's vote.
-                let key = match &message {
+                let affected_key = match &message {
                     Message::Accept { key, .. } | Message::AcceptEmpty { key, .. } | Message::Forget { key, .. } => {
                         Some(key.clone())
                     }
@@ -163,7 +173,7 @@ impl Process for Registers {
                     | Message::Refused { .. }
                     | Message::Settled { .. } => None,
                 };
-                self.track_totals(key, |node| node.step_replica(Event::Receive { from, message }, out));
+                self.track_totals(affected_key, |node| node.step_replica(Event::Receive { from, message }, out));
             }
             Event::Timeout(timer) => self.step_replica(Event::Timeout(timer), out),
         }
@@ -186,6 +196,7 @@ impl Process for Registers {
         self.replica.is_quorum(nodes)
     }
 
+    /// What `node` is known to have stored, for detecting a restart from an old copy of its data.
     fn past(&self, node: NodeId) -> Past {
         self.replica.past(node)
     }

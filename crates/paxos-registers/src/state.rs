@@ -1,4 +1,7 @@
 //! The contents of a register, and the CASPaxos change function that applies client operations to them.
+//!
+//! A *register* holds the replicated [`State`] of one [`Key`]. A [`Wish`] is one client operation, and [`Wishes`] is a
+//! batch of them, which CASPaxos applies to the register as a single *change*.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -65,12 +68,13 @@ pub struct Wishes {
 }
 
 impl Wishes {
-    /// Applies the operations to `before`, and returns the register's new state and the response to each operation.
+    /// Applies the operations to `old_state`, and returns the register's new state and the response to each operation.
+    /// A state of `None` means that the register doesn't exist.
     ///
-    /// The result depends only on the operations and on `before`. The proposer may call this function several times for
-    /// one change and use only one of the results.
-    pub(crate) fn execute(&self, before: Option<&State>) -> (Option<State>, Vec<Reply>) {
-        let mut state = before.cloned().unwrap_or_default();
+    /// The result depends only on the operations and on `old_state`. The proposer may call this function several times
+    /// for one change and use only one of the results.
+    pub(crate) fn execute(&self, old_state: Option<&State>) -> (Option<State>, Vec<Reply>) {
+        let mut state = old_state.cloned().unwrap_or_default();
         let mut capacity = state.answers.capacity(self.max_responses);
 
         let respond = |operation: &Wish| match operation {
@@ -81,7 +85,7 @@ impl Wishes {
         let responses = self.operations.iter().map(respond).collect();
 
         // Reading a key that was never written must not create its register.
-        let is_absent = before.is_none() && state == State::default();
+        let is_absent = old_state.is_none() && state == State::default();
         ((!is_absent).then_some(state), responses)
     }
 }
@@ -90,7 +94,8 @@ impl Change for Wishes {
     type State = State;
 
     fn apply(&self, state: Option<&State>) -> Option<State> {
-        self.execute(state).0
+        let (new_state, _) = self.execute(state);
+        new_state
     }
 }
 
@@ -103,7 +108,8 @@ impl State {
         }
     }
 
-    /// Executes a command on this register, deduplicating it if it is a write.
+    /// Executes a command on this register, deduplicating it if it is a write. `capacity` limits the number of stored
+    /// responses.
     pub(crate) fn execute(&mut self, command: &Command<&[u8]>, capacity: &mut Capacity) -> Outcome {
         let (session, sequence, acknowledged, operation) = match command {
             Command::Do { session, sequence, acknowledged, operation } => (session, sequence, acknowledged, operation),
@@ -113,10 +119,10 @@ impl State {
             }
         };
 
-        let Self { value, answers, .. } = self;
-        let mut run = || {
-            let (outcome, next) = operation.on(value.as_ref());
-            match next {
+        let Self { value, answers: stored_responses, .. } = self;
+        let mut apply_operation = || {
+            let (outcome, update) = operation.on(value.as_ref());
+            match update {
                 Next::Same => {}
                 Next::Value(new_value) => *value = Some(new_value),
                 Next::Nothing => *value = None,
@@ -125,9 +131,9 @@ impl State {
         };
 
         if let Operation::Read(_) = operation {
-            return run();
+            return apply_operation();
         }
-        answers.execute_once(capacity, (*session, *sequence, *acknowledged), run)
+        stored_responses.execute_once(capacity, (*session, *sequence, *acknowledged), apply_operation)
     }
 }
 

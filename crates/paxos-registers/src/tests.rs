@@ -17,7 +17,7 @@ use crate::{Key, Registers};
 const N1: NodeId = NodeId(1);
 const N2: NodeId = NodeId(2);
 
-fn three_nodes() -> World<Registers> {
+fn three_node_cluster() -> World<Registers> {
     let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
     let setting = Setting { quorums, disk: Disk::AtOnce, loopback: Loopback::AtOnce };
     World::new(setting, |id| Registers::new(id, quorums))
@@ -43,12 +43,14 @@ fn send_requests(world: &mut World<Registers>, id: NodeId, requests: Vec<Ask>) -
     (responses.into_iter().map(|(_, reply)| reply).collect(), message_count)
 }
 
-fn key() -> Bytes {
+/// The key that most tests use.
+fn test_key() -> Bytes {
     b"k"[..].into()
 }
 
+/// A request that appends one byte to the test key.
 fn append(session: u64, sequence: u64) -> Ask {
-    let operation = Operation::Append { key: key(), suffix: b"x"[..].into() };
+    let operation = Operation::Append { key: test_key(), suffix: b"x"[..].into() };
     Ask::Execute(Command::Do { session: SessionId(session), sequence, acknowledged: 0, operation })
 }
 
@@ -58,24 +60,27 @@ fn put(number: u64, value: &Bytes) -> Ask {
     Ask::Execute(Command::Do { session: SessionId(1), sequence: number, acknowledged: 0, operation })
 }
 
+/// The response to an append that leaves the value with this length.
 fn appended(length: u64) -> Reply {
     Reply::Done(Outcome::Wrote(Written::Appended { length }))
 }
 
-/// The first operation starts a change. The others must wait for it and then go out together as a second change.
+/// CASPaxos updates a register with one *change* at a time. The first operation starts a change, and the others must
+/// wait for it and then go out together as a second change.
 #[test]
 fn queued_operations_are_batched_into_one_change() {
-    let mut world = three_nodes();
+    let mut world = three_node_cluster();
     let (responses, message_count) =
         send_requests(&mut world, N1, (0..100).map(|sequence| append(1, sequence)).collect());
     assert_eq!(responses, (1..=100).map(appended).collect::<Vec<_>>());
+    // A round trip to two peers takes four messages. The first change needs two round trips, and the second only one.
     assert_eq!(message_count, 8 + 4, "the first change, and the next one at the same node");
 }
 
 #[test]
 fn unsupported_and_invalid_operations_are_rejected_immediately() {
-    let mut world = three_nodes();
-    let range = || Query::Range { start: key(), end: None, limit: 1 };
+    let mut world = three_node_cluster();
+    let range = || Query::Range { start: test_key(), end: None, limit: 1 };
     let operation = Operation::Read(range());
     let range_as_command = Ask::Execute(Command::Do { session: SessionId(1), sequence: 0, acknowledged: 0, operation });
     let oversized_key = Ask::Read(Query::Get { key: [0; MAX_KEY + 1][..].into() });
@@ -92,13 +97,14 @@ fn unsupported_and_invalid_operations_are_rejected_immediately() {
 
 #[test]
 fn the_status_reflects_what_the_node_has_voted_for() {
-    let mut world = three_nodes();
+    let mut world = three_node_cluster();
     send_requests(&mut world, N1, [Ask::Execute(Command::Open { nonce: 7 }), append(1, 0)].into());
     send_requests(&mut world, N1, [Ask::Read(Query::Get { key: b"absent"[..].into() })].into());
 
     let status = world.process(N2).status();
     assert_eq!((status.keys, status.bytes, status.sessions, status.under_way), (1, 2, 1, 0));
     assert_eq!((status.leader, status.leads), (None, false));
+    // Reading the absent key has left acceptor state for it too.
     assert_eq!(world.process(N2).replica().acceptors().keys().filter(|key| **key != Key::Sessions).count(), 2);
 }
 
@@ -112,8 +118,9 @@ fn a_node_without_a_quorum_rejects_requests_when_its_queue_is_full() {
     let large_value: Bytes = [0; MAX_VALUE][..].into();
     let large_puts = |number: u64| put(number, &large_value);
     let max_large_puts = (Options::default().queue_bytes / MAX_VALUE) as u64;
+    let max_operations = 16_384;
     let cases: [(&dyn Fn(u64) -> Ask, u64); 3] =
-        [(&same_key, 16_384), (&distinct_keys, 16_384), (&large_puts, max_large_puts)];
+        [(&same_key, max_operations), (&distinct_keys, max_operations), (&large_puts, max_large_puts)];
 
     for (make_request, limit) in cases {
         let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
@@ -136,10 +143,11 @@ fn responding_to_a_request_frees_queue_capacity() {
     let large_value: Bytes = [0; MAX_VALUE][..].into();
     let twice_the_limit = 2 * (Options::default().queue_bytes / MAX_VALUE) as u64;
 
-    let mut world = three_nodes();
+    let mut world = three_node_cluster();
     let expected = [Reply::Done(Outcome::Wrote(Written::Put { existed: false }))];
     for number in 0..twice_the_limit {
-        assert_eq!(send_requests(&mut world, N1, [put(number, &large_value)].into()).0, expected);
+        let (responses, _) = send_requests(&mut world, N1, [put(number, &large_value)].into());
+        assert_eq!(responses, expected);
     }
 
     // This node isn't an acceptor, so each of its changes ends immediately with an unknown outcome.

@@ -9,10 +9,10 @@ use paxos_sim::{Choice, ChoiceOf, Setting, World};
 
 use crate::append;
 
-type Kv = Service<Replica<Batch>>;
+type KvNode = Service<Replica<Batch>>;
 
 /// Applies `choice`, delivers all resulting messages and returns the nodes' outputs.
-fn apply_and_settle(world: &mut World<Kv>, choice: &ChoiceOf<Kv>) -> Vec<(NodeId, Output)> {
+fn apply_and_settle(world: &mut World<KvNode>, choice: &ChoiceOf<KvNode>) -> Vec<(NodeId, Output)> {
     let mut outputs = Vec::new();
     world.apply(choice, &mut outputs);
     world.stabilize(&mut outputs);
@@ -20,7 +20,7 @@ fn apply_and_settle(world: &mut World<Kv>, choice: &ChoiceOf<Kv>) -> Vec<(NodeId
 }
 
 /// Creates a three-node cluster in which n1 is the leader and sessions 1 to 3 are open.
-fn cluster(options: Options) -> World<Kv> {
+fn cluster_with_leader(options: Options) -> World<KvNode> {
     let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
     let new_replica = move |id| Replica::new(id, quorums, paxos_multi::Options { window: 4, retain: 0 });
     let mut world = World::new(Setting::new(quorums), move |id| Service::new(new_replica(id), options));
@@ -34,11 +34,11 @@ fn cluster(options: Options) -> World<Kv> {
 
 #[test]
 fn a_restarted_node_catches_up_from_a_snapshot_that_includes_stored_responses() {
-    let mut world = cluster(Options { compact_after: 100, ..Options::default() });
-    let append_request = |node, sequence| {
+    let mut world = cluster_with_leader(Options { compact_after: 100, ..Options::default() });
+    let append_request = |node_id, sequence| {
         let operation = append("k", "x");
         let command = Command::Do { session: SessionId(1), sequence, acknowledged: sequence, operation };
-        Choice::Request(NodeId(node), Request::client(1, Ask::Execute(command)))
+        Choice::Request(NodeId(node_id), Request::client(1, Ask::Execute(command)))
     };
 
     // n3 is down during twelve writes and misses all their messages.
@@ -61,8 +61,7 @@ fn a_restarted_node_catches_up_from_a_snapshot_that_includes_stored_responses() 
 
     // As the new leader, n3 responds to a retry of the last write without executing it again.
     apply_and_settle(&mut world, &Choice::Request(NodeId(3), Request::Campaign));
-    let reply = Reply::Done(Outcome::Wrote(Written::Appended { length: 12 }));
-    assert!(
-        apply_and_settle(&mut world, &append_request(3, 11)).contains(&(NodeId(3), Output::Answer { token: 1, reply }))
-    );
+    let stored_response = Reply::Done(Outcome::Wrote(Written::Appended { length: 12 }));
+    let outputs = apply_and_settle(&mut world, &append_request(3, 11));
+    assert!(outputs.contains(&(NodeId(3), Output::Answer { token: 1, reply: stored_response })));
 }

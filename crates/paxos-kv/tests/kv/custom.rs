@@ -1,4 +1,5 @@
-//! Tests the service with user-defined state machines in place of the key-value store.
+//! Tests the service with user-defined state machines in place of the key-value store: deduplication, snapshots, and
+//! *node parts*, which run next to a state machine but aren't replicated.
 
 use std::{
     collections::BTreeMap,
@@ -32,36 +33,37 @@ impl StateMachine for Accounts {
     type Query = String;
     type Answer = Vec<u64>;
 
-    fn apply(&mut self, (name, amount): (String, u64)) -> Vec<u64> {
-        *self.0.entry(name.clone()).or_default() += amount;
-        match &*name {
+    fn apply(&mut self, (account, amount): (String, u64)) -> Vec<u64> {
+        *self.0.entry(account.clone()).or_default() += amount;
+        match &*account {
             "long" => vec![0; MAX_VALUE],
             "large" => vec![0; 25_000],
-            _ => self.read(name),
+            _ => self.read(account),
         }
     }
 
-    fn read(&self, name: String) -> Vec<u64> {
-        self.0.get(&name).copied().into_iter().collect()
+    fn read(&self, account: String) -> Vec<u64> {
+        self.0.get(&account).copied().into_iter().collect()
     }
 }
 
-fn encoded(value: &impl Serialize) -> Bytes {
+fn encode(value: &impl Serialize) -> Bytes {
     let mut bytes = Vec::new();
     paxos_codec::encode(value, &mut bytes).unwrap();
     bytes.into()
 }
 
-fn deposit(name: &str, amount: u64) -> Operation {
-    Custom::<Accounts>::operation(&(name.into(), amount)).unwrap()
+fn deposit(account: &str, amount: u64) -> Operation {
+    Custom::<Accounts>::operation(&(account.into(), amount)).unwrap()
 }
 
-fn balance_query(name: &str) -> Query {
-    Custom::<Accounts>::query(&name.into()).unwrap()
+fn balance_query(account: &str) -> Query {
+    Custom::<Accounts>::query(&account.into()).unwrap()
 }
 
+/// The encoded response of an account that has this balance.
 fn found_balance(balance: u64) -> Found {
-    Found::Value(Some(encoded(&vec![balance])))
+    Found::Value(Some(encode(&vec![balance])))
 }
 
 #[test]
@@ -147,8 +149,8 @@ fn the_digest_covers_the_responses() {
 
 #[test]
 fn a_leader_rejects_commands_that_the_state_machine_cannot_decode() {
-    let malformed = Operation::Custom { command: encoded(&"no amount") };
-    let for_another_machine = Operation::Custom { command: encoded(&(0_u64, "ann", 1_u64)) };
+    let malformed = Operation::Custom { command: encode(&"no amount") };
+    let for_another_machine = Operation::Custom { command: encode(&(0_u64, "ann", 1_u64)) };
     for operation in [malformed, for_another_machine, put("k", "v")] {
         assert_eq!(Custom::<Accounts>::check(&operation.borrowed()), Err(Failure::Unreadable));
     }
@@ -163,7 +165,7 @@ fn a_leader_rejects_commands_that_the_state_machine_cannot_decode() {
 #[should_panic(expected = "Start this node with the newest program")]
 fn a_node_stops_if_it_cannot_decode_a_chosen_command() {
     let mut machine = Machine::with(Custom::<Accounts>::default());
-    let unknown_operation = Operation::Custom { command: encoded(&"no amount") };
+    let unknown_operation = Operation::Custom { command: encode(&"no amount") };
     apply(&mut machine, &[Command::Open { nonce: 1 }, command(0, unknown_operation)]);
 }
 
@@ -185,8 +187,8 @@ impl StateMachine for Texts {
         self.0.get(&key).cloned()
     }
 
-    fn part(&self, after: Option<&Self>) -> Option<Self> {
-        self.0.part(after.map(|after| &after.0), 100).map(Self)
+    fn part(&self, previous_part: Option<&Self>) -> Option<Self> {
+        self.0.part(previous_part.map(|previous_part| &previous_part.0), 100).map(Self)
     }
 
     fn join(&mut self, part: Self) {
@@ -255,8 +257,8 @@ impl StateMachine for Forgetful {
 
     fn read(&self, (): ()) {}
 
-    fn part(&self, after: Option<&Self>) -> Option<Self> {
-        let numbers = self.numbers.part(after.map(|after| &after.numbers), 1)?;
+    fn part(&self, previous_part: Option<&Self>) -> Option<Self> {
+        let numbers = self.numbers.part(previous_part.map(|previous_part| &previous_part.numbers), 1)?;
         Some(Self { numbers, total: 0 })
     }
 
@@ -283,6 +285,7 @@ fn a_node_stops_rather_than_save_an_incomplete_snapshot() {
 struct DeferredQueries(Vec<u64>);
 
 impl NodePart<Texts> for DeferredQueries {
+    /// Called when this node starts or stops leading.
     fn leads(&mut self, _: Option<Ballot>, _: &Texts, out: &mut PartEffects<'_, Texts>) {
         out.propose(&(7, "seven".into()));
         out.wake_after(Duration::from_secs(1));
@@ -298,7 +301,8 @@ impl NodePart<Texts> for DeferredQueries {
         }
     }
 
-    fn asked(&mut self, token: u64, _: u64, _: bool, _: &Texts, _: &mut PartEffects<'_, Texts>) {
+    /// Defers a client's query.
+    fn asked(&mut self, token: u64, _key: u64, _is_confirmed: bool, _: &Texts, _: &mut PartEffects<'_, Texts>) {
         self.0.push(token);
     }
 }
@@ -315,8 +319,8 @@ fn a_node_part_proposes_only_on_the_leader_and_can_defer_responses() {
     assert_eq!(node.out.timers, [TimerOp::Set(one_second_timer)]);
     let [proposal] = &node.take_proposals()[..] else { panic!("expected one proposal") };
     node.choose(Entry::Command(proposal.clone()));
-    let seven = Found::Value(Some(encoded(&Some("seven"))));
-    assert_eq!(node.take_responses(), [(1, Reply::Found(seven))], "only the client that has waited");
+    let expected = Found::Value(Some(encode(&Some("seven"))));
+    assert_eq!(node.take_responses(), [(1, Reply::Found(expected))], "only the client that has waited");
 
     node.step(Event::Timeout(one_second_timer));
     assert_eq!(node.take_proposals().len(), 1);
@@ -329,6 +333,7 @@ fn a_node_part_proposes_only_on_the_leader_and_can_defer_responses() {
 #[test]
 #[ignore = "it measures"]
 fn a_large_snapshot() {
+    // Save all at once.
     for account_count in [1_000_000, 500_000, 250_000_u64] {
         let mut machine = Machine::with(Custom::<Accounts>::default());
         for number in 0..account_count {
@@ -343,23 +348,24 @@ fn a_large_snapshot() {
         }
     }
 
+    // Save in parts, with commands applied in between.
     let mut node = TestNode::<Custom<Texts>>::with_state(Options { compact_after: u64::MAX, ..Options::default() });
     for _ in 0..1_000_000 {
         insert_text(&mut node, 500);
     }
     node.step(Event::Request(paxos_kv::Request::Snapshot));
 
-    let mut longest = Duration::ZERO;
+    let mut longest_step = Duration::ZERO;
     let start = Instant::now();
     let snapshot = loop {
         let step_start = Instant::now();
         insert_text(&mut node, 500);
-        longest = longest.max(step_start.elapsed());
+        longest_step = longest_step.max(step_start.elapsed());
         if let Some(Request::Compact { state, .. }) = node.take_replica_requests().pop() {
             break state;
         }
     };
-    println!("{} MB in parts: {:?}, the longest step {longest:?}", snapshot.len() / 1_000_000, start.elapsed());
+    println!("{} MB in parts: {:?}, the longest step {longest_step:?}", snapshot.len() / 1_000_000, start.elapsed());
 
     let start = Instant::now();
     assert!(Machine::<Custom<Texts>>::of_snapshot(&snapshot).is_ok());

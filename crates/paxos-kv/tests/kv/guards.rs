@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{apply, command, scripted::TestNode};
 
-/// A state machine that can be told to have one of several snapshot bugs.
+/// A state machine that can be configured to have one of several snapshot bugs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Rows {
     bug: Option<Bug>,
@@ -19,8 +19,10 @@ struct Rows {
     saves_in_parts: bool,
     rows: Map<u32, String>,
     balance: u64,
+    /// Set only with [`Bug::SkippedField`].
     #[serde(skip)]
     skipped: bool,
+    /// Set only with [`Bug::TaggedEnum`].
     tagged: Option<Tagged>,
 }
 
@@ -65,10 +67,13 @@ impl StateMachine for Rows {
         self.rows.get(&row).expect("no such row").len()
     }
 
-    fn part(&self, after: Option<&Self>) -> Option<Self> {
+    fn part(&self, previous_part: Option<&Self>) -> Option<Self> {
+        if !self.saves_in_parts {
+            return None;
+        }
+
         let start_over = || self.rows.part(None, 50).filter(|_| self.bug == Some(Bug::EndlessParts));
-        let rows =
-            self.rows.part(after.map(|after| &after.rows), 50).or_else(start_over).filter(|_| self.saves_in_parts)?;
+        let rows = self.rows.part(previous_part.map(|part| &part.rows), 50).or_else(start_over)?;
         let balance = if self.bug == Some(Bug::PartOmitsField) { 0 } else { self.balance };
         Some(Self { rows, balance, ..self.clone() })
     }
@@ -93,13 +98,13 @@ fn fill_entry(bug: Option<Bug>, saves_in_parts: bool) -> Entry<Batch> {
     Entry::Command(Batch::of(&[Command::Do { session: SessionId::NONE, sequence: 0, acknowledged: 0, operation }]))
 }
 
-/// A node part that responds to queries for even rows immediately, and defers those for odd rows until the next command
-/// is applied.
+/// A node part (the unreplicated companion of a state machine) that responds to queries for even rows immediately, and
+/// defers those for odd rows until the next command is applied. It holds the token and the row of each deferred query.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct DeferOddRows(Vec<(u64, u32)>);
 
 impl NodePart<Rows> for DeferOddRows {
-    fn asked(&mut self, token: u64, row: u32, _: bool, rows: &Rows, out: &mut PartEffects<'_, Rows>) {
+    fn asked(&mut self, token: u64, row: u32, _is_confirmed: bool, rows: &Rows, out: &mut PartEffects<'_, Rows>) {
         if row.is_multiple_of(2) { out.answer(token, &rows.read(row)) } else { self.0.push((token, row)) }
     }
 
@@ -112,7 +117,8 @@ impl NodePart<Rows> for DeferOddRows {
 
 #[test]
 fn the_log_is_compacted_only_if_the_snapshot_restores_the_state() {
-    let check = |bug: Option<Bug>, saves_in_parts, expected_phrases: &[&str]| {
+    // Without a bug, the node must compact its log. With one, it must panic with a message that contains these phrases.
+    let check_snapshot = |bug: Option<Bug>, saves_in_parts, expected_phrases: &[&str]| {
         let mut node = TestNode::<Custom<Rows, DeferOddRows>>::with_state(Options::default());
         node.step(Event::Request(paxos_kv::Request::Snapshot));
         let result = catch_panic(|| {
@@ -133,15 +139,15 @@ fn the_log_is_compacted_only_if_the_snapshot_restores_the_state() {
     };
 
     for saves_in_parts in [false, true] {
-        check(None, saves_in_parts, &[]);
-        check(Some(Bug::SkippedField), saves_in_parts, &["is different after", "serde(skip)"]);
-        check(Some(Bug::TaggedEnum), saves_in_parts, &["AnyNotSupported", "`tag`"]);
+        check_snapshot(None, saves_in_parts, &[]);
+        check_snapshot(Some(Bug::SkippedField), saves_in_parts, &["is different after", "serde(skip)"]);
+        check_snapshot(Some(Bug::TaggedEnum), saves_in_parts, &["AnyNotSupported", "`tag`"]);
     }
 
-    check(Some(Bug::PartOmitsField), true, &["is different after", "first `part`"]);
-    check(Some(Bug::JoinReplacesRows), true, &["is different after", "`join`"]);
-    check(Some(Bug::JoinAltersRow), true, &["is different after", "`join`"]);
-    check(Some(Bug::EndlessParts), true, &["endless sequence of parts", "`None`"]);
+    check_snapshot(Some(Bug::PartOmitsField), true, &["is different after", "first `part`"]);
+    check_snapshot(Some(Bug::JoinReplacesRows), true, &["is different after", "`join`"]);
+    check_snapshot(Some(Bug::JoinAltersRow), true, &["is different after", "`join`"]);
+    check_snapshot(Some(Bug::EndlessParts), true, &["endless sequence of parts", "`None`"]);
 }
 
 #[test]
@@ -167,12 +173,14 @@ fn a_panic_in_a_logged_query_fails_only_that_query() {
     assert_eq!(*machine.state(), Custom::default());
 }
 
-/// Nodes compare this hash even if they run different programs or run on different platforms.
+/// The hash of the state's contents must never change, because nodes compare it even if they run different programs or
+/// run on different platforms.
 #[test]
 fn the_content_hash_is_stable() {
     let mut machine = Machine::with(Custom::<Rows, DeferOddRows>::default());
     machine.apply(machine.applied(), &fill_entry(None, true), |_| {});
     for machine in [Machine::of_snapshot(&machine.snapshot()).unwrap(), machine] {
-        assert_eq!(machine.content().unwrap()(), Some(3_181_454_721_608_112_925));
+        let compute_hash = machine.content().unwrap();
+        assert_eq!(compute_hash(), Some(3_181_454_721_608_112_925));
     }
 }

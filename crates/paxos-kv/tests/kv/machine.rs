@@ -1,4 +1,7 @@
-//! Tests the key-value state machine: the outcomes of commands, deduplication and snapshots.
+//! Tests the key-value state machine: the outcomes of commands, deduplication and snapshots. The property tests at the
+//! end compare it with a reference model.
+//!
+//! Each client has a *session*, which stores the responses to its writes until the client acknowledges them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +12,7 @@ use paxos_kv::{
 use paxos_messages::{Bytes, Slot, multi::Entry};
 use proptest::prelude::*;
 
-use crate::{append, apply, bytes, command, get, put, swap};
+use crate::{append, apply, bytes, command, compare_and_swap, get, put};
 
 fn apply_one(machine: &mut Machine, command: Command) -> Outcome {
     let mut outcomes = apply(machine, &[command]);
@@ -26,6 +29,7 @@ fn machine_with_session() -> Machine {
 
 #[test]
 fn a_page_is_limited_by_entry_count_and_by_size() {
+    // A range read returns one page. Many small entries reach its limit on the number of entries.
     let mut machine = machine_with_session();
     let key_count = MAX_PAGE as u64 + 1;
     for number in 0..key_count {
@@ -40,6 +44,7 @@ fn a_page_is_limited_by_entry_count_and_by_size() {
     let Found::Page(page) = machine.read(&full_range).unwrap() else { panic!("expected a page") };
     assert_eq!((page.entries.len(), page.next), (MAX_PAGE, Some(bytes("01024"))));
 
+    // Large entries reach its limit on size.
     let mut machine = machine_with_session();
     for number in 0..4 {
         let value = Bytes::from(vec![0; MAX_VALUE]);
@@ -54,39 +59,47 @@ fn a_page_is_limited_by_entry_count_and_by_size() {
 #[test]
 fn an_oversized_operation_fails_and_changes_nothing() {
     let mut machine = machine_with_session();
-    let key = |length| Bytes::from(vec![b'k'; length]);
-    let value = |length| Bytes::from(vec![b'v'; length]);
-    let before = machine.clone();
+    let key_of_len = |length| Bytes::from(vec![b'k'; length]);
+    let value_of_len = |length| Bytes::from(vec![b'v'; length]);
+    let original = machine.clone();
 
-    let long_key = Operation::Put { key: key(MAX_KEY + 1), value: value(0) };
-    let long_value = Operation::Put { key: key(1), value: value(MAX_VALUE + 1) };
-    let long_expected =
-        Operation::CompareAndSwap { key: key(1), expected: Some(value(MAX_VALUE + 1)), value: value(0) };
+    let long_key = Operation::Put { key: key_of_len(MAX_KEY + 1), value: value_of_len(0) };
+    let long_value = Operation::Put { key: key_of_len(1), value: value_of_len(MAX_VALUE + 1) };
+    let long_expected = Operation::CompareAndSwap {
+        key: key_of_len(1),
+        expected: Some(value_of_len(MAX_VALUE + 1)),
+        value: value_of_len(0),
+    };
     for (operation, failure) in [
         (long_key, Failure::KeyTooLong),
         (long_value, Failure::ValueTooLong),
         (long_expected, Failure::ValueTooLong),
-        (Operation::Read(Query::Get { key: key(MAX_KEY + 1) }), Failure::KeyTooLong),
-        (Operation::Delete { key: key(MAX_KEY + 1) }, Failure::KeyTooLong),
+        (Operation::Read(Query::Get { key: key_of_len(MAX_KEY + 1) }), Failure::KeyTooLong),
+        (Operation::Delete { key: key_of_len(MAX_KEY + 1) }, Failure::KeyTooLong),
     ] {
         let command = command(0, operation);
         assert_eq!(command.borrowed().check(), Err(failure));
         assert_eq!(apply_one(&mut machine, command), Outcome::Failed(failure));
     }
-    assert_eq!((machine.keys(), machine.sessions()), (before.keys(), before.sessions()));
+    assert_eq!((machine.keys(), machine.sessions()), (original.keys(), original.sessions()));
 
-    let largest_put = Operation::Put { key: key(MAX_KEY), value: value(MAX_VALUE) };
+    // An operation of the maximum size succeeds, but an append can't take a value past the limit.
+    let largest_put = Operation::Put { key: key_of_len(MAX_KEY), value: value_of_len(MAX_VALUE) };
     assert_eq!(apply_one(&mut machine, command(0, largest_put)), Outcome::Wrote(Written::Put { existed: false }));
-    let overflowing_append = Operation::Append { key: key(MAX_KEY), suffix: value(1) };
+    let overflowing_append = Operation::Append { key: key_of_len(MAX_KEY), suffix: value_of_len(1) };
     assert_eq!(apply_one(&mut machine, command(1, overflowing_append.clone())), Outcome::Failed(Failure::ValueTooLong));
 
-    let largest_operation =
-        Operation::CompareAndSwap { key: key(MAX_KEY), expected: Some(value(MAX_VALUE)), value: value(MAX_VALUE) };
+    // The largest command must fit into 1 MiB, with 2 KiB to spare.
+    let largest_operation = Operation::CompareAndSwap {
+        key: key_of_len(MAX_KEY),
+        expected: Some(value_of_len(MAX_VALUE)),
+        value: value_of_len(MAX_VALUE),
+    };
     let largest_batch = Batch::of(&[command(2, largest_operation)]);
     assert!(largest_batch.len() <= MAX_COMMAND && MAX_COMMAND < (1 << 20) - 2_048, "every command fits into a slot");
 
     // The failure is stored like any other response, so a retry fails too, even though the value would now fit.
-    apply_one(&mut machine, command(2, Operation::Delete { key: key(MAX_KEY) }));
+    apply_one(&mut machine, command(2, Operation::Delete { key: key_of_len(MAX_KEY) }));
     assert_eq!(apply_one(&mut machine, command(1, overflowing_append)), Outcome::Failed(Failure::ValueTooLong));
 }
 
@@ -131,10 +144,15 @@ fn the_least_recently_used_session_expires() {
 #[test]
 fn a_malformed_command_fails_and_ends_its_batch() {
     let mut machine = machine_with_session();
-    for malformed in
-        [&b"\x09"[..], b"\x03", b"\x03abcdefghabcdefghabcdefgh\xff\xff", b"\x05aaaaaaaabbbbbbbbcccccccc\x01\x00k\x02"]
-    {
-        let valid_open = b"\x00\x01\x02\x03\x04\x05\x06\x07\x08";
+    let malformed_commands: [&[u8]; 4] = [
+        b"\x09",                                      // an invalid kind of command
+        b"\x03",                                      // a truncated put
+        b"\x03abcdefghabcdefghabcdefgh\xff\xff",      // a put whose key is longer than the batch
+        b"\x05aaaaaaaabbbbbbbbcccccccc\x01\x00k\x02", // a compare-and-swap with an invalid flag
+    ];
+    let valid_open = b"\x00\x01\x02\x03\x04\x05\x06\x07\x08"; // the kind, then a nonce
+
+    for malformed in malformed_commands {
         let batch = Batch::from(Bytes::from([valid_open, malformed, valid_open].concat()));
 
         let mut outcomes = Vec::new();
@@ -173,6 +191,7 @@ fn an_invalid_snapshot_is_rejected_with_a_specific_error() {
     let snapshot = machine.snapshot();
     assert_eq!(Machine::restore(&snapshot), Ok(machine));
 
+    // A snapshot starts with 8 magic bytes and a 2-byte format version.
     let valid = snapshot.as_slice();
     let assert_rejected = |bytes: &[u8], error| assert_eq!(Machine::restore(&bytes.into()), Err(error));
     assert_rejected(b"", RestoreError::Short);
@@ -201,13 +220,14 @@ fn commands() -> impl Strategy<Value = Vec<Command>> {
     let operation = (0..7, key, end, text, expected).prop_map(|(kind, key, end, text, expected)| match kind {
         0 => put(key, text),
         1 => Operation::Delete { key: bytes(key) },
-        2 => swap(key, expected, text),
+        2 => compare_and_swap(key, expected, text),
         3 => Operation::Read(get(key)),
         4 => Operation::Read(Query::Range { start: bytes(key), end: end.map(bytes), limit: text.len() as u32 }),
         _ => append(key, text),
     });
 
-    // Some sequence numbers are at the edge of the session's window, and some are `u64::MAX`.
+    // Some sequence numbers are at the edge of the session's window, which limits its unacknowledged commands, and some
+    // are `u64::MAX`.
     let sequence_number = prop_oneof![9 => 0..8_u64, 3 => WINDOW - 1..WINDOW + 2, 1 => Just(u64::MAX)];
     let acknowledged = prop_oneof![12 => 0..3_u64, 1 => sequence_number.clone()];
     let do_command = (1_u64..4, sequence_number, acknowledged, operation).prop_map(
@@ -234,6 +254,7 @@ struct Model {
 }
 
 impl Model {
+    /// Executes a command, unless its session rejects it or already has its response.
     fn execute(&mut self, command: &Command) -> Outcome {
         let Command::Do { session, sequence, acknowledged, operation } = command else {
             self.session_count += 1;

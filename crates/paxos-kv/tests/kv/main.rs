@@ -43,7 +43,8 @@ fn append(key: &str, suffix: &str) -> Operation {
     Operation::Append { key: bytes(key), suffix: bytes(suffix) }
 }
 
-fn swap(key: &str, expected: Option<&str>, value: &str) -> Operation {
+/// A compare-and-swap that sets `key` to `value` if it currently holds `expected`. `None` means that it must be absent.
+fn compare_and_swap(key: &str, expected: Option<&str>, value: &str) -> Operation {
     Operation::CompareAndSwap { key: bytes(key), expected: expected.map(bytes), value: bytes(value) }
 }
 

@@ -10,8 +10,8 @@ use paxos_quorums::Quorums;
 
 use crate::scripted::{ScriptedReplica, TestNode};
 
-/// By default, the service rejects the change because n3 is missing too many slots. If the driver measures the lag, the
-/// service leaves that check to the driver and proposes the change.
+/// By default, the service rejects the change because n3 is missing too many slots. If the *driver*, the code that runs
+/// the service, measures the lag itself, the service leaves that check to it and proposes the change.
 #[test]
 fn a_lagging_voter_blocks_the_change_unless_the_driver_measures_lag() {
     let mut node = TestNode::leader(Options::default());
@@ -20,7 +20,8 @@ fn a_lagging_voter_blocks_the_change_unless_the_driver_measures_lag() {
     node.service = node.service.changeable();
 
     node.client_request(1, change.clone());
-    assert_eq!(node.take_responses(), [(1, Reply::Objection(Objection::NoQuorum(NodeSet::only(NodeId(3)))))]);
+    let lagging_voters = NodeSet::only(NodeId(3));
+    assert_eq!(node.take_responses(), [(1, Reply::Objection(Objection::NoQuorum(lagging_voters)))]);
 
     node.service = node.service.measured();
     node.client_request(2, change);
@@ -30,11 +31,11 @@ fn a_lagging_voter_blocks_the_change_unless_the_driver_measures_lag() {
 /// Reports three live nodes, of which n1 and n2 have learned 2,000 slots and n3 only one.
 impl Changeable for ScriptedReplica {
     fn report(&self) -> Option<Report> {
-        let alive = NodeSet::first(3);
-        let learned = Slot(2_000);
-        let configuration = Configuration::first(Quorums::majority(alive).unwrap(), 1);
-        let progress = [(NodeId(2), learned), (NodeId(3), Slot(1))].into();
-        Some(Report { node: NodeId(1), configuration, learned, progress, alive })
+        let live_nodes = NodeSet::first(3);
+        let learned_slots = Slot(2_000);
+        let configuration = Configuration::first(Quorums::majority(live_nodes).unwrap(), 1);
+        let progress = [(NodeId(2), learned_slots), (NodeId(3), Slot(1))].into();
+        Some(Report { node: NodeId(1), configuration, learned: learned_slots, progress, alive: live_nodes })
     }
 
     fn configuration(&self) -> Option<&Configuration> {

@@ -21,16 +21,19 @@ use tokio::{runtime::Builder, task::JoinSet};
 
 use crate::{bytes, custom::Accounts};
 
-type Kv = Service<Replica<Batch>>;
-type ClientProtocol = Carried<Kv, Ask, Reply>;
+type KvService = Service<Replica<Batch>>;
+/// Carries client requests (`Ask`) to a node's service, and its responses (`Reply`) back.
+type ClientProtocol = Carried<KvService, Ask, Reply>;
 
+/// The members and quorums, as each node's identity records them.
 const MEMBERSHIP: &str = "{n1,n2,n3} 2 of 3";
 
 /// A three-node cluster that runs in this process. Dropping it stops the nodes.
 struct Cluster {
     addresses: BTreeMap<NodeId, SocketAddr>,
     data_dir: TempDir,
-    nodes: BTreeMap<NodeId, Node<Kv, ClientProtocol>>,
+    nodes: BTreeMap<NodeId, Node<KvService, ClientProtocol>>,
+    /// The secret with which the nodes and clients authenticate their frames.
     key: Key,
     options: Options,
 }
@@ -47,6 +50,7 @@ impl Cluster {
         cluster
     }
 
+    /// Starts or restarts a node from its data directory.
     fn start_node(&mut self, id: NodeId) {
         let identity = Identity {
             node: id,
@@ -58,12 +62,12 @@ impl Cluster {
         let (store, recovered) = Store::<Record<Batch>>::open(directory, identity.clone()).unwrap();
 
         let mut peers = self.addresses.clone();
-        let listen = peers.remove(&id).unwrap();
+        let listen_address = peers.remove(&id).unwrap();
         let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
         let replica = Replica::new(id, quorums, paxos_multi::Options::default());
         let config = NodeConfig {
             identity,
-            listen,
+            listen: listen_address,
             peers,
             durations: Box::new(|timer| Timed::length(timer, &Timeouts::default())),
             answers: Carried::new(Request::client, Output::answer),
@@ -173,9 +177,9 @@ async fn without_a_quorum_a_client_reports_the_correct_outcome() {
     client.put(bytes("k"), bytes("a")).await.unwrap();
 
     let short_deadline = Config { deadline: Duration::from_millis(1_500), ..cluster.client_config() };
-    let with_session = Client::new(short_deadline.clone());
-    let without_session = Client::new(short_deadline);
-    while with_session.put(bytes("known"), bytes("")).await.is_err() {} // retry until it has opened a session
+    let client_with_session = Client::new(short_deadline.clone());
+    let client_without_session = Client::new(short_deadline);
+    while client_with_session.put(bytes("known"), bytes("")).await.is_err() {} // retry until it has opened a session
 
     let leader = wait_for_leader(&client).await;
     let followers: Vec<NodeId> = [1, 2, 3].map(NodeId).into_iter().filter(|node| *node != leader).collect();
@@ -184,12 +188,12 @@ async fn without_a_quorum_a_client_reports_the_correct_outcome() {
     }
 
     // A client that has no session can't open one now, so its write is certainly not executed.
-    assert!(matches!(without_session.put(bytes("k"), bytes("b")).await, Err(Error::NotDone(_))));
-    assert!(matches!(without_session.get(bytes("k")).await, Err(Error::NotDone(_))));
+    assert!(matches!(client_without_session.put(bytes("k"), bytes("b")).await, Err(Error::NotDone(_))));
+    assert!(matches!(client_without_session.get(bytes("k")).await, Err(Error::NotDone(_))));
 
     // The leader proposes this write unless it has already noticed that it has lost its quorum. Either way, the error
     // must be consistent with the value that we read once the followers are back.
-    let error = with_session.put(bytes("k"), bytes("c")).await.unwrap_err();
+    let error = client_with_session.put(bytes("k"), bytes("c")).await.unwrap_err();
 
     for node in &followers {
         cluster.start_node(*node);
@@ -209,13 +213,13 @@ async fn a_client_replaces_an_expired_session() {
     assert_eq!(client.append(bytes("k"), bytes("x")).await, Ok(1));
 
     // Open so many other sessions that this client's session expires.
-    let mut opened = 0;
-    while opened < MAX_SESSIONS {
+    let mut opened_count = 0;
+    while opened_count < MAX_SESSIONS {
         let connection = cluster.connect(cluster.addresses[&wait_for_leader(&client).await]).await;
         let responses: Vec<_> = (0..512).map(|_| connection.ask(&Ask::Execute(Command::Open { nonce: 0 }))).collect();
         for response in responses {
             // Any other response means that the node is no longer the leader, and the outer loop finds the new one.
-            opened += usize::from(matches!(response.await, Ok(Reply::Done(Outcome::Opened(_)))));
+            opened_count += usize::from(matches!(response.await, Ok(Reply::Done(Outcome::Opened(_)))));
         }
     }
 
@@ -233,10 +237,13 @@ async fn a_client_replaces_an_expired_session() {
 async fn a_client_that_never_reads_its_responses_does_not_block_others() {
     let cluster = Cluster::start(Options::default());
     let client = cluster.client();
+    // Store 32 values of 16 KiB, so that a range read has a large response.
     for index in 0..32 {
         client.put(bytes(&format!("page {index:02}")), vec![0; 16 << 10]).await.unwrap();
     }
 
+    // The relay is a TCP proxy. The empty pattern makes it hold back all responses, like a client that doesn't read
+    // them.
     let relay = Relay::to(cluster.addresses[&wait_for_leader(&client).await]);
     let stalled_connection = cluster.connect(relay.address()).await;
     relay.hold_answers_with("");
@@ -252,7 +259,8 @@ async fn a_client_that_never_reads_its_responses_does_not_block_others() {
     }
 }
 
-/// Creates a client that reaches each node through a relay and waits up to `attempt_timeout` for each attempt.
+/// Creates a client that reaches each node through a relay (a TCP proxy) and waits up to `attempt_timeout` for each
+/// attempt.
 fn client_with_relays(cluster: &Cluster, attempt_timeout: Duration) -> (Client, BTreeMap<NodeId, Relay>) {
     let relays: BTreeMap<_, _> = cluster.addresses.iter().map(|(id, address)| (*id, Relay::to(*address))).collect();
     let nodes = relays.iter().map(|(id, relay)| (*id, relay.address())).collect();
@@ -311,6 +319,8 @@ async fn concurrent_callers_share_one_connection_to_a_node() {
 async fn concurrent_callers_share_a_connection_attempt() {
     let mut cluster = Cluster::start(Options::default());
     let setup_client = cluster.client();
+
+    // Stop n1, and make sure that the other nodes have a leader.
     setup_client.put(bytes("begin"), bytes("")).await.unwrap();
     cluster.stop_node(NodeId(1));
     setup_client.put(bytes("without it"), bytes("")).await.unwrap();

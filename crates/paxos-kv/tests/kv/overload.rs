@@ -1,4 +1,6 @@
-//! Tests a client that has more concurrent callers than its session can hold.
+//! Tests a client that has more concurrent callers than its session can hold. A session allows up to `WINDOW`
+//! unacknowledged commands, and also limits the size of their stored responses. Beyond these limits, the node rejects
+//! commands with `TooManyUnderWay`.
 //!
 //! The node is a real `Machine` on the test's own thread, and it responds only when the test tells it to, so the order
 //! of events doesn't depend on timing.
@@ -71,6 +73,7 @@ impl Harness {
         Self::with_deadline(HOUR)
     }
 
+    /// Creates a harness whose client gives up on a call after `deadline`.
     fn with_deadline(deadline: Duration) -> Self {
         let requests = Arc::<Mutex<VecDeque<Request>>>::default();
         let inbox = Arc::clone(&requests);
@@ -82,6 +85,7 @@ impl Harness {
             Ok(receiver)
         });
 
+        // The client calls the fake node directly, so it never uses this address or retries on a timeout.
         let config = Config { deadline, attempt: HOUR, ..Config::new([].into(), "ours".into()) };
         let nodes = [(NodeId(1), std::net::SocketAddr::from(([127, 0, 0, 1], 0)).into())].into();
         let runtime = paxos_kv::client::Runtime::start("test".into()).unwrap();
@@ -113,6 +117,7 @@ impl Harness {
 
     /// Lets the callers run until they are all blocked, and returns the requests that they have sent.
     async fn take_requests(&self) -> Vec<Request> {
+        // The callers are all blocked once yielding to them no longer causes any polls.
         loop {
             let polls_before = self.polls.load(Relaxed);
             yield_now().await;
@@ -123,6 +128,7 @@ impl Harness {
         }
     }
 
+    /// Applies a command to the node's state machine, and counts it if it is rejected.
     fn execute(&mut self, command: Command) -> Outcome {
         let outcome = apply(&mut self.machine, &[command]).remove(0);
         self.rejections += usize::from(outcome == Outcome::Failed(Failure::TooManyUnderWay));
@@ -214,18 +220,17 @@ async fn a_rejected_and_retried_command_is_executed_only_once() {
 #[tokio::test]
 async fn polls_per_caller_stay_about_constant_in_a_large_burst() {
     let mut polls_per_10k_commands = Vec::new();
-    for callers in [500, 10_000] {
+    for caller_count in [500, 10_000] {
         let mut harness = Harness::new();
-        let calls = (0..callers).map(|caller| harness.spawn_caller(caller, 0, 0)).collect();
+        let calls = (0..caller_count).map(|caller| harness.spawn_caller(caller, 0, 0)).collect();
         harness.run_to_completion(calls, Harness::respond).await;
-        assert_eq!(harness.execution_order(), Vec::from_iter(0..callers));
-        polls_per_10k_commands.push(harness.polls.load(Relaxed) * (10_000 / callers));
+        assert_eq!(harness.execution_order(), Vec::from_iter(0..caller_count));
+        polls_per_10k_commands.push(harness.polls.load(Relaxed) * (10_000 / caller_count));
     }
 
-    assert!(
-        2 * polls_per_10k_commands[1] <= 3 * polls_per_10k_commands[0],
-        "polls for 10,000 commands: {polls_per_10k_commands:?}"
-    );
+    // The large burst may need at most 50% more polls per command than the small one.
+    let [small_burst, large_burst] = polls_per_10k_commands[..] else { unreachable!() };
+    assert!(2 * large_burst <= 3 * small_burst, "polls for 10,000 commands: {polls_per_10k_commands:?}");
 }
 
 #[tokio::test]
@@ -249,8 +254,8 @@ async fn dropped_callers_do_not_block_the_others() {
     let mut calls: Vec<_> = (0..3 * window).map(|caller| harness.spawn_caller(caller, 0, 0)).collect();
     assert_eq!(harness.open_session().await.len(), window, "these requests get no answer");
 
-    // Half of the aborted callers hold a permit. The other half are still waiting for one, or are granted one after
-    // they have been aborted.
+    // Half of the aborted callers hold a permit, which is a place in the window. The other half are still waiting for
+    // one, or are granted one after they have been aborted.
     for call in calls.drain(..2 * window) {
         call.abort();
     }
@@ -273,8 +278,8 @@ async fn callers_keep_their_order_when_the_session_expires() {
     assert_eq!(harness.execution_order(), Vec::from_iter(0..1_500));
 }
 
-/// The window frees up when at most a quarter of the time is left, which is when a queued caller stops waiting. On a
-/// slow machine, the deadline may expire at any step.
+/// A queued caller stops waiting once only a quarter of its time is left. This test frees the window just then, so
+/// those callers must fail without sending their commands. On a slow machine, the deadline may expire at any step.
 #[tokio::test]
 async fn a_command_that_is_queued_for_too_long_is_never_sent() {
     let mut harness = Harness::with_deadline(Duration::from_secs(1));
@@ -290,4 +295,5 @@ async fn a_command_that_is_queued_for_too_long_is_never_sent() {
     }
 }
 
+/// A timeout that never expires during a test.
 const HOUR: Duration = Duration::from_secs(3_600);

@@ -1,7 +1,8 @@
 //! A mock replica for testing the service on its own.
 //!
-//! The test decides which outputs the replica emits, and sees every request that the service makes to it. [`TestNode`]
-//! wraps a service that runs on this replica.
+//! The *service* handles clients on top of a *replica*, which normally runs the consensus protocol. Here the test
+//! decides which outputs the replica emits, and sees every request that the service makes to it. [`TestNode`] wraps a
+//! service that runs on this replica.
 
 use paxos_kv::{Ask, Batch, Command, Options, Output, Reply, Request, Service, State, Store};
 use paxos_messages::{
@@ -25,6 +26,7 @@ pub(crate) enum ControlMessage {
 }
 
 impl Heartbeat for ControlMessage {
+    /// If this message is a heartbeat, returns its ballot and slot.
     fn sign_of_life(&self, _: NodeId) -> Option<(Ballot, Slot)> {
         if let Self::Heartbeat(ballot, chosen) = self { Some((*ballot, *chosen)) } else { None }
     }
@@ -39,6 +41,7 @@ impl Process for ScriptedReplica {
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
         match event {
+            // Send the request as a message, so that the test finds it in the service's effects.
             Event::Request(request) => out.send(NodeSet::first(1), ControlMessage::Requested(request)),
             Event::Receive { message: ControlMessage::Emit(output), .. } => out.emit(output),
             Event::Start | Event::Receive { .. } | Event::Timeout(_) => {}
@@ -86,11 +89,12 @@ impl<S: State> TestNode<S> {
         self.service.step(event, &mut self.out);
     }
 
-    /// Passes a client request to the service.
+    /// Passes a client request to the service. The response will carry the same `token`.
     pub(crate) fn client_request(&mut self, token: u64, request: Ask) {
         self.step(Event::Request(Request::Client { token, ask: request }));
     }
 
+    /// Passes a client's command to the service.
     pub(crate) fn execute(&mut self, token: u64, command: Command) {
         self.client_request(token, Ask::Execute(command));
     }
@@ -105,11 +109,11 @@ impl<S: State> TestNode<S> {
         self.emit(multi::Output::Chosen { slot: self.service.machine().applied(), value });
     }
 
-    /// Delivers a heartbeat from a leader on `node`.
-    pub(crate) fn heartbeat(&mut self, node: u8) {
-        let ballot = Ballot { round: 2, node: NodeId(node) };
+    /// Delivers a heartbeat from another leader, in a ballot above [`BALLOT`].
+    pub(crate) fn heartbeat(&mut self, leader_id: u8) {
+        let ballot = Ballot { round: 2, node: NodeId(leader_id) };
         let message = ControlMessage::Heartbeat(ballot, self.service.machine().applied());
-        self.step(Event::Receive { from: NodeId(node), message });
+        self.step(Event::Receive { from: NodeId(leader_id), message });
     }
 
     /// Removes and returns the requests that the service has made to the replica.
@@ -130,6 +134,7 @@ impl<S: State> TestNode<S> {
     }
 }
 
+/// The mock has no tuning options.
 impl paxos_kv::Tunable for ScriptedReplica {
     fn tuned(self, _: paxos_kv::Tuning) -> Self {
         self

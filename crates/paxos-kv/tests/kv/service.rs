@@ -1,4 +1,8 @@
-//! Tests the service on a scripted replica: the requests that it makes to the log, and its responses to clients.
+//! Tests the service on a mock replica: the requests that it makes to the log, and its responses to clients.
+//!
+//! Each client request has a *token*, the first argument of `execute` and `client_request`, which identifies its
+//! response. The *pipeline* limits how many batches of commands a leader has in flight. Before it serves a read, a
+//! leader asks the log for a *confirmation* that it still leads.
 
 use paxos_kv::{
     Ask, Batch, Command, Failure, Found, MAX_KEY, Operation, Options, Outcome, Query, Reply, Status, Tunable as _,
@@ -15,16 +19,18 @@ use crate::{
     scripted::{BALLOT, TestNode},
 };
 
+/// The response to an append that leaves the value with this length.
 fn appended(length: u64) -> Reply {
     Reply::Done(Outcome::Wrote(Written::Appended { length }))
 }
 
+/// The response to a read that finds `value`.
 fn found(value: Option<&str>) -> Reply {
     Reply::Found(Found::Value(value.map(bytes)))
 }
 
 /// The command with this sequence number in session 1, which appends one byte to the key `k`.
-fn write(sequence: u64) -> Command {
+fn append_command(sequence: u64) -> Command {
     command(sequence, append("k", "x"))
 }
 
@@ -33,12 +39,12 @@ const NOT_LEADER: Reply = Reply::NotLeader { leader: None };
 #[test]
 fn a_follower_redirects_clients_to_the_leader() {
     let mut node = TestNode::new(Options::default());
-    node.execute(1, write(0));
+    node.execute(1, append_command(0));
     node.client_request(2, Ask::Read(get("k")));
     assert_eq!(node.take_responses(), [(1, NOT_LEADER), (2, NOT_LEADER)]);
 
     node.emit(Output::Follows { leader: Some(NodeId(3)) });
-    node.execute(3, write(0));
+    node.execute(3, append_command(0));
     assert_eq!(node.take_responses(), [(3, Reply::NotLeader { leader: Some(NodeId(3)) })]);
     assert_eq!(node.take_replica_requests(), []);
 }
@@ -47,12 +53,12 @@ fn a_follower_redirects_clients_to_the_leader() {
 fn commands_join_the_next_batch_while_the_pipeline_is_full() {
     let mut node = TestNode::leader(Options { pipeline: 2, batch_commands: 3, ..Options::default() });
     for sequence in 0..7 {
-        node.execute(100 + sequence, write(sequence));
+        node.execute(100 + sequence, append_command(sequence));
     }
     let first_batches = node.take_proposals();
     assert_eq!(
         first_batches,
-        [Batch::of(&[write(0)]), Batch::of(&[write(1)])],
+        [Batch::of(&[append_command(0)]), Batch::of(&[append_command(1)])],
         "the pipeline has room for two batches"
     );
     assert_eq!(node.take_responses(), []);
@@ -61,15 +67,15 @@ fn commands_join_the_next_batch_while_the_pipeline_is_full() {
     assert_eq!(node.take_responses(), [(100, appended(1))]);
     assert_eq!(
         node.take_proposals(),
-        [Batch::of(&[write(2), write(3), write(4)])],
+        [Batch::of(&[append_command(2), append_command(3), append_command(4)])],
         "a batch has at most three commands"
     );
 
     node.choose(Entry::Command(first_batches[1].clone()));
     assert_eq!(node.take_responses(), [(101, appended(2))]);
-    assert_eq!(node.take_proposals(), [Batch::of(&[write(5), write(6)])]);
+    assert_eq!(node.take_proposals(), [Batch::of(&[append_command(5), append_command(6)])]);
 
-    node.choose(Entry::Command(Batch::of(&[write(2), write(3), write(4)])));
+    node.choose(Entry::Command(Batch::of(&[append_command(2), append_command(3), append_command(4)])));
     assert_eq!(node.take_responses(), [(102, appended(3)), (103, appended(4)), (104, appended(5))]);
     assert_eq!(node.take_replica_requests(), [], "no command waits");
 }
@@ -116,13 +122,13 @@ fn an_oversized_command_is_not_proposed() {
 fn a_deposed_leader_reports_the_outcomes_of_its_commands() {
     let mut node = TestNode::leader(Options { pipeline: 2, ..Options::default() });
     for sequence in 0..4 {
-        node.execute(sequence, write(sequence));
+        node.execute(sequence, append_command(sequence));
     }
-    let proposed = node.take_proposals();
+    let proposed_batches = node.take_proposals();
 
     node.emit(Output::Follows { leader: None });
     assert_eq!(node.take_responses(), [(2, NOT_LEADER), (3, NOT_LEADER)], "these were not proposed");
-    node.execute(4, write(4));
+    node.execute(4, append_command(4));
     node.client_request(5, Ask::Read(get("k")));
     assert_eq!(node.take_responses(), [(4, NOT_LEADER), (5, NOT_LEADER)]);
     assert_eq!(node.take_replica_requests(), [], "later commands are not proposed either");
@@ -130,9 +136,9 @@ fn a_deposed_leader_reports_the_outcomes_of_its_commands() {
     // Under the new leader, a batch from another node is chosen, followed by one of this node's two batches.
     node.emit(Output::Follows { leader: Some(NodeId(2)) });
     node.heartbeat(2);
-    node.choose(Entry::Command(Batch::of(&[write(9)])));
+    node.choose(Entry::Command(Batch::of(&[append_command(9)])));
     assert_eq!(node.take_responses(), [], "a batch of another node answers no client of this node");
-    node.choose(Entry::Command(proposed[1].clone()));
+    node.choose(Entry::Command(proposed_batches[1].clone()));
     assert_eq!(node.take_responses(), [(1, appended(2))]);
 
     // The other batch still isn't chosen after many heartbeats, so its outcome is reported as unknown.
@@ -146,14 +152,14 @@ fn a_deposed_leader_reports_the_outcomes_of_its_commands() {
     assert_eq!(node.take_responses(), [(0, Reply::Unknown)]);
     assert!(heartbeats > 1, "one heartbeat is too early");
 
-    node.choose(Entry::Command(proposed[0].clone()));
+    node.choose(Entry::Command(proposed_batches[0].clone()));
     assert_eq!(node.take_responses(), [], "a request is answered once");
 }
 
 #[test]
 fn the_outcome_becomes_unknown_after_a_while_without_a_leader() {
     let mut node = TestNode::leader(Options::default());
-    node.execute(1, write(0));
+    node.execute(1, append_command(0));
     node.step(Event::Timeout(Timer::Heartbeat));
     for _ in 0..20 {
         node.heartbeat(2);
@@ -174,7 +180,7 @@ fn a_rejection_by_the_log_is_passed_on_to_the_client() {
         (1, Refusal::Busy, Reply::Busy),
         (2, Refusal::NotLeader(Some(NodeId(2))), Reply::NotLeader { leader: Some(NodeId(2)) }),
     ] {
-        node.execute(token, write(token));
+        node.execute(token, append_command(token));
         let [batch] = &node.take_proposals()[..] else { panic!("expected one proposal") };
         node.emit(Output::Refused { value: batch.clone(), why: reason });
         assert_eq!(node.take_responses(), [(token, reply)]);
@@ -186,51 +192,51 @@ fn a_rejection_by_the_log_is_passed_on_to_the_client() {
 #[test]
 fn batches_from_an_earlier_leadership_do_not_occupy_the_pipeline() {
     let mut node = TestNode::leader(Options::default());
-    let pipeline = Options::default().pipeline as u64;
-    for sequence in 0..pipeline {
-        node.execute(sequence, write(sequence));
+    let pipeline_depth = Options::default().pipeline as u64;
+    for sequence in 0..pipeline_depth {
+        node.execute(sequence, append_command(sequence));
     }
-    assert_eq!(node.take_proposals().len() as u64, pipeline);
+    assert_eq!(node.take_proposals().len() as u64, pipeline_depth);
 
     // The node is deposed and re-elected, and the clients retry with new tokens.
     node.emit(Output::Follows { leader: None });
     node.emit(Output::Leads { ballot: BALLOT });
-    for sequence in 0..pipeline {
-        node.execute(10 + sequence, write(sequence));
+    for sequence in 0..pipeline_depth {
+        node.execute(10 + sequence, append_command(sequence));
     }
     let retried_batches = node.take_proposals();
-    assert_eq!(retried_batches.len() as u64, pipeline);
+    assert_eq!(retried_batches.len() as u64, pipeline_depth);
 
     for batch in retried_batches {
         node.choose(Entry::Command(batch));
     }
-    let expected: Vec<_> = (0..pipeline).map(|sequence| (10 + sequence, appended(sequence + 1))).collect();
+    let expected: Vec<_> = (0..pipeline_depth).map(|sequence| (10 + sequence, appended(sequence + 1))).collect();
     assert_eq!(node.take_responses(), expected, "the newest requests get the answers");
 
-    for index in 0..pipeline {
-        node.execute(20 + index, write(pipeline + index));
+    for index in 0..pipeline_depth {
+        node.execute(20 + index, append_command(pipeline_depth + index));
     }
-    assert_eq!(node.take_proposals().len() as u64, pipeline, "all places are free");
+    assert_eq!(node.take_proposals().len() as u64, pipeline_depth, "all places are free");
 
     // One of the old batches is chosen too, but isn't executed again. The outcome of the other old batches is unknown.
-    node.execute(30, write(2 * pipeline));
-    node.choose(Entry::Command(Batch::of(&[write(2)])));
+    node.execute(30, append_command(2 * pipeline_depth));
+    node.choose(Entry::Command(Batch::of(&[append_command(2)])));
     assert_eq!(node.take_responses(), [(2, appended(3))]);
     assert_eq!(node.take_proposals(), [], "an old batch frees no place in the pipeline");
     for _ in 0..20 {
         node.heartbeat(1);
     }
     assert_eq!(node.take_responses(), [0, 1, 3].map(|token| (token, Reply::Unknown)));
-    assert_eq!(node.service.status().under_way, pipeline);
+    assert_eq!(node.service.status().under_way, pipeline_depth);
 }
 
 #[test]
 fn a_rejection_applies_to_the_newest_of_identical_batches() {
     let mut node = TestNode::leader(Options::default());
-    node.execute(1, write(0));
+    node.execute(1, append_command(0));
     node.emit(Output::Follows { leader: None });
     node.emit(Output::Leads { ballot: BALLOT });
-    node.execute(2, write(0));
+    node.execute(2, append_command(0));
     let [first, second] = &node.take_proposals()[..] else { panic!("expected two proposals") };
     assert_eq!(first, second);
 
@@ -332,27 +338,30 @@ fn a_growing_log_is_compacted_into_snapshots() {
         }
     }
 
+    // The first snapshot is due after `compact_after` bytes, and the second after four times the size of the first.
     let (first_sequence, state) = &snapshots[0];
     assert_eq!(*first_sequence, 7, "eight batches of 131 bytes are more than 1,000");
     let [_, (second_sequence, _)] = &snapshots[..] else { panic!("{} snapshots", snapshots.len()) };
     let threshold_bytes = 4 * state.len() as u64;
+    let batch_bytes = 131;
+    let bytes_between_snapshots = (second_sequence - first_sequence) * batch_bytes;
     assert!(
-        (threshold_bytes..threshold_bytes + 131).contains(&((second_sequence - first_sequence) * 131)),
+        (threshold_bytes..threshold_bytes + batch_bytes).contains(&bytes_between_snapshots),
         "the next one waits for four times this size"
     );
 
     // Another node installs the snapshot, which includes the stored responses to clients.
-    let mut other = TestNode::new(Options::default());
+    let mut other_node = TestNode::new(Options::default());
     let upto = Slot(9);
-    other.emit(Output::Installed { upto, state: state.clone() });
-    assert_eq!((other.service.machine().applied(), other.service.machine().keys()), (upto, 8));
+    other_node.emit(Output::Installed { upto, state: state.clone() });
+    assert_eq!((other_node.service.machine().applied(), other_node.service.machine().keys()), (upto, 8));
 
-    other.emit(Output::Leads { ballot: BALLOT });
+    other_node.emit(Output::Leads { ballot: BALLOT });
     let retried = command(0, put("0", &"v".repeat(100)));
-    other.execute(1, retried.clone());
-    other.choose(Entry::Command(Batch::of(&[retried])));
-    let done = Reply::Done(Outcome::Wrote(Written::Put { existed: false }));
-    assert_eq!(other.take_responses(), [(1, done)], "the same answer as the first time");
+    other_node.execute(1, retried.clone());
+    other_node.choose(Entry::Command(Batch::of(&[retried])));
+    let original_response = Reply::Done(Outcome::Wrote(Written::Put { existed: false }));
+    assert_eq!(other_node.take_responses(), [(1, original_response)], "the same answer as the first time");
 }
 
 /// The node takes this snapshot only if the `shrinking` tuning option is enabled.
@@ -371,16 +380,16 @@ fn a_state_that_has_shrunk_is_snapshotted_without_further_writes() {
         }
         assert!(node.take_replica_requests().is_empty(), "one step writes only a piece");
 
+        // Without writes, heartbeats must drive the snapshot to completion.
         for _ in 0..10 {
             node.step(Event::Timeout(Timer::Heartbeat));
         }
 
         let is_small_snapshot =
             |request: &Request<Batch>| matches!(request, Request::Compact { state, .. } if state.len() < 3_100_000);
-        assert_eq!(
-            node.take_replica_requests().iter().map(is_small_snapshot).collect::<Vec<_>>(),
-            Vec::from_iter(expects_snapshot.then_some(true))
-        );
+        let requests = node.take_replica_requests();
+        assert_eq!(requests.len(), usize::from(expects_snapshot));
+        assert!(requests.iter().all(is_small_snapshot));
         assert_eq!(node.service.times_shrunk(), u64::from(expects_snapshot));
     }
 }

@@ -49,8 +49,10 @@ fn check_all_conditions<P: Replica>(protocol: &str, new_replica: fn(NodeId, Quor
                 let times = run_scenario(&cluster, round_trip_ms, sync_ms, seed)
                     .unwrap_or_else(|error| panic!("{case}: {error}"));
 
-                // `Silence` remembers a slow leader for a few minutes, during which a follower waits up to 1 s.
-                assert!(times[2] < 1_100 && times[3] < 1_000, "{case}: {times:?} ms");
+                // Followers adapt their timeouts to a slow leader and remember it for a few minutes (see `Silence`),
+                // during which they wait up to 1 s.
+                let [_, _, after_fast_crash, after_quorum_loss] = times;
+                assert!(after_fast_crash < 1_100 && after_quorum_loss < 1_000, "{case}: {times:?} ms");
                 worst_times = std::array::from_fn(|index| times[index].max(worst_times[index]));
             }
         }
@@ -72,6 +74,7 @@ fn run_scenario<P: Replica>(
     let node_count = cluster.quorums.members().len();
     let mut observer = |_: Happening<'_, P>| {};
     let mut conditions = Conditions { jitter: Jitter::Exponential(MS / 10), ..Conditions::calm(node_count) };
+    // A sync takes 1 ms, so slowing a disk by a factor of `sync_ms` gives it that sync time.
     conditions.costs.sync = (MS, MS);
     let engine = &mut Engine::new(cluster, conditions, seed, &mut observer);
 
@@ -83,6 +86,7 @@ fn run_scenario<P: Replica>(
             engine.slow_disk(node, sync_ms);
         }
     };
+    // Returns the index of the crashed node, which is its ID minus one.
     let crash_leader = |engine: &mut Engine<'_, Cluster<P>>| {
         let leader = usize::from(engine.load.leader.take().unwrap().0 - 1);
         engine.crash(leader);
@@ -118,8 +122,9 @@ fn run_scenario<P: Replica>(
     Ok([at_startup, after_crash, after_fast_crash, after_quorum_loss])
 }
 
-/// Returns the time, in milliseconds, until the election of a stable leader. A leader counts as stable if it serves
-/// `rounds` rounds of one write and one read, and remains the leader for 300 ms after each round.
+/// Returns the time, in milliseconds, until the election of a stable leader, or an error if there is none within 20 s.
+/// A leader counts as stable if it serves `rounds` rounds of one write and one read, and remains the leader for 300 ms
+/// after each round.
 fn time_to_stable_leader<P: Replica>(engine: &mut Engine<'_, Cluster<P>>, rounds: u64) -> Result<u64, &'static str> {
     let start = engine.now();
     loop {
@@ -133,7 +138,9 @@ fn time_to_stable_leader<P: Replica>(engine: &mut Engine<'_, Cluster<P>>, rounds
             let request_id = engine.now();
             engine.request(leader, Request::Propose(request_id), 0);
             engine.request(leader, Request::Read(request_id), 0);
-            run_until(engine, 5_000, |progress| is_replaced(progress) || progress.completed == [request_id; 2])
+
+            let is_served = |progress: &Progress| progress.last_write == request_id && progress.last_read == request_id;
+            run_until(engine, 5_000, |progress| is_replaced(progress) || is_served(progress))
                 && !run_until(engine, 300, is_replaced)
         });
         if is_stable {
@@ -172,6 +179,8 @@ struct Cluster<P> {
     new_replica: fn(NodeId, Quorums, bool) -> P,
 }
 
+/// Configures the simulator like a real cluster, with the default timeouts. It checks no invariants, because this test
+/// only measures times.
 impl<P: Replica> System for Cluster<P> {
     type Process = P;
     type Load = Progress;
@@ -217,17 +226,22 @@ impl<P: Replica> System for Cluster<P> {
     }
 }
 
-/// What the test has observed in the nodes' outputs. As a [`Load`], it sends no requests of its own.
+/// What the test has observed in the nodes' outputs. It takes the place of the simulation's [`Load`] (its workload),
+/// but sends no requests of its own.
 #[derive(Default)]
 struct Progress {
+    /// The node that most recently won the highest ballot, unless it has since stepped down or crashed.
     leader: Option<NodeId>,
     /// The highest ballot in which a node has become the leader. A slow node can still win a lower ballot later.
     ballot: Option<Ballot>,
-    /// The IDs of the latest write and the latest read to complete.
-    completed: [u64; 2],
+    /// The ID of the latest write to complete.
+    last_write: u64,
+    /// The ID of the latest read to complete.
+    last_read: u64,
 }
 
 impl<P: Replica> Load<P> for Progress {
+    /// Updates the progress from a node's output.
     fn see(&mut self, _: Duration, happening: &Happening<'_, P>) {
         let Happening::Told(node, output) = happening else { return };
         match output {
@@ -237,17 +251,19 @@ impl<P: Replica> Load<P> for Progress {
             }
             Output::Follows { .. } => _ = self.leader.take_if(|leader| leader == node),
             Output::Chosen { value: Entry::Command(request_id), .. } => {
-                self.completed[0] = self.completed[0].max(*request_id);
+                self.last_write = self.last_write.max(*request_id);
             }
-            Output::Readable(request_id) => self.completed[1] = *request_id,
+            Output::Readable(request_id) => self.last_read = *request_id,
             _ => {}
         }
     }
 
+    /// Never generates requests, because the test submits them itself.
     fn ask(&mut self, _: Duration, _: &World<P>, _: &mut Vec<(NodeId, Request<u64>)>) -> Option<Duration> {
         None
     }
 
+    /// Called when all faults have ended. There is nothing to do.
     fn mended(&mut self, _: Duration) {}
 
     fn has_recovered(&self, _: NodeSet, _: &World<P>) -> bool {

@@ -1,4 +1,5 @@
-//! Tests that a node keeps its tuning options and other settings when it loses its disk.
+//! Tests that a node keeps its tuning options and other settings when it loses its disk. `without_memory` simulates the
+//! loss by creating the node that starts with an empty disk.
 
 use paxos_kv::{Batch, Options, Service, Tunable as _, Tuning};
 use paxos_messages::Observed as _;
@@ -6,16 +7,20 @@ use paxos_multi::Replica;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 
-/// The test iterates over `Tuning::SHIPPED`, which lists every option, so it also covers options that are added later.
+/// Identifies the start of the node that follows the disk loss. Any number will do.
+const INCARNATION: u64 = 7;
+
+/// Enabling an option before the disk loss must give the same node as enabling it afterwards. `Tuning::SHIPPED` lists
+/// every option, so the test also covers those that are added later.
 #[test]
 fn a_service_and_its_replica_keep_every_tuning_option_after_disk_loss() {
     let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
     let service = Service::new(Replica::<Batch>::new(NodeId(1), quorums, Default::default()), Options::default());
-    let untuned = service.without_memory(7).unwrap();
+    let untuned = service.without_memory(INCARNATION).unwrap();
 
     for option in Tuning::SHIPPED.names() {
         let tuning = Tuning::named(&[option]);
-        let tuned = service.clone().tuned(tuning).without_memory(7).unwrap();
+        let tuned = service.clone().tuned(tuning).without_memory(INCARNATION).unwrap();
         assert!(tuned == untuned.clone().tuned(tuning), "{option} is lost");
         assert!(tuned != untuned, "a comparison does not see {option}");
     }
@@ -32,11 +37,10 @@ fn a_replica_keeps_its_other_settings_after_disk_loss() {
         |replica| replica.leased(true),
     ];
 
-    let lose_disk = |replica: Replica<Batch>| replica.without_memory(7).unwrap();
+    let lose_disk = |replica: Replica<Batch>| replica.without_memory(INCARNATION).unwrap();
     for (index, apply_setting) in settings.into_iter().enumerate() {
-        assert!(
-            lose_disk(apply_setting(original.clone())) == apply_setting(lose_disk(original.clone())),
-            "setting {index} is lost"
-        );
+        let set_before_loss = lose_disk(apply_setting(original.clone()));
+        let set_after_loss = apply_setting(lose_disk(original.clone()));
+        assert!(set_before_loss == set_after_loss, "setting {index} is lost");
     }
 }

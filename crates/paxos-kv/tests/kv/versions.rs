@@ -1,4 +1,8 @@
 //! Tests upgrades between the versions of a user-defined state machine, on a single node.
+//!
+//! A node that runs a newer *program* keeps executing the old version until a *version switch* is chosen in the log.
+//! The leader proposes the switch when a *survey* of the members' programs shows that all of them support the new
+//! version.
 
 use paxos_kv::{
     Ask, Batch, Command, Custom, Failure, Machine, Map, NodePart, Options, PartEffects, Program, Reply, SessionId,
@@ -24,7 +28,8 @@ enum NewRequest {
 }
 
 /// Defines one version of a state machine that keeps a list of notes: which version executed each command (`by 1`), and
-/// each upgrade (`to 2`). Every note is a separate part of the snapshot. `$old` is the version to upgrade from, if any.
+/// each upgrade (`to 2`). Every note is a separate part of the snapshot. The array field only gives each version a
+/// different layout. `$old` is the version to upgrade from, if any.
 macro_rules! define_version {
     ($name:ident, $version:literal, $requests:ty $(, $old:ty)?) => {
         #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -97,7 +102,8 @@ fn switch_version<S: State>(node: &mut TestNode<S>, n3_program: Program) {
     }
 }
 
-/// Returns the notes in the node's upgraded view of its state, after checking that the state survives a snapshot.
+/// Returns the notes as version 3 sees them, which includes any upgrades that the log hasn't switched to yet. Also
+/// checks that the state survives a snapshot.
 fn notes(node: &TestNode<Custom<V3>>) -> String {
     let machine = node.service.machine();
     assert_eq!(Machine::of_snapshot(&machine.snapshot()).as_ref(), Ok(machine));
@@ -128,15 +134,18 @@ fn an_upgraded_node_writes_old_snapshots_until_the_version_switch() {
 #[test]
 fn the_cluster_switches_to_its_oldest_version_once_all_nodes_have_replied() {
     let mut node = new_leader::<Custom<V3>>();
-    let late_switch = report_survey(&mut node, Program::of::<V3>(), 2).remove(0);
+    // While the log is empty, replies from a majority are enough to propose a switch.
+    let stale_switch = report_survey(&mut node, Program::of::<V3>(), 2).remove(0);
     apply_add(&mut node);
-    node.choose(Entry::Command(late_switch)); // no effect, because it applies only to an empty log
+    node.choose(Entry::Command(stale_switch)); // no effect, because it applies only to an empty log
 
+    // A silent member, or one that still runs version 1, blocks the switch, so `More` isn't available yet.
     assert_eq!(report_survey(&mut node, Program::of::<V3>(), 2), []);
     assert_eq!(report_survey(&mut node, Program::default(), 3), []);
     node.client_request(1, Ask::ReadStale(Custom::<V3>::query(&NewRequest::More).unwrap()));
     assert_eq!(node.take_responses(), [(1, Reply::Failed(Failure::Unreadable))]);
 
+    // Once n3 runs version 2, the cluster switches to that version.
     switch_version(&mut node, Program::of::<V2>());
     apply_add(&mut node);
     assert_eq!(notes(&node), "by 1, to 2, by 2, to 3");
@@ -153,6 +162,7 @@ fn a_switch_waits_until_all_members_have_the_same_types() {
 #[test]
 fn a_new_log_does_not_need_earlier_versions() {
     let mut node = new_leader::<Custom<V3WithoutUpgrade>>();
+    // The first command is rejected as busy, and makes the leader propose a switch to its own version.
     node.client_request(
         1,
         Ask::Execute(crate::command(0, Custom::<V3WithoutUpgrade>::operation(&NewRequest::More).unwrap())),
@@ -177,7 +187,8 @@ fn a_version_must_keep_the_commands_of_the_previous_one() {
     assert!(Program::of::<V3WithoutMore>().mistake().unwrap().contains("`More` was removed"));
 }
 
-/// A node part that counts the notes and proposes the new `More` command whenever a command is applied.
+/// A node part (the unreplicated companion of a state machine) that counts the notes and proposes the new `More`
+/// command whenever a command is applied.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct EagerProposer(usize);
 

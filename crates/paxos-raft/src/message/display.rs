@@ -1,4 +1,7 @@
-//! The text formats of Raft's messages and records, as used in scripts, traces and diagrams.
+//! The text formats of Raft's messages and records, as used in test scripts, traces and diagrams.
+//!
+//! `t2` is term 2 and `s3` is slot 3. `behind t1 s3` means that the message's entries start in slot 3, after an entry
+//! from term 1.
 
 use core::fmt;
 
@@ -35,6 +38,7 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
                     "AppendEntries {term} behind {before}: nothing, chosen below {chosen}, everywhere {everywhere}, round {round}"
                 )
             }
+            // A batch is shown as an `AppendEntries` with several entries.
             Self::AppendAll { term, before, entries, chosen, .. } => {
                 write!(f, "AppendEntries {term} behind {before}:")?;
                 for (entry_term, entry) in entries.iter() {
@@ -56,6 +60,7 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
     }
 }
 
+/// Formats a record on one line, such as `Voted t2 for n1` or `Appended s3 a of t2`.
 impl<V: fmt::Display> fmt::Display for Record<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

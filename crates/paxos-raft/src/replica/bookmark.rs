@@ -22,7 +22,8 @@ impl Bookmark {
 impl<V: Value> Replica<V> {
     /// Returns the position after the entries that this node knows to be committed. With
     /// [early replies](Self::with_early_answers), it covers only entries that are also durable, because a bookmark
-    /// beyond the end of the log would have no effect.
+    /// beyond the end of the log would have no effect. The result is then `None` until the current term is known to be
+    /// durable.
     #[must_use]
     pub fn bookmark(&self) -> Option<Position> {
         self.log.position(self.durable_commit_index()?)
@@ -42,12 +43,14 @@ impl<V: Value> Replica<V> {
         let Some(bookmark) = self.bookmark.0.take() else { return };
 
         if self.log.position(bookmark.end) == Some(bookmark) {
-            self.learn_from_leader(bookmark.end, bookmark.end, Slot(0), out);
+            let commit_index = bookmark.end;
+            let stored_by_all = Slot(0); // a bookmark says nothing about the other nodes
+            self.learn_from_leader(bookmark.end, commit_index, stored_by_all, out);
         }
     }
 }
 
-/// Hashes nothing if there is no bookmark, because saved searches contain hashes of replicas without one.
+/// Hashes nothing if there is no bookmark, so that the replica hashes in the model checker's saved searches stay valid.
 impl Hash for Bookmark {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if let Some(position) = self.0 {

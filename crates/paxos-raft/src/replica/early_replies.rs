@@ -41,16 +41,18 @@ impl<V: Value> Replica<V> {
     #[inline]
     pub(crate) fn try_reply_early(&mut self, from: NodeId, message: &Message<V>, out: &mut Effects<V>) -> bool {
         match *message {
+            // This node's own `Appended` has come back, so its term and entries are durable.
             Message::Appended { term, matched, .. } if self.early_replies.is_enabled && from == self.id => {
                 self.early_replies.durable = self.early_replies.durable.max(Some((term, matched)));
                 false
             }
-            Message::AppendEntries { term, before, entry: None, chosen, everywhere, round }
+            // A heartbeat from the current leader that refers only to durable entries.
+            Message::AppendEntries { term, before, entry: None, chosen, everywhere: stored_by_all, round }
                 if let Some(matched) = self.durable_end().filter(|end| term == self.term && before.end <= *end) =>
             {
                 self.follow(from, out);
                 out.send(NodeSet::only(from), Message::Appended { term, matched, round });
-                self.learn_from_leader(matched, chosen, everywhere, out);
+                self.learn_from_leader(matched, chosen, stored_by_all, out);
                 true
             }
             _ => false,
@@ -79,7 +81,8 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// Hashes nothing if early replies are disabled, because saved searches contain hashes of replicas without them.
+/// Hashes nothing if early replies are disabled, so that the replica hashes in the model checker's saved searches stay
+/// valid.
 impl Hash for EarlyReplies {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if self.is_enabled {

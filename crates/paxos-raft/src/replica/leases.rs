@@ -1,5 +1,5 @@
 //! Leader leases. A leader that holds a lease serves reads without contacting a quorum, so its followers must not elect
-//! another leader until the lease has expired.
+//! another leader until the lease has expired. A follower therefore defers any `RequestVote` that arrives too early.
 
 use paxos_process::{NodeId, Value};
 
@@ -29,15 +29,16 @@ impl<V: Value> Replica<V> {
         self.detector.may_vote() || self.has_removed_leader()
     }
 
-    /// Defers a `RequestVote` that this node may not handle yet.
-    pub(crate) fn defer_request_vote(&mut self, candidate: NodeId, term: Term, last: Position) {
-        self.unanswered.0 = self.unanswered.0.max(Some((term, candidate, last)));
+    /// Defers a `RequestVote` that this node may not handle yet. Of several requests, only the one with the highest
+    /// term is kept.
+    pub(crate) fn defer_request_vote(&mut self, candidate: NodeId, term: Term, last_position: Position) {
+        self.unanswered.0 = self.unanswered.0.max(Some((term, candidate, last_position)));
     }
 
     /// Handles the deferred `RequestVote`, now that no leader that this node has followed can still hold a lease.
     pub(crate) fn handle_deferred_request_vote(&mut self, out: &mut Effects<V>) {
-        if let Some((term, candidate, last)) = self.unanswered.0.take() {
-            self.handle_message(candidate, Message::RequestVote { term, last }, out);
+        if let Some((term, candidate, last_position)) = self.unanswered.0.take() {
+            self.handle_message(candidate, Message::RequestVote { term, last: last_position }, out);
         }
     }
 
@@ -47,15 +48,15 @@ impl<V: Value> Replica<V> {
         self.unanswered = DeferredRequestVote::NONE;
     }
 
-    /// Whether a `Behind` may be sent without waiting for the disk. With leases, that reply can confirm a lease, so the
-    /// term must be durable first. Otherwise, after a restart, a delayed `TimeoutNow` from an earlier term would make
-    /// this node stop waiting for the lease.
+    /// Whether a follower may send `Behind`, its rejection of an `AppendEntries`, without waiting for the disk. With
+    /// leases, that reply can confirm a lease, so the term must be durable first. Otherwise, after a restart, a delayed
+    /// `TimeoutNow` from an earlier term would make this node stop waiting for the lease.
     pub(crate) const fn may_reject_before_sync(&self) -> bool {
         !self.detector.is_leased()
     }
 
     /// Called when one of this leader's leases expires.
-    pub(crate) fn on_lease_timeout(&mut self, lease: u64) {
-        self.reads.end_lease(lease);
+    pub(crate) fn on_lease_timeout(&mut self, lease_id: u64) {
+        self.reads.end_lease(lease_id);
     }
 }

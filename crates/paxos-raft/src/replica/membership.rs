@@ -1,4 +1,4 @@
-//! Membership changes using joint consensus (§6; dissertation, §4.3).
+//! Membership changes using joint consensus (§6 of the Raft paper; Ongaro's dissertation, §4.3).
 //!
 //! The nodes can't all switch to the new voters at the same moment, so a quorum of old voters and a quorum of new
 //! voters could each elect a leader. To prevent this, a change goes through a *joint* phase, in which every election
@@ -65,12 +65,12 @@ impl<V: Value> Members<V> {
         self.0.as_ref().and_then(|_| Membership::<V>::of_snapshot(text))
     }
 
-    /// The initial members, as text for the checkers.
+    /// The initial members, as text for the invariant checkers. `None` if the membership is fixed.
     pub(crate) fn describe_initial(&self) -> Option<String> {
         Some(self.0.as_ref()?.first().members.to_string())
     }
 
-    /// The change in `value`, as text for the checkers.
+    /// The membership change in `value`, as text for the invariant checkers. `None` if there isn't one.
     pub(crate) fn describe_change(&self, value: &Entry<V>) -> Option<String> {
         Some(self.0.as_ref()?.change(value)?.to_string())
     }
@@ -103,14 +103,15 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Rule 1. Updates the configuration after new entries have replaced everything from slot `first` on.
-    pub(crate) fn notify_written(&mut self, first: Slot) {
+    /// Rule 1. Updates the configuration after new entries have replaced everything from `first_slot` on.
+    pub(crate) fn notify_written(&mut self, first_slot: Slot) {
         let Some(members) = &mut self.members.0 else { return };
 
-        if members.at(first) != members.newest() {
-            Arc::make_mut(members).forget_from(first);
+        // Revert the changes that were overwritten, then apply those in the new entries.
+        if members.at(first_slot) != members.newest() {
+            Arc::make_mut(members).forget_from(first_slot);
         }
-        for slot in (first.0..self.log.end().0).map(Slot) {
+        for slot in (first_slot.0..self.log.end().0).map(Slot) {
             if let Some(change) = self.log.entry(slot).and_then(|(_, entry)| members.change(entry)) {
                 Arc::make_mut(members).apply(slot, &change);
             }
@@ -137,12 +138,14 @@ impl<V: Value> Replica<V> {
     pub(crate) fn complete_change(&mut self, out: &mut Effects<V>) {
         let (Some(members), Role::Leader(leader)) = (&self.members.0, &self.role) else { return };
 
-        if let Some(switch) = members.newest().switch() {
+        // The newest configuration has a switch slot only during the joint phase.
+        if let Some(switch_slot) = members.newest().switch() {
             // The target of a leadership transfer needs the whole log, so leave the final entry to the next leader.
             if self.may_change() && !self.is_transferring() {
-                self.append_command(members.command(&Change::Settle(switch)), out);
+                self.append_command(members.command(&Change::Settle(switch_slot)), out);
             }
         } else if !self.is_voter(self.id) && self.chosen == self.log.end() {
+            // This leader's removal is committed, so ask a voter that has the whole log to take over.
             let successor =
                 leader.nodes_storing(self.id, self.chosen).intersection(self.voters().members()).iter().next();
             self.confirm_leadership(out); // the heartbeat reports that the final entry is committed
@@ -159,14 +162,16 @@ impl<V: Value> Replica<V> {
             || self.committed_configuration().is_some_and(|committed| committed.all_voters().contains(self.id))
     }
 
-    /// Whether this node's leader has reported that its own removal is committed. The leader stepped down in the same
-    /// step, so this node doesn't have to wait for its lease to expire.
+    /// Whether the leader that this node follows has reported that its own removal is committed. That leader stepped
+    /// down in the same step, so this node doesn't have to wait for the leader's lease to expire.
     pub(crate) fn has_removed_leader(&self) -> bool {
         let (Some(leader), Some(members)) = (self.detector.leader(), &self.members.0) else { return false };
         let is_removed = members.at(self.chosen).may_stop().contains(leader);
+        // Just after a restart, a leader may still rely on a reply that this node sent before it.
         is_removed && !self.detector.has_just_started()
     }
 
+    /// Whether `node` is a voter. During the joint phase, both the old and the new voters are.
     pub(crate) fn is_voter(&self, node: NodeId) -> bool {
         self.voters().members().contains(node)
     }
@@ -224,6 +229,7 @@ impl<V: Value> Replica<V> {
 }
 
 impl<V: Value> Changeable for Replica<V> {
+    /// Reports the committed configuration and, on a leader, each follower's match index.
     fn report(&self) -> Option<Report> {
         let configuration = self.members.0.as_ref()?.at(self.chosen).clone();
         let progress = match &self.role {
@@ -234,6 +240,7 @@ impl<V: Value> Changeable for Replica<V> {
         Some(Report { node: self.id, configuration, learned: self.chosen, progress, alive: self.detector.all_alive() })
     }
 
+    /// The newest configuration in the log, even if it isn't committed.
     fn configuration(&self) -> Option<&Configuration> {
         self.members.0.as_deref().map(Membership::newest)
     }

@@ -1,5 +1,8 @@
 //! Retransmission. A leader retransmits entries that were lost, but not entries that are still queued on a saturated
-//! link. It uses [`Receipts`] to tell them apart.
+//! link.
+//!
+//! It tells them apart with [`Receipts`]. A connection delivers its messages in order, so a follower's reply to a later
+//! heartbeat is a *receipt*, which shows that the earlier messages have left the queue.
 
 use paxos_leader::Receipts;
 use paxos_process::{NodeSet, Value};
@@ -16,27 +19,29 @@ impl<V: Value> Replica<V> {
         self
     }
 
-    /// Returns the followers whose messages must be retransmitted, or `None` if this node isn't the leader. With
-    /// receipts, a heartbeat interval counts for a follower only once that follower has replied. Individual lost parts
-    /// of a snapshot are retransmitted right here.
+    /// Returns the followers whose messages must be retransmitted, or `None` if this node isn't the leader. Call this
+    /// at each heartbeat. With receipts, a follower's retransmission timeout is paused while its receipt is missing.
+    /// Individual lost parts of a snapshot are retransmitted right here.
     pub(crate) fn detect_lost_messages(&mut self, out: &mut Effects<V>) -> Option<NodeSet> {
         let missing_receipts = self.receipts.missing();
         let snapshot_receivers = self.snapshot_receivers();
         let leader = self.leader_state_mut()?;
-        let awaited = leader.awaited_followers();
-        let mut overdue = leader.rewind_overdue(missing_receipts.union(snapshot_receivers));
+        let awaited_followers = leader.awaited_followers();
+        let mut overdue_followers = leader.rewind_overdue(missing_receipts.union(snapshot_receivers));
 
+        // Snapshot transfers with loss detection track each part, and are rewound only if that isn't enough.
         for node in snapshot_receivers.difference(missing_receipts).iter() {
             if !self.retransmit_lost_parts(node, out) {
                 self.leader_state_mut()?.rewind_snapshot(node);
-                overdue.insert(node);
+                overdue_followers.insert(node);
             }
         }
 
-        if self.receipts.are_on() && !awaited.is_empty() {
-            self.receipts.ask(awaited.difference(missing_receipts), self.reads.round());
+        // Start a new heartbeat round, whose replies will be the receipts for everything sent so far.
+        if self.receipts.are_on() && !awaited_followers.is_empty() {
+            self.receipts.ask(awaited_followers.difference(missing_receipts), self.reads.round());
             self.reads.new_round();
         }
-        Some(overdue)
+        Some(overdue_followers)
     }
 }

@@ -1,8 +1,10 @@
 //! Repairs the gaps that a lossy network leaves in a snapshot transfer: see
 //! [`Tuning::detects_loss`](paxos_messages::Tuning::detects_loss).
 //!
-//! `Received` reports only the bytes before the first gap. A follower keeps each part that arrives beyond a gap, and
-//! reports it with a `Behind`. The leader then knows which parts were overtaken, and retransmits only those.
+//! A snapshot is sent in numbered *parts*, several at a time (a *page*). A follower's acknowledgement, `Received`,
+//! reports only the bytes before the first gap. The follower keeps each *early* part, which arrives beyond a gap, and
+//! reports it by reusing the rejection message, `Behind`. The leader then knows which parts were overtaken, and
+//! retransmits only those.
 
 use alloc::collections::BTreeMap;
 use core::hash::{Hash, Hasher};
@@ -22,10 +24,19 @@ pub(crate) struct SnapshotGaps {
     /// The term to which the other fields belong. Another leader's snapshot may have different bytes (see
     /// `snapshot_origin.rs`).
     term: Term,
-    /// On a leader: for each follower, the slot of its snapshot and the numbers of the parts in flight.
-    transfers: BTreeMap<NodeId, (Slot, Outstanding)>,
+    /// On a leader: the transfer to each follower that is receiving a snapshot.
+    transfers: BTreeMap<NodeId, Transfer>,
     /// On a follower: the parts of one snapshot that have arrived beyond a gap, by offset.
     early_parts: BTreeMap<u64, SnapshotPart>,
+}
+
+/// The transfer of a snapshot to one follower.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Transfer {
+    /// Identifies the snapshot by the first slot that it doesn't cover.
+    upto: Slot,
+    /// The numbers of the parts in flight.
+    outstanding: Outstanding,
 }
 
 impl SnapshotGaps {
@@ -35,37 +46,40 @@ impl SnapshotGaps {
 
     /// Records that the leader has sent a follower the page that starts with `first_part`.
     pub(crate) fn on_sent(&mut self, follower: NodeId, first_part: &SnapshotPart) {
-        let SnapshotPart { upto, total, offset, .. } = *first_part;
         if !self.is_enabled {
             return;
         }
+        let SnapshotPart { upto, total: total_bytes, offset, .. } = *first_part;
 
-        let transfer = self.transfers.entry(follower).or_insert((upto, Outstanding::new()));
-        if transfer.0 != upto {
-            *transfer = (upto, Outstanding::new());
+        // A different snapshot starts a new transfer.
+        let new_transfer = || Transfer { upto, outstanding: Outstanding::new() };
+        let transfer = self.transfers.entry(follower).or_insert_with(new_transfer);
+        if transfer.upto != upto {
+            *transfer = new_transfer();
         }
 
-        let part_count = total.div_ceil(PART_BYTES).max(1);
-        for number in (offset / PART_BYTES..part_count).take(PARTS) {
-            transfer.1.sent(number);
+        let part_count = total_bytes.div_ceil(PART_BYTES).max(1); // even an empty snapshot has one part
+        for part_number in (offset / PART_BYTES..part_count).take(PARTS) {
+            transfer.outstanding.sent(part_number);
         }
     }
 
     /// Records that `from` has the first `bytes` bytes of the snapshot up to slot `upto`.
     pub(crate) fn on_received(&mut self, from: NodeId, upto: Slot, bytes: u64) {
-        if let Some((_, outstanding)) = self.transfers.get_mut(&from).filter(|(slot, _)| *slot == upto) {
-            outstanding.arrived_below(bytes / PART_BYTES);
-            outstanding.heard();
+        if let Some(transfer) = self.transfers.get_mut(&from).filter(|transfer| transfer.upto == upto) {
+            transfer.outstanding.arrived_below(bytes / PART_BYTES);
+            transfer.outstanding.heard(); // even a reply with nothing new shows that the link works
         }
     }
 
-    /// Handles a `Behind`, which may report a part that has arrived beyond a gap.
+    /// Handles a `Behind`. If it reports a part that has arrived beyond a gap, `hint.end` holds the part's number.
     pub(crate) fn on_behind(&mut self, from: NodeId, refused: Slot, hint: Position) {
+        let part_number = hint.end.0;
         if refused == PART_REPORT_MARKER
-            && let Some((_, outstanding)) = self.transfers.get_mut(&from)
-            && outstanding.contains(hint.end.0)
+            && let Some(transfer) = self.transfers.get_mut(&from)
+            && transfer.outstanding.contains(part_number)
         {
-            outstanding.arrived(hint.end.0);
+            transfer.outstanding.arrived(part_number);
         }
     }
 }
@@ -82,8 +96,8 @@ impl<V: Value> Replica<V> {
 
     /// If `part` lies beyond a gap, keeps it and reports it to the leader.
     pub(crate) fn keep_early_part(&mut self, leader: NodeId, part: &SnapshotPart, out: &mut Effects<V>) {
-        let received = self.received_bytes(part.upto);
-        let is_early = part.offset > received && part.offset - received < MAX_EARLY_BYTES;
+        let received_bytes = self.received_bytes(part.upto);
+        let is_early = part.offset > received_bytes && part.offset - received_bytes < MAX_EARLY_BYTES;
         if !self.snapshot_gaps.is_enabled || !is_early {
             return;
         }
@@ -100,10 +114,10 @@ impl<V: Value> Replica<V> {
 
     /// Removes and returns the early part that continues the snapshot, if there is one.
     pub(crate) fn take_early_part(&mut self) -> Option<SnapshotPart> {
-        let (upto, received) = self.log.partial()?;
+        let (upto, received_bytes) = self.log.partial()?;
         let early_parts = &mut self.current_gaps().early_parts;
-        early_parts.retain(|offset, part| part.upto == upto && *offset >= received);
-        early_parts.remove(&received)
+        early_parts.retain(|offset, part| part.upto == upto && *offset >= received_bytes);
+        early_parts.remove(&received_bytes)
     }
 
     /// Returns the followers whose snapshot transfers are tracked here, and forgets the transfers that have ended.
@@ -120,29 +134,32 @@ impl<V: Value> Replica<V> {
     /// [`snapshot_receivers`](Self::snapshot_receivers). Returns false if retransmitting individual parts can't
     /// complete the transfer, which must then resume after the acknowledged bytes.
     pub(crate) fn retransmit_lost_parts(&mut self, follower: NodeId, out: &mut Effects<V>) -> bool {
-        let Some((upto, acknowledged)) =
-            self.leader_state_mut().and_then(|leader| leader.snapshot_received_by(follower))
+        let Some((upto, acknowledged_bytes)) =
+            self.leader_state_mut().and_then(|leader| leader.snapshot_progress(follower))
         else {
             return true;
         };
-        let Some((_, mut outstanding)) = self.current_gaps().transfers.remove(&follower) else { return true };
+        let Some(Transfer { mut outstanding, .. }) = self.current_gaps().transfers.remove(&follower) else {
+            return true;
+        };
 
         // A follower that has restarted may need parts that it had already acknowledged.
         let is_stalled = outstanding.tick() || outstanding.is_empty();
-        if is_stalled && !outstanding.contains(acknowledged / PART_BYTES) {
+        if is_stalled && !outstanding.contains(acknowledged_bytes / PART_BYTES) {
             return false;
         }
 
-        while let Some(number) = outstanding.pop_due() {
-            let Some((last_term, part)) = self.log.snapshot_part(upto, number * PART_BYTES) else { return false };
+        while let Some(part_number) = outstanding.pop_due() {
+            let Some((last_term, part)) = self.log.snapshot_part(upto, part_number * PART_BYTES) else { return false };
             out.send(NodeSet::only(follower), self.install_snapshot_message(last_term, part));
         }
-        self.current_gaps().transfers.insert(follower, (upto, outstanding));
+        self.current_gaps().transfers.insert(follower, Transfer { upto, outstanding });
         true
     }
 }
 
-/// Hashes nothing unless a snapshot is being transferred, because saved searches contain hashes of replicas.
+/// Hashes nothing unless a snapshot is being transferred, so that the replica hashes in the model checker's saved
+/// searches stay valid.
 impl Hash for SnapshotGaps {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if !self.transfers.is_empty() || !self.early_parts.is_empty() {
@@ -151,6 +168,7 @@ impl Hash for SnapshotGaps {
     }
 }
 
+/// The size of every part of a snapshot except the last.
 const PART_BYTES: u64 = PART as u64;
 /// A follower keeps parts up to this far beyond a gap. The leader never sends further ahead than that.
 const MAX_EARLY_BYTES: u64 = 4 * PARTS as u64 * PART_BYTES;

@@ -20,10 +20,12 @@ pub(crate) struct SnapshotOrigin {
 }
 
 impl SnapshotOrigin {
+    /// The initial state, in which no parts have arrived and snapshots aren't assumed to be identical.
     pub(crate) const NONE: Self = Self { are_snapshots_equal: false, term: None };
 }
 
-/// Hashes nothing unless a multi-part snapshot is being received, because saved searches contain replica hashes.
+/// Hashes nothing unless a multi-part snapshot is being received, so that the replica hashes in the model checker's
+/// saved searches stay valid.
 impl Hash for SnapshotOrigin {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if let Some(term) = self.term {

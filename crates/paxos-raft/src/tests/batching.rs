@@ -33,7 +33,8 @@ fn a_batch_is_equivalent_to_its_individual_entries() {
             // Terms never decrease along a log, but an invalid message may contain terms that are too high.
             let mut entry_term = before.term.max(Term(1));
             let mut next_entry = || {
-                entry_term = Term(entry_term.0 + random_below(8) / 6);
+                let term_increase = random_below(8) / 6; // 1 for a quarter of the entries, otherwise 0
+                entry_term = Term(entry_term.0 + term_increase);
                 (entry_term, Entry::Command(entry_term.0))
             };
             let entries = Arc::new((0..seed % 5).map(|_| next_entry()).collect::<Vec<_>>());
@@ -42,9 +43,9 @@ fn a_batch_is_equivalent_to_its_individual_entries() {
             if batched.log().position(before.end) != Some(before) {
                 // The whole batch is rejected. Don't send its entries individually, because the position before a later
                 // one might match by chance.
-                let log_before = batched.log().clone();
+                let original_log = batched.log().clone();
                 batched.step(Event::Receive { from: LEADER, message }, &mut Effects::new());
-                assert_eq!(*batched.log(), log_before, "seed {seed}");
+                assert_eq!(*batched.log(), original_log, "seed {seed}");
                 unbatched = batched.clone();
                 continue;
             }
@@ -59,6 +60,7 @@ fn a_batch_is_equivalent_to_its_individual_entries() {
                 unbatched.step(Event::Receive { from: LEADER, message }, &mut unbatched_out);
             }
 
+            // Compare the records entry by entry, because a batch may be written as a single record.
             let split_record =
                 |record: &Record<u64>| record.parts().map_or_else(|| vec![record.clone()], Iterator::collect);
             let entry_records = |out: &Effects<u64>| -> Vec<_> {
@@ -75,5 +77,6 @@ fn a_batch_is_equivalent_to_its_individual_entries() {
         }
     }
 
+    // Make sure that the random inputs have exercised batching.
     assert!(batch_count > 5_000 && record_count > 5_000, "{batch_count} joined messages, {record_count} records");
 }

@@ -1,4 +1,5 @@
-//! Tests of early replies to heartbeats. The disks sync only when a test tells them to.
+//! Tests of early replies, with which a follower replies to heartbeats while its disk is still syncing. The simulated
+//! disks sync only when a test tells them to.
 
 use paxos_messages::multi::Output;
 use paxos_sim::Packet;
@@ -26,6 +27,8 @@ fn apply_and_deliver(world: &mut World<Replica<u64>>, choice: &Choice<Timer, Req
     };
 
     world.apply(choice, &mut observe);
+
+    // Unlike `stabilize`, this doesn't sync the disks. The assertion below checks that 100 deliveries were enough.
     for _ in 0..100 {
         _ = world.try_apply(&Choice::Deliver(0), &mut observe);
     }
@@ -41,10 +44,10 @@ fn early_replies_confirm_a_read_but_commit_nothing() {
     apply_and_deliver(&mut world, &Choice::Sync(LEADER));
 
     let (confirmed_reads, repliers) = apply_and_deliver(&mut world, &Choice::Request(LEADER, Request::Read(1)));
-    assert_eq!((confirmed_reads, repliers), (1, NodeSet::only(SECOND).with(THIRD)));
+    assert_eq!((confirmed_reads, repliers), (1, NodeSet::only(N2).with(N3)));
     assert_eq!(world.process(LEADER).chosen(), Slot(1), "only the leader has the command on its disk");
 
-    apply_and_deliver(&mut world, &Choice::Sync(SECOND));
+    apply_and_deliver(&mut world, &Choice::Sync(N2));
     assert_eq!(world.process(LEADER).chosen(), Slot(2));
 }
 
@@ -53,14 +56,14 @@ fn a_follower_replies_early_only_once_its_term_is_durable() {
     let mut world = cluster_with_early_replies();
 
     // n2 wins an election with n1's vote, while n3 still hasn't synced the new term.
-    apply_and_deliver(&mut world, &Choice::Request(SECOND, Request::Campaign));
-    for id in [SECOND, LEADER] {
+    apply_and_deliver(&mut world, &Choice::Request(N2, Request::Campaign));
+    for id in [N2, LEADER] {
         apply_and_deliver(&mut world, &Choice::Sync(id));
     }
-    assert!(world.process(SECOND).leads().is_some() && world.has_unsynced(THIRD));
+    assert!(world.process(N2).leads().is_some() && world.has_unsynced(N3));
 
     apply_and_deliver(&mut world, &Choice::Sync(LEADER));
-    let (_, repliers) = apply_and_deliver(&mut world, &Choice::Fire(SECOND, Timer::Heartbeat));
+    let (_, repliers) = apply_and_deliver(&mut world, &Choice::Fire(N2, Timer::Heartbeat));
     assert_eq!(repliers, NodeSet::only(LEADER));
 }
 
@@ -78,5 +81,7 @@ fn a_leaders_bookmark_waits_for_its_own_disk() {
         (leader.chosen().0, leader.bookmark().unwrap().end.0)
     };
 
-    assert_eq!([SECOND, THIRD, LEADER].map(&mut sync_node), [(1, 1), (2, 1), (2, 2)]);
+    assert_eq!(sync_node(N2), (1, 1));
+    assert_eq!(sync_node(N3), (2, 1)); // the followers commit the entry without the leader's disk
+    assert_eq!(sync_node(LEADER), (2, 2));
 }

@@ -23,6 +23,7 @@ fn all_logs() -> Vec<Vec<u64>> {
 /// All pairs of these logs that can exist at the same time. A term's entries all come from one leader, so two logs that
 /// both have entries from that term must be identical before the first of them (§5.3, Log Matching).
 fn log_pairs() -> impl Iterator<Item = (Vec<u64>, Vec<u64>)> {
+    // The terms before the first entry from `term`, or `None` if the log has no such entry.
     let prefix_before = |terms: &[u64], term: u64| {
         terms.iter().position(|entry_term| *entry_term == term).map(|slot| terms[..slot].to_vec())
     };
@@ -30,7 +31,10 @@ fn log_pairs() -> impl Iterator<Item = (Vec<u64>, Vec<u64>)> {
     let all_pairs =
         all_logs().into_iter().flat_map(|left| all_logs().into_iter().map(move |right| (left.clone(), right)));
     all_pairs.filter(move |(left, right)| {
-        (1..=3).all(|term| prefix_before(left, term).zip(prefix_before(right, term)).is_none_or(|(a, b)| a == b))
+        (1..=3).all(|term| match (prefix_before(left, term), prefix_before(right, term)) {
+            (Some(left_prefix), Some(right_prefix)) => left_prefix == right_prefix,
+            _ => true,
+        })
     })
 }
 
@@ -57,19 +61,23 @@ fn the_leader_finds_the_common_prefix_of_two_logs() {
         let leader = log_with_terms(&leader_terms);
         let follower = log_with_terms(&follower_terms);
 
-        let mut next = leader.end();
+        let mut next_index = leader.end();
         let mut steps = 0;
-        while follower.position(next) != leader.position(next) {
-            let before = leader.position(next).unwrap();
+        while follower.position(next_index) != leader.position(next_index) {
+            // The follower rejects the leader's position with a hint, and the leader backs up to that hint.
+            let before = leader.position(next_index).unwrap();
             let hint = follower.position(follower.meet(before)).unwrap();
-            let new_next = leader.meet(hint);
+            let new_next_index = leader.meet(hint);
 
-            assert!(new_next < next, "{leader_terms:?} {follower_terms:?}: from {next} to {new_next}");
             assert!(
-                new_next >= Slot(common_prefix_len(&leader_terms, &follower_terms)),
-                "{leader_terms:?} {follower_terms:?}: {new_next} is too far back"
+                new_next_index < next_index,
+                "{leader_terms:?} {follower_terms:?}: from {next_index} to {new_next_index}"
             );
-            next = new_next;
+            assert!(
+                new_next_index >= Slot(common_prefix_len(&leader_terms, &follower_terms)),
+                "{leader_terms:?} {follower_terms:?}: {new_next_index} is too far back"
+            );
+            next_index = new_next_index;
             steps += 1;
         }
         max_steps = max_steps.max(steps);
@@ -96,11 +104,11 @@ fn an_up_to_date_candidate_wins_and_repairs_the_other_log() {
         // The first node campaigns. Each queued event is paired with the index of its recipient.
         let mut queue = VecDeque::from([(0, Event::Request(Request::Campaign))]);
         let mut message_count = 0;
-        while let Some((to, event)) = queue.pop_front() {
+        while let Some((recipient_index, event)) = queue.pop_front() {
             let mut out = Effects::new();
-            nodes[to].step(event, &mut out);
+            nodes[recipient_index].step(event, &mut out);
 
-            let from = NodeId(to as u8 + 1);
+            let from = NodeId(recipient_index as u8 + 1);
             for sent in out.sends.into_iter().chain(out.sends_after_sync) {
                 message_count += sent.to.len();
                 let event = Event::Receive { from, message: sent.message };
@@ -108,14 +116,15 @@ fn an_up_to_date_candidate_wins_and_repairs_the_other_log() {
             }
         }
 
+        let [candidate, follower] = &nodes;
         let is_up_to_date = last_position(&candidate_terms) >= last_position(&follower_terms);
-        assert_eq!(nodes[0].serves(), is_up_to_date, "{candidate_terms:?} {follower_terms:?}");
+        assert_eq!(candidate.serves(), is_up_to_date, "{candidate_terms:?} {follower_terms:?}");
         if is_up_to_date {
-            assert_eq!(nodes[0].log().last(), nodes[1].log().last());
-            for slot in 0..nodes[0].log().end().0 {
+            assert_eq!(candidate.log().last(), follower.log().last());
+            for slot in (0..candidate.log().end().0).map(Slot) {
                 assert_eq!(
-                    nodes[0].log().entry(Slot(slot)),
-                    nodes[1].log().entry(Slot(slot)),
+                    candidate.log().entry(slot),
+                    follower.log().entry(slot),
                     "{candidate_terms:?} {follower_terms:?}"
                 );
             }
@@ -124,6 +133,7 @@ fn an_up_to_date_candidate_wins_and_repairs_the_other_log() {
     }
 }
 
+/// The position at the end of a log whose entries have these terms.
 fn last_position(terms: &[u64]) -> Position {
     Position { term: Term(terms.last().copied().unwrap_or(0)), end: Slot(terms.len() as u64) }
 }
@@ -159,5 +169,6 @@ fn installing_a_snapshot_keeps_later_entries_only_if_the_logs_match() {
         }
     }
 
+    // Make sure that both outcomes have occurred many times.
     assert!(kept_cases > 50 && dropped_cases > 50, "{kept_cases} {dropped_cases}");
 }

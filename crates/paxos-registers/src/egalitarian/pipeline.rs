@@ -1,6 +1,7 @@
 //! Tracks the commands that this node has proposed but not yet executed, and limits how many can be in flight.
 //!
-//! Keys take turns to propose. As in the queue of pending operations, the key `None` stands for range reads.
+//! A *command* is a batch of client operations ([`Wish`]) on one key. Keys take turns to propose. As in the queue of
+//! pending operations, the key `None` stands for range reads.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -9,7 +10,7 @@ use alloc::{
 
 use crate::{Key, Wish};
 
-/// The operations in one command, each with its client's token.
+/// The operations in one command, each with the token that identifies its client's request.
 type ClientOperations = Vec<(u64, Wish)>;
 
 /// The commands in flight, and the keys that are waiting to propose another one. `C` is the command type.
@@ -30,6 +31,7 @@ pub(super) struct Pipeline<C> {
 }
 
 impl<C: PartialEq> Pipeline<C> {
+    /// Creates an empty pipeline that allows `max_depth * max_batch_size` operations in flight across all keys.
     pub(super) fn new(max_depth: usize, max_batch_size: usize) -> Self {
         Self {
             max_depth,
@@ -54,12 +56,14 @@ impl<C: PartialEq> Pipeline<C> {
     }
 
     /// Pops the next key that may start a command. Returns the key, its lowest free pipeline index and the maximum
-    /// number of operations that the command may contain.
+    /// number of operations that the command may contain. Returns `None` if no key is ready or there is no free
+    /// capacity.
     pub(super) fn next_ready(&mut self) -> Option<(Option<Key>, u64, usize)> {
         while self.free_capacity > 0 {
             let key = self.ready_queue.pop_front()?;
             self.ready_set.remove(&key);
 
+            // A key without a free index loses its turn. The caller reschedules it when one of its commands finishes.
             let commands = self.in_flight.get(&key);
             let is_free = |index: &u64| commands.is_none_or(|commands| !commands.contains_key(index));
             if let Some(index) = (0..self.max_depth as u64).find(is_free) {
@@ -74,7 +78,7 @@ impl<C: PartialEq> Pipeline<C> {
         self.in_flight.get(key)?.iter().find_map(|(index, (candidate, _))| (candidate == command).then_some(*index))
     }
 
-    /// Marks `command` as in flight.
+    /// Marks `command` as in flight under the pipeline `index` that [`next_ready`](Self::next_ready) returned.
     pub(super) fn start(&mut self, key: Option<Key>, index: u64, command: C, operations: ClientOperations) {
         self.free_capacity -= operations.len();
         self.in_flight.entry(key).or_default().insert(index, (command, operations));
