@@ -1,4 +1,7 @@
 //! The acceptor role. Each register has its own Basic Paxos acceptor, which votes on every new value of that register.
+//!
+//! A deleted register holds an empty value, its *tombstone*, until it is removed from storage. Section numbers refer to
+//! the CASPaxos paper (Rystsov, 2018).
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::ops::Bound;
@@ -71,7 +74,7 @@ impl<K: Value, R: Value> Acceptors<K, R> {
         message: Message<K, R>,
         out: &mut Effects<Message<K, R>, Record<K, R>, T, O>,
     ) {
-        let (key, request, next) = match message {
+        let (key, request, next_ballot) = match message {
             Message::Prepare { key, ballot } => (key, single::Message::Prepare { ballot }, None),
             Message::Accept { key, ballot, register: value, next } => {
                 (key, single::Message::Accept { ballot, value }, next)
@@ -82,14 +85,16 @@ impl<K: Value, R: Value> Acceptors<K, R> {
             _ => return, // the remaining messages aren't requests to an acceptor
         };
 
-        let stored = self.by_key.remove(&key);
-        let was_stored = stored.is_some();
-        let mut acceptor = stored.unwrap_or_else(|| acceptor_with_promise(self.forgotten));
+        let stored_acceptor = self.by_key.remove(&key);
+        let was_stored = stored_acceptor.is_some();
+        // A register that isn't stored starts with the promise that covers all such registers.
+        let mut acceptor = stored_acceptor.unwrap_or_else(|| acceptor_with_promise(self.forgotten));
         let mut effects = single::Effects::new();
         acceptor.step(Event::Receive { from, message: request }, &mut effects);
 
+        // The acceptor sends a refusal immediately, but a promise or a vote only after a sync.
         let is_granted = !effects.sends_after_sync.is_empty();
-        if is_granted && let Some(ballot) = next {
+        if is_granted && let Some(ballot) = next_ballot {
             // This `Accept` doubles as the next `Prepare` (§2.2.1). No `Promise` is sent, because the proposer already
             // knows the vote that it would report. All that matters is that the promise is written to disk along with
             // the vote.
@@ -159,6 +164,7 @@ impl<K: Value, R: Value> Acceptors<K, R> {
     }
     // ANCHOR_END: forget
 
+    /// Applies a record, whether it is new or is being replayed after a restart.
     pub(crate) fn replay(&mut self, record: Record<K, R>) {
         match record {
             Record::Of(key, record) => self.by_key.entry(key).or_default().replay(record),

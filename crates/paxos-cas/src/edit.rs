@@ -27,8 +27,8 @@ impl Change for Edit {
 
     fn apply(&self, current: Option<&String>) -> Option<String> {
         match self {
-            Self::Put(new) => Some(new.clone()),
-            Self::Swap(old, new) if current == Some(old) => Some(new.clone()),
+            Self::Put(new_value) => Some(new_value.clone()),
+            Self::Swap(expected, new_value) if current == Some(expected) => Some(new_value.clone()),
             Self::Append(suffix) => Some(current.cloned().unwrap_or_default() + suffix),
             Self::Delete => None,
             Self::Get | Self::Swap(..) => current.cloned(),
@@ -42,8 +42,8 @@ impl fmt::Display for Edit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Get => f.write_str("get"),
-            Self::Put(new) => write!(f, "put {}", Word(new)),
-            Self::Swap(old, new) => write!(f, "swap {} {}", Word(old), Word(new)),
+            Self::Put(new_value) => write!(f, "put {}", Word(new_value)),
+            Self::Swap(expected, new_value) => write!(f, "swap {} {}", Word(expected), Word(new_value)),
             Self::Append(suffix) => write!(f, "append {}", Word(suffix)),
             Self::Delete => f.write_str("delete"),
         }
@@ -72,7 +72,8 @@ impl fmt::Display for Word<'_> {
     }
 }
 
-/// Parses the first word of `line`, which may be quoted. Returns the unescaped word and the rest of the line.
+/// Parses the first word of `line`, which may be quoted. Returns the unescaped word and the rest of the line, or `None`
+/// if the line is blank or a quote isn't closed.
 fn parse_word(line: &str) -> Option<(String, &str)> {
     let line = line.trim_start();
     let Some(quoted) = line.strip_prefix('"') else {
@@ -80,6 +81,7 @@ fn parse_word(line: &str) -> Option<(String, &str)> {
         return (!word.is_empty()).then(|| (word.into(), rest));
     };
 
+    // Read up to the closing quote. If there is none, the result is `None`.
     let mut text = String::new();
     let mut characters = quoted.chars();
     loop {
@@ -113,8 +115,8 @@ impl FromStr for Edit {
             // The input has too many words or an unclosed quote.
             _ if !rest.trim().is_empty() => return Err(format!("invalid change {text:?}: expected {SYNTAX_HELP}")),
             [Some("get"), None, ..] => Self::Get,
-            [Some("put"), Some(new), None, _] => Self::Put(new.into()),
-            [Some("swap"), Some(old), Some(new), None] => Self::Swap(old.into(), new.into()),
+            [Some("put"), Some(new_value), None, _] => Self::Put(new_value.into()),
+            [Some("swap"), Some(expected), Some(new_value), None] => Self::Swap(expected.into(), new_value.into()),
             [Some("append"), Some(suffix), None, _] => Self::Append(suffix.into()),
             [Some("delete"), None, ..] => Self::Delete,
             _ => return Err(format!("invalid change {text:?}: expected {SYNTAX_HELP}")),
@@ -147,10 +149,10 @@ mod tests {
             assert_eq!(edit.to_string().parse(), Ok(edit));
         }
 
-        for invalid in
+        for invalid_text in
             ["", "put", "put \"a", "put a \"b", "delete \"x", "put a b", "swap a", "swap a b c", "get a", "swap \"\""]
         {
-            assert!(invalid.parse::<Edit>().is_err(), "{invalid}");
+            assert!(invalid_text.parse::<Edit>().is_err(), "{invalid_text}");
         }
     }
 }

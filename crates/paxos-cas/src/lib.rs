@@ -79,9 +79,9 @@
 //! - **A ballot is durable before any value is proposed in it**, at no extra cost in writes. The proposer waits for the
 //!   promise of the acceptor on its own node, and that promise is already recorded on disk. Every proposer must
 //!   therefore also be an acceptor.
-//! - **A change is applied only once**, even though its proposer retries when it gets no reply. For each proposer whose
-//!   change it includes, the register stores that proposer's last ballot. The paper leaves it to the change itself to
-//!   avoid being applied twice.
+//! - **A change is applied only once**, even though its proposer retries when it gets no reply. The register stores the
+//!   ballot of each proposer's latest change, so a proposer can tell whether an earlier attempt succeeded. The paper
+//!   leaves it to the change itself to avoid being applied twice.
 //! - **A deleted register can be removed** (§3.1) without notifying every proposer and without adding an *age* to every
 //!   message. An acceptor keeps a single ballot for all the registers it has removed, and refuses lower ballots.
 //! - **Acceptors are added or removed one at a time** (§2.3), and every node rewrites its registers before the next

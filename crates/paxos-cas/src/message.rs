@@ -80,7 +80,7 @@ pub enum Message<K, R> {
         ballot: Ballot,
     },
     /// Sent by a node to itself once a new set of acceptors is durable, so that it starts using that set. The node
-    /// ignores the message if it has recorded a different set in the meantime.
+    /// ignores the message if it has recorded a different set in the meantime, or is still rewriting its registers.
     Settled {
         /// The new set of acceptors.
         members: NodeSet,
@@ -173,7 +173,8 @@ pub enum Request<K, C> {
     Members(NodeSet),
 }
 
-/// A result that a node reports to its application.
+/// A result that a node reports to its application. `K` is the key type, `C` the change type, `S` the value type and
+/// `R` the type of a register's contents.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output<K, C, S, R> {
@@ -211,7 +212,7 @@ pub enum Output<K, C, S, R> {
     Refused(NodeSet),
 }
 
-/// An input event for a replica whose change type is `C`.
+/// An input event for a replica whose change type is `C`. `H` is the registers' [`Lineage`](crate::Lineage).
 pub type Event<K, C, H = ()> = paxos_process::Event<Message<K, RegisterOf<C, H>>, Timer, Request<K, C>>;
 
 /// The effects of a replica whose change type is `C`.

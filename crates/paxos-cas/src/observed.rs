@@ -2,9 +2,9 @@
 //! its changes.
 //!
 //! CASPaxos guarantees that "once a client gets a confirmation of the change it's guaranteed that all future states are
-//! its descendants" (§2.2). The checkers written for logs can verify this. For example, a value that results from three
-//! changes is presented as a log with four slots, and a vote for that value counts as a vote in each slot, all in the
-//! same ballot:
+//! its descendants" (Rystsov, 2018, §2.2). The checkers written for logs can verify this. For example, a value that
+//! results from three changes is presented as a log with four slots, and a vote for that value counts as a vote in each
+//! slot, all in the same ballot:
 //!
 //! ```text
 //!  slot    s0      s1         s2         s3
@@ -47,17 +47,25 @@ use crate::{
 /// The key of the only register that the invariant checkers observe.
 pub const JUDGED: char = 'x';
 
+/// The number of bits in a node ID, which is below 64.
+const NODE_ID_BITS: u32 = 6;
+/// The number of bits in a slot's offset within its ballot's range.
+const SLOT_RANGE_BITS: u32 = 16;
+
 /// Returns the slot at which a register's log starts, if the register has been empty since the ballot `since`. Each
 /// ballot has its own range of 2¹⁶ slots, which is more than any checked run needs, and higher ballots have higher
 /// ranges.
 fn base_slot(since: Option<Ballot>) -> Slot {
-    Slot(since.map_or(0, |Ballot { round, node }| (round << 6 | u64::from(node.0)) << 16))
+    let Some(Ballot { round, node }) = since else { return Slot(0) };
+    let range_index = round << NODE_ID_BITS | u64::from(node.0);
+    Slot(range_index << SLOT_RANGE_BITS)
 }
 
-/// Returns the slot of the oldest change that `register` still lists, or that of the initial no-op if it lists every
-/// change.
+/// Returns the slot of the oldest change in the history that `register` keeps, or that of the initial no-op if the
+/// history is complete.
 fn first_listed_slot<S, C, H: Listed<C>>(register: &Register<S, H>) -> Slot {
     let (dropped_count, _) = register.lineage.listed();
+    // Once any change has been dropped, the initial no-op is skipped as well.
     Slot(base_slot(register.since).0 + dropped_count + u64::from(dropped_count > 0))
 }
 
@@ -113,23 +121,28 @@ impl<C: Change, H: Listed<C>> Observed for Replica<char, C, H> {
     }
     // ANCHOR_END: facts
 
+    /// Returns the facts that `output` reports to the application: every change in the register's history is chosen.
     fn told(&self, output: &Output<char, C, C::State, RegisterOf<C, H>>) -> Option<Fact<Entry<C>>> {
         let Output::Changed { key: JUDGED, register, .. } = output else { return None };
 
-        let upto = first_listed_slot(register);
-        let installed = (upto > Slot(0)).then_some(Fact::Installed { upto });
+        // To the checkers, the slots before the history look like an installed snapshot.
+        let first_slot = first_listed_slot(register);
+        let installed = (first_slot > Slot(0)).then_some(Fact::Installed { upto: first_slot });
         let learned = numbered_entries(register).map(|(slot, value)| Fact::Learned { slot, value });
         Some(Fact::All(installed.into_iter().chain(learned).collect()))
     }
 
+    /// Returns the log entry that `request` proposes, if it changes the observed register.
     fn wanted(request: &Request<char, C>) -> Option<Entry<C>> {
         if let Request::Change(JUDGED, change) = request { Some(Entry::Command(change.clone())) } else { None }
     }
 
+    /// Returns the entries that can be chosen although no client proposed them.
     fn unasked() -> Vec<Entry<C>> {
         vec![Entry::Noop]
     }
 
+    /// Returns the observed register's promise, and its vote as one vote per slot.
     fn memory(&self) -> Memory<Entry<C>> {
         let promised = self.acceptors().promised(&JUDGED);
         let Some(Vote { ballot, value: register }) = self.acceptors().of(&JUDGED).and_then(Acceptor::accepted) else {

@@ -1,5 +1,7 @@
-//! The proposer role. It runs one [`Round`] for each register that has unfinished jobs, and caches the result of each
-//! register's last change so that the next change can skip phase 1.
+//! The proposer role. It runs one [`Round`] for each register that has unfinished *jobs* (changes, rewrites and
+//! removals), and caches the result of each register's last change so that the next change can skip phase 1.
+//!
+//! It also carries out membership changes. Section numbers refer to the CASPaxos paper (Rystsov, 2018).
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::mem;
@@ -47,7 +49,8 @@ impl<K: Value, C: Change, H: Lineage<C>> Proposer<K, C, H> {
         self.rounds.get(key).map_or(NodeSet::EMPTY, Round::elected_by)
     }
 
-    /// Queues a job for a register. The job starts once all earlier jobs for that register have finished.
+    /// Queues a job for a register. The job starts once all earlier jobs for that register have finished. If this node
+    /// isn't an acceptor, the job is abandoned instead.
     pub(crate) fn enqueue(
         &mut self,
         key: K,
@@ -65,6 +68,7 @@ impl<K: Value, C: Change, H: Lineage<C>> Proposer<K, C, H> {
         }
 
         let round = self.rounds.entry(key.clone()).or_insert_with(Round::new);
+        // If the timer was set for this round, its first timeout counts as a full one.
         round.predates_timer |= was_idle;
         round.jobs.push_back(job);
         if round.jobs.len() == 1 {
@@ -79,10 +83,10 @@ impl<K: Value, C: Change, H: Lineage<C>> Proposer<K, C, H> {
         let context = RoundContext { id: self.id, quorums: &self.quorums, key, promised: acceptors.promised(key) };
 
         let is_finished = match self.cache.remove(key) {
-            Some(CachedResult { voted_by, proposal: Proposal { register, next }, .. })
-                if next == context.promised && is_elected(&context, voted_by) =>
+            Some(CachedResult { voted_by, proposal: Proposal { register, next_ballot }, .. })
+                if next_ballot == context.promised && is_elected(&context, voted_by) =>
             {
-                round.ballot = next;
+                round.ballot = next_ballot;
                 round.propose(&context, voted_by, register, out)
             }
             _ => {
@@ -105,11 +109,12 @@ impl<K: Value, C: Change, H: Lineage<C>> Proposer<K, C, H> {
 
         if let Some(ballot) = ballot
             && let Some((voted_by, proposal)) = result
-            && proposal.next.is_some()
+            && proposal.next_ballot.is_some()
         {
             self.cache.insert(key.clone(), CachedResult { ballot, voted_by, proposal });
             self.evict_if_outbid(key, acceptors);
         }
+        // After a membership change, each finished rewrite starts the next one.
         if job == Some(Job::Rewrite) {
             self.rewrite_next_register(acceptors, out);
         }
@@ -206,7 +211,7 @@ impl<K: Value, C: Change, H: Lineage<C>> Proposer<K, C, H> {
     /// Drops a register's cached result if this node's acceptor has promised a higher ballot. The result is then
     /// useless, and it holds a copy of the register, which may be large.
     pub(crate) fn evict_if_outbid(&mut self, key: &K, acceptors: &AcceptorsOf<K, C, H>) {
-        if self.cache.get(key).is_some_and(|cached| cached.proposal.next < acceptors.promised(key)) {
+        if self.cache.get(key).is_some_and(|cached| cached.proposal.next_ballot < acceptors.promised(key)) {
             self.cache.remove(key);
         }
     }
@@ -237,18 +242,21 @@ impl<K: Value, C: Change, H: Lineage<C>> Proposer<K, C, H> {
         }
     }
 
-    /// Whether the set of acceptors may change to `members`, given the last `recorded` set. If two sets differ by only
-    /// one node, their majorities always intersect. That isn't guaranteed for other quorum systems, or across two such
-    /// steps.
-    pub(crate) fn may_change_to(&self, members: NodeSet, recorded: Option<NodeSet>) -> bool {
-        let current = self.quorums.members();
-        let is_within_one_node = |old: NodeSet| old.union(members).difference(old.intersection(members)).len() <= 1;
-        let uses_majorities = Quorums::majority(current) == Ok(self.quorums);
+    /// Whether the set of acceptors may change to `members`. The quorums must be majorities, no rewrite may be in
+    /// progress, and `members` must be non-empty and within one node of both the current set and `recorded_members`.
+    ///
+    /// If two sets differ by only one node, their majorities always intersect. That isn't guaranteed for other quorum
+    /// systems, or across two such steps.
+    pub(crate) fn may_change_to(&self, members: NodeSet, recorded_members: Option<NodeSet>) -> bool {
+        let current_members = self.quorums.members();
+        let is_within_one_node =
+            |old_members: NodeSet| old_members.union(members).difference(old_members.intersection(members)).len() <= 1;
+        let uses_majorities = Quorums::majority(current_members) == Ok(self.quorums);
         uses_majorities
             && !self.is_rewriting()
             && !members.is_empty()
-            && is_within_one_node(current)
-            && recorded.is_none_or(is_within_one_node)
+            && is_within_one_node(current_members)
+            && recorded_members.is_none_or(is_within_one_node)
     }
 
     /// Whether this node is still rewriting its registers after a membership change.

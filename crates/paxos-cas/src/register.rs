@@ -18,7 +18,8 @@ pub trait Change: Value {
 }
 // ANCHOR_END: change
 
-/// A register's contents: its value, plus the metadata that keeps a change from being applied twice.
+/// A register's contents: its value of type `S`, plus the metadata that keeps a change from being applied twice. `H` is
+/// the type of its history.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Register<S, H = ()> {
@@ -41,17 +42,17 @@ impl<S: Value, H: Value + Default> Register<S, H> {
         Self { value: None, changed: BTreeMap::new(), since, lineage: H::default() }
     }
 
-    /// Applies `change`, which `node` proposes in `ballot`, and returns the resulting register. A change that leaves
-    /// the value as it was isn't recorded, because it is safe to apply again.
+    /// Applies `change`, which `proposer` proposes in `ballot`, and returns the resulting register. A change that
+    /// leaves the value as it was isn't recorded, because it is safe to apply again.
     #[must_use]
-    pub fn after<C: Change<State = S>>(mut self, change: &C, node: NodeId, ballot: Ballot) -> Self
+    pub fn after<C: Change<State = S>>(mut self, change: &C, proposer: NodeId, ballot: Ballot) -> Self
     where
         H: Lineage<C>,
     {
-        let value = change.apply(self.value.as_ref());
-        if value != self.value {
-            self.value = value;
-            self.changed.insert(node, ballot);
+        let new_value = change.apply(self.value.as_ref());
+        if new_value != self.value {
+            self.value = new_value;
+            self.changed.insert(proposer, ballot);
             self.lineage.add(change);
         }
         self
@@ -73,10 +74,12 @@ pub trait Listed<C>: Lineage<C> {
     fn listed(&self) -> (u64, &[C]);
 }
 
+/// Keeps no history.
 impl<C> Lineage<C> for () {
     fn add(&mut self, _: &C) {}
 }
 
+/// Keeps the complete history.
 impl<C: Value> Lineage<C> for Vec<C> {
     fn add(&mut self, change: &C) {
         self.push(change.clone());
@@ -92,9 +95,10 @@ impl<C: Value> Listed<C> for Vec<C> {
 /// A [`Lineage`] that keeps only a register's last twelve changes, which makes it suitable for runs of any length. With
 /// `Vec<C>`, each change costs as much as all the earlier ones together.
 ///
-/// A checker detects a value that doesn't descend from a chosen one as long as the change in which they differ is still
-/// listed. It can miss a value whose last twelve changes all come after that change and were never chosen. For a
-/// register with up to twelve changes, the checks are the same as with `Vec<C>`.
+/// The shorter history weakens the checks slightly. A checker detects a value that doesn't descend from a chosen one
+/// only while the change in which they diverge is still listed. It can therefore miss a divergence that is followed by
+/// twelve changes that were never chosen. For a register with up to twelve changes, the checks are the same as with
+/// `Vec<C>`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Recent<C> {

@@ -1,4 +1,7 @@
 //! Combines a proposer and the acceptors into one node, and dispatches each event to the role that handles it.
+//!
+//! This file also holds the rules that keep the *removal* (garbage collection) of deleted registers safe during a
+//! membership change.
 
 use alloc::vec::Vec;
 
@@ -82,6 +85,7 @@ impl<K: Value, C: Change, H: Lineage<C>> Process for Replica<K, C, H> {
             Event::Request(Request::Members(members)) if !proposer.may_change_to(members, *recorded_members) => {
                 out.emit(Output::Refused(members));
             }
+            // Record the new set first. The node's `Settled` message to itself arrives once the record is durable.
             Event::Request(Request::Members(members)) => {
                 *recorded_members = Some(members);
                 proposer.abandon_removals(acceptors, out);
@@ -94,7 +98,8 @@ impl<K: Value, C: Change, H: Lineage<C>> Process for Replica<K, C, H> {
                 // node's removals, so it could keep an old value and bring it back after the register has been deleted.
                 Message::Prepare { .. } | Message::Accept { .. } if !proposer.quorums.members().contains(from) => {}
                 // For the same reason, don't vote for a removal if the proposer has a different set of acceptors or
-                // doesn't know that the set has changed.
+                // doesn't know that the set has changed. A removal is an `AcceptEmpty`, or an `Accept` with no value
+                // and no next ballot.
                 Message::Accept { next: None, register, .. }
                     if recorded_members.is_some() && register.value.is_none() => {}
                 Message::AcceptEmpty { members, .. }
@@ -140,6 +145,7 @@ impl<K: Value, C: Change, H: Lineage<C>> Process for Replica<K, C, H> {
         self.acceptors.checkpoint().into_iter().chain(self.recorded_members.map(Record::Members)).collect()
     }
 
+    /// Lets the driver lengthen the retry timer if decisions take longer than its timeout.
     fn wait(&self, _: Timer) -> Option<Wait> {
         Some(Wait::Decision)
     }
@@ -148,6 +154,7 @@ impl<K: Value, C: Change, H: Lineage<C>> Process for Replica<K, C, H> {
         self.proposer.quorums.is_phase1(nodes) && self.proposer.quorums.is_phase2(nodes)
     }
 
+    /// Summarises what `node` is known to have stored, so that an outdated copy of its data can be detected.
     fn past(&self, node: NodeId) -> Past {
         if node == self.id { self.acceptors.own_past() } else { self.acceptors.past_of(node) }
     }

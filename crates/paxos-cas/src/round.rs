@@ -1,4 +1,6 @@
 //! The proposer's state for a single register: a queue of jobs, and the two Paxos phases that execute the first one.
+//!
+//! Section numbers and quotations refer to the CASPaxos paper (Rystsov, 2018).
 
 use alloc::{collections::VecDeque, vec::Vec};
 use core::mem;
@@ -45,9 +47,9 @@ pub(crate) struct RoundContext<'a, K> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Round<C: Change, H> {
     pub(crate) jobs: VecDeque<Job<C>>,
-    /// The ballots in which the first job's change has been proposed, each with the value from before the change.
-    /// Attempts that left the value as it was are omitted.
-    attempts: Vec<(Ballot, Option<C::State>)>,
+    /// The proposals of the first job's change so far. Attempts that left the value as it was are omitted.
+    attempts: Vec<Attempt<C::State>>,
+    /// The current ballot, or `None` until the first job has opened one.
     pub(crate) ballot: Option<Ballot>,
     stage: Stage<C, H>,
     /// The acceptors that have refused the current ballot.
@@ -59,10 +61,18 @@ pub(crate) struct Round<C: Change, H> {
     /// The number of retries that the timer has triggered, capped at [`MAX_BACKOFF_EXPONENT`]. Each one doubles the
     /// backoff.
     backoff_exponent: u8,
-    /// The number of timeouts to sit out before the next retry.
+    /// The number of timeouts to skip before the next retry.
     timeouts_to_skip: u8,
     /// Whether the round was already running when the timer was set. All rounds share one timer.
     pub(crate) predates_timer: bool,
+}
+
+/// One proposal of a change, which may have succeeded without being acknowledged.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Attempt<S> {
+    ballot: Ballot,
+    /// The register's value before the change.
+    value_before: Option<S>,
 }
 
 /// The phase of the current ballot.
@@ -82,7 +92,7 @@ enum Stage<C: Change, H> {
         elected_by: NodeSet,
         voted_by: NodeSet,
         /// The register's value before the change.
-        before: Option<C::State>,
+        value_before: Option<C::State>,
         proposal: Proposal<RegisterOf<C, H>>,
     },
 }
@@ -92,7 +102,7 @@ enum Stage<C: Change, H> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Proposal<R> {
     pub(crate) register: R,
-    pub(crate) next: Option<Ballot>,
+    pub(crate) next_ballot: Option<Ballot>,
 }
 
 /// The outcome of phase 2: the acceptors that have voted, and the proposal that they voted for.
@@ -166,7 +176,8 @@ impl<C: Change, H: Lineage<C>> Round<C, H> {
     }
 
     /// Phase 2a: applies the job's change to `current`, the register found in phase 1, and proposes the result. Returns
-    /// true if the job has finished because there is nothing to propose.
+    /// true if the job has finished without a proposal, because the register to remove has a value or the change's
+    /// outcome is unknown.
     pub(crate) fn propose<K: Value>(
         &mut self,
         context: &RoundContext<'_, K>,
@@ -179,40 +190,40 @@ impl<C: Change, H: Lineage<C>> Round<C, H> {
 
         // An unacknowledged earlier attempt may have succeeded, in which case `current` already includes the change.
         let last_own_ballot = current.changed.get(&context.id);
-        let successful_attempt = self.attempts.iter().find(|(ballot, _)| Some(ballot) == last_own_ballot);
-        let (before, register) = match (job, successful_attempt) {
+        let successful_attempt = self.attempts.iter().find(|attempt| Some(&attempt.ballot) == last_own_ballot);
+        let (value_before, register) = match (job, successful_attempt) {
             (Job::Collect(_), _) if current.value.is_some() => {
                 out.emit(Output::Kept(key));
                 return true;
             }
             (Job::Collect(_) | Job::Rewrite, _) => (None, current),
-            (Job::Change(_), Some((_, before))) => (before.clone(), current),
+            (Job::Change(_), Some(attempt)) => (attempt.value_before.clone(), current),
             // An earlier attempt may have succeeded before the register was deleted and removed. Another attempt would
             // then apply the change twice.
             (Job::Change(change), None)
-                if self.attempts.first().is_some_and(|(first_ballot, _)| Some(*first_ballot) < current.since) =>
+                if self.attempts.first().is_some_and(|attempt| Some(attempt.ballot) < current.since) =>
             {
                 out.emit(Output::Unknown { key, change: change.clone() });
                 return true;
             }
             (Job::Change(change), None) => {
-                let before = current.value.clone();
+                let value_before = current.value.clone();
                 let register = current.after(change, context.id, ballot);
-                if register.value != before {
-                    self.attempts.push((ballot, before.clone()));
+                if register.value != value_before {
+                    self.attempts.push(Attempt { ballot, value_before: value_before.clone() });
                 }
-                (before, register)
+                (value_before, register)
             }
         };
 
         // A removal doesn't request the next ballot, because no change may build on a register that is being removed.
-        let next = if job.is_removal() { None } else { Ballot::above(Some(ballot), context.id) };
-        let proposal = Proposal { register: register.clone(), next };
-        self.stage = Stage::Proposing { elected_by, voted_by: NodeSet::EMPTY, before, proposal };
+        let next_ballot = if job.is_removal() { None } else { Ballot::above(Some(ballot), context.id) };
+        let proposal = Proposal { register: register.clone(), next_ballot };
+        self.stage = Stage::Proposing { elected_by, voted_by: NodeSet::EMPTY, value_before, proposal };
 
         let message = match *job {
             Job::Collect(Some(members)) => Message::AcceptEmpty { key, ballot, register, members },
-            _ => Message::Accept { key, ballot, register, next },
+            _ => Message::Accept { key, ballot, register, next: next_ballot },
         };
         out.send(context.quorums.members(), message);
         false
@@ -225,7 +236,7 @@ impl<C: Change, H: Lineage<C>> Round<C, H> {
         from: NodeId,
         out: &mut Effects<K, C, H>,
     ) -> bool {
-        let Stage::Proposing { voted_by, before, proposal, .. } = &mut self.stage else { return false };
+        let Stage::Proposing { voted_by, value_before, proposal, .. } = &mut self.stage else { return false };
         voted_by.insert(from);
 
         let key = context.key.clone();
@@ -241,9 +252,9 @@ impl<C: Change, H: Lineage<C>> Round<C, H> {
             }
             Some(Job::Change(change)) if context.quorums.is_phase2(*voted_by) => {
                 let change = change.clone();
-                let before = before.take();
+                let value_before = value_before.take();
                 let register = proposal.register.clone();
-                out.emit(Output::Changed { key, change, before, register });
+                out.emit(Output::Changed { key, change, before: value_before, register });
                 true
             }
             Some(Job::Rewrite) => context.quorums.is_phase2(*voted_by),
@@ -264,17 +275,18 @@ impl<C: Change, H: Lineage<C>> Round<C, H> {
         out: &mut Effects<K, C, H>,
     ) -> bool {
         if let Stage::Proposing { proposal, .. } = &self.stage
-            && proposal.next == Some(promised)
+            && proposal.next_ballot == Some(promised)
         {
             return false; // the acceptor has already voted and is replying to a duplicate message
         }
 
         self.highest_rival_ballot = self.highest_rival_ballot.max(Some(promised));
         self.refused_by.insert(from);
-        let remaining = context.quorums.members().iter().filter(|node| !self.refused_by.contains(*node)).collect();
+        let remaining_acceptors =
+            context.quorums.members().iter().filter(|node| !self.refused_by.contains(*node)).collect();
         let may_succeed = match self.stage {
-            Stage::Electing { .. } => is_elected(context, remaining),
-            Stage::Proposing { .. } => context.quorums.is_phase2(remaining),
+            Stage::Electing { .. } => is_elected(context, remaining_acceptors),
+            Stage::Proposing { .. } => context.quorums.is_phase2(remaining_acceptors),
         };
         if may_succeed || self.has_retried_early {
             return false;
@@ -312,6 +324,7 @@ impl<C: Change, H: Lineage<C>> Round<C, H> {
         }
 
         self.backoff_exponent = (self.backoff_exponent + 1).min(MAX_BACKOFF_EXPONENT);
+        // The next retry comes after 2, 4, 8 or 16 timeouts.
         self.timeouts_to_skip = (1 << self.backoff_exponent) - 1;
         self.has_retried_early = false;
         self.open_ballot(context, out);
@@ -322,8 +335,8 @@ impl<C: Change, H: Lineage<C>> Round<C, H> {
     /// ballot.
     pub(crate) fn finish_job(&mut self) -> (Option<Job<C>>, Option<BallotResult<C, H>>) {
         let jobs = mem::take(&mut self.jobs);
-        let finished = mem::replace(self, Self { jobs, ..Self::new() });
-        let result = match finished.stage {
+        let finished_round = mem::replace(self, Self { jobs, ..Self::new() });
+        let result = match finished_round.stage {
             Stage::Electing { .. } => None,
             Stage::Proposing { voted_by, proposal, .. } => Some((voted_by, proposal)),
         };

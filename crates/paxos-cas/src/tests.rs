@@ -1,5 +1,7 @@
-//! Tests for properties that scripts can't express: costs, and rules that must hold for every ballot, quorum and set of
-//! acceptors.
+//! Tests for properties that the simulator's scripts can't express: costs, and rules that must hold for every ballot,
+//! quorum and set of acceptors.
+//!
+//! Most tests use the register [`JUDGED`], which is the only one that the invariant checkers observe.
 
 use alloc::{collections::BTreeSet, format, string::ToString, vec, vec::Vec};
 
@@ -79,6 +81,7 @@ fn acceptors_keep_their_promises() {
         })
         .collect();
 
+    // Search depth-first through the acceptor states that these messages can reach.
     let mut visited = BTreeSet::new();
     let mut unexplored = vec![Acceptors::<char, Register>::new()];
     while let Some(before) = unexplored.pop() {
@@ -111,6 +114,7 @@ fn acceptors_keep_their_promises() {
                 assert!(*forgotten <= Some(*ballot), "a register starts above its own ballot: {}", sent.message);
             }
 
+            // Both the log and a checkpoint must restore the same state.
             for record in out.records {
                 from_log.replay(record);
             }
@@ -168,18 +172,20 @@ fn slow_changes_are_retried_with_capped_backoff() {
     }
 
     let mut retries = Vec::new();
-    for timeout in 1..=64 {
+    for timeout_number in 1..=64 {
         out.clear();
         replica.step(crate::Event::Timeout(Timer::Retry), &mut out);
         retries.extend(out.sends.iter().filter_map(|sent| match sent.message {
-            Message::Prepare { key, .. } => Some((key, timeout)),
+            Message::Prepare { key, .. } => Some((key, timeout_number)),
             _ => None,
         }));
     }
 
     // `y` was requested after the timer had been set, so it is always retried one timeout later than `x`.
-    let expected = [1, 3, 7, 15, 31, 47, 63].into_iter().flat_map(|timeout| [('x', timeout), ('y', timeout + 1)]);
-    assert_eq!(retries, expected.collect::<Vec<_>>());
+    let expected_retries = [1, 3, 7, 15, 31, 47, 63]
+        .into_iter()
+        .flat_map(|timeout_number| [('x', timeout_number), ('y', timeout_number + 1)]);
+    assert_eq!(retries, expected_retries.collect::<Vec<_>>());
 }
 
 #[test]
@@ -188,14 +194,14 @@ fn requests_round_trip_through_text() {
         assert_eq!(text.parse::<Request<char, Edit>>().map(|request| request.to_string()), Ok(text.to_string()));
     }
 
-    for invalid in
+    for invalid_text in
         ["", "x", "x buy", "x put", "x put a b", "x swap a", "xy get", "collect", "members", "members n64", "members a"]
     {
-        assert!(invalid.parse::<Request<char, Edit>>().is_err(), "{invalid:?}");
+        assert!(invalid_text.parse::<Request<char, Edit>>().is_err(), "{invalid_text:?}");
     }
 
     let ballot = Ballot { round: 1, node: N1 };
     let refused = Message::<char, Register>::Refused { key: 'x', ballot, promised: ballot, phase: Phase::Decide };
     assert_eq!((refused.phase(), refused.to_string().as_str()), (Phase::Decide, "Refused x b1.1 for b1.1"));
-    assert_eq!(vec![Record::<char, Register>::Members(NodeSet::first(2))][0].to_string(), "Members {n1,n2}");
+    assert_eq!(Record::<char, Register>::Members(NodeSet::first(2)).to_string(), "Members {n1,n2}");
 }

@@ -1,5 +1,5 @@
-//! Golden tests, which run CASPaxos scripts and compare the results with the stored ones. The scripts in `rare` cover
-//! uncommon cases.
+//! Golden tests, which run CASPaxos scripts and compare the results with the stored ones. A script lists the requests,
+//! message deliveries and faults of one simulated run. The scripts in `tests/rare` cover uncommon cases.
 //!
 //! To regenerate the stored results, run `UPDATE_GOLDEN=1 cargo test -p paxos-cas`. Review the diff before you commit
 //! it.
@@ -16,8 +16,8 @@ fn scripts_match_their_golden_output() {
     let new_world = |header: &Header| {
         // The `acceptors` option sets the initial number of acceptors. By default, every node is one.
         let quorums = header.options.get("acceptors").map_or(header.quorums, |count| {
-            Quorums::majority(NodeSet::first(u8::try_from(*count).expect("the number of acceptors is small")))
-                .expect("the acceptors have majorities")
+            let acceptor_count = u8::try_from(*count).expect("the number of acceptors is small");
+            Quorums::majority(NodeSet::first(acceptor_count)).expect("the acceptors have majorities")
         });
         World::new(header.setting(), |id| Replica::<char, Edit, Vec<Edit>>::new(id, quorums))
     };

@@ -1,4 +1,6 @@
 //! The [`Command`] trait that applications implement, and the types that describe conflicts and dependencies.
+//!
+//! A command's ID consists of its *owner*, the node that proposed it, and that owner's sequence number, starting at 1.
 
 mod keys;
 
@@ -36,7 +38,7 @@ pub trait Command: Value {
     fn bytes_of(key: &Self::Key, state: &Self::State) -> usize;
 
     /// Returns two application-defined counters for a key, such as the number of values and their size.
-    /// [`Keys::totals`] sums them over all keys. Both must be 0 for the default state.
+    /// [`Keys::totals`] sums them over all keys. Both must be 0 for the default state. By default, they are always 0.
     fn counts_of(_key: &Self::Key, _state: &Self::State) -> [u64; 2] {
         [0; 2]
     }
@@ -125,6 +127,7 @@ impl Deps {
 
     /// Adds a command, which implicitly adds all earlier commands of its owner.
     pub fn add(&mut self, id: CommandId) {
+        // The entries are sorted by owner, with at most one for each.
         match self.0.binary_search_by_key(&id.owner, |highest| highest.owner) {
             Ok(position) => self.0[position] = self.0[position].max(id),
             Err(position) => self.0.insert(position, id),
@@ -150,9 +153,9 @@ impl Deps {
         }
     }
 
-    /// Iterates over the commands of `owner` that `larger` covers and this set doesn't.
-    pub(crate) fn gap_to(&self, larger: &Self, owner: NodeId) -> impl Iterator<Item = CommandId> + use<> {
-        (self.next_id(owner).number..=larger.of(owner)).map(move |number| CommandId { owner, number })
+    /// Iterates over the commands of `owner` that `other` covers and this set doesn't.
+    pub(crate) fn gap_to(&self, other: &Self, owner: NodeId) -> impl Iterator<Item = CommandId> + use<> {
+        (self.next_id(owner).number..=other.of(owner)).map(move |number| CommandId { owner, number })
     }
 }
 

@@ -1,4 +1,7 @@
 //! The consensus instances of a node, one per command. All of this state can be rebuilt from the node's records.
+//!
+//! A command is identified by its *owner*, the node that proposed it, and a sequence number. A [`Deps`] holds one
+//! number per owner, which stands for all of that owner's commands up to it.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -34,16 +37,20 @@ impl<C: Command> Instance<C> {
 
     /// Returns the records that recreate this instance when they are replayed.
     pub(crate) fn checkpoint(&self, id: CommandId) -> impl Iterator<Item = Record<C>> {
-        let to_seen_record =
-            |(command, first)| Record::Seen { id, command, first, answered: self.replied_deps.clone() };
+        let to_seen_record = |(command, initial_deps)| Record::Seen {
+            id,
+            command,
+            first: initial_deps,
+            answered: self.replied_deps.clone(),
+        };
         let acceptor_records = self.acceptor.checkpoint().into_iter().map(move |record| Record::Of(id, record));
         let commit_record = self.committed.clone().map(|content| Record::Committed(id, content));
         self.proposal.clone().map(to_seen_record).into_iter().chain(acceptor_records).chain(commit_record)
     }
 }
 
-/// Returns the ballot that `owner` uses on the slow path. Round 0 is reserved for the owner, and the node is at least 1
-/// because `Ballot::FAST` uses node 0.
+/// Returns the ballot that `owner` uses on the slow path. It is in round 0, which is reserved for the owner. The
+/// ballot's node is at least 1, so that it differs from `Ballot::FAST`, which uses node 0.
 pub(crate) fn slow_ballot(owner: NodeId) -> Ballot {
     Ballot { round: 0, node: owner.max(NodeId(1)) }
 }
@@ -85,6 +92,7 @@ impl<C: Command> Instances<C> {
         self.open.entry(id).or_insert(Instance::EMPTY)
     }
 
+    /// Returns the highest ballot that this node has promised for an open command.
     pub(crate) fn promised(&self, id: CommandId) -> Option<Ballot> {
         self.open.get(&id)?.acceptor.promised()
     }
@@ -104,13 +112,15 @@ impl<C: Command> Instances<C> {
         self.accesses.insert(id, access);
     }
 
-    /// Returns the number of open commands that `owner` has on `key`.
+    /// Returns the number of open commands that `owner` has on `key`. `None` stands for the commands that read all
+    /// keys.
     pub(crate) fn count_open(&self, key: &Option<C::Key>, owner: NodeId) -> usize {
         self.ids_by_key.get(key).map_or(0, |ids| ids.range(CommandId::upto(owner, u64::MAX)).count())
     }
 
     /// Returns the open commands in `candidates` that conflict with command `id`, whose access is `access`.
     pub(crate) fn conflicts(&self, id: CommandId, access: &Access<C::Key>, candidates: &Deps) -> Vec<CommandId> {
+        // A command on one key can only conflict with the commands on that key and those that read all keys.
         let id_sets: Vec<_> = match access.key() {
             Some(key) => [Some(key.clone()), None].iter().filter_map(|key| self.ids_by_key.get(key)).collect(),
             None => self.ids_by_key.values().collect(),
@@ -126,8 +136,8 @@ impl<C: Command> Instances<C> {
         conflicting
     }
 
-    /// Marks a command as executed and removes it from the open commands. Returns its instance, and its key if the
-    /// command had been indexed.
+    /// Marks a command as executed and removes it from the open commands. Returns its instance and, if the command had
+    /// been indexed, its key in `ids_by_key`. That key is `None` for a command that reads all keys.
     pub(crate) fn close(&mut self, id: CommandId) -> (Option<Instance<C>>, Option<Option<C::Key>>) {
         self.executed.insert(id);
 
@@ -174,6 +184,7 @@ impl ExecutedSet {
         self.prefix.covers(id) || self.after_gap.contains(&id)
     }
 
+    /// Returns the number of executed commands. Numbers start at 1, so each number in `prefix` is also a count.
     pub(crate) fn len(&self) -> u64 {
         self.prefix.iter().fold(self.after_gap.len() as u64, |sum, highest| sum.saturating_add(highest.number))
     }
@@ -182,9 +193,11 @@ impl ExecutedSet {
         if !self.prefix.covers(id) {
             self.after_gap.insert(id);
         }
+        // If this command closes a gap, move the commands that follow it into the prefix.
         self.prefix.extend_while(id.owner, |next| self.after_gap.remove(&next));
     }
 
+    /// Adds the commands of another set, given as its `prefix` and its commands `after_gap`.
     pub(crate) fn merge(&mut self, prefix: &Deps, after_gap: impl Iterator<Item = CommandId>) {
         self.prefix.merge(prefix);
         // The longer prefix may have closed gaps, so insert this set's own commands again as well.

@@ -1,8 +1,9 @@
 //! Egalitarian Paxos: a leaderless protocol that orders only conflicting commands.
 //!
 //! This crate implements EPaxos\* from *Making Democracy Work: Fixing and Simplifying Egalitarian Paxos* (Ryabinin,
-//! Gotsman and Sutra, OPODIS 2025, arXiv 2511.02743). Line numbers refer to Figures 3 and 5 of that paper. EPaxos\*
-//! corrects the recovery procedure of the original EPaxos (Moraru, Andersen and Kaminsky, SOSP 2013).
+//! Gotsman and Sutra, OPODIS 2025, arXiv 2511.02743). The line numbers in this crate's comments refer to the pseudocode
+//! in Figures 3 and 5 of that paper. EPaxos\* corrects the recovery procedure of the original EPaxos (Moraru, Andersen
+//! and Kaminsky, SOSP 2013).
 //!
 //! The node that receives a command is its *owner*. Instead of agreeing on the command's position in a log, the nodes
 //! agree on its *dependencies*: the conflicting commands that may precede it. Each command gets its own instance of
@@ -40,7 +41,7 @@
 //!   - `catch_up.rs` and `snapshot.rs` bring a node up to date after it has missed commands.
 //!   - `short_forms.rs` avoids sending a large command more than once.
 //!   - `past.rs` stops a node that was started from an outdated copy of its data.
-//! - `observed.rs` defines what checkers can observe.
+//! - `observed.rs` describes a replica's actions to the invariant checkers.
 //!
 //! # Example
 //!
@@ -89,7 +90,8 @@
 //!   every request.
 //! - **A late report ends the validation step of recovery immediately** if it contains a vote or comes from the owner.
 //!   The paper waits first.
-//! - **A no-op doesn't conflict with anything.** Instead, a node never forgets that it has seen a command on a key.
+//! - **A no-op doesn't conflict with anything.** To keep recovery safe, a node never forgets that it has seen a command
+//!   on a key, even if that command becomes a no-op.
 //! - **An owner has only one command in flight per key**, or [a few](Replica::pipelining) with pipelining. Without this
 //!   limit, a command could wait forever, as `execution.rs` explains.
 //! - **A snapshot is merged** into the receiver's state, because each may contain commands that the other lacks.

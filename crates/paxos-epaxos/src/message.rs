@@ -1,4 +1,7 @@
 //! The messages, records, timers, requests and outputs of a replica.
+//!
+//! A command's *owner* is the node that proposed it. *Recovery* is how a node finishes a command whose owner may have
+//! failed.
 
 mod display;
 
@@ -17,7 +20,7 @@ pub type Effects<C> = paxos_process::Effects<Message<C>, Record<C>, Timer, Outpu
 /// A message between nodes. The `id` field identifies the command that the message concerns.
 ///
 /// With [`sending_once`](crate::Replica::sending_once), an owner also uses `Waiting`, `PreAcceptOk` and `AcceptOk` as
-/// short forms of `PreAccept`, `Accept` and `Commit`, respectively.
+/// short forms of `PreAccept`, `Accept` and `Commit`, respectively. A short form omits the command itself.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(
@@ -59,14 +62,15 @@ pub enum Message<C: Command> {
     /// Shows that the sender is alive. It has heard of the commands in `known` and has committed all those in
     /// `committed`.
     Heartbeat { known: Deps, committed: Deps },
-    /// Requests the contents of committed commands that the sender has missed.
+    /// Requests the contents of committed commands that the sender has missed. With no IDs, it only announces that the
+    /// sender understands short forms.
     Fetch { ids: Vec<CommandId> },
     /// The reply to `Fetch`.
     Commits { contents: Vec<(CommandId, Content<C>)> },
     /// The sender has executed the command and discarded its content, so the receiver should request a snapshot.
     Gone { id: CommandId },
     /// Requests page `index` of `snapshot`. If that page is unavailable, the reply is the first page of a snapshot that
-    /// includes command `id`.
+    /// includes command `id`. See [`Page`] for how snapshots are numbered.
     FetchPage { id: CommandId, snapshot: u64, index: u32 },
     /// The reply to `FetchPage`.
     Page(Box<Page<C::Key, C::State>>),
@@ -190,6 +194,8 @@ pub enum Timer {
     Suspicion,
 }
 
+/// Takes each timer's length from the configured timeouts. There are no elections, so the election timeout is used to
+/// detect stalled commands.
 impl Timed for Timer {
     fn length(self, Timeouts { heartbeat, election, retry }: &Timeouts) -> RangeInclusive<Duration> {
         match self {

@@ -1,5 +1,5 @@
-//! A small command type for scripts and examples. Its writes append to a string, so the final string reveals the order
-//! in which they were executed.
+//! [`Note`], a small command type for scripts and examples. Its writes append to a string, so the final string reveals
+//! the order in which they were executed.
 
 use alloc::{borrow::ToOwned as _, format, string::String, vec::Vec};
 use core::{fmt, str::FromStr};
@@ -42,6 +42,8 @@ impl Command for Note {
         if let Self::Get(key) = self {
             return keys.get(key).cloned().unwrap_or_default();
         }
+
+        // `GetAll` lists every key with its string, as in `x=ab y=c`.
         keys.range(..).map(|(key, text)| format!("{key}={text}")).collect::<Vec<_>>().join(" ")
     }
 
@@ -64,16 +66,18 @@ impl fmt::Display for Note {
     }
 }
 
+/// Parses the format that `Display` produces.
 impl FromStr for Note {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (key, rest) = text.trim().split_once(' ').unwrap_or_default();
-        let operation = rest.trim_start().split_once(' ').unwrap_or((rest.trim(), ""));
+        let operation_and_argument = rest.trim_start().split_once(' ').unwrap_or((rest.trim(), ""));
 
-        match (key.parse(), operation) {
+        match (key.parse(), operation_and_argument) {
             (Ok(key), ("append", suffix)) if !suffix.is_empty() => Ok(Self::Append(key, suffix.trim().to_owned())),
             (Ok(key), ("get", "")) => Ok(Self::Get(key)),
+            // `all` is longer than one character, so it doesn't parse as a key.
             (Err(_), ("get", "")) if key == "all" => Ok(Self::GetAll),
             _ => Err(format!(
                 "invalid command {text:?}: expected `KEY append TEXT`, `KEY get` or `all get`, where KEY is one \

@@ -1,9 +1,9 @@
-//! Translates a replica's messages and outputs into facts for the invariant checkers, which treat each command ID as a
-//! slot.
+//! Translates a replica's messages and outputs into [`Fact`]s for the invariant checkers, which treat each command ID
+//! as a log slot. It also exposes the replica's [`Memory`]: the promises and votes that must survive a restart.
 //!
-//! A `PreAccept` reply that adds no dependencies counts as a vote in the fast ballot. The owner votes last in that
-//! ballot, and no value is chosen without its vote. Until then, the owner can still take the slow path and recovery can
-//! still choose a no-op.
+//! A `PreAccept` reply that adds no dependencies counts as a vote in the fast ballot. The command's *owner*, the node
+//! that proposed it, votes last in that ballot, and no value is chosen without its vote. Until then, the owner can
+//! still take the slow path and recovery can still choose a no-op.
 
 use alloc::{format, vec, vec::Vec};
 
@@ -13,44 +13,48 @@ use paxos_process::NodeSet;
 use crate::{Command, Content, Deps, Message, Output, Replica, Request, instance::Instance};
 
 impl<C: Command> Replica<C> {
-    /// Like [`Observed::said`], but for a process that wraps this replica and has its own value type. `to_value`
-    /// converts a content to that type.
+    /// Returns the fact that becomes true when this node sends `message`. This is [`Observed::said`] for a process that
+    /// wraps this replica and has its own value type. `to_value` converts a content to that type.
     pub fn said_as<V>(&self, message: &Message<C>, to_value: fn(Content<C>) -> V) -> Option<Fact<V>> {
         let id = message.id()?;
         let ballot = message.ballot().unwrap_or(Ballot::FAST);
         let slot = id.slot();
         let instance = self.instances.open.get(&id);
-        let promised = || Fact::Promised { ballot, from: slot, votes: Vec::new() };
-        let proposed = |content| Fact::Proposed { slot, ballot, value: to_value(content), quorum: NodeSet::EMPTY };
+        let promise_fact = || Fact::Promised { ballot, from: slot, votes: Vec::new() };
+        let proposal_fact = |content| Fact::Proposed { slot, ballot, value: to_value(content), quorum: NodeSet::EMPTY };
 
         match message {
+            // A short form only abbreviates a full message, which the checkers observe instead.
             _ if self.is_short_form(message) => None,
             Message::PreAccept { command, deps, .. } => {
-                Some(Fact::All(vec![promised(), proposed(Content::Command(command.clone(), deps.clone()))]))
+                Some(Fact::All(vec![promise_fact(), proposal_fact(Content::Command(command.clone(), deps.clone()))]))
             }
-            Message::Accept { content, .. } => Some(proposed(content.clone())),
+            Message::Accept { content, .. } => Some(proposal_fact(content.clone())),
+            // A reply that isn't a vote counts as a promise.
             Message::PreAcceptOk { .. } | Message::AcceptOk { .. } => {
                 let vote = instance.and_then(|instance| self.observed_vote(id, instance, to_value));
-                Some(vote.map_or_else(promised, |vote| Fact::Voted { slot, vote }))
+                Some(vote.map_or_else(promise_fact, |vote| Fact::Voted { slot, vote }))
             }
             Message::Commit { content, .. } => Some(commit_facts(id, content, to_value)),
             Message::Recover { .. } => Some(Fact::Opened { ballot }),
-            Message::RecoverOk { .. } => Some(promised()),
+            Message::RecoverOk { .. } => Some(promise_fact()),
             _ => None,
         }
     }
 
-    /// Like [`Observed::memory`], or like [`Observed::memory_of`] if `only_slot` is set, with each content converted by
-    /// `to_value`. Committed commands are left out, because their promises and votes are no longer needed.
+    /// Returns this node's promises and votes, in `only_slot` if it is set and otherwise in all slots. `to_value`
+    /// converts each content. Committed commands are left out, because their promises and votes are no longer needed.
     pub fn memory_as<V>(&self, only_slot: Option<Slot>, to_value: fn(Content<C>) -> V) -> Memory<V> {
         let mut memory = Memory { promised: None, promises: Vec::new(), from: Slot(0), votes: Vec::new() };
         let instances = match only_slot.map(|slot| (slot, CommandId::of(slot))) {
+            // Setting `from` beyond the slot tells the checkers that its value is chosen.
             Some((slot, id)) if self.is_committed(id) => return Memory { from: slot.after(1), ..memory },
             Some((_, id)) => self.instances.open.range(id..=id),
             None => self.instances.open.range(..),
         };
 
         for (id, instance) in instances.filter(|(_, instance)| instance.committed.is_none()) {
+            // Replying to a `PreAccept` counts as a promise for the fast ballot.
             let promised = instance.acceptor.promised().or(instance.replied_deps.as_ref().map(|_| Ballot::FAST));
             memory.promises.extend(promised.map(|ballot| (id.slot(), ballot)));
             memory.votes.extend(self.observed_vote(*id, instance, to_value).map(|vote| (id.slot(), vote)));
@@ -99,10 +103,12 @@ impl<C: Command> Observed for Replica<C> {
     const PROMISES_EACH_SLOT: bool = true;
     const HAS_OWNERS: bool = true;
 
+    /// Returns the fact that becomes true when this node sends `message`.
     fn said(&self, message: &Message<C>) -> Option<Fact<Content<C>>> {
         self.said_as(message, |content| content)
     }
 
+    /// Returns the fact that `output` reports to the application.
     fn told(&self, output: &Output<C>) -> Option<Fact<Content<C>>> {
         match output {
             Output::Committed(id, content) => Some(commit_facts(*id, content, |content| content)),
@@ -114,6 +120,7 @@ impl<C: Command> Observed for Replica<C> {
         }
     }
 
+    /// Returns the value that `request` proposes, without dependencies.
     fn wanted(request: &Request<C>) -> Option<Content<C>> {
         if let Request::Propose(command) = request {
             Some(Content::Command(command.clone(), Deps::default()))
@@ -122,10 +129,12 @@ impl<C: Command> Observed for Replica<C> {
         }
     }
 
+    /// Strips the dependencies from `value`, so that it can be compared with a request.
     fn as_requested(value: &Content<C>) -> Option<Content<C>> {
         Some(Content::Command(value.command()?.clone(), Deps::default()))
     }
 
+    /// Returns the values that can be chosen although no client proposed them.
     fn unasked() -> Vec<Content<C>> {
         vec![Content::Noop]
     }
@@ -135,7 +144,8 @@ impl<C: Command> Observed for Replica<C> {
     }
 
     fn memory_of(&self, first: Slot, last: Slot) -> Memory<Content<C>> {
-        self.memory_as((first == last).then_some(first), |content| content)
+        let only_slot = (first == last).then_some(first);
+        self.memory_as(only_slot, |content| content)
     }
 
     fn phase(message: &Message<C>) -> Phase {

@@ -1,4 +1,7 @@
 //! The [`Replica`] type, which dispatches each event to the rule that handles it and applies records to its state.
+//!
+//! A command's *owner* is the node that proposed it. The *driver* is the code that performs the replica's I/O. Line
+//! numbers refer to the pseudocode in the EPaxos\* paper, which the crate's documentation cites.
 
 mod acceptor;
 mod catch_up;
@@ -49,8 +52,8 @@ pub struct Replica<C: Command> {
     pub(crate) catch_up: CatchUp,
     pub(crate) transfers: SnapshotTransfers<C>,
     pub(crate) short_forms: ShortForms,
-    /// Set if a message has revealed a command of this node that is missing from its records. The node then ignores all
-    /// events.
+    /// Set if a message has revealed a command of this node that is missing from its records, which means that the node
+    /// is running on an outdated copy of its data. The node then ignores all events.
     missing_past: Option<MissingPast>,
 }
 
@@ -133,9 +136,11 @@ impl<C: Command> Replica<C> {
         self.quorums.members().without(self.id)
     }
 
+    /// Dispatches a message from a member to its handler.
     fn on_message(&mut self, from: NodeId, message: Message<C>, out: &mut Effects<C>) {
         match message {
-            // A committed command is final, so its promises and votes no longer matter.
+            // A committed command is final, so its promises and votes no longer matter. Requests get the outcome in
+            // reply, and all other messages about the command are ignored.
             Message::PreAccept { id, .. }
             | Message::Accept { id, .. }
             | Message::Recover { id, .. }
@@ -190,11 +195,11 @@ impl<C: Command> Replica<C> {
         let id = match record {
             Record::Page(page) => return self.apply_page(*page, out),
             Record::Seen { id, .. } | Record::Of(id, _) | Record::Committed(id, _) if self.is_committed(id) => return,
-            Record::Seen { id, command, first, answered } => {
+            Record::Seen { id, command, first: initial_deps, answered: replied_deps } => {
                 self.mark_seen(id, &command);
                 let instance = self.instances.entry(id);
-                instance.proposal = Some((command, first));
-                instance.replied_deps = answered;
+                instance.proposal = Some((command, initial_deps));
+                instance.replied_deps = replied_deps;
                 id
             }
             Record::Of(id, record) => {
@@ -215,6 +220,7 @@ impl<C: Command> Replica<C> {
             }
         };
 
+        // Wake the committed commands that were blocked because this command's key was unknown.
         self.instances.advance_prefixes(id.owner);
         self.execution_queue.notify_keys_known(id.owner, self.instances.indexed_prefix.of(id.owner));
     }
@@ -228,6 +234,7 @@ impl<C: Command> Replica<C> {
         self.instances.index(id, access);
     }
 
+    /// Whether `id` could name a command: its owner is a member, and command numbers start at 1.
     const fn is_valid_id(&self, id: CommandId) -> bool {
         self.quorums.members().contains(id.owner) && id.number > 0
     }
@@ -245,6 +252,7 @@ impl<C: Command> Process for Replica<C> {
             return;
         }
 
+        // The retry timer runs only while there are attempts. It has also stopped if it has just fired.
         let is_retry_timer_idle = self.attempts.is_empty() || matches!(event, Event::Timeout(Timer::Retry));
 
         match event {
@@ -252,8 +260,10 @@ impl<C: Command> Process for Replica<C> {
                 out.set_timer(Timer::Heartbeat);
                 out.set_timer(Timer::Suspicion);
 
-                let unfinished: Vec<_> = self.instances.uncommitted(&self.instances.highest_known, self.id).collect();
-                for id in unfinished {
+                // Recover this node's own commands that were still uncommitted when it stopped.
+                let unfinished_ids: Vec<_> =
+                    self.instances.uncommitted(&self.instances.highest_known, self.id).collect();
+                for id in unfinished_ids {
                     self.start_recovery(id, out);
                 }
             }
@@ -273,6 +283,7 @@ impl<C: Command> Process for Replica<C> {
             }
             Event::Request(Request::Propose(command)) => self.local_commands.enqueue(command),
             Event::Request(Request::Recover(id)) => {
+                // Ignore an ID that skips numbers, because each skipped number would have to be recovered too.
                 if self.is_valid_id(id)
                     && !self.is_committed(id)
                     && id.number <= self.instances.highest_known.next_id(id.owner).number
@@ -302,11 +313,15 @@ impl<C: Command> Process for Replica<C> {
         self.execute_ready(discarded_effects);
     }
 
+    /// Returns a snapshot of the executed commands, followed by the records of the commands that aren't executed yet.
     fn checkpoint(&self) -> Vec<Record<C>> {
-        let pages = self.snapshot_pages(Clone::clone).into_iter().map(|page| Record::Page(page.into()));
-        pages.chain(self.instances.open.iter().flat_map(|(id, instance)| instance.checkpoint(*id))).collect()
+        let page_records = self.snapshot_pages(Clone::clone).into_iter().map(|page| Record::Page(page.into()));
+        let instance_records = self.instances.open.iter().flat_map(|(id, instance)| instance.checkpoint(*id));
+        page_records.chain(instance_records).collect()
     }
 
+    /// Identifies the catch-up data in a message. The ID's second part is 0 for fetched commands and at least 1 for
+    /// snapshot pages, so the two never collide.
     fn bulk(message: &Message<C>) -> Option<BulkId> {
         match message {
             Message::Commits { contents } => contents.first().map(|(id, _)| (id.slot().0, 0)),
@@ -315,6 +330,7 @@ impl<C: Command> Process for Replica<C> {
         }
     }
 
+    /// Tells the driver which timers it may lengthen when links or disks are slow.
     fn wait(&self, timer: Timer) -> Option<Wait> {
         // The retry timer only retransmits and never interrupts anything, so it doesn't need to be lengthened.
         (timer == Timer::Suspicion).then_some(Wait::Contact)
@@ -324,6 +340,7 @@ impl<C: Command> Process for Replica<C> {
         self.quorums.is_majority(nodes)
     }
 
+    /// Summarises what `node` is known to have stored, so that drivers can detect an outdated copy of its data.
     fn past(&self, node: NodeId) -> Past {
         self.past_of(node)
     }

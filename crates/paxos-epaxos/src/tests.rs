@@ -1,5 +1,8 @@
 //! Unit tests that run replicas on an in-memory network and control which messages arrive. `paxos-models` also
 //! model-checks and simulates the replica under all kinds of faults.
+//!
+//! `c4.1` is the fourth command of node 1, which is called its *owner*. A cluster's node IDs start at 1, so node `n` is
+//! at index `n - 1`.
 
 mod options;
 
@@ -87,6 +90,7 @@ fn run_dependency_chain(propose: fn(&mut Replica<Note>, Note, &mut Effects<Note>
     let mut cluster = Cluster::new(3);
     for id in [1, 2].into_iter().cycle().take(100) {
         cluster.with_node(id, |node, out| propose(node, Note::Append('x', "a".into()), out));
+        // Hold back each `PreAccept` until its receiver's turn. Node 3 receives nothing.
         cluster.deliver_if(|_, to, message| to == id || to != 3 && !matches!(message, Message::PreAccept { .. }));
     }
 
@@ -104,7 +108,7 @@ fn execution_stalls_without_a_pipeline_limit() {
 #[test]
 fn execution_progresses_with_one_open_command_per_key() {
     let (committed, executed) =
-        run_dependency_chain(|node, note, out| node.step(Event::Request(Request::Propose(note)), out));
+        run_dependency_chain(|node, command, out| node.step(Event::Request(Request::Propose(command)), out));
     assert!(executed >= 60 && committed <= executed as usize + 2, "{committed} committed, {executed} executed");
 }
 
@@ -142,6 +146,7 @@ fn a_snapshot_takes_effect_only_after_its_last_page() {
     for _ in 0..2 {
         cluster.tick(Timer::Heartbeat, &[1, 3]);
     }
+    // Node 3 has recorded the snapshot as three pages.
     let log = cluster.logs[2].clone();
     assert_eq!((log.len(), cluster.value(3, 'z') == large_value), (3, true));
 
@@ -166,13 +171,17 @@ fn a_long_chain_executes_once_its_first_command_commits() {
     let mut node = new_replica(3, 3);
     let mut out = Effects::new();
     let chain_length = 50_000;
-    let id = |number| CommandId { owner: NodeId(1), number };
+    let command_id = |number| CommandId { owner: NodeId(1), number };
 
+    // Each command depends on the previous one, and the first commit arrives last.
     for number in (2..=chain_length).chain([1]) {
-        let note = if number % 1_000 == 0 { Note::Append('x', "a".into()) } else { Note::Get('x') };
-        let previous = (number > 1).then(|| id(number - 1));
-        let content = crate::Content::Command(note, previous.into_iter().collect());
-        node.step(Event::Receive { from: NodeId(1), message: Message::Commit { id: id(number), content } }, &mut out);
+        let command = if number % 1_000 == 0 { Note::Append('x', "a".into()) } else { Note::Get('x') };
+        let previous = (number > 1).then(|| command_id(number - 1));
+        let content = crate::Content::Command(command, previous.into_iter().collect());
+        node.step(
+            Event::Receive { from: NodeId(1), message: Message::Commit { id: command_id(number), content } },
+            &mut out,
+        );
 
         assert_eq!(node.executed(), if number == 1 { chain_length } else { 0 });
         out.clear();
@@ -183,6 +192,7 @@ fn a_long_chain_executes_once_its_first_command_commits() {
 fn only_the_next_live_node_recovers_a_command() {
     let mut cluster = Cluster::new(5);
     cluster.request(1, "x append a");
+    // Node 1's `PreAccept` arrives, but then nodes 1 and 2 fall silent.
     cluster.deliver_if(|from, _, _| from == 1);
 
     for _ in 0..2 {
@@ -192,6 +202,7 @@ fn only_the_next_live_node_recovers_a_command() {
     }
 
     assert_eq!([3, 4, 5].map(|id| cluster.value(id, 'x')), ["a"; 3]);
+    // Node 5 has promised only one recovery ballot, and it belongs to node 3.
     let promises = cluster.logs[4].iter().map(|record| format!("{record}")).filter(|text| text.contains("Promised"));
     assert_eq!(promises.collect::<Vec<_>>(), ["c1.1 Promised b1.3"]);
 }
@@ -216,6 +227,7 @@ fn assert_progress_while_node_1_cannot_receive(mut cluster: Cluster) {
 fn a_command_is_recovered_if_fetching_it_never_succeeds() {
     let mut cluster = Cluster::new(3);
     cluster.request(1, "x append a");
+    // Node 1 commits its command, but the `Commit` messages are lost.
     cluster.deliver_if(|_, _, message| !matches!(message, Message::Commit { .. }));
     cluster.in_flight.clear();
 

@@ -28,6 +28,7 @@ impl FailureDetector {
         }
     }
 
+    /// Records that a message from `from` has arrived, which clears any suspicion of that node.
     pub(crate) fn heard_from(&mut self, from: NodeId) {
         self.suspected = self.suspected.without(from);
         self.silent_nodes = self.silent_nodes.map(|nodes| nodes.without(from));

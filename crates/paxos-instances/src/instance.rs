@@ -1,4 +1,5 @@
-//! The state of a slot that hasn't been learned yet: the protocol instance that decides it, and its retry timer.
+//! The [`Decision`] trait for protocols that can decide one slot, its implementations for Basic Paxos and Fast Paxos,
+//! and the state of a slot that hasn't been learned yet.
 
 use paxos_messages::{
     Ballot, Observed, Slot,
@@ -18,7 +19,8 @@ pub trait Decision<V: Value>:
         Output = Output<V>,
     > + Clone
 {
-    /// Whether the first ballot depends on particular nodes, in which case [`without`](Self::without) can save time.
+    /// Whether the protocol starts with a fast ballot, which depends on particular nodes. If so, the log watches for
+    /// unresponsive nodes and reports them through [`without`](Self::without).
     const IS_FAST: bool = false;
 
     /// Creates the instance for `slot` on node `id`, in its initial state.
@@ -32,34 +34,40 @@ pub trait Decision<V: Value>:
     fn without(&mut self, _absent: NodeSet, _quorums: &Quorums, _slots_lost: u64) {}
 }
 
-/// When two nodes compete for a slot, the higher ballot wins. A node that has already lost slots therefore starts in a
-/// higher round.
+/// Decides a slot with Basic Paxos. When two nodes compete for a slot, the higher ballot wins, so a node that has
+/// already lost slots starts in a higher round.
 impl<V: Value> Decision<V> for paxos_basic::Replica<V> {
     fn begin(id: NodeId, quorums: Quorums, _: Slot, slots_lost: u64) -> Self {
         let mut replica = Self::new(id, quorums);
         if slots_lost > 0 {
+            // Pretend that this round has already been used, so that the next ballot is higher.
             replica.replay(Record::Round(Ballot { round: slots_lost, node: id }));
         }
         replica
     }
 }
 
-/// The coordinator rotates from slot to slot. This spreads the coordinator's work, and while one node is down, the
-/// others can still resolve collisions in most slots.
+/// Decides a slot with Fast Paxos. The *coordinator*, which resolves collisions in the fast ballot, rotates from slot
+/// to slot. This spreads the coordinator's work, and while one node is down, the others can still resolve collisions in
+/// most slots.
 impl<V: Value> Decision<V> for paxos_fast::Replica<V> {
     const IS_FAST: bool = true;
 
     fn begin(id: NodeId, quorums: Quorums, slot: Slot, _: u64) -> Self {
         let members = quorums.members();
         let coordinator_index = usize::try_from(slot.0 % members.len() as u64).unwrap_or(0);
-        Self::new(id, quorums).coordinated_by(members.iter().nth(coordinator_index).unwrap_or(id))
+        let coordinator = members.iter().nth(coordinator_index).unwrap_or(id);
+        Self::new(id, quorums).coordinated_by(coordinator)
     }
 
+    /// Skips the fast ballot if it depends on an `absent` node.
+    ///
     /// The fast ballot needs a fast quorum, and it needs the coordinator if there is a collision. If either is
     /// unavailable, the slot would stall until a timeout, so the node starts with a ballot of its own, as in Basic
     /// Paxos (*Fast Paxos*, §3.3).
     fn without(&mut self, absent: NodeSet, quorums: &Quorums, slots_lost: u64) {
-        if absent.contains(self.proposer().coordinator()) || !quorums.is_fast(quorums.members().difference(absent)) {
+        let live_nodes = quorums.members().difference(absent);
+        if absent.contains(self.proposer().coordinator()) || !quorums.is_fast(live_nodes) {
             self.replay(Record::Round(Ballot { round: slots_lost, node: self.id() }));
         }
     }

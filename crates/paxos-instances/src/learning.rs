@@ -1,8 +1,8 @@
 //! Learning chosen values, recording them on disk and sending them to other nodes.
 //!
-//! This log uses the same learner as a leader-based log. The learner receives each instance's decision, keeps the
-//! values in slot order and discards those that a snapshot covers. An instance is removed as soon as its slot is
-//! learned, leaving only its value.
+//! This log uses the same learner as a leader-based log. Each slot has its own *instance* of the consensus protocol.
+//! The learner receives each instance's decision, keeps the values in slot order and discards those that a snapshot
+//! covers. An instance is removed as soon as its slot is learned, leaving only its value.
 
 use paxos_learner::multi::Learner;
 use paxos_messages::{
@@ -33,7 +33,7 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         out: &mut Effects<V>,
         action: impl FnOnce(&mut Learner<V>, &mut multi::Effects<V>),
     ) {
-        let learned_before = self.learned();
+        let first_unlearned_before = self.learned();
         let mut effects = multi::Effects::new();
         action(&mut self.learner, &mut effects);
 
@@ -54,8 +54,9 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
                     out.persist(Record::Learned(slot, value));
                     self.recorded_upto = slot.next();
                 }
+                // Any other record is a snapshot chunk. Record the slots that were learned before it first.
                 _ => {
-                    self.record_chosen_below(learned_before, out);
+                    self.record_chosen_below(first_unlearned_before, out);
                     if let Some(record) = Record::from_learner(record) {
                         out.persist(record);
                     }
@@ -63,7 +64,7 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
             }
         }
 
-        if self.learned() > learned_before {
+        if self.learned() > first_unlearned_before {
             self.on_slots_learned(out);
         }
     }
@@ -84,14 +85,14 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
 
     /// Drops the instances of newly learned slots, and completes the reads that were waiting for those slots.
     fn on_slots_learned(&mut self, out: &mut Effects<V>) {
-        let learned = self.learned();
-        self.instances.forget_below(learned);
-        self.next_free_slot = self.next_free_slot.max(learned);
-        self.reads.complete_ready(learned, &self.quorums, out);
+        let first_unlearned = self.learned();
+        self.instances.forget_below(first_unlearned);
+        self.next_free_slot = self.next_free_slot.max(first_unlearned);
+        self.reads.complete_ready(first_unlearned, &self.quorums, out);
 
         // If one of this node's commands is still pending in a learned slot, a snapshot has replaced that slot and the
         // command's outcome is unknown. The node signals this to the application with `Follows` and then `Leads`.
-        let still_pending = self.pending_commands.split_off(&learned);
+        let still_pending = self.pending_commands.split_off(&first_unlearned);
         let unknown_outcomes = core::mem::replace(&mut self.pending_commands, still_pending);
         if !unknown_outcomes.is_empty() {
             out.emit(Output::Follows { leader: None });
@@ -123,8 +124,8 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
     /// Handles a peer's report that it has learned all slots below `upto`.
     ///
     /// If an earlier report already covered slots that this node still hasn't learned, the node has missed their
-    /// messages and fetches the values. Otherwise, the messages may still be in flight. It keeps fetching from the same
-    /// peer unless that peer has probably stopped, because two peers would send the same values.
+    /// messages and fetches the values. Otherwise, the messages may still be in flight. The node keeps fetching from
+    /// the same peer unless that peer has probably stopped, because two peers would send the same values.
     pub(crate) fn on_learned(&mut self, from: NodeId, upto: Slot, out: &mut Effects<V>) {
         let has_missed_slots = self.learned() < self.peer_learned_upto.min(upto);
         self.peer_learned_upto = self.peer_learned_upto.max(upto);
@@ -140,6 +141,7 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         }
     }
 
+    /// Replays a record of the instance for `slot`, which must not have been learned yet.
     pub(crate) fn replay_instance(&mut self, slot: Slot, record: single::Record<Entry<V>>) {
         assert!(self.learned() <= slot, "the log contains a record for {slot} after its value was learned");
         self.instance_or_create(slot, 0).protocol.replay(record);
@@ -155,12 +157,13 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         }
     }
 
+    /// Replays a learned value or a snapshot chunk, and drops the instances of the slots that are now learned.
     pub(crate) fn replay_learner_record(&mut self, record: multi::Record<V>) {
         self.learner.replay(record);
-        let learned = self.learned();
-        self.instances.forget_below(learned);
-        self.next_free_slot = self.next_free_slot.max(learned);
-        self.recorded_upto = learned;
+        let first_unlearned = self.learned();
+        self.instances.forget_below(first_unlearned);
+        self.next_free_slot = self.next_free_slot.max(first_unlearned);
+        self.recorded_upto = first_unlearned;
     }
 }
 

@@ -16,8 +16,9 @@
 //! | two nodes compete for a slot | cannot happen | one wins, and the other proposes again in a later slot |
 //! | a node stops | if it was the leader, the others elect a new one | the others wait for the slots that it started |
 //!
-//! With Fast Paxos, a stopped node may be needed for the fast quorum, or it may be a slot's coordinator. Once a
-//! proposer notices this, it runs both phases in the affected slots until that node responds again.
+//! With Fast Paxos, a stopped node may be needed for the fast quorum, or it may be a slot's *coordinator*, the node
+//! that resolves collisions. Once a proposer notices this, it runs both phases in the affected slots until that node
+//! responds again.
 //!
 //! If a command loses its slot to another value, the node proposes it again in a later slot. It first waits to learn
 //! which value was chosen in the earlier slot, because the command could otherwise be chosen twice.

@@ -15,9 +15,11 @@ use paxos_process::{BulkId, NodeId};
 pub enum Message<V> {
     /// A message of the protocol instance that decides this slot.
     Instance(Slot, single::Message<Entry<V>>),
-    /// The query for a quorum read. It asks the receiver which slots it has received messages for.
+    /// The query for a quorum read, in which a node finds out from a quorum how much of the log it must learn before it
+    /// can read. It asks the receiver which slots it has received messages for.
     Ask {
-        /// The sender's incarnation number, which keeps replies to queries from before a restart from being counted.
+        /// The sender's incarnation number, which distinguishes its runs. It keeps replies to queries from before a
+        /// restart from being counted.
         life: u64,
         /// The sequence number of this query within the incarnation.
         question: u64,
@@ -41,9 +43,9 @@ pub enum Message<V> {
     Fetch {
         /// The first slot that the sender has not learned.
         from: Slot,
-        /// The slot of a snapshot that the sender has partly received, and the number of bytes received so far, so that
-        /// the transfer can resume there. If the byte count is 0, the slot is instead the first one whose value the
-        /// sender already has.
+        /// What the sender already has, as `(slot, bytes)`. If `bytes` is above 0, the sender has received that much of
+        /// the snapshot that ends at `slot`, and the transfer can resume there. If it is 0, `slot` is instead the first
+        /// slot whose value the sender already has.
         partial: Option<(Slot, u64)>,
     },
     /// One chunk of a snapshot. The complete snapshot replaces all slots below its `upto`.
@@ -62,8 +64,8 @@ impl<V> Message<V> {
         }
     }
 
-    /// Identifies the bulk data in this message, if it carries a chosen value or a snapshot chunk. See
-    /// [`Process::bulk`](paxos_process::Process::bulk).
+    /// Identifies the *bulk* data in this message, if it carries a chosen value or a snapshot chunk. Other messages may
+    /// overtake bulk data: see [`Process::bulk`](paxos_process::Process::bulk).
     pub const fn bulk(&self) -> Option<BulkId> {
         match self {
             Self::Instance(slot, single::Message::Learn { .. }) => Some((slot.0, 0)),
@@ -77,7 +79,7 @@ impl<V> Message<V> {
     pub(crate) fn from_learner(message: multi::Message<V>) -> Option<Self> {
         match message {
             multi::Message::Learn { slot, value } => Some(Self::Instance(slot, single::Message::Learn { value })),
-            multi::Message::Fetch { from, partial } => Some(Self::Fetch { from, partial }),
+            multi::Message::Fetch { from: first_slot, partial } => Some(Self::Fetch { from: first_slot, partial }),
             multi::Message::Snapshot(part) => Some(Self::Snapshot(part)),
             _ => None,
         }

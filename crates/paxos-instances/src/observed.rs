@@ -1,5 +1,5 @@
-//! Translates a replica's messages and outputs into facts for the invariant checkers, labelling each fact with the slot
-//! of its instance.
+//! Translates a replica's messages and outputs into [`Fact`]s for the invariant checkers. Each slot has its own
+//! instance of a single-decree protocol, so this file labels the instance's facts with that slot.
 
 use alloc::{vec, vec::Vec};
 
@@ -27,27 +27,33 @@ impl<V: Value, D: Decision<Entry<V>>> Observed for Replica<D, V> {
 
     const PROMISES_EACH_SLOT: bool = true;
 
+    /// Returns the fact that becomes true when this node sends `message`.
     fn said(&self, message: &Message<V>) -> Option<Fact<Entry<V>>> {
         let Message::Instance(slot, message) = message else { return None };
         self.instances.get(*slot)?.protocol.said(message).map(|fact| with_slot(*slot, fact))
     }
 
+    /// Returns the fact that `output` reports to the application.
     fn told(&self, output: &Output<V>) -> Option<Fact<Entry<V>>> {
         output.fact()
     }
 
+    /// Returns the value that `request` proposes, if any.
     fn wanted(request: &Request<V>) -> Option<Entry<V>> {
         request.wanted()
     }
 
+    /// Returns the ID of the read that `request` starts, if any.
     fn read(request: &Request<V>) -> Option<u64> {
         request.read()
     }
 
+    /// Returns the values that can be chosen although no client proposed them.
     fn unasked() -> Vec<Entry<V>> {
         vec![Entry::Noop]
     }
 
+    /// Returns the promises and votes in all unlearned slots.
     fn memory(&self) -> Memory<Entry<V>> {
         self.collect_memory(self.instances.iter())
     }

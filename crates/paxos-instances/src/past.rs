@@ -1,4 +1,5 @@
-//! Detects that a node was started from an outdated copy of its data. See [`Past`] for the general mechanism.
+//! Summarises what a node has stored as a [`Past`]. Nodes compare these summaries to detect one that was started from
+//! an outdated copy of its data.
 //!
 //! Each slot has its own ballots, which are forgotten once the slot is learned. A node's past therefore consists only
 //! of the highest slot for which it has stored anything.
@@ -15,6 +16,7 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
             return past_ending_at(self.next_free_slot);
         }
 
+        // Find the highest slot whose instance has evidence that `node` stored something.
         let last_instance = self.instances.iter().rfind(|(_, instance)| instance.protocol.past(node) != Past::NONE);
         last_instance.map_or(Past::NONE, |(slot, _)| past_ending_at(slot.after(1)))
     }
@@ -37,5 +39,6 @@ impl<V> Message<V> {
 
 /// Returns the past of a node whose stored state ends just before slot `end`.
 const fn past_ending_at(end: Slot) -> Past {
+    // The slots don't share a ballot, which `Past` expresses as round 0 with no owner.
     Past::voted(0, None, end.0)
 }

@@ -1,4 +1,5 @@
-//! Picks a slot for each command, retries stalled instances, and fills the holes that other nodes leave in the log.
+//! Picks a slot for each command, retries stalled slots, and fills the holes that other nodes leave in the log. Each
+//! slot is decided by its own *instance* of a single-decree protocol.
 
 use alloc::vec::Vec;
 
@@ -6,7 +7,7 @@ use paxos_learner::multi::PAGE;
 use paxos_messages::{Slot, multi::Entry, single};
 use paxos_process::Value;
 
-use crate::{Decision, Effects, Message, Record, Replica, instance::Instance};
+use crate::{Decision, Effects, Message, Record, Replica, instance::Instance, replica::PendingCommand};
 
 impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
     /// Proposes a command in the first slot that this node believes to be free. Other nodes may propose in the same
@@ -17,6 +18,7 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         let quorums = self.quorums;
         let instance = self.instance_or_create(slot, slots_lost);
         if !suspected.is_empty() {
+            // Let the instance skip a fast ballot that would need a suspected node.
             instance.protocol.without(suspected, &quorums, slots_lost);
         }
 
@@ -24,7 +26,7 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
             self.detector.expect_replies(self.others(), out);
         }
 
-        self.pending_commands.insert(slot, (command.clone(), slots_lost));
+        self.pending_commands.insert(slot, PendingCommand { command: command.clone(), slots_lost });
         self.step_instance(slot, single::Event::Request(single::Request::Propose(Entry::Command(command))), out);
     }
 
@@ -36,21 +38,23 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
     fn on_chosen(&mut self, slot: Slot, value: Entry<V>, out: &mut Effects<V>) {
         let pending = self.pending_commands.remove(&slot);
         let losing_command =
-            pending.filter(|(command, _)| !matches!(&value, Entry::Command(winner) if winner == command));
+            pending.filter(|pending| !matches!(&value, Entry::Command(winner) if *winner == pending.command));
 
         self.with_learner(out, |learner, out| learner.learn_chosen(slot, value, out));
-        if let Some((command, slots_lost)) = losing_command {
+        if let Some(PendingCommand { command, slots_lost }) = losing_command {
             self.propose(command, slots_lost + 1, out);
         }
     }
 
-    /// Returns the instance for `slot`, creating it if necessary.
+    /// Returns the instance for `slot`, creating it if necessary, and marks the slot as in use. `slots_lost` only
+    /// matters for a new instance: see [`Decision::begin`].
     pub(crate) fn instance_or_create(&mut self, slot: Slot, slots_lost: u64) -> &mut Instance<D> {
         self.next_free_slot = self.next_free_slot.max(slot.next());
         self.instances.get_or_insert_with(slot, || Instance::new(D::begin(self.id, self.quorums, slot, slots_lost)))
     }
 
-    /// Passes an event to the instance for `slot`, and tags the resulting messages and records with that slot.
+    /// Passes an event to the instance for `slot`, tags the resulting messages and records with that slot, and handles
+    /// the decision if the instance reaches one.
     pub(crate) fn step_instance(&mut self, slot: Slot, event: single::Event<Entry<V>>, out: &mut Effects<V>) {
         if slot >= Slot::END {
             return; // no value can be chosen in this slot
@@ -87,19 +91,19 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
     /// those slots would make every node send it every value. However, all the nodes that have learned them may have
     /// stopped, so this node falls back to the protocol after several timeouts without progress.
     pub(crate) fn check_progress(&mut self) -> Slot {
-        let learned = self.learned();
+        let first_unlearned = self.learned();
         let progress = self.learner.progress();
         let is_stalled = core::mem::replace(&mut self.last_progress, progress) == progress;
-        self.timeouts_without_progress = if is_stalled && learned < self.peer_learned_upto {
+        self.timeouts_without_progress = if is_stalled && first_unlearned < self.peer_learned_upto {
             self.timeouts_without_progress.saturating_add(1)
         } else {
             0
         };
 
         if self.timeouts_without_progress < MAX_TIMEOUTS_WITHOUT_PROGRESS {
-            learned.max(self.peer_learned_upto)
+            first_unlearned.max(self.peer_learned_upto)
         } else {
-            learned
+            first_unlearned
         }
     }
 
@@ -113,11 +117,12 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
     }
 
     /// Proposes a no-op in the unfinished slots if this node has learned nothing since the last timeout, because the
-    /// nodes that started them may have stopped. Each slot ends up with either the no-op or a value that may already
-    /// have been chosen there.
+    /// nodes that started them may have stopped. It handles at most [`PAGE`] slots per call. Each slot ends up with
+    /// either the no-op or a value that may already have been chosen there.
     pub(crate) fn fill_holes(&mut self, first_undecided: Slot, out: &mut Effects<V>) {
-        let learned = self.learned();
-        if self.learned_at_last_timeout.replace(learned) == Some(learned) {
+        let first_unlearned = self.learned();
+        let is_stalled = self.learned_at_last_timeout.replace(first_unlearned) == Some(first_unlearned);
+        if is_stalled {
             let end = self.next_free_slot.0.min(first_undecided.0.saturating_add(PAGE));
             for slot in (first_undecided.0..end).map(Slot) {
                 self.step_instance(slot, single::Event::Request(single::Request::Propose(Entry::Noop)), out);

@@ -54,6 +54,7 @@ impl Reads {
         members: NodeSet,
         out: &mut Effects<V>,
     ) {
+        // The first query since startup begins a new incarnation.
         if self.query_count == 0 {
             self.incarnation += 1;
             out.persist(Record::Life(self.incarnation));
@@ -66,7 +67,8 @@ impl Reads {
 
     /// Records a peer's reply, unless it belongs to an earlier incarnation or to a finished read.
     pub(crate) fn on_reply(&mut self, from: NodeId, (incarnation, query): (u64, u64), upto: Slot) {
-        let matching_read = self.pending.iter_mut().find(|read| (incarnation, query) == (self.incarnation, read.query));
+        let is_current_incarnation = incarnation == self.incarnation;
+        let matching_read = self.pending.iter_mut().find(|read| is_current_incarnation && read.query == query);
         if let Some(read) = matching_read {
             read.replied.insert(from);
             read.upto = read.upto.max(upto);
@@ -74,10 +76,9 @@ impl Reads {
     }
 
     /// Reports `Readable` for each read that a quorum has replied to, once this node has learned all of its slots.
-    /// `learned` is the first slot that this node hasn't learned.
-    pub(crate) fn complete_ready<V>(&mut self, learned: Slot, quorums: &Quorums, out: &mut Effects<V>) {
+    pub(crate) fn complete_ready<V>(&mut self, first_unlearned: Slot, quorums: &Quorums, out: &mut Effects<V>) {
         self.pending.retain(|read| {
-            let is_readable = read.upto <= learned && quorums.is_phase1(read.replied);
+            let is_readable = read.upto <= first_unlearned && quorums.is_phase1(read.replied);
             if is_readable {
                 out.emit(Output::Readable(read.id));
             }
@@ -92,6 +93,7 @@ impl Reads {
         }
     }
 
+    /// Sends an `Ask`. It waits for a sync, so that the incarnation number is durable first.
     fn send_query<V>(&self, query: u64, recipients: NodeSet, out: &mut Effects<V>) {
         if !recipients.is_empty() {
             out.send_after_sync(recipients, Message::Ask { life: self.incarnation, question: query });
@@ -99,9 +101,9 @@ impl Reads {
     }
 
     /// Restores the incarnation number from a `Life` record.
-    pub(crate) fn replay_incarnation(&mut self, life: u64) {
-        assert!(self.incarnation < life, "life {life} is recorded after life {}", self.incarnation);
-        self.incarnation = life;
+    pub(crate) fn replay_incarnation(&mut self, incarnation: u64) {
+        assert!(self.incarnation < incarnation, "life {incarnation} is recorded after life {}", self.incarnation);
+        self.incarnation = incarnation;
     }
 
     /// Returns the latest incarnation in which this node has sent a query, if there is one.

@@ -32,9 +32,8 @@ pub struct Replica<D, V> {
     pub(crate) instances: Slots<Instance<D>>,
     /// The slot after the highest one that this node knows to be in use. Its next command is proposed there.
     pub(crate) next_free_slot: Slot,
-    /// This node's undecided commands by slot, each with the number of slots that it has already lost to other
-    /// commands.
-    pub(crate) pending_commands: BTreeMap<Slot, (V, u64)>,
+    /// This node's undecided commands, by the slot in which each is currently proposed.
+    pub(crate) pending_commands: BTreeMap<Slot, PendingCommand<V>>,
     /// The first unlearned slot as of the last timeout, or as of startup before the first timeout. It starts as `None`
     /// if the node has no unfinished slots.
     pub(crate) learned_at_last_timeout: Option<Slot>,
@@ -51,6 +50,14 @@ pub struct Replica<D, V> {
     pub(crate) recorded_upto: Slot,
     pub(crate) reads: Reads,
     pub(crate) detector: FailureDetector,
+}
+
+/// A command that this node has proposed in a slot that isn't decided yet.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct PendingCommand<V> {
+    pub(crate) command: V,
+    /// The number of slots that the command has already lost to other commands.
+    pub(crate) slots_lost: u64,
 }
 
 impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
@@ -117,21 +124,26 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
                     matches!(message, single::Message::Learn { .. }) && self.fetch_source == Some(from);
                 self.step_instance(slot, single::Event::Receive { from, message }, out);
                 if is_fetch_reply {
+                    // Request the next batch of missing values, or end the transfer if there are none.
                     self.with_learner(out, |learner, out| learner.turn_page(from, out));
                 }
             }
-            Message::Ask { life, question } => {
-                out.send(NodeSet::only(from), Message::Heard { life, question, upto: self.next_free_slot });
+            // The two messages of a quorum read: the query and its reply.
+            Message::Ask { life: incarnation, question: query } => {
+                out.send(
+                    NodeSet::only(from),
+                    Message::Heard { life: incarnation, question: query, upto: self.next_free_slot },
+                );
             }
-            Message::Heard { life, question, upto } => {
+            Message::Heard { life: incarnation, question: query, upto } => {
                 // The nodes that started these slots may have stopped, in which case this node has to fill them.
                 self.next_free_slot = self.next_free_slot.max(upto);
-                self.reads.on_reply(from, (life, question), upto);
+                self.reads.on_reply(from, (incarnation, query), upto);
                 self.reads.complete_ready(self.learned(), &self.quorums, out);
             }
             Message::Learned { upto } => self.on_learned(from, upto, out),
-            Message::Fetch { from: slot, partial } => {
-                let message = multi::Message::Fetch { from: slot, partial };
+            Message::Fetch { from: first_slot, partial } => {
+                let message = multi::Message::Fetch { from: first_slot, partial };
                 self.with_learner(out, |learner, out| learner.step(multi::Event::Receive { from, message }, out));
             }
             Message::Snapshot(part) => {
@@ -189,6 +201,8 @@ impl<V: Value, D: Decision<Entry<V>>> Process for Replica<D, V> {
     type Request = Request<V>;
     type Output = Output<V>;
 
+    /// Handles one event.
+    ///
     /// # Panics
     ///
     /// Panics if a member reports a value that differs from the one learned for that slot, which violates `Agreement`.
@@ -198,6 +212,7 @@ impl<V: Value, D: Decision<Entry<V>>> Process for Replica<D, V> {
         match event {
             Event::Start => {
                 out.set_timer(Timer::Election);
+                // Redeliver the stored snapshot and values to the application.
                 self.with_learner(out, |learner, out| learner.tell(out));
                 self.report_leads(out);
                 // Slots left unfinished before a restart have waited long enough, so the first timeout fills them.
@@ -220,6 +235,8 @@ impl<V: Value, D: Decision<Entry<V>>> Process for Replica<D, V> {
         }
     }
 
+    /// Restores the state from one record after a restart.
+    ///
     /// # Panics
     ///
     /// Panics if this process could not have written the records.
@@ -229,7 +246,7 @@ impl<V: Value, D: Decision<Entry<V>>> Process for Replica<D, V> {
             Record::Chosen(upto) => self.replay_chosen(upto),
             Record::Learned(slot, value) => self.replay_learner_record(multi::Record::Learned(slot, value)),
             Record::Snapshot(part) => self.replay_learner_record(multi::Record::Snapshot(part)),
-            Record::Life(life) => self.reads.replay_incarnation(life),
+            Record::Life(incarnation) => self.reads.replay_incarnation(incarnation),
         }
     }
 
@@ -246,6 +263,7 @@ impl<V: Value, D: Decision<Entry<V>>> Process for Replica<D, V> {
         message.bulk()
     }
 
+    /// Summarises what `node` is known to have stored, so that an outdated copy of its data can be detected.
     fn past(&self, node: NodeId) -> Past {
         self.past_of(node)
     }

@@ -18,6 +18,7 @@ fn quorums() -> Quorums {
     Quorums::majority(NodeSet::first(3)).unwrap()
 }
 
+/// Creates n1 of a three-node cluster. It may have two commands in progress.
 fn new_replica() -> OfBasic<char> {
     Replica::new(OWN_ID, quorums(), Options { window: 2, retain: 0 })
 }
@@ -37,7 +38,7 @@ fn learn_message(value: char) -> single::Message<Entry<char>> {
     single::Message::Learn { value: Entry::Command(value) }
 }
 
-/// Returns messages of every type, using two ballots and two values.
+/// Returns single-decree messages of every type, using two ballots and two values.
 fn sample_messages() -> Vec<single::Message<Entry<char>>> {
     let ballots = [1, 2].map(|node| Ballot { round: 1, node: NodeId(node) });
     let mut messages = vec![learn_message('a')];
@@ -62,12 +63,12 @@ fn sample_messages() -> Vec<single::Message<Entry<char>>> {
 fn each_slot_is_decided_independently() {
     // Learn values from votes only. A `Learn` with a different value would mean that some node had broken a promise.
     let samples = sample_messages().into_iter().filter(|sample| *sample != learn_message('a'));
-    let events: Vec<_> = samples.flat_map(|sample| [(0, sample.clone()), (1, sample)]).collect();
+    let slot_messages: Vec<_> = samples.flat_map(|sample| [(0, sample.clone()), (1, sample)]).collect();
     let new_standalone = || paxos_basic::Replica::<Entry<char>>::new(OWN_ID, quorums());
 
-    for first in &events {
-        for second in &events {
-            for third in &events {
+    for first in &slot_messages {
+        for second in &slot_messages {
+            for third in &slot_messages {
                 let mut replica = new_replica();
                 let mut standalone_replicas = [new_standalone(), new_standalone()];
                 for (from, (slot, sample)) in [(2, first), (3, second), (3, third)] {
@@ -81,8 +82,9 @@ fn each_slot_is_decided_independently() {
                     }
 
                     let slot = Slot(*slot as u64);
-                    let with_slot = |sent: Vec<Outgoing<_>>| -> Vec<_> {
-                        sent.into_iter()
+                    let with_slot = |messages: Vec<Outgoing<_>>| -> Vec<_> {
+                        messages
+                            .into_iter()
                             .map(|Outgoing { to, message }| Outgoing { to, message: Message::Instance(slot, message) })
                             .collect()
                     };
@@ -130,6 +132,7 @@ fn an_instance_is_retried_after_a_full_timeout() {
     };
 
     assert_eq!(prepared_slots(step(&mut replica, Event::Timeout(Timer::Election))), []);
+    // The second timeout retries this node's command in slot 2 and fills the hole in slot 0.
     assert_eq!(prepared_slots(step(&mut replica, Event::Timeout(Timer::Election))), [Slot(2), Slot(0)]);
 }
 
@@ -139,6 +142,7 @@ fn a_read_fills_the_slots_that_it_waits_for() {
     let mut replica = new_replica();
     step(&mut replica, Event::Request(Request::Read(1)));
 
+    // n2 replies to the read's query that slot 0 is in use.
     let message = Message::Heard { life: 1, question: 1, upto: Slot(1) };
     assert!(step(&mut replica, Event::Receive { from: NodeId(2), message }).outputs.is_empty(), "slot 0 may be chosen");
 
@@ -154,13 +158,14 @@ fn a_read_fills_the_slots_that_it_waits_for() {
 /// coordinates.
 #[test]
 fn a_proposer_skips_the_fast_ballot_if_it_needs_a_suspected_node() {
-    for (nodes, expected) in [(3, [false; 5]), (5, [false, true, true, true, true])] {
-        let quorums = Quorums::fast(NodeSet::first(nodes)).unwrap();
+    for (node_count, expected_fast_ballots) in [(3, [false; 5]), (5, [false, true, true, true, true])] {
+        let quorums = Quorums::fast(NodeSet::first(node_count)).unwrap();
         let mut replica = OfFast::<char>::new(OWN_ID, quorums, Options::default());
         let proposes_in_fast_ballot = |replica: &mut OfFast<char>| {
             let mut out = Effects::new();
             replica.step(Event::Request(Request::Propose('a')), &mut out);
             assert_eq!(out.sends.len() + out.sends_after_sync.len(), 1, "an `Accept` or a `Prepare`");
+            // A fast `Accept` is sent immediately, whereas a `Prepare` waits for a sync.
             out.sends_after_sync.is_empty()
         };
         let receive_heartbeat = |replica: &mut OfFast<char>, from| {
@@ -171,14 +176,14 @@ fn a_proposer_skips_the_fast_ballot_if_it_needs_a_suspected_node() {
         assert!(proposes_in_fast_ballot(&mut replica));
 
         // Every peer except n2 sends a message before the timeout.
-        for from in 3..=nodes {
+        for from in 3..=node_count {
             receive_heartbeat(&mut replica, from);
         }
         replica.step(Event::Timeout(Timer::Suspicion), &mut Effects::new());
         assert_eq!(
             [0; 5].map(|_| proposes_in_fast_ballot(&mut replica)),
-            expected,
-            "slots 1 to 5 of {nodes} nodes, without n2"
+            expected_fast_ballots,
+            "slots 1 to 5 of {node_count} nodes, without n2"
         );
 
         receive_heartbeat(&mut replica, 2);

@@ -1,4 +1,5 @@
-//! Golden tests that replay the scripts in `tests/scripts` and compare them with their stored results.
+//! Golden tests that replay the scripts in `tests/scripts` and compare them with their stored results. A script lists
+//! the requests, message deliveries and faults of one simulated run.
 //!
 //! Run `UPDATE_GOLDEN=1 cargo test -p paxos-instances` to regenerate the results, and review the diff before committing
 //! it.
@@ -21,8 +22,9 @@ fn check_scripts<D: Decision<Entry<String>> + Eq + Hash>(directory: &str) -> usi
 
 #[test]
 fn scripts_match_their_golden_output() {
-    let count = [check_scripts::<paxos_basic::Replica<_>>("basic"), check_scripts::<paxos_fast::Replica<_>>("fast")];
-    assert!(count[0] >= 7 && count[1] >= 2, "scripts are missing: {count:?}");
+    let script_counts =
+        [check_scripts::<paxos_basic::Replica<_>>("basic"), check_scripts::<paxos_fast::Replica<_>>("fast")];
+    assert!(script_counts[0] >= 7 && script_counts[1] >= 2, "scripts are missing: {script_counts:?}");
 }
 
 /// Scripts select messages by their text, so this format matters.

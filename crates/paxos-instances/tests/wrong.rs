@@ -1,5 +1,5 @@
-//! Tests with deliberately broken nodes. Each bug omits a rule that is easy to forget, and a script shows the
-//! consequences.
+//! Tests with deliberately broken nodes. Each bug omits a rule that is easy to forget, and a script (a fixed schedule
+//! of events for the simulator) shows the consequences.
 
 use std::{fs, path::Path};
 
@@ -43,14 +43,18 @@ impl Process for BuggyReplica {
 
     fn step(&mut self, event: Event<String>, out: &mut Effects<String>) {
         let is_timeout = matches!(event, Event::Timeout(_));
+        // Remember each proposed command, and inject the read bug before the replica sees the request.
         match (&event, self.bug) {
             (Event::Request(Request::Propose(command)), _) => self.last_command = Some(command.clone()),
-            (Event::Request(Request::Read(read)), Bug::ReadsWithoutQuorum) => return out.emit(Output::Readable(*read)),
+            (Event::Request(Request::Read(read_id)), Bug::ReadsWithoutQuorum) => {
+                return out.emit(Output::Readable(*read_id));
+            }
             _ => {}
         }
 
         self.replica.step(event, out);
 
+        // The other two bugs take effect at a timeout.
         match (self.bug, self.last_command.take_if(|_| is_timeout)) {
             (Bug::ProposesInTwoSlots, Some(command)) => {
                 self.replica.step(Event::Request(Request::Propose(command)), out);
@@ -114,13 +118,18 @@ fn a_command_in_two_slots_can_be_chosen_twice() {
 
 #[test]
 fn filling_a_slot_without_phase_1_breaks_agreement() {
-    assert_eq!(run_script("vote_in_a_hole.script", Bug::None).0, []);
+    let (violated, _) = run_script("vote_in_a_hole.script", Bug::None);
+    assert_eq!(violated, []);
+
     let (violated, _) = run_script("vote_in_a_hole.script", Bug::FillsWithoutPhase1);
     assert!(violated.contains(&Invariant::Agreement), "{violated:?}");
 }
 
 #[test]
 fn a_read_without_a_quorum_can_be_stale() {
-    assert_eq!(run_script("read.script", Bug::None).0, []);
-    assert_eq!(run_script("read.script", Bug::ReadsWithoutQuorum).0, [Invariant::FreshReads]);
+    let (violated, _) = run_script("read.script", Bug::None);
+    assert_eq!(violated, []);
+
+    let (violated, _) = run_script("read.script", Bug::ReadsWithoutQuorum);
+    assert_eq!(violated, [Invariant::FreshReads]);
 }

@@ -6,12 +6,12 @@ use paxos_messages::multi::Request;
 use paxos_process::{EffectsOf, Event, EventOf, Process};
 
 /// Handles several events like [`Process::step_all`], but batches commands: each run of two or more consecutive
-/// commands is passed to `propose` in a single call.
+/// commands is passed to `propose_batch` in a single call.
 pub fn step_together<P: Process<Request = Request<V>>, V>(
     process: &mut P,
     events: impl IntoIterator<Item = EventOf<P>>,
     out: &mut EffectsOf<P>,
-    propose: impl Fn(&mut P, Vec<V>, &mut EffectsOf<P>),
+    propose_batch: impl Fn(&mut P, Vec<V>, &mut EffectsOf<P>),
 ) {
     let mut events = events.into_iter();
     if matches!(events.size_hint(), (_, Some(0 | 1))) {
@@ -28,7 +28,8 @@ pub fn step_together<P: Process<Request = Request<V>>, V>(
         if let Some(Event::Request(Request::Propose(command))) = event {
             if commands.is_empty() {
                 // The remaining events are usually commands too. Reserving space avoids copying them as the list grows.
-                commands.reserve(events.size_hint().0.saturating_add(1));
+                let (min_remaining_events, _) = events.size_hint();
+                commands.reserve(min_remaining_events.saturating_add(1));
             }
             commands.push(command);
             continue;
@@ -41,7 +42,7 @@ pub fn step_together<P: Process<Request = Request<V>>, V>(
                 let command = commands.remove(0);
                 process.step(Event::Request(Request::Propose(command)), out);
             }
-            _ => propose(process, core::mem::take(&mut commands), out),
+            _ => propose_batch(process, core::mem::take(&mut commands), out),
         }
 
         let Some(event) = event else { return };

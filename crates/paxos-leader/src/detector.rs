@@ -4,14 +4,18 @@
 //! [`may_vote`](Detector::may_vote). A node that wants to lead always needs promises or votes from a quorum, and
 //! acceptors honour the promises and votes they have given. A wrong belief about the leader therefore costs time but
 //! never changes a chosen value. Two nodes can both believe that they lead, and one of them finds out when its
-//! proposals are refused. (Mutant M13 in `paxos-mutants` is a leader that relies on the detector instead of promises.)
+//! proposals are refused. (M13 in `paxos-mutants` is a deliberately broken leader that relies on the detector instead
+//! of promises.)
+//!
+//! A follower restarts two timers whenever it hears from its leader. `Suspicion` fires after the minimum election
+//! timeout and makes the node *willing* to help elect another leader. `Election` makes it look for a new leader itself.
 //!
 //! In a network that loses and delays messages, no detector can be both complete and accurate (Chandra and Toueg, 1996;
 //! Fischer, Lynch and Paterson, 1985). This one keeps a working leader and replaces a leader that can't make progress.
 //! It also handles two of the three kinds of partial connectivity, in which the nodes are running but some links
 //! between them are broken (OmniPaxos, EuroSys 2023, §2):
 //!
-//! - A node that stops hearing from the leader checks with the others before it starts an election (`Probe` in
+//! - A node that stops hearing from the leader *probes* the others before it starts an election (`Probe` in
 //!   Multi-Paxos, `PreVote` in Raft). Nodes that still hear from the leader don't reply. As a result, one broken link
 //!   doesn't depose a leader, and leadership doesn't move back and forth along a chain of nodes (*chained*).
 //! - A leader steps down if it hasn't heard from a quorum for a while. Its heartbeats then stop, so its followers
@@ -44,8 +48,8 @@ pub struct Detector {
     alive: NodeSet,
     /// Whether the cluster's leaders use leases, in which case this node must wait before voting for another node.
     leased: bool,
-    /// With leases, true from startup until the minimum election timeout has elapsed, because the node may have replied
-    /// to a leader before it restarted.
+    /// Whether this node has only just started. With leases, this is true from startup until the minimum election
+    /// timeout has elapsed, because the node may have replied to a leader before it restarted.
     started: bool,
     /// With leases, the other nodes that this node has followed since `Suspicion` last fired. Any of them may hold a
     /// lease that relies on this node. Remembering only the latest isn't enough: a node that has missed a membership
@@ -61,7 +65,7 @@ pub struct Detector {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct ProbesAtStart(bool);
 
-/// Adds nothing to the hash, so that the detector hashes in saved searches stay valid.
+/// Adds nothing to the hash, so that the state hashes in saved model-checker searches stay valid.
 impl Hash for ProbesAtStart {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
@@ -97,8 +101,8 @@ impl Detector {
     }
 
     /// Sets whether the cluster's leaders use leases.
-    pub const fn set_leased(&mut self, leased: bool) {
-        self.leased = leased;
+    pub const fn set_leased(&mut self, is_leased: bool) {
+        self.leased = is_leased;
     }
 
     /// Whether the cluster's leaders use leases.
@@ -108,19 +112,20 @@ impl Detector {
     }
 
     /// Sets whether the node probes at startup.
-    pub const fn set_probing_at_start(&mut self, enabled: bool) {
-        self.first_probe = ProbesAtStart(enabled);
+    pub const fn set_probing_at_start(&mut self, is_enabled: bool) {
+        self.first_probe = ProbesAtStart(is_enabled);
     }
 
     /// Whether the node should probe right after [`start`](Self::start). With leases it doesn't, because any leases
     /// that it granted must expire first.
     #[must_use]
     pub const fn probes_at_start(&self) -> bool {
-        self.first_probe.0 && !self.leased
+        let ProbesAtStart(is_enabled) = self.first_probe;
+        is_enabled && !self.leased
     }
 
-    /// Call this when the node starts. With leases, the node then doesn't vote until the minimum election timeout has
-    /// elapsed, because it may have replied to a leader before restarting.
+    /// Starts the election timer. Call this when the node starts. With leases, the node then doesn't vote until the
+    /// minimum election timeout has elapsed, because it may have replied to a leader before restarting.
     pub fn start<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) {
         out.set_timer(Timer::Election);
         if self.leased {
@@ -142,7 +147,8 @@ impl Detector {
     }
 
     /// Returns whose messages `timer` is waiting for: see [`Process::awaited`](paxos_process::Process::awaited). With
-    /// leases, the timers must not be shortened, because the leader may still be running and serving reads.
+    /// leases, this is always `None`. The timers must then not be shortened, because the leader may still be running
+    /// and serving reads.
     #[must_use]
     pub fn awaited(&self, timer: Timer) -> Option<Awaited> {
         if self.leased || !matches!(timer, Timer::Election | Timer::Suspicion) {
@@ -208,16 +214,16 @@ impl Detector {
         self.started
     }
 
-    /// Call this when the node is asked to start an election. Returns true if it may do so now. Otherwise it must wait
-    /// until [`suspect`](Self::suspect) returns true.
+    /// Returns whether this node may start a requested election now. If not, the election is postponed until
+    /// [`suspect`](Self::suspect) returns true.
     pub fn may_campaign(&mut self) -> bool {
         self.eager = !self.may_vote();
         !self.eager
     }
 
-    /// Call this when the election timer fires, meaning that no leader has been heard from since it was set. Starts a
-    /// new round in which this node asks the others whether they have a leader. Returns true if this node is a quorum
-    /// by itself and so can start an election immediately.
+    /// Forgets the leader and starts a new probe round, in which this node asks the others whether they have a leader.
+    /// Call this when the election timer fires, meaning that no leader has been heard from since it was set. Returns
+    /// true if this node is a quorum by itself and so can start an election immediately.
     pub fn on_election_timeout<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) -> bool {
         self.leader = None;
         self.started = false;
@@ -267,9 +273,9 @@ impl Detector {
         self.leader.replace(leader) != Some(leader)
     }
 
-    /// Call this when the node has voted for a proposal. A proposal from the leader that it follows shows that the
-    /// leader is alive, just as a heartbeat does. A leader also receives its own proposals, but they don't show that a
-    /// quorum is responding, so they don't restart its timer.
+    /// Records that this node has voted for a proposal of `proposer`. A proposal from the leader that it follows shows
+    /// that the leader is alive, just as a heartbeat does, and restarts the timers. A leader also receives its own
+    /// proposals, but they don't show that a quorum is responding, so they don't restart its timer.
     pub fn voted_for<M, R, O>(&mut self, proposer: NodeId, out: &mut Effects<M, R, Timer, O>) {
         if self.leader == Some(proposer) && proposer != self.id {
             self.heard(proposer, out);
@@ -294,7 +300,7 @@ impl Detector {
         }
     }
 
-    /// Call this when this node has been elected. Starts the heartbeats.
+    /// Records that this node has been elected, and starts the heartbeats.
     pub fn elected<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) {
         self.heard(self.id, out);
         self.alive = NodeSet::EMPTY;
@@ -304,7 +310,7 @@ impl Detector {
         out.set_timer(Timer::Heartbeat);
     }
 
-    /// Call this when this node no longer leads. Stops the heartbeats.
+    /// Records that this node no longer leads, and stops the heartbeats.
     pub fn deposed<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) {
         self.leader = self.other_leader();
         out.cancel_timer(Timer::Heartbeat);
@@ -322,11 +328,12 @@ impl Detector {
         self.alive.contains(node)
     }
 
-    /// Whether a quorum has replied to this leader since the last call. If not, the leader should step down: it can't
-    /// get anything chosen, and followers that still receive its heartbeats would keep waiting for it.
+    /// Returns whether a quorum has replied to this leader since the last call, and restarts the election timer for the
+    /// next check. Without a quorum, the leader should step down: it can't get anything chosen, and followers that
+    /// still receive its heartbeats would keep waiting for it.
     pub fn has_quorum<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) -> bool {
-        let alive = core::mem::take(&mut self.alive).with(self.id);
+        let responsive_nodes = core::mem::take(&mut self.alive).with(self.id);
         out.set_timer(Timer::Election);
-        self.quorums.is_phase2(alive)
+        self.quorums.is_phase2(responsive_nodes)
     }
 }

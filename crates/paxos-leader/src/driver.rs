@@ -1,5 +1,5 @@
-//! A small driver for library users. It manages a process's timers and event loop, and leaves the disk and the network
-//! to the user's [`Io`].
+//! A small driver for library users. A *process* is a protocol state machine that performs no I/O, and a *driver* runs
+//! it. This one manages the process's timers and event loop, and leaves the disk and the network to the user's [`Io`].
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 use core::{mem, time::Duration};
@@ -29,9 +29,9 @@ pub trait Io<P: Process> {
     /// Returns an error unless the records are certain to be durable.
     fn sync(&mut self) -> Result<(), Self::Error>;
 
-    /// Whether a single message or record may hold a whole batch: all the commands of a tick, up to the log's window.
-    /// This is faster when there are many small commands. By default, each holds one command or one chunk of a
-    /// snapshot.
+    /// Whether this I/O accepts batched (*joined*) messages and records, each of which may hold all the commands of a
+    /// tick, up to the log's window. This is faster when there are many small commands. By default, each holds one
+    /// command or one chunk of a snapshot.
     fn takes_joined(&self) -> bool {
         false
     }
@@ -44,8 +44,8 @@ pub trait Io<P: Process> {
 /// vote is never sent before its record is durable. The process blocks during each sync, and its timers don't adapt to
 /// slow disks or links. The election timeout must therefore be several times as long as a sync plus a round trip.
 ///
-/// Never start a node from an old copy of its disk: with this driver, nodes don't compare their
-/// [pasts](paxos_process::Past) to detect that.
+/// Never start a node from an old copy of its disk. With this driver, nodes don't compare the
+/// [summaries of their stored state](paxos_process::Past) that would detect it.
 pub struct Driver<P: Process> {
     process: P,
     /// The inputs queued since the last tick.
@@ -141,7 +141,7 @@ impl<P: Process<Timer: Timed>> Driver<P> {
         }
 
         // Timers that don't await a message, such as a lease's, fire first so that no read uses an expired lease. The
-        // others fire last, because a queued heartbeat can make an election unnecessary: see `Overdue`.
+        // others fire last, because a queued heartbeat can make an election unnecessary: see `paxos_process::Overdue`.
         self.fire_due_timers(|process, timer| process.awaited(timer).is_none(), io)?;
         let inputs = mem::take(&mut self.inputs);
         self.handle_events(inputs, io)?;
@@ -171,11 +171,11 @@ impl<P: Process<Timer: Timed>> Driver<P> {
         is_selected: impl Fn(&P, P::Timer) -> bool,
         io: &mut I,
     ) -> Result<(), I::Error> {
-        let due = self.local.deadlines.iter().filter(|(_, deadline)| **deadline <= self.local.now);
-        let mut due: Vec<_> = due.map(|(timer, deadline)| (*deadline, *timer)).collect();
-        due.sort_unstable();
+        let due_timers = self.local.deadlines.iter().filter(|(_, deadline)| **deadline <= self.local.now);
+        let mut due_timers: Vec<_> = due_timers.map(|(timer, deadline)| (*deadline, *timer)).collect();
+        due_timers.sort_unstable();
 
-        for (deadline, timer) in due {
+        for (deadline, timer) in due_timers {
             // Handling an earlier timer may have cancelled or restarted this one.
             if self.local.deadlines.get(&timer) == Some(&deadline) && is_selected(&self.process, timer) {
                 self.local.deadlines.remove(&timer);
@@ -196,19 +196,22 @@ impl<P: Process<Timer: Timed>> Driver<P> {
 }
 
 impl<P: Process<Timer: Timed>> LocalState<P> {
-    /// Picks a timer's length. Nodes with equal timeouts would keep starting elections at the same moment, so the
-    /// length depends on the node's ID, the time and the earlier lengths. The multiplier comes from Knuth's
-    /// multiplicative hashing.
+    /// Picks a pseudorandom length for a timer, within its configured range. Nodes with equal timeouts would keep
+    /// starting elections at the same moment, so the length depends on the node's ID, the time and the earlier lengths.
     fn pick_timer_length(&mut self, timer: P::Timer) -> Duration {
         let (min, max) = timer.length(&self.timeouts).into_inner();
+        // The rotation and the shift spread the three inputs over different bits.
         let mixed = self.rng_state.rotate_left(29) ^ u64::from(self.now.subsec_nanos()) ^ u64::from(self.id.0) << 32;
-        self.rng_state = mixed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        self.rng_state = mixed.wrapping_mul(HASH_MULTIPLIER);
 
         // The top 16 bits give the position between `min` and `max`, in units of 2⁻¹⁶.
         let fraction = (self.rng_state >> 48) as u32;
         min.saturating_add(max.saturating_sub(min) / (1 << 16) * fraction)
     }
 }
+
+/// The multiplier for Knuth's multiplicative hashing: 2⁶⁴ divided by the golden ratio.
+const HASH_MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// The [`Environment`] through which `turn` performs a process's effects.
 struct DriverContext<'a, P: Process, I> {
@@ -219,9 +222,11 @@ struct DriverContext<'a, P: Process, I> {
 impl<P: Process<Timer: Timed>, I: Io<P>> Environment<P> for DriverContext<'_, P, I> {
     type Error = I::Error;
 
+    /// Sends each message to its peers, splitting a batch unless the I/O accepts it whole. A message to this node is
+    /// queued locally.
     fn send(&mut self, messages: &mut Vec<Outgoing<P::Message>>) {
         let id = self.local.id;
-        let takes_joined = self.io.takes_joined();
+        let accepts_batches = self.io.takes_joined();
         for Outgoing { to, message } in messages.drain(..) {
             let mut send_to_peers = |message: &P::Message| {
                 for peer in to.without(id) {
@@ -229,7 +234,7 @@ impl<P: Process<Timer: Timed>, I: Io<P>> Environment<P> for DriverContext<'_, P,
                 }
             };
             match P::parts(&message) {
-                Some(parts) if !takes_joined => {
+                Some(parts) if !accepts_batches => {
                     for part in parts {
                         send_to_peers(&part);
                     }
@@ -247,6 +252,7 @@ impl<P: Process<Timer: Timed>, I: Io<P>> Environment<P> for DriverContext<'_, P,
         self.local.outputs.append(outputs);
     }
 
+    /// Appends each record, splitting a batch unless the I/O accepts it whole.
     fn append(&mut self, records: &mut Vec<P::Record>) -> Result<(), I::Error> {
         for record in records.drain(..) {
             match P::record_parts(&record) {

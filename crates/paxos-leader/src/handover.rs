@@ -1,4 +1,4 @@
-//! Decides when a leader can transfer leadership without a long pause.
+//! Decides when a leader can transfer leadership (a *handover*) without a long pause.
 //!
 //! The successor can't serve clients until it has the whole log. Counting its missing slots doesn't tell us how long
 //! that will take, because command sizes and link speeds vary. The leader therefore keeps serving and measures the time
@@ -16,7 +16,9 @@ use paxos_process::NodeId;
 /// The pending leadership transfers, each waiting for its successor. The first successor to catch up takes over.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Handover {
+    /// Whether the leader waits for its successor to catch up.
     is_enabled: bool,
+    /// Whether stepping down for a successor counts as a failed transfer until that successor leads.
     backs_off: bool,
     /// The current catch-up round of each successor.
     rounds: BTreeMap<NodeId, CatchUpRound>,
@@ -35,12 +37,12 @@ struct CatchUpRound {
     reached: Slot,
     /// Whether the request expires at the next election timeout. A request lasts for the rest of the timeout in which
     /// it arrives, and then for one more.
-    is_last_timeout: bool,
+    expires_at_next_timeout: bool,
 }
 
 impl CatchUpRound {
-    const fn new(reached: Slot, log_end: Slot, is_last_timeout: bool) -> Self {
-        Self { start: reached, target: log_end, reached, is_last_timeout }
+    const fn new(reached: Slot, log_end: Slot, expires_at_next_timeout: bool) -> Self {
+        Self { start: reached, target: log_end, reached, expires_at_next_timeout }
     }
 }
 
@@ -52,8 +54,9 @@ impl Handover {
         Self { is_enabled, backs_off: false, rounds: BTreeMap::new(), backoffs: BTreeMap::new() }
     }
 
-    /// Sets the [`Tuning::backs_off`](paxos_messages::Tuning::backs_off) option. If it is off,
-    /// [`on_step_down_for`](Self::on_step_down_for) and [`on_new_leader`](Self::on_new_leader) do nothing.
+    /// Sets whether the leader backs off from a successor that it stepped down for but that never took over
+    /// ([`Tuning::backs_off`](paxos_messages::Tuning::backs_off)). If not, [`on_step_down_for`](Self::on_step_down_for)
+    /// and [`on_new_leader`](Self::on_new_leader) do nothing.
     #[must_use]
     pub const fn backing_off(mut self, backs_off: bool) -> Self {
         self.backs_off = backs_off;
@@ -74,11 +77,13 @@ impl Handover {
 
     /// Requests a transfer to `successor`, which has reported having all slots below `reached`. The leader's log ends
     /// at `log_end`. Returns whether a round starts, in which case the leader should send a heartbeat for the successor
-    /// to reply to. A duplicate request has no effect.
+    /// to reply to. The request has no effect if it is a duplicate, or if a transfer to that node has
+    /// [failed](Self::fail) recently.
     pub fn request(&mut self, successor: NodeId, reached: Slot, log_end: Slot) -> bool {
         let is_new = !self.rounds.contains_key(&successor) && !self.backoffs.contains_key(&successor);
         if is_new {
-            self.rounds.insert(successor, CatchUpRound::new(reached, log_end, false));
+            let expires_at_next_timeout = false;
+            self.rounds.insert(successor, CatchUpRound::new(reached, log_end, expires_at_next_timeout));
         }
         is_new
     }
@@ -96,19 +101,20 @@ impl Handover {
         let received_slots = reached.0.saturating_sub(round.start.0);
         let has_caught_up = missing_slots <= received_slots;
 
-        *round = CatchUpRound::new(reached, log_end, round.is_last_timeout);
+        *round = CatchUpRound::new(reached, log_end, round.expires_at_next_timeout);
         if has_caught_up {
             self.cancel();
         }
         has_caught_up
     }
 
-    /// Call this when the leader's election timer fires, passing the end of its log. A request is dropped at its second
-    /// timeout.
+    /// Restarts every round and counts down the backoffs. A request is dropped at its second timeout. Call this when
+    /// the leader's election timer fires, passing the end of its log.
     pub fn on_election_timeout(&mut self, log_end: Slot) {
-        self.rounds.retain(|_, round| !round.is_last_timeout);
+        self.rounds.retain(|_, round| !round.expires_at_next_timeout);
+        let expires_at_next_timeout = true;
         for round in self.rounds.values_mut() {
-            *round = CatchUpRound::new(round.reached, log_end, true);
+            *round = CatchUpRound::new(round.reached, log_end, expires_at_next_timeout);
         }
 
         for timeouts_left in self.backoffs.values_mut() {
@@ -147,8 +153,8 @@ impl Handover {
     }
 }
 
-/// Adds nothing to the hash unless a request or a backoff is pending, so that the replica hashes in saved searches stay
-/// valid.
+/// Adds nothing to the hash unless a request or a backoff is pending, so that the state hashes in saved model-checker
+/// searches stay valid.
 impl Hash for Handover {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if !self.rounds.is_empty() || !self.backoffs.is_empty() {

@@ -12,12 +12,13 @@
 //! - [`Options`] holds a log's settings.
 //!
 //! These types set timers and produce outputs, but they don't send messages or write records. The protocol queries the
-//! other nodes with its own messages and passes the replies in. It also decides which nodes can be elected and what an
-//! election must find out: see `paxos-multi` and `paxos-raft`.
+//! other nodes with its own messages and passes the replies in. The protocol also decides which nodes can be elected
+//! and what an election must find out: see `paxos-multi` and `paxos-raft`.
 //!
 //! These components have no durable state, so there is nothing to replay after a restart: just create new ones.
 //!
-//! [`Driver`] runs a complete replica of either protocol on your own disk and network.
+//! A replica is a state machine that leaves all I/O to a *driver*. [`Driver`] is one that runs a complete replica of
+//! either protocol on your own disk and network.
 //!
 //! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
 //! records, as `paxos-node` does.

@@ -1,5 +1,5 @@
 //! Overlapping heartbeat rounds, which let a read complete in one round trip instead of first waiting for an earlier
-//! round to end.
+//! round to end. A *round* is a numbered heartbeat with which a leader confirms that it still leads.
 //!
 //! The rule in `reads.rs` still applies: a reply counts towards a read only if its heartbeat was sent after the read
 //! arrived.
@@ -32,12 +32,12 @@ impl OverlappingReads {
         self.0.is_some()
     }
 
-    /// If rounds overlap, queues `read`, advances `round` to start a round for it, and returns true. Otherwise returns
-    /// false.
-    pub(crate) fn try_push(&mut self, read: u64, round: &mut u64) -> bool {
+    /// If rounds overlap, queues the read, advances `current_round` to start a round for it, and returns true.
+    /// Otherwise returns false.
+    pub(crate) fn try_push(&mut self, read_id: u64, current_round: &mut u64) -> bool {
         let Some(pending) = &mut self.0 else { return false };
-        *round += 1;
-        pending.push_back(PendingRead { id: read, round: *round, confirmed_by: NodeSet::EMPTY });
+        *current_round += 1;
+        pending.push_back(PendingRead { id: read_id, round: *current_round, confirmed_by: NodeSet::EMPTY });
         true
     }
 
@@ -50,7 +50,7 @@ impl OverlappingReads {
         }
     }
 
-    /// Removes and yields the reads that enough nodes have confirmed, oldest first.
+    /// Removes the reads that a quorum has confirmed and yields their IDs, oldest first.
     pub(crate) fn take_confirmed(&mut self, is_quorum: impl Fn(NodeSet) -> bool) -> impl Iterator<Item = u64> {
         core::iter::from_fn(move || {
             let pending = self.0.as_mut()?;
@@ -62,7 +62,8 @@ impl OverlappingReads {
     }
 }
 
-/// Adds nothing to the hash if rounds don't overlap, so that the hashes of such replicas in saved searches stay valid.
+/// Adds nothing to the hash if rounds don't overlap, so that the state hashes in saved model-checker searches stay
+/// valid.
 impl Hash for OverlappingReads {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if let Some(pending) = &self.0 {

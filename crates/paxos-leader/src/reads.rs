@@ -1,9 +1,9 @@
 //! Decides when a leader may serve a read from its own state, without putting the read in the log.
 //!
 //! Believing that it leads is not enough. Another node may have been elected and got more values chosen in the meantime
-//! (mutant M16 in `paxos-mutants`). The leader therefore sends a newly numbered heartbeat *after* the read is
-//! requested, and waits for a quorum of nodes to confirm that they haven't promised a higher ballot (in Raft, that they
-//! don't know of a higher term).
+//! (the bug that script M16 in `paxos-mutants` demonstrates). The leader therefore starts a new *round*: it sends a
+//! newly numbered heartbeat *after* the read is requested. It then waits for a quorum of nodes to confirm that they
+//! haven't promised a higher ballot (in Raft, that they don't know of a higher term).
 //!
 //! This is sufficient because every later leader needs a promise from one of those nodes. No later leader existed when
 //! the read was requested, so this leader knows every value that had been chosen and reported by then. One round of
@@ -28,9 +28,9 @@ pub struct Reads {
     round: u64,
     /// The first round whose replies confirm the reads in `asking`.
     since: u64,
-    /// The reads that are being confirmed now. They were requested before round `since` started.
+    /// The IDs of the reads that are being confirmed now. They were requested before round `since` started.
     asking: Vec<u64>,
-    /// The reads that were requested later. They wait for the next round.
+    /// The IDs of the reads that were requested later. They wait for the next round.
     waiting: Vec<u64>,
     /// The nodes that have replied in round `since` or later.
     answered: NodeSet,
@@ -58,8 +58,8 @@ impl Reads {
 
     /// Sets whether each read starts a round immediately instead of waiting for the current round to end. Call this
     /// before the first read.
-    pub fn set_overlapping(&mut self, enabled: bool) {
-        self.overlap = OverlappingReads::new(enabled);
+    pub fn set_overlapping(&mut self, is_enabled: bool) {
+        self.overlap = OverlappingReads::new(is_enabled);
     }
 
     /// Whether rounds [overlap](Self::set_overlapping).
@@ -69,8 +69,8 @@ impl Reads {
     }
 
     /// Sets whether the leader uses leases.
-    pub fn set_leased(&mut self, leased: bool) {
-        self.lease = leased.then(Lease::default);
+    pub fn set_leased(&mut self, is_leased: bool) {
+        self.lease = is_leased.then(Lease::default);
     }
 
     /// The number of the current round. The leader sends it with its heartbeats.
@@ -93,16 +93,16 @@ impl Reads {
 
     /// Queues a read for confirmation. Returns true if this starts a new round, in which case the leader must send a
     /// heartbeat.
-    pub fn ask(&mut self, read: u64) -> bool {
-        if self.overlap.try_push(read, &mut self.round) {
+    pub fn ask(&mut self, read_id: u64) -> bool {
+        if self.overlap.try_push(read_id, &mut self.round) {
             return true;
         }
-        self.waiting.push(read);
+        self.waiting.push(read_id);
         self.asking.is_empty() && self.start_next_round()
     }
 
-    /// Records a reply to a heartbeat of `round`. Once a quorum has replied, that round's reads can be served. Returns
-    /// true if a new round starts, in which case the leader must send another heartbeat.
+    /// Records a reply to a heartbeat of `round`. Once a quorum has replied, reports that round's reads as `Readable`.
+    /// Returns true if a new round starts, in which case the leader must send another heartbeat.
     pub fn confirm<M, R, T, V>(
         &mut self,
         from: NodeId,
@@ -159,8 +159,8 @@ impl Reads {
         }
     }
 
-    /// Call this before each regular heartbeat. With leases, the heartbeat may request a new lease, which starts a new
-    /// round.
+    /// Renews the lease, if leases are enabled. Call this before each regular heartbeat. If the heartbeat requests a
+    /// new lease, a new round starts.
     pub fn tick<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) {
         let Some(lease) = &mut self.lease else { return };
         let requests_lease = lease.before_heartbeat(self.round + 1, out);
@@ -170,17 +170,19 @@ impl Reads {
     }
 
     /// Ends the lease with this number, whose timer has fired.
-    pub fn end_lease(&mut self, lease: u64) {
-        if let Some(leases) = &mut self.lease {
-            leases.expire(lease);
+    pub fn end_lease(&mut self, lease_number: u64) {
+        if let Some(lease) = &mut self.lease {
+            lease.expire(lease_number);
         }
     }
 
-    /// Fails all pending reads because this node is no longer the leader.
+    /// Ends the leases and fails all pending reads, because this node is no longer the leader. The failures name
+    /// `leader` as the node to try instead.
     pub fn give_up<M, R, T, V>(&mut self, leader: Option<NodeId>, out: &mut Effects<M, R, T, Output<V>>) {
         self.end_leases();
         let reason = Refusal::NotLeader(leader);
-        let reads = self.asking.drain(..).chain(self.waiting.drain(..)).chain(self.overlap.take_confirmed(|_| true));
-        out.outputs.extend(reads.map(|read| Output::Unreadable { read, why: reason }));
+        // Treating every set of nodes as a quorum drains all the overlapping reads.
+        let read_ids = self.asking.drain(..).chain(self.waiting.drain(..)).chain(self.overlap.take_confirmed(|_| true));
+        out.outputs.extend(read_ids.map(|read_id| Output::Unreadable { read: read_id, why: reason }));
     }
 }

@@ -12,7 +12,8 @@ use core::hash::{Hash, Hasher};
 
 use paxos_process::{NodeId, NodeSet};
 
-/// The receipts that a leader is waiting for: for each node, the first heartbeat round whose reply counts.
+/// The receipts that a leader is waiting for: for each node, the first heartbeat round whose reply counts. A *round* is
+/// the number that a heartbeat carries. The map is absent if receipts are disabled.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Receipts(Option<BTreeMap<NodeId, u64>>);
 
@@ -22,7 +23,7 @@ impl Receipts {
     /// Receipts are enabled, and none has been requested yet.
     pub const ON: Self = Self(Some(BTreeMap::new()));
 
-    /// Whether the leader must [ask](Self::ask) for receipts and give its heartbeats
+    /// Whether receipts are enabled. If so, the leader must [request](Self::ask) them and give its heartbeats
     /// [new rounds](crate::Reads::new_round).
     #[must_use]
     pub const fn are_on(&self) -> bool {
@@ -32,17 +33,18 @@ impl Receipts {
     /// Starts waiting for a receipt from each of `nodes` that covers all messages sent so far. `round` is the round of
     /// the latest heartbeat.
     pub fn ask(&mut self, nodes: NodeSet, round: u64) {
-        if let Some(awaited) = &mut self.0 {
-            awaited.extend(nodes.iter().map(|node| (node, round + 1)));
+        if let Some(awaited_rounds) = &mut self.0 {
+            awaited_rounds.extend(nodes.iter().map(|node| (node, round + 1)));
         }
     }
 
-    /// Records that `from` has replied to a heartbeat of this `round`.
+    /// Records that `from` has replied to a heartbeat of this `round`. If that heartbeat was sent after the receipt was
+    /// requested, the reply is the receipt.
     pub fn answer(&mut self, from: NodeId, round: u64) {
-        if let Some(awaited) = &mut self.0
-            && awaited.get(&from).is_some_and(|first_round| round >= *first_round)
+        if let Some(awaited_rounds) = &mut self.0
+            && awaited_rounds.get(&from).is_some_and(|first_round| round >= *first_round)
         {
-            awaited.remove(&from);
+            awaited_rounds.remove(&from);
         }
     }
 
@@ -53,11 +55,12 @@ impl Receipts {
     }
 }
 
-/// Adds nothing to the hash if receipts are disabled, so that the hashes of such replicas in saved searches stay valid.
+/// Adds nothing to the hash if receipts are disabled, so that the state hashes in saved model-checker searches stay
+/// valid.
 impl Hash for Receipts {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if let Some(awaited) = &self.0 {
-            awaited.hash(state);
+        if let Some(awaited_rounds) = &self.0 {
+            awaited_rounds.hash(state);
         }
     }
 }

@@ -1,4 +1,7 @@
 //! Unit tests for the failure detector, reads and leadership transfer.
+//!
+//! The node under test is n1. Before an election, a node *probes* the others (`Probe` or `PreVote`), and those that
+//! don't hear from a leader either reply that they are *willing* to elect one.
 
 use alloc::vec::Vec;
 
@@ -13,9 +16,9 @@ use crate::{Detector, Handover, Reads};
 
 type Effects = paxos_messages::multi::Effects<u64>;
 
-const ME: NodeId = NodeId(1);
-const SECOND: NodeId = NodeId(2);
-const THIRD: NodeId = NodeId(3);
+const N1: NodeId = NodeId(1);
+const N2: NodeId = NodeId(2);
+const N3: NodeId = NodeId(3);
 
 fn majority(node_count: u8) -> Quorums {
     Quorums::majority(NodeSet::first(node_count)).unwrap()
@@ -24,27 +27,27 @@ fn majority(node_count: u8) -> Quorums {
 /// A quorum of willing nodes, including this one, starts exactly one election for each `Probe` or `PreVote`.
 #[test]
 fn a_quorum_of_willing_nodes_starts_one_election() {
-    let mut detector = Detector::new(ME, majority(5));
+    let mut detector = Detector::new(N1, majority(5));
     let mut out = Effects::new();
-    assert!(!detector.on_willing(SECOND, 0), "this node has asked no question");
+    assert!(!detector.on_willing(N2, 0), "this node has asked no question");
 
     assert!(!detector.on_election_timeout(&mut out));
     assert_eq!(detector.round(), 1, "the other nodes must be asked");
     assert_eq!(out.timers, [TimerOp::Set(Timer::Election), TimerOp::Cancel(Timer::Suspicion)]);
-    assert!(!detector.on_willing(SECOND, 0), "an answer to an earlier question does not count");
-    assert!(!detector.on_willing(SECOND, 1) && !detector.on_willing(SECOND, 1), "each node counts once");
-    assert!(detector.on_willing(THIRD, 1));
+    assert!(!detector.on_willing(N2, 0), "an answer to an earlier question does not count");
+    assert!(!detector.on_willing(N2, 1) && !detector.on_willing(N2, 1), "each node counts once");
+    assert!(detector.on_willing(N3, 1));
     assert!(!detector.on_willing(NodeId(4), 1), "one election for each question");
 
     detector.on_election_timeout(&mut out);
-    assert!(!detector.on_willing(SECOND, 1) && !detector.on_willing(SECOND, 2));
-    detector.heard(THIRD, &mut out);
-    assert!(!detector.on_willing(THIRD, 2), "the node has a leader again");
+    assert!(!detector.on_willing(N2, 1) && !detector.on_willing(N2, 2));
+    detector.heard(N3, &mut out);
+    assert!(!detector.on_willing(N3, 2), "the node has a leader again");
 }
 
 #[test]
 fn a_node_skips_the_probe_only_if_it_is_a_quorum_by_itself() {
-    let can_campaign_alone = |quorums| Detector::new(ME, quorums).on_election_timeout(&mut Effects::new());
+    let can_campaign_alone = |quorums| Detector::new(N1, quorums).on_election_timeout(&mut Effects::new());
     let flexible = |phase1, phase2| Quorums::flexible(NodeSet::first(3), phase1, phase2).unwrap();
 
     assert!(can_campaign_alone(majority(1)));
@@ -54,17 +57,17 @@ fn a_node_skips_the_probe_only_if_it_is_a_quorum_by_itself() {
 
 #[test]
 fn a_node_follows_a_leader_until_the_timer_fires() {
-    let mut detector = Detector::new(ME, majority(3));
+    let mut detector = Detector::new(N1, majority(3));
     let mut out = Effects::new();
-    assert!(detector.heard(THIRD, &mut out), "the leader is new");
-    assert!(!detector.heard(THIRD, &mut out), "the leader is known");
-    assert_eq!(detector.leader(), Some(THIRD));
+    assert!(detector.heard(N3, &mut out), "the leader is new");
+    assert!(!detector.heard(N3, &mut out), "the leader is known");
+    assert_eq!(detector.leader(), Some(N3));
 
     detector.on_election_timeout(&mut out);
     assert_eq!(detector.leader(), None);
 
     detector.elected(&mut out);
-    assert_eq!(detector.leader(), Some(ME), "a leader follows itself");
+    assert_eq!(detector.leader(), Some(N1), "a leader follows itself");
     detector.deposed(&mut out);
     assert_eq!(detector.leader(), None);
 }
@@ -72,22 +75,22 @@ fn a_node_follows_a_leader_until_the_timer_fires() {
 /// A follower refuses to replace its leader only for the minimum election timeout after each message from that leader.
 #[test]
 fn a_follower_that_suspects_its_leader_helps_to_replace_it() {
-    let mut detector = Detector::new(ME, majority(3));
+    let mut detector = Detector::new(N1, majority(3));
     let mut out = Effects::new();
     assert!(detector.is_willing(), "a new node has no leader");
     detector.suspect();
-    assert!(!detector.on_willing(SECOND, 0), "this node has asked no question");
+    assert!(!detector.on_willing(N2, 0), "this node has asked no question");
 
     for _ in 0..2 {
-        detector.heard(THIRD, &mut out);
+        detector.heard(N3, &mut out);
         assert!(out.timers.contains(&TimerOp::Set(Timer::Suspicion)) && !detector.is_willing());
         detector.suspect();
         assert!(detector.is_willing());
-        assert_eq!(detector.leader(), Some(THIRD), "clients still find the leader");
+        assert_eq!(detector.leader(), Some(N3), "clients still find the leader");
         detector.election_goes_on(&mut out);
         assert!(detector.is_willing(), "the first candidate may fail too");
     }
-    assert!(!detector.on_willing(SECOND, 0), "this node has asked no question");
+    assert!(!detector.on_willing(N2, 0), "this node has asked no question");
 
     detector.elected(&mut out);
     assert_eq!(out.timers[out.timers.len() - 2..], [TimerOp::Cancel(Timer::Suspicion), TimerOp::Set(Timer::Heartbeat)]);
@@ -99,24 +102,24 @@ fn a_follower_that_suspects_its_leader_helps_to_replace_it() {
 /// and neither does the leader's own vote.
 #[test]
 fn a_vote_for_the_leader_restarts_the_timers() {
-    let mut detector = Detector::new(ME, majority(3));
+    let mut detector = Detector::new(N1, majority(3));
     let mut out = Effects::new();
-    detector.voted_for(THIRD, &mut out);
+    detector.voted_for(N3, &mut out);
     assert_eq!((detector.leader(), out.timers.len()), (None, 0), "only a heartbeat makes a leader known");
 
-    detector.heard(THIRD, &mut out);
+    detector.heard(N3, &mut out);
     detector.suspect();
     out.timers.clear();
-    detector.voted_for(SECOND, &mut out);
+    detector.voted_for(N2, &mut out);
     assert!(detector.is_willing() && out.timers.is_empty());
 
-    detector.voted_for(THIRD, &mut out);
+    detector.voted_for(N3, &mut out);
     assert_eq!(out.timers, [Timer::Election, Timer::Suspicion].map(TimerOp::Set));
     assert!(!detector.is_willing());
 
     detector.elected(&mut out);
     out.timers.clear();
-    detector.voted_for(ME, &mut out);
+    detector.voted_for(N1, &mut out);
     assert_eq!(out.timers, [], "the timer of a leader checks whether a quorum answers");
 }
 
@@ -126,16 +129,16 @@ fn a_leader_counts_only_replies_since_its_last_check() {
     for (quorums, required_replies) in
         [(majority(1), 0), (majority(4), 2), (Quorums::flexible(NodeSet::first(5), 4, 2).unwrap(), 1)]
     {
-        let mut detector = Detector::new(ME, quorums);
+        let mut detector = Detector::new(N1, quorums);
         let mut out = Effects::new();
         detector.elected(&mut out);
 
-        for replies in 0..4 {
-            for id in quorums.members().without(ME).iter().take(replies) {
+        for reply_count in 0..4 {
+            for id in quorums.members().without(N1).iter().take(reply_count) {
                 detector.alive(id);
             }
-            let received_replies = replies.min(quorums.members().len() - 1);
-            assert_eq!(detector.has_quorum(&mut out), received_replies >= required_replies, "{replies}");
+            let received_replies = reply_count.min(quorums.members().len() - 1);
+            assert_eq!(detector.has_quorum(&mut out), received_replies >= required_replies, "{reply_count}");
         }
         assert_eq!(detector.has_quorum(&mut out), required_replies == 0, "answers before the last check do not count");
     }
@@ -149,37 +152,41 @@ fn a_lease_lasts_from_a_quorum_of_replies_until_its_timer_fires() {
     let mut reads = Reads::new();
     let mut out = Effects::new();
     reads.set_leased(true);
+    // Delivers a heartbeat reply, and returns whether the leader then holds a lease.
     let has_lease_after_reply = |reads: &mut Reads, from, round| {
         assert!(!reads.answer(from, round, &quorums, &mut Effects::new()), "no read waits");
         reads.has_lease()
     };
 
+    // The first tick only starts the timer of lease 1.
     reads.tick(&mut out);
     assert_eq!((reads.round(), &out.timers[..]), (0, &[TimerOp::Set(Timer::Lease(1))][..]));
     assert!(
-        !has_lease_after_reply(&mut reads, ME, 0) && !has_lease_after_reply(&mut reads, SECOND, 0),
+        !has_lease_after_reply(&mut reads, N1, 0) && !has_lease_after_reply(&mut reads, N2, 0),
         "the heartbeat of the lease was not sent yet"
     );
 
+    // The second tick requests lease 1 in round 1.
     reads.tick(&mut out);
-    assert!(!has_lease_after_reply(&mut reads, ME, 1) && !has_lease_after_reply(&mut reads, THIRD, 0));
-    assert!(has_lease_after_reply(&mut reads, SECOND, 1), "a quorum has answered");
+    assert!(!has_lease_after_reply(&mut reads, N1, 1) && !has_lease_after_reply(&mut reads, N3, 0));
+    assert!(has_lease_after_reply(&mut reads, N2, 1), "a quorum has answered");
 
+    // The third tick requests lease 2 in round 2.
     reads.tick(&mut out);
-    assert!(has_lease_after_reply(&mut reads, ME, 2), "the first lease lasts while the next one waits for its answers");
+    assert!(has_lease_after_reply(&mut reads, N1, 2), "the first lease lasts while the next one waits for its answers");
     reads.end_lease(1);
     assert!(!reads.has_lease(), "the next lease has only one answer");
-    assert!(has_lease_after_reply(&mut reads, SECOND, 2));
+    assert!(has_lease_after_reply(&mut reads, N2, 2));
 
     reads.give_up(None, &mut Effects::new());
-    assert!(!reads.has_lease() && !has_lease_after_reply(&mut reads, THIRD, 2), "this node no longer leads");
+    assert!(!reads.has_lease() && !has_lease_after_reply(&mut reads, N3, 2), "this node no longer leads");
 }
 
 /// With leases, a node votes for another node only if it hasn't heard from a leader for the minimum election timeout.
 /// After a restart it doesn't know when the last message arrived, so it waits for that whole timeout.
 #[test]
 fn a_follower_waits_for_leases_to_expire_before_voting() {
-    let mut detector = Detector::new(ME, majority(3));
+    let mut detector = Detector::new(N1, majority(3));
     let mut out = Effects::new();
     detector.set_leased(true);
 
@@ -188,7 +195,7 @@ fn a_follower_waits_for_leases_to_expire_before_voting() {
     assert!(detector.suspect(), "the node may start the election now");
     assert!(detector.may_vote() && !detector.suspect());
 
-    detector.heard(SECOND, &mut out);
+    detector.heard(N2, &mut out);
     assert!(!detector.may_vote());
     detector.suspect();
     assert!(detector.may_vote());
@@ -201,14 +208,14 @@ fn a_follower_waits_for_leases_to_expire_before_voting() {
 /// election ends the wait.
 #[test]
 fn a_follower_waits_for_every_leader_that_it_has_followed() {
-    let mut detector = Detector::new(ME, majority(3));
+    let mut detector = Detector::new(N1, majority(3));
     let mut out = Effects::new();
     detector.set_leased(true);
-    detector.heard(SECOND, &mut out);
-    assert!(detector.may_vote_without(NodeSet::only(SECOND)));
+    detector.heard(N2, &mut out);
+    assert!(detector.may_vote_without(NodeSet::only(N2)));
 
-    detector.heard(THIRD, &mut out);
-    assert!(!detector.may_vote_without(NodeSet::only(THIRD)));
+    detector.heard(N3, &mut out);
+    assert!(!detector.may_vote_without(NodeSet::only(N3)));
 
     detector.elected(&mut out);
     assert!(!detector.may_vote() && !out.timers.contains(&TimerOp::Cancel(Timer::Suspicion)));
@@ -236,7 +243,7 @@ fn a_read_waits_for_replies_to_a_later_heartbeat() {
         // Each base-5 digit of `sequence` is one step: 0 requests a read, 1 to 3 are replies from that node in the
         // current round, and 4 is a reply from n3 in the previous round.
         for step in 0..6_u32 {
-            let earlier_outputs = out.outputs.len();
+            let earlier_output_count = out.outputs.len();
             let round = reads.round();
             let starts_round = match sequence / 5_usize.pow(step) % 5 {
                 0 => {
@@ -256,15 +263,19 @@ fn a_read_waits_for_replies_to_a_later_heartbeat() {
             let repliers_after =
                 |request_round| replies.iter().filter(move |(round, _)| *round > request_round).map(|(_, from)| *from);
             let is_confirmed = |request_round| repliers_after(request_round).collect::<NodeSet>().len() >= 2;
-            for output in &out.outputs[earlier_outputs..] {
-                let Output::Readable(read) = output else { panic!("{output:?}") };
-                let request_round = request_rounds[usize::try_from(*read).unwrap()];
-                assert!(is_confirmed(request_round), "read {read} was requested in round {request_round}: {replies:?}");
+            // A read may be reported only once two nodes have replied in a later round.
+            for output in &out.outputs[earlier_output_count..] {
+                let Output::Readable(read_id) = output else { panic!("{output:?}") };
+                let request_round = request_rounds[usize::try_from(*read_id).unwrap()];
+                assert!(
+                    is_confirmed(request_round),
+                    "read {read_id} was requested in round {request_round}: {replies:?}"
+                );
             }
 
-            let confirmed = request_rounds.iter().filter(|round| is_confirmed(**round)).count();
+            let confirmed_count = request_rounds.iter().filter(|round| is_confirmed(**round)).count();
             assert!(
-                !is_overlapping || out.outputs.len() == confirmed,
+                !is_overlapping || out.outputs.len() == confirmed_count,
                 "no read waits longer: {request_rounds:?}, {replies:?}"
             );
             assert!(!is_overlapping || reads.round() == read_count, "each read begins its round at once");
@@ -275,7 +286,7 @@ fn a_read_waits_for_replies_to_a_later_heartbeat() {
         reads.give_up(None, &mut out);
         assert_eq!(out.outputs.len() as u64, read_count, "each read has one answer");
         let reason = Refusal::NotLeader(None);
-        let failed_reads = (served_count..read_count).map(|read| Output::Unreadable { read, why: reason });
+        let failed_reads = (served_count..read_count).map(|read_id| Output::Unreadable { read: read_id, why: reason });
         assert!(out.outputs.iter().skip(served_count as usize).cloned().eq(failed_reads));
     }
 }
@@ -304,5 +315,6 @@ fn a_successor_catches_up_when_it_is_missing_no_more_than_it_just_received() {
 fn a_request_for_another_successor_does_not_end_a_round() {
     let mut handover = Handover::new(true);
     assert!([2, 3].iter().all(|node| handover.request(NodeId(*node), Slot(0), Slot(1))));
+    // n2 catches up first, which cancels the transfer to n3.
     assert_eq!([2, 3].map(|node| handover.answer(NodeId(node), Slot(1), Slot(1))), [true, false]);
 }

@@ -1,5 +1,7 @@
-//! Plans the membership change that adds a learner and records its [role](Roles), which says whether the learner should
-//! later become a voter.
+//! Plans the membership change that adds a learner (a non-voting member) and records its [role](Roles), which says
+//! whether the learner should later become a voter.
+//!
+//! The role is stored in the *roles note*, a text that the change carries in place of node 0's address.
 
 use alloc::string::{String, ToString};
 
@@ -11,9 +13,11 @@ use crate::{Configuration, Goal, Members, Objection, Roles, roles::NOTE_ID};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Addition {
     address: String,
+    /// Whether the learner should be promoted to a voter once it has caught up.
     should_vote: bool,
     /// The ID of this request, or `None` if the change has no roles note.
     request_id: Option<u32>,
+    /// The learner's ID in the most recently planned change.
     planned_id: Option<NodeId>,
 }
 
@@ -45,9 +49,11 @@ impl Addition {
     ///
     /// # Errors
     ///
-    /// Returns an error if another request has added a member with this address, or if [`Goal::next`] fails.
+    /// Returns an error if another request has added a member with this address, if no ID is left, if node 0 is a
+    /// member and so can't hold the note, or if [`Goal::next`] fails.
     pub fn next(&mut self, current: &Configuration) -> Result<Option<Members>, Objection> {
         let mut roles = Roles::of(&current.members);
+        // Without a request ID, the best evidence is a member with the same address and no recorded role.
         let is_own_learner = |id| match self.request_id {
             Some(request_id) => roles.has_request(request_id),
             None => current.members.addresses.get(&id) == Some(&self.address) && roles.should_vote(id).is_none(),
@@ -58,18 +64,18 @@ impl Addition {
 
         let id = current.unused().without(NOTE_ID).iter().next().ok_or(Objection::NoIdLeft)?;
         let goal = Goal { joins: Some((id, self.address.clone())), only_learns: true, ..Goal::default() };
-        let mut next = goal.next(current)?.expect("the ID is unused, so the goal is not reached");
+        let mut next_members = goal.next(current)?.expect("the ID is unused, so the goal is not reached");
 
         if let Some(request_id) = self.request_id {
-            roles.add(id, self.should_vote, request_id, next.learners);
-            if next.nodes().contains(NOTE_ID) {
+            roles.add(id, self.should_vote, request_id, next_members.learners);
+            if next_members.nodes().contains(NOTE_ID) {
                 return Err(Objection::InvalidAddress(roles.to_string()));
             }
-            next.addresses.insert(NOTE_ID, roles.to_string());
+            next_members.addresses.insert(NOTE_ID, roles.to_string());
         }
 
         self.planned_id = Some(id);
-        Ok(Some(next))
+        Ok(Some(next_members))
     }
 }
 
@@ -84,15 +90,15 @@ mod tests {
 
     const N4: NodeId = NodeId(4);
 
-    fn initial() -> Configuration {
+    fn initial_configuration() -> Configuration {
         "members 0: n1 n2 n3; since s0".parse().unwrap()
     }
 
-    /// Returns the configuration after the leader has proposed `next` and it has been chosen. The change is converted
-    /// to text and back, as it would be in the log.
-    fn apply_change(current: &Configuration, mut next: Members) -> Configuration {
-        Roles::carry(&current.members, &mut next);
-        current.after(Slot(1), &Change::To(next.to_string().parse().unwrap())).unwrap()
+    /// Returns the configuration after the leader has proposed `next_members` and the change has been chosen. The
+    /// change is converted to text and back, as it would be in the log.
+    fn apply_change(current: &Configuration, mut next_members: Members) -> Configuration {
+        Roles::carry(&current.members, &mut next_members);
+        current.after(Slot(1), &Change::To(next_members.to_string().parse().unwrap())).unwrap()
     }
 
     fn learner_goal(id: NodeId, address: &str) -> Goal {
@@ -108,10 +114,11 @@ mod tests {
 
             // All three plan a change from the same configuration, but only the winner's is chosen.
             let [change, ..] = [&mut winner, &mut loser, &mut without_note]
-                .map(|addition| addition.next(&initial()).unwrap().unwrap());
-            let mut current = apply_change(&initial(), change);
+                .map(|addition| addition.next(&initial_configuration()).unwrap().unwrap());
+            let mut current = apply_change(&initial_configuration(), change);
 
             assert_eq!(without_note.next(&current), Err(Objection::Address(N4, "a:1".into())));
+            // The loser gets the next ID if its address differs from the winner's, and is rejected otherwise.
             match loser.next(&current) {
                 Ok(change) => {
                     current = apply_change(&current, change.unwrap());
@@ -129,8 +136,11 @@ mod tests {
     #[test]
     fn a_request_does_not_claim_a_learner_added_by_an_operator() {
         let mut addition = Addition::new("a:1".into(), true, 1);
-        addition.next(&initial()).unwrap();
-        let current = apply_change(&initial(), learner_goal(N4, "a:1").next(&initial()).unwrap().unwrap());
+        addition.next(&initial_configuration()).unwrap();
+        let current = apply_change(
+            &initial_configuration(),
+            learner_goal(N4, "a:1").next(&initial_configuration()).unwrap().unwrap(),
+        );
 
         assert_eq!(addition.next(&current), Err(Objection::Address(N4, "a:1".into())));
         assert_eq!(Roles::of(&current.members).should_vote(N4), None);
@@ -139,24 +149,21 @@ mod tests {
     #[test]
     fn a_current_or_future_voter_cannot_be_added_as_a_learner() {
         for should_vote in [false, true] {
-            let current = apply_change(
-                &initial(),
-                Addition::new("a:1".into(), should_vote, 1).next(&initial()).unwrap().unwrap(),
-            );
-            assert_eq!(
-                learner_goal(N4, "a:1").check(&current),
-                if should_vote { Err(Objection::Votes(N4)) } else { Ok(()) }
-            );
+            let change = Addition::new("a:1".into(), should_vote, 1).next(&initial_configuration()).unwrap().unwrap();
+            let current = apply_change(&initial_configuration(), change);
+            let expected = if should_vote { Err(Objection::Votes(N4)) } else { Ok(()) };
+            assert_eq!(learner_goal(N4, "a:1").check(&current), expected);
         }
-        assert_eq!(learner_goal(NodeId(1), "a:1").check(&initial()), Err(Objection::Votes(NodeId(1))));
+        assert_eq!(learner_goal(NodeId(1), "a:1").check(&initial_configuration()), Err(Objection::Votes(NodeId(1))));
     }
 
     #[test]
     fn roles_survive_other_changes_until_the_ids_run_out() {
-        let mut current = initial();
+        let mut current = initial_configuration();
         for id in 4..NodeId::LIMIT {
             let mut addition = Addition::new(format!("a:{id}"), id % 2 == 0, id.into());
             current = apply_change(&current, addition.next(&current).unwrap().unwrap());
+            // Moving n1 is a change that carries no note of its own.
             current = apply_change(&current, current.moved(&[(NodeId(1), format!("b:{id}"))].into()).unwrap());
             assert_eq!(addition.next(&current), Ok(None));
         }

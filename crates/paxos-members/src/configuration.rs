@@ -1,4 +1,7 @@
 //! Defines a log's membership, the commands that change it, and the effect of each command.
+//!
+//! Changing the voters takes two commands. [`Change::To`] names the new members, and [`Change::Settle`] later *settles*
+//! the change, after which the old voters are no longer needed.
 
 use alloc::{collections::BTreeMap, string::String};
 
@@ -18,8 +21,8 @@ pub struct Members {
     pub quorums: Quorums,
     /// The non-voting members. They receive the log, but their votes don't count.
     pub learners: NodeSet,
-    /// Lamport's α: a change in slot i determines the voters from slot i + α onwards. The first change fixes this value
-    /// permanently. In Raft, it is 1.
+    /// The number of slots after which a change takes effect (Lamport's α): a change in slot i determines the voters
+    /// from slot i + α onwards. The first change fixes this value permanently. In Raft, it is 1.
     pub window: u64,
     /// The address on which each node listens. Only drivers and clients use these, never the protocols. An address
     /// consists of 1 to 255 visible ASCII characters other than commas and semicolons. If n0 isn't a member, its entry
@@ -80,12 +83,12 @@ impl Configuration {
         match change {
             Change::To(members) if self.allows(members).is_ok() => {
                 let old_quorums = self.members.quorums;
-                let leaving = self.members.nodes().difference(members.nodes());
+                let leaving_nodes = self.members.nodes().difference(members.nodes());
                 Some(Self {
                     members: members.clone(),
                     since: slot,
                     old: (old_quorums != members.quorums).then_some(old_quorums),
-                    removed: self.removed.union(leaving),
+                    removed: self.removed.union(leaving_nodes),
                 })
             }
             // This command must be chosen by the new voters, so it only counts in one of their slots.
@@ -103,13 +106,16 @@ impl Configuration {
     /// Returns the reason why a change to `members` would have no effect.
     pub fn allows(&self, members: &Members) -> Result<(), Objection> {
         let reused_ids = members.nodes().intersection(self.removed);
+        // Only the first change may choose the window.
+        let changes_fixed_window = self.members.number > 0 && members.window != self.members.window;
+
         if self.members.number.checked_add(1) != Some(members.number) {
             Err(Objection::Outdated)
         } else if self.old.is_some() {
             Err(Objection::InProgress) // limits the unchosen slots to at most two sets of voters
         } else if let Some(node) = reused_ids.iter().next() {
             Err(Objection::Used(node))
-        } else if members.window == 0 || (self.members.number > 0 && members.window != self.members.window) {
+        } else if members.window == 0 || changes_fixed_window {
             Err(Objection::Window(self.members.window))
         } else {
             Ok(())
@@ -123,12 +129,12 @@ impl Configuration {
         self.old.map(|_| Slot(self.since.0.saturating_add(self.members.window)))
     }
 
-    /// Returns the voters for `slot`. The slot must be no earlier than the last slot that this configuration covers,
-    /// and less than α slots after it.
+    /// Returns the voters for `slot`. If this configuration results from the log up to slot i, `slot` must be at least
+    /// i and less than i + α. Earlier and later slots may have other voters.
     #[must_use]
     pub fn voters(&self, slot: Slot) -> Quorums {
         match self.old {
-            Some(old) if Some(slot) < self.switch() => old,
+            Some(old_quorums) if Some(slot) < self.switch() => old_quorums,
             _ => self.members.quorums,
         }
     }
@@ -143,7 +149,7 @@ impl Configuration {
     /// Returns both the old and the new voters. Only these nodes may lead.
     #[must_use]
     pub fn all_voters(&self) -> NodeSet {
-        self.old.map_or(NodeSet::EMPTY, |old| old.members()).union(self.members.voters())
+        self.old.map_or(NodeSet::EMPTY, |old_quorums| old_quorums.members()).union(self.members.voters())
     }
 
     /// Returns the nodes that receive the log: the members, plus the old voters until the change is settled.

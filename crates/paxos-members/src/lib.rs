@@ -2,8 +2,8 @@
 //! these types.
 //!
 //! A [`Change`] is a command in the log, so the state machine determines its own membership, as in *Paxos Made Simple*,
-//! §3. Because all nodes see the same commands in the same slots, they all compute the same [`Configuration`]. Changing
-//! the voters takes two commands:
+//! §3. Because all nodes see the same commands in the same slots, they all compute the same [`Configuration`]. A member
+//! is either a *voter* or a *learner*, which receives the log but doesn't vote. Changing the voters takes two commands:
 //!
 //! 1. [`Change::To`] specifies the new members. The old voters are now *leaving*, but the log still needs them.
 //! 2. [`Change::Settle`] declares that the old voters may stop. The leader proposes it automatically.

@@ -22,9 +22,9 @@ pub trait Changeable {
     /// a fixed membership.
     fn report(&self) -> Option<Report>;
 
-    /// Returns the newest configuration that this node uses, which in Raft may not be chosen yet. A driver needs a
-    /// connection to each of its [nodes](Configuration::nodes). `None` if the replica was created with a fixed
-    /// membership.
+    /// Returns the newest configuration that this node uses, which in Raft may not be chosen yet. The node needs a
+    /// connection to each of the configuration's [nodes](Configuration::nodes). `None` if the replica was created with
+    /// a fixed membership.
     fn configuration(&self) -> Option<&Configuration>;
 }
 
@@ -51,15 +51,12 @@ impl<V: fmt::Display + FromStr> Commands<V> {
     /// as in scripts. If `V` can't be parsed from such a text, the replica panics when it has to create a command.
     #[must_use]
     pub fn text() -> Self {
-        Self::new(
-            |command| command.to_string().parse().ok(),
-            |change| {
-                change
-                    .to_string()
-                    .parse()
-                    .unwrap_or_else(|_| panic!("cannot parse the membership change `{change}` as a command"))
-            },
-        )
+        let decode = |command: &V| command.to_string().parse().ok();
+        let encode = |change: &Change| {
+            let parsed = change.to_string().parse();
+            parsed.unwrap_or_else(|_| panic!("cannot parse the membership change `{change}` as a command"))
+        };
+        Self::new(decode, encode)
     }
 }
 
@@ -107,8 +104,8 @@ impl<F> fmt::Debug for Function<F> {
 pub struct Membership<V> {
     #[cfg_attr(feature = "serde", serde(skip))]
     commands: Commands<V>,
-    /// The configurations in slot order, each paired with the slot that follows its change. The initial configuration
-    /// is never removed.
+    /// The configurations in slot order, each paired with the slot from which it is valid: the one after its change, or
+    /// the end of its snapshot. The initial configuration is never removed.
     configurations: Vec<(Slot, Configuration)>,
 }
 
@@ -127,7 +124,8 @@ impl<V> Membership<V> {
 
     /// Returns the membership change that `command` represents, if any.
     pub fn recognise(&self, command: &V) -> Option<Change> {
-        self.commands.decode.0(command)
+        let Function(decode) = self.commands.decode;
+        decode(command)
     }
 
     /// Returns the membership change that `entry` holds, if any.
@@ -138,13 +136,15 @@ impl<V> Membership<V> {
     /// Returns the command that represents `change`.
     #[must_use]
     pub fn command(&self, change: &Change) -> V {
-        self.commands.encode.0(change)
+        let Function(encode) = self.commands.encode;
+        encode(change)
     }
 
     /// Returns the log's initial configuration.
     #[must_use]
     pub fn first(&self) -> &Configuration {
-        &self.configurations[0].1
+        let (_, initial) = &self.configurations[0];
+        initial
     }
 
     /// Returns the configuration that results from all changes so far.
@@ -156,8 +156,10 @@ impl<V> Membership<V> {
     /// Returns the configuration that results from the slots below `upto`.
     #[must_use]
     pub fn at(&self, upto: Slot) -> &Configuration {
+        // The initial configuration is valid from slot 0, so the count is at least 1.
         let count = self.configurations.partition_point(|(valid_from, _)| *valid_from <= upto);
-        &self.configurations[count - 1].1
+        let (_, configuration) = &self.configurations[count - 1];
+        configuration
     }
 
     /// Applies the change in `slot`, which must come after all earlier changes. Returns whether the change had an
@@ -173,9 +175,9 @@ impl<V> Membership<V> {
         self.configurations.retain(|(valid_from, _)| *valid_from <= slot);
     }
 
-    /// Encodes the configuration for a snapshot of the slots below `upto`, which must carry it because it replaces the
-    /// changes in those slots. Returns `None` if they contain no changes, so that the snapshot keeps the format that
-    /// earlier versions can read.
+    /// Encodes the configuration for a snapshot of the slots below `upto`. The snapshot must carry the configuration
+    /// because it replaces the changes in those slots. Returns `None` if those slots contain no changes, so that the
+    /// snapshot keeps the format that earlier versions can read.
     #[must_use]
     pub fn for_snapshot(&self, upto: Slot) -> Option<Bytes> {
         let configuration = self.at(upto);

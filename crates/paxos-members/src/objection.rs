@@ -1,4 +1,6 @@
 //! The reasons for rejecting a membership change, and their error messages.
+//!
+//! A few of them are detected by the *driver*, the code that runs a node's network and disk.
 
 use alloc::{
     format,
@@ -18,11 +20,12 @@ pub enum Objection {
     Fixed,
     /// The change doesn't carry the next number, because the membership has changed since it was planned.
     Outdated,
-    /// The previous change hasn't been settled yet.
+    /// The previous change hasn't been settled yet, so its old voters are still needed.
     InProgress,
     /// This ID belonged to a node that has been removed.
     Used(NodeId),
-    /// The change specifies a different window (α) from the log's, which is given here.
+    /// The change specifies a different window (α, the number of slots after which a change takes effect) from the
+    /// log's, which is given here.
     Window(u64),
     /// This node isn't a member and never has been.
     Unknown(NodeId),
@@ -65,8 +68,9 @@ pub enum Objection {
     },
     /// Every ID belongs to a current or former member.
     NoIdLeft,
-    /// After the change, none of the addresses in this node's options would match the log, so the node would mistake
-    /// itself for a copy. It must first be restarted with the address given here. The driver detects this.
+    /// After the change, none of the addresses in this node's options would match the log, so the node would conclude
+    /// that it is a copy of the real member. It must first be restarted with the address given here. The driver detects
+    /// this.
     NotStartedAt(NodeId, String),
     /// This node was meant to stay a learner, but it is a voter or was added by another request to become one.
     Votes(NodeId),
@@ -125,10 +129,14 @@ impl fmt::Display for Objection {
                  these nodes first",
                 format_nodes(*nodes)
             ),
-            Self::Unreachable { from, to, address, why, found } => {
-                write!(f, "{from} cannot reach {to} at {address}: {why}. ")?;
-                match found {
-                    Some(found) => write!(f, "{to} responds at {found}, so run `paxos members move {}={found}`", to.0),
+            Self::Unreachable { from, to, address, why: reason, found: working_address } => {
+                write!(f, "{from} cannot reach {to} at {address}: {reason}. ")?;
+                match working_address {
+                    Some(working_address) => write!(
+                        f,
+                        "{to} responds at {working_address}, so run `paxos members move {}={working_address}`",
+                        to.0
+                    ),
                     None => write!(
                         f,
                         "Check their logs and the network between them. If {to} has a different address, run `paxos \

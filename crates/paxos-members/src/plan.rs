@@ -1,8 +1,8 @@
 //! Plans the changes that add, replace or remove a node, and checks each change before it is proposed.
 //!
 //! Any set of voters can safely follow any other. But if the new voters don't have a running quorum, the log stalls,
-//! and no further change can fix that. A new node therefore first catches up as a learner (Ongaro's dissertation, 2014,
-//! §4.2.1), and the leader rejects a change whose voters aren't responding.
+//! and no further change can fix that. A new node therefore first catches up as a non-voting *learner* (Ongaro's
+//! dissertation, 2014, §4.2.1), and the leader rejects a change whose voters aren't responding.
 
 use alloc::{
     collections::BTreeMap,
@@ -41,8 +41,8 @@ impl Report {
         self.learned.0.saturating_sub(progress.map_or(0, |slot| slot.0))
     }
 
-    /// Returns the nodes that are responding and are missing only a few slots. This is an estimate for drivers without
-    /// a clock: slots can be large, so their number is only a rough guide.
+    /// Returns the nodes that are responding and are missing at most 1,024 slots. This is an estimate for callers
+    /// without a clock: slots can be large, so their number is only a rough guide.
     #[must_use]
     pub fn ready(&self) -> NodeSet {
         self.alive.iter().filter(|node| self.lag(*node) <= MAX_LAG_SLOTS).collect()
@@ -57,7 +57,7 @@ impl Report {
         self.check_with(members, self.ready())
     }
 
-    /// Like [`check`](Self::check), for a driver that has measured which nodes are `ready` to vote.
+    /// Like [`check`](Self::check), for a caller that has measured which nodes are `ready` to vote.
     ///
     /// # Errors
     ///
@@ -69,8 +69,8 @@ impl Report {
             return Err(Objection::Window(current.members.window));
         }
 
-        // In a short log, even a node with no slots at all counts as ready, so a new voter must also have the latest
-        // change.
+        // In a short log, even a node with no slots at all counts as ready, so a new voter must also have received the
+        // latest membership change.
         let slots_since_change = self.learned.0.saturating_sub(current.since.0);
         let mut added_voters = members.voters().difference(current.members.voters()).iter();
         if let Some(node) = added_voters.find(|node| !ready.contains(*node) || self.lag(*node) >= slots_since_change) {
@@ -78,15 +78,17 @@ impl Report {
         }
 
         // A quorum of ready voters is enough. If all of them had to respond, a dead voter could never be replaced.
-        let (old, new) = (current.members.quorums, members.quorums);
-        if old != new && !(new.is_phase1(ready) && new.is_phase2(ready)) {
-            return Err(Objection::NoQuorum(new.members().difference(ready)));
+        let old_quorums = current.members.quorums;
+        let new_quorums = members.quorums;
+        let changes_quorums = old_quorums != new_quorums;
+        if changes_quorums && !(new_quorums.is_phase1(ready) && new_quorums.is_phase2(ready)) {
+            return Err(Objection::NoQuorum(new_quorums.members().difference(ready)));
         }
 
         // If some slots after the change still belong to the old voters, the leader fills them in a new ballot, which
         // takes a phase-1 quorum. A working leader only proves that the old voters have a phase-2 quorum.
-        if old != new && members.window > 1 && !old.is_phase1(self.alive) {
-            return Err(Objection::NoElection(old.members().difference(self.alive)));
+        if changes_quorums && members.window > 1 && !old_quorums.is_phase1(self.alive) {
+            return Err(Objection::NoElection(old_quorums.members().difference(self.alive)));
         }
         Ok(())
     }
@@ -100,24 +102,27 @@ impl Configuration {
     ///
     /// Returns an error if a node isn't a member, or if an address is invalid or would be shared by two members.
     pub fn moved(&self, addresses: &BTreeMap<NodeId, String>) -> Result<Members, Objection> {
-        let mut next = Members { number: self.members.number.saturating_add(1), ..self.members.clone() };
-        next.addresses.extend(addresses.clone());
-        next.addresses.retain(|node, _| self.members.nodes().iter().any(|member| member == *node));
+        let mut next_members = Members { number: self.members.number.saturating_add(1), ..self.members.clone() };
+        next_members.addresses.extend(addresses.clone());
+        // Keep only the members' addresses, so that an unknown node is detected below.
+        next_members.addresses.retain(|node, _| self.members.nodes().iter().any(|member| member == *node));
 
         for (node, address) in addresses {
-            if !next.addresses.contains_key(node) {
+            if !next_members.addresses.contains_key(node) {
                 return Err(Objection::Unknown(*node));
             }
             if !is_valid_address(address) {
                 return Err(Objection::InvalidAddress(address.clone()));
             }
-            let conflict =
-                next.addresses.iter().find(|(other, other_address)| *other != node && *other_address == address);
+            let conflict = next_members
+                .addresses
+                .iter()
+                .find(|(other, other_address)| *other != node && *other_address == address);
             if let Some((other, _)) = conflict {
                 return Err(Objection::Address(*other, address.clone()));
             }
         }
-        Ok(next)
+        Ok(next_members)
     }
 }
 
@@ -141,22 +146,22 @@ impl Goal {
     ///
     /// # Errors
     ///
-    /// Returns an error if the goal can't be reached, or if the previous change hasn't been settled yet.
+    /// Returns an error if the goal can't be reached, or if the previous change is still in progress.
     pub fn next(&self, current: &Configuration) -> Result<Option<Members>, Objection> {
-        let mut next = current.members.clone();
-        let mut voters = next.voters();
-        next.addresses.retain(|node, _| current.members.nodes().contains(*node));
+        let mut next_members = current.members.clone();
+        let mut voters = next_members.voters();
+        next_members.addresses.retain(|node, _| current.members.nodes().contains(*node));
 
         // Work out who the voters will be once the goal is reached.
         if let Some(node) = self.leaves {
-            if !next.nodes().union(current.removed).contains(node) {
+            if !next_members.nodes().union(current.removed).contains(node) {
                 return Err(Objection::Unknown(node));
             }
             voters = voters.without(node);
         }
         if let Some((node, address)) = &self.joins {
             self.check_joining(*node, address, current)?;
-            next.addresses.insert(*node, address.clone());
+            next_members.addresses.insert(*node, address.clone());
             if !self.only_learns {
                 voters = voters.with(*node);
             }
@@ -166,23 +171,26 @@ impl Goal {
         let quorums = self.target_quorums(voters, current.members.quorums)?;
         match self.joins {
             // First step: add the new node as a learner.
-            Some((node, _)) if !next.nodes().contains(node) => next.learners = next.learners.with(node),
+            Some((node, _)) if !next_members.nodes().contains(node) => {
+                next_members.learners = next_members.learners.with(node)
+            }
             // Final step: switch to the new voters.
             _ => {
-                let learners = self.leaves.map_or(next.learners, |node| next.learners.without(node));
-                next.quorums = quorums;
-                next.learners = learners.difference(voters);
+                let learners = self.leaves.map_or(next_members.learners, |node| next_members.learners.without(node));
+                next_members.quorums = quorums;
+                next_members.learners = learners.difference(voters);
             }
         }
 
         if current.old.is_some() {
             return Err(Objection::InProgress);
         }
-        let is_reached = (next.quorums, next.learners) == (current.members.quorums, current.members.learners);
+        let is_reached =
+            next_members.quorums == current.members.quorums && next_members.learners == current.members.learners;
         if is_reached {
             return Ok(None);
         }
-        Ok(Some(Members { number: next.number.saturating_add(1), ..next }))
+        Ok(Some(Members { number: next_members.number.saturating_add(1), ..next_members }))
     }
 
     /// Checks that no other change has conflicted with this goal. Call this before each [step](Self::next), with the
@@ -191,8 +199,8 @@ impl Goal {
     ///
     /// # Errors
     ///
-    /// Returns an error if the node to be replaced is already gone, if the learner is meant to vote, or if no IDs are
-    /// left.
+    /// Returns an error if the new node's ID belongs to a removed node, if a node that should stay a learner is or will
+    /// become a voter, or if the node to be replaced is already gone.
     pub fn check(&self, current: &Configuration) -> Result<(), Objection> {
         let Some((new_node, _)) = self.joins else { return Ok(()) };
         if current.removed.contains(new_node) {
@@ -207,7 +215,9 @@ impl Goal {
 
         let adds_voter = !self.only_learns && !current.members.voters().contains(new_node);
         match self.leaves {
-            Some(old) if adds_voter && current.removed.contains(old) => Err(Objection::Replaced { old, new: new_node }),
+            Some(old_node) if adds_voter && current.removed.contains(old_node) => {
+                Err(Objection::Replaced { old: old_node, new: new_node })
+            }
             _ => Ok(()),
         }
     }

@@ -1,12 +1,13 @@
-//! Records whether each new learner should later become a voter, as part of the change that adds it.
+//! Records whether each new learner (a non-voting member) should later become a voter, as part of the change that adds
+//! it.
 //!
 //! An operator with a [`Goal`](crate::Goal) waits for the learner to catch up and then promotes it. A caller that
 //! doesn't wait has to store that intention in the cluster. A separate command wouldn't work: it could be executed
 //! without the change, and would then apply to another caller's member. The change itself therefore carries the
 //! learner's role and the ID of the request that added it.
 //!
-//! [`Members`] has no field for these, and all versions must parse a change in the same way. They are therefore encoded
-//! as a *note* that takes the place of n0's address, which nodes store but never connect to:
+//! [`Members`] has no field for the role or the request ID, and all versions must parse a change in the same way. Both
+//! are therefore encoded as a *note* that takes the place of n0's address, which nodes store but never connect to:
 //!
 //! ```text
 //! members 2: n1 n2 n3, learners n4 n5, n0 at roles/vote=4/stay=5/calls=9c01e7d2+51aa03f8, n4 at host:7004, n5 at host:7005
@@ -30,7 +31,7 @@ pub struct Roles {
 }
 
 impl Roles {
-    /// Reads the roles from the note in `members`. If there is no note, there are no roles.
+    /// Reads the roles from the note in `members`. If there is no valid note, there are no roles.
     #[must_use]
     pub fn of(members: &Members) -> Self {
         members.addresses.get(&NOTE_ID).and_then(|text| Self::parse(text)).unwrap_or_default()
@@ -63,6 +64,7 @@ impl Roles {
         }
     }
 
+    /// Whether the request with this ID is recorded as having added a member.
     pub(crate) fn has_request(&self, request_id: u32) -> bool {
         self.request_ids.contains(&request_id)
     }
@@ -78,12 +80,15 @@ impl Roles {
             self.permanent_learners = self.permanent_learners.with(new_learner);
         }
 
+        // The note must fit in an address, so drop the oldest requests if it is too long.
         self.request_ids.insert(0, request_id);
         while !is_valid_address(&self.to_string()) {
             self.request_ids.pop(); // five requests fit even if every node ID is listed
         }
     }
 
+    /// Parses a note such as `roles/vote=4+6/stay=5/calls=9c01e7d2`. `vote` lists the future voters, `stay` the
+    /// permanent learners, and `calls` the request IDs in hexadecimal.
     fn parse(text: &str) -> Option<Self> {
         let (future_voters, rest) = text.strip_prefix("roles/vote=")?.split_once("/stay=")?;
         let (permanent_learners, request_ids) = rest.split_once("/calls=")?;

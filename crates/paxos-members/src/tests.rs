@@ -1,4 +1,7 @@
 //! Unit tests for the text format, the effect of membership changes, and how changes are planned and checked.
+//!
+//! The tests use the format from `text.rs`, in which `n1` is a node and `s5` a slot. A change of voters is *settled* by
+//! a second command, after which the old voters may stop.
 
 use alloc::{
     format,
@@ -30,10 +33,10 @@ fn configurations_round_trip_through_text() {
     }
     assert_eq!("settled below s7".parse(), Ok(Change::Settle(Slot(7))));
 
-    for invalid in
+    for invalid_text in
         ["", "n64", "n1, learners n1", "n1 n2, quorums flexible 1 1", "n1, window 0", "n1, n1 at a b", "n1; a"]
     {
-        assert!(format!("members 1: {invalid}").parse::<Change>().is_err(), "{invalid}");
+        assert!(format!("members 1: {invalid_text}").parse::<Change>().is_err(), "{invalid_text}");
     }
 }
 
@@ -70,8 +73,10 @@ fn a_change_has_no_effect_until_the_previous_one_is_settled() {
     for (slot, (text, has_effect)) in Slot(0).and_later().zip(changes) {
         assert_eq!(membership.apply(slot, &membership.recognise(&text.into()).unwrap()), has_effect, "{slot}: {text}");
     }
+    // n1 may stop once the first change is settled in s5, and the learner n5 once it is removed in s10.
     assert_eq!([1, 2, 5, 6, 11].map(|upto| membership.at(Slot(upto)).may_stop().len()), [0, 0, 0, 1, 2]);
 
+    // Rolling back the settlement in s5 restores the configuration that a snapshot below s2 holds.
     assert_eq!(membership.for_snapshot(Slot(1)), None);
     let from_snapshot = Membership::<String>::of_snapshot(&membership.for_snapshot(Slot(2)).unwrap());
     membership.forget_from(Slot(5));
@@ -83,12 +88,14 @@ fn a_change_has_no_effect_until_the_previous_one_is_settled() {
 }
 
 /// Returns the changes that lead from the configuration `initial` to a goal, or the reason why the goal is rejected.
+/// The goal adds the node and address in `joins`, and removes the node in `leaves`.
 fn plan_changes(initial: &str, joins: Option<(u8, &str)>, leaves: Option<u8>) -> Result<Vec<String>, Objection> {
     let joins = joins.map(|(node, address)| (NodeId(node), address.into()));
     let goal = Goal { joins, leaves: leaves.map(NodeId), ..Goal::default() };
 
     let mut current = parse_configuration(initial);
     let mut changes = Vec::new();
+    // Settle each change immediately. The limit of three changes keeps a faulty plan from looping forever.
     while let Some(next) = goal.next(&current)?.filter(|_| changes.len() < 3) {
         changes.push(next.to_string());
         current = Configuration { old: None, ..current.after(Slot(9), &Change::To(next)).unwrap() };
@@ -159,20 +166,20 @@ fn a_goal_is_rejected_if_the_node_was_replaced_or_no_ids_are_left() {
 #[test]
 fn a_leader_rejects_changes_that_would_stall_the_log() {
     // n1 leads, n3 is down, and n4 is a learner that has the slots below `learner_progress`.
-    let check = |next: &str, learned: u64, learner_progress: u64| {
+    let check_change = |next_members: &str, learned: u64, learner_progress: u64| {
         let configuration = parse_configuration("members 1: n1 n2 n3, learners n4; since s5");
         let progress = [(NodeId(2), Slot(learned)), (NodeId(4), Slot(learner_progress))].into();
         let report =
             Report { node: NodeId(1), configuration, learned: Slot(learned), progress, alive: node_set(&[1, 2, 4]) };
-        report.check(&next.parse::<Members>().unwrap())
+        report.check(&next_members.parse::<Members>().unwrap())
     };
 
-    assert_eq!(check("members 2: n1 n2 n4", 9, 6), Ok(()));
-    assert_eq!(check("members 2: n1 n2 n4", 9, 5), Err(Objection::Behind(NodeId(4))));
-    assert_eq!(check("members 2: n1 n2 n4", 2_000, 6), Err(Objection::Behind(NodeId(4))));
-    assert_eq!(check("members 2: n1 n2", 9, 0), Ok(()));
-    assert_eq!(check("members 2: n1 n3", 9, 0), Err(Objection::NoQuorum(node_set(&[3]))));
-    assert_eq!(check("members 2: n1 n2, window 2", 9, 0), Err(Objection::Window(1)));
+    assert_eq!(check_change("members 2: n1 n2 n4", 9, 6), Ok(()));
+    assert_eq!(check_change("members 2: n1 n2 n4", 9, 5), Err(Objection::Behind(NodeId(4))));
+    assert_eq!(check_change("members 2: n1 n2 n4", 2_000, 6), Err(Objection::Behind(NodeId(4))));
+    assert_eq!(check_change("members 2: n1 n2", 9, 0), Ok(()));
+    assert_eq!(check_change("members 2: n1 n3", 9, 0), Err(Objection::NoQuorum(node_set(&[3]))));
+    assert_eq!(check_change("members 2: n1 n2, window 2", 9, 0), Err(Objection::Window(1)));
 }
 
 /// n3 is down. n1 can choose values by itself, but an election needs all three nodes.

@@ -49,9 +49,9 @@ impl fmt::Display for Configuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}; since {}", self.members, self.since)?;
         write_nodes("; removed", self.removed, f)?;
-        let Some(old) = self.old else { return Ok(()) };
-        write_nodes("; old", old.members(), f)?;
-        write!(f, " by {}", old.rule())
+        let Some(old_quorums) = self.old else { return Ok(()) };
+        write_nodes("; old", old_quorums.members(), f)?;
+        write!(f, " by {}", old_quorums.rule())
     }
 }
 
@@ -89,6 +89,7 @@ impl FromStr for Configuration {
     }
 }
 
+/// Parses `members N: VOTERS`, followed by any of the optional comma-separated parts.
 fn parse_members(text: &str) -> Option<Members> {
     let (number, rest) = text.strip_prefix("members ")?.split_once(':')?;
     let mut parts = rest.split(", ");
@@ -100,9 +101,11 @@ fn parse_members(text: &str) -> Option<Members> {
     let mut addresses = BTreeMap::new();
     for part in parts {
         match part.trim().split_once(' ')? {
+            // A learner can't also be a voter.
             ("learners", list) => learners = parse_nodes(list).filter(|nodes| nodes.intersection(voters).is_empty())?,
             ("quorums", text) => rule = text.parse().ok()?,
             ("window", slots) => window = slots.parse().ok().filter(|slots| *slots > 0)?,
+            // Any other part is an address, as in `n5 at host:7005`.
             (id, rest) => {
                 let id = parse_node(id)?;
                 let address = rest.strip_prefix("at ").filter(|address| is_valid_address(address))?;
@@ -114,6 +117,7 @@ fn parse_members(text: &str) -> Option<Members> {
     Some(Members { number: number.parse().ok()?, quorums: rule.of(voters).ok()?, learners, window, addresses })
 }
 
+/// Parses `MEMBERS; since SLOT`, followed by the optional `removed` and `old` parts.
 fn parse_configuration(text: &str) -> Option<Configuration> {
     let mut parts = text.split("; ");
     let members = parse_members(parts.next()?)?;
@@ -130,9 +134,11 @@ fn parse_configuration(text: &str) -> Option<Configuration> {
     Some(configuration)
 }
 
+/// Parses `VOTERS by RULE`, as in `n1 n2 n3 by majority`.
 fn parse_quorums(text: &str) -> Option<Quorums> {
     let (voters, rule) = text.split_once(" by ")?;
-    rule.parse::<Rule>().ok()?.of(parse_nodes(voters)?).ok()
+    let rule: Rule = rule.parse().ok()?;
+    rule.of(parse_nodes(voters)?).ok()
 }
 
 fn parse_nodes(list: &str) -> Option<NodeSet> {
@@ -147,7 +153,8 @@ fn parse_slot(word: &str) -> Option<Slot> {
     word.strip_prefix('s')?.parse().ok().map(Slot)
 }
 
-/// Whether `text` can be stored as an address. It must not contain any of the separators of the text format.
+/// Whether `text` can be stored as an address: 1 to 255 visible ASCII characters, without the commas and semicolons
+/// that separate the parts of the text format.
 pub(crate) fn is_valid_address(text: &str) -> bool {
     (1..=255).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic() && !b",;".contains(&byte))
 }

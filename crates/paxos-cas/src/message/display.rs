@@ -16,8 +16,9 @@ impl<S: fmt::Display, H> fmt::Display for Register<S, H> {
     }
 }
 
-fn write_value<S: fmt::Display>(state: Option<&S>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    match state {
+/// Writes a register's value, or `nothing` if it has none.
+fn write_value<S: fmt::Display>(value: Option<&S>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match value {
         Some(value) => value.fmt(f),
         None => f.write_str("nothing"),
     }
@@ -39,10 +40,10 @@ impl<K: fmt::Display, R: fmt::Display> fmt::Display for Message<K, R> {
                 }
                 Ok(())
             }
-            Self::Accept { key, ballot, register, next } => {
+            Self::Accept { key, ballot, register, next: next_ballot } => {
                 write!(f, "Accept {key} {ballot} {register}")?;
-                if let Some(next) = next {
-                    write!(f, ", next {next}")?;
+                if let Some(next_ballot) = next_ballot {
+                    write!(f, ", next {next_ballot}")?;
                 }
                 Ok(())
             }
@@ -76,6 +77,7 @@ impl fmt::Display for Timer {
     }
 }
 
+/// Formats an output as, for example, `x put red: red, was nothing` or `x is collected`.
 impl<K: fmt::Display, C: fmt::Display, S: fmt::Display, R: fmt::Display> fmt::Display for Output<K, C, S, R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -118,8 +120,8 @@ impl<K: FromStr, C: FromStr<Err: fmt::Display>> FromStr for Request<K, C> {
         match first_word {
             "collect" => parse_key(rest).map(Self::Collect),
             "members" => {
-                let parse_node = |word: &str| word.trim_start_matches('n').parse::<u8>().ok().map(NodeId::try_from);
-                let members: Option<NodeSet> = rest.split_whitespace().map(|word| parse_node(word)?.ok()).collect();
+                let parse_node = |word: &str| NodeId::try_from(word.trim_start_matches('n').parse::<u8>().ok()?).ok();
+                let members: Option<NodeSet> = rest.split_whitespace().map(parse_node).collect();
                 let members = members.filter(|members| !members.is_empty());
                 members.map(Self::Members).ok_or_else(|| {
                     format!("invalid request {text:?}: expected a list of nodes, such as `members n1 n2`")

@@ -1,4 +1,5 @@
-//! Tests for membership changes, which add or remove acceptors.
+//! Tests for membership changes, which add or remove acceptors. They use the register [`JUDGED`], which is the only one
+//! that the invariant checkers observe.
 
 use super::*;
 
@@ -7,17 +8,21 @@ use super::*;
 /// finished the previous step.
 #[test]
 fn a_chosen_value_survives_membership_changes() {
-    let grow = |from: u8, to: u8| (from..=to).map(NodeSet::first).collect::<Vec<_>>();
-    let shrink = |from: u8, to: u8| (0..=from - to).map(|removed| (removed + 1..=from).map(NodeId).collect()).collect();
+    // Each returns a sequence of member sets. Growing adds the next higher ID, and shrinking removes the lowest.
+    let grow = |initial_size: u8, final_size: u8| (initial_size..=final_size).map(NodeSet::first).collect::<Vec<_>>();
+    let shrink = |initial_size: u8, final_size: u8| {
+        (0..=initial_size - final_size).map(|removed| (removed + 1..=initial_size).map(NodeId).collect()).collect()
+    };
 
     for steps in [grow(1, 5), grow(2, 5), grow(3, 5), shrink(5, 1), shrink(5, 3), shrink(4, 2)] {
         let initial_members: NodeSet = steps[0];
         let final_members: NodeSet = steps[steps.len() - 1];
-        for first_voters in initial_members
-            .iter()
-            .map(|missing| if initial_members.len() < 3 { initial_members } else { initial_members.without(missing) })
-        {
-            for down in final_members {
+        // One acceptor misses the write, if the cluster is large enough to tolerate that.
+        let voters_without =
+            |missing| if initial_members.len() < 3 { initial_members } else { initial_members.without(missing) };
+
+        for first_voters in initial_members.iter().map(voters_without) {
+            for failed_node in final_members {
                 let mut world = new_world(5, initial_members);
                 let writer = first_voters.iter().next().unwrap();
                 isolate(&mut world, initial_members.iter().filter(|id| !first_voters.contains(*id)).collect());
@@ -36,9 +41,10 @@ fn a_chosen_value_survives_membership_changes() {
                     }
                 }
 
-                let reader = final_members.iter().find(|id| *id != down || final_members.len() < 3).unwrap();
+                // Read the value while one node is down, again only if the cluster can tolerate that.
+                let reader = final_members.iter().find(|id| *id != failed_node || final_members.len() < 3).unwrap();
                 if final_members.len() > 2 {
-                    isolate(&mut world, NodeSet::only(down));
+                    isolate(&mut world, NodeSet::only(failed_node));
                 }
                 assert_eq!(
                     changed_value(&run_request(&mut world, reader, edit_request("get"))),
@@ -109,9 +115,11 @@ fn node_permutations() -> impl Iterator<Item = [NodeId; 4]> {
 fn a_deleted_value_does_not_reappear_during_a_membership_change() {
     let new_members = NodeSet::first(4);
     let new_node = NodeId(4);
-    for (order, remover, removal_step) in node_permutations().flat_map(|order| {
+    let scenarios = node_permutations().flat_map(|order| {
         (0..=4).flat_map(move |removal_step| NodeSet::first(3).iter().map(move |id| (order, id, removal_step)))
-    }) {
+    });
+
+    for (order, remover, removal_step) in scenarios {
         let mut world = new_world(4, NodeSet::first(3));
         run_request(&mut world, N1, edit_request("put red"));
 
@@ -133,15 +141,15 @@ fn a_deleted_value_does_not_reappear_during_a_membership_change() {
             }
         }
 
-        for down in new_members {
+        for failed_node in new_members {
             let mut world = world.clone();
-            isolate(&mut world, NodeSet::only(down));
-            let reader = new_members.without(down).iter().next().unwrap();
+            isolate(&mut world, NodeSet::only(failed_node));
+            let reader = new_members.without(failed_node).iter().next().unwrap();
             let outputs = run_request(&mut world, reader, edit_request("get"));
             assert_eq!(
                 changed_value(&outputs),
                 None,
-                "{order:?}, removal by {remover} at step {removal_step}, {down} is down"
+                "{order:?}, removal by {remover} at step {removal_step}, {failed_node} is down"
             );
             assert_eq!(world.violated(&Invariant::ALL), None);
         }
@@ -158,27 +166,27 @@ fn changes_made_by_a_leaving_node_are_not_lost() {
     let new_members = NodeSet::first(4).without(N1);
     for order in node_permutations() {
         let mut world = new_world(4, old_members);
-        let mut acknowledged = Vec::new();
+        let mut acknowledged_suffixes = Vec::new();
         for step in 0..=4_usize {
             let outputs = run_request(&mut world, N1, edit_request(&format!("append {step}")));
             if outputs.iter().any(|output| matches!(output, Output::Changed { .. })) {
-                acknowledged.push(step.to_string());
+                acknowledged_suffixes.push(step.to_string());
             }
             if let Some(id) = order.get(step) {
                 run_request(&mut world, *id, Request::Members(new_members));
             }
         }
-        assert!(!acknowledged.is_empty());
+        assert!(!acknowledged_suffixes.is_empty());
 
-        for down in new_members {
+        for failed_node in new_members {
             let mut world = world.clone();
-            isolate(&mut world, NodeSet::only(down).with(N1));
-            let outputs =
-                run_request(&mut world, new_members.without(down).iter().next().unwrap(), edit_request("get"));
+            isolate(&mut world, NodeSet::only(failed_node).with(N1));
+            let reader = new_members.without(failed_node).iter().next().unwrap();
+            let outputs = run_request(&mut world, reader, edit_request("get"));
             let value = changed_value(&outputs).unwrap_or_default();
             assert!(
-                acknowledged.iter().all(|text| value.contains(text)),
-                "{order:?}: changes {acknowledged:?}, value {value:?}"
+                acknowledged_suffixes.iter().all(|text| value.contains(text)),
+                "{order:?}: changes {acknowledged_suffixes:?}, value {value:?}"
             );
         }
     }
@@ -191,6 +199,7 @@ fn changes_made_by_a_leaving_node_are_not_lost() {
 fn delayed_proposals_to_the_old_acceptors_have_no_effect() {
     let mut world = new_world(5, NodeSet::first(3));
     let delayed_ballot = Ballot { round: 1, node: N1 };
+    // Runs a request like `run_request`, but leaves the `Accept` messages of `delayed_ballot` in the network.
     let mut run_with_delay = |id, request| {
         let mut outputs = Vec::new();
         world.apply(&Choice::Request(id, request), &mut outputs);

@@ -1,4 +1,7 @@
 //! The application's state, stored by key, along with the per-key command IDs that are needed to detect conflicts.
+//!
+//! Instead of listing every command that has accessed a key, a node keeps the highest read and the highest write of
+//! each *owner* (the node that proposed the command). [`Numbers`] holds these IDs.
 
 use alloc::collections::BTreeMap;
 use core::{
@@ -13,8 +16,10 @@ use crate::{Access, Command, Deps};
 /// One node's copy of the application's state, indexed by key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Keys<C: Command> {
+    /// The state and the command IDs of each key that a command has mentioned.
     pub(crate) cells: BTreeMap<C::Key, Cell<C::State>>,
-    /// The commands that read all keys and the commands that write any key. These two groups always conflict.
+    /// The IDs needed to detect conflicts with a command that reads all keys. The reads here are such commands, and the
+    /// writes are those on any key. These two groups always conflict.
     pub(crate) all_keys: Numbers,
     /// The highest command of each owner that this node has seen, on any key.
     pub(crate) highest_seen: Deps,
@@ -25,7 +30,8 @@ pub struct Keys<C: Command> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Totals([u64; 2]);
 
-/// Hashes nothing. The totals are derived from the cells, and the hashes in saved searches don't include them.
+/// Hashes nothing. The totals are derived from the cells, and the state hashes in saved model-checker searches don't
+/// include them.
 impl Hash for Totals {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
@@ -49,8 +55,8 @@ pub struct Cell<S> {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Numbers {
     /// The commands that this node has seen, from which it computes the dependencies of new commands. A command stays
-    /// here even if it becomes a no-op, because recovery assumes that the node's later replies included it (mutant
-    /// E12).
+    /// here even if it becomes a no-op, because recovery assumes that the node's later replies included it. Mutant E12
+    /// in `paxos-mutants`, a deliberately broken variant, shows what happens otherwise.
     pub seen: Highest,
     /// The commands that this node has executed.
     pub executed: Highest,
@@ -78,6 +84,7 @@ impl Numbers {
         Self { seen: self.executed.clone(), executed: self.executed.clone() }
     }
 
+    /// Adds the seen and the executed commands of `other`.
     pub(crate) fn merge(&mut self, other: &Self) {
         for (ours, theirs) in [(&mut self.seen, &other.seen), (&mut self.executed, &other.executed)] {
             ours.reads.merge(&theirs.reads);
@@ -119,8 +126,11 @@ impl<C: Command> Keys<C> {
 
     /// Returns the commands that conflict with `access`. `select` picks either the seen or the executed commands.
     pub(crate) fn conflicts(&self, access: &Access<C::Key>, select: fn(&Numbers) -> &Highest) -> Deps {
+        // A read of all keys conflicts with every write.
         let Some(key) = access.key() else { return select(&self.all_keys).writes.clone() };
 
+        // Any other command conflicts with the writes on its key. A write also conflicts with the reads of that key and
+        // with the reads of all keys.
         let mut deps = if access.writes() { select(&self.all_keys).reads.clone() } else { Deps::default() };
         if let Some(Highest { reads, writes }) = self.cells.get(key).map(|cell| select(&cell.numbers)) {
             deps.merge(writes);
@@ -168,7 +178,8 @@ impl<C: Command> Keys<C> {
         let result = update(cell);
         let counts_after = C::counts_of(key, &cell.state);
 
-        self.totals.0 = [0, 1].map(|index| self.totals.0[index] + counts_after[index] - counts_before[index]);
+        let Totals(totals) = &mut self.totals;
+        *totals = [0, 1].map(|index| totals[index] + counts_after[index] - counts_before[index]);
         result
     }
 

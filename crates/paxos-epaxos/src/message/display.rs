@@ -15,6 +15,7 @@ impl fmt::Display for Deps {
     }
 }
 
+/// Formats command IDs as a space-separated list in braces.
 fn format_ids(ids: impl Iterator<Item = CommandId>) -> String {
     format!("{{{}}}", ids.map(|id| format!("{id}")).collect::<Vec<_>>().join(" "))
 }
@@ -35,6 +36,7 @@ impl<K, S> fmt::Display for Page<K, S> {
     }
 }
 
+/// Formats a message as in `PreAccept c1.2 x append a after {c1.1}`, where `after` introduces the dependencies.
 impl<C: Command + fmt::Display> fmt::Display for Message<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -69,13 +71,16 @@ impl<C: Command + fmt::Display> fmt::Display for Message<C> {
     }
 }
 
+/// Formats a record. `Seen` is named after the request that carried the command: `PreAccepted` or `Validated`.
 impl<C: Command + fmt::Display> fmt::Display for Record<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Seen { id, command, answered: Some(deps), .. } => {
                 write!(f, "PreAccepted {id} {command} after {deps}")
             }
-            Self::Seen { id, command, first, .. } => write!(f, "Validated {id} {command} after {first}"),
+            Self::Seen { id, command, first: initial_deps, .. } => {
+                write!(f, "Validated {id} {command} after {initial_deps}")
+            }
             Self::Of(id, record) => write!(f, "{id} {record}"),
             Self::Committed(id, content) => write!(f, "Committed {id} {content}"),
             Self::Page(page) => page.fmt(f),
@@ -115,7 +120,8 @@ impl<C: FromStr<Err: fmt::Display>> FromStr for Request<C> {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        match text.trim().split_once(' ').unwrap_or((text.trim(), "")) {
+        let first_word_and_rest = text.trim().split_once(' ').unwrap_or((text.trim(), ""));
+        match first_word_and_rest {
             ("recover", id) => id.trim().parse().map(Self::Recover),
             ("compact", "") => Ok(Self::Compact),
             _ => text.parse().map(Self::Propose).map_err(|error| {

@@ -1,6 +1,9 @@
 //! The acceptor's rules: how a node replies to requests about a command that it hasn't committed.
 //!
 //! Every reply except `Refused` waits until the node's records are durable.
+//!
+//! A command's *initial dependencies* are the conflicts that its *owner*, the node that proposed it, knew of. Line
+//! numbers refer to the pseudocode in the EPaxos\* paper, which the crate's documentation cites.
 
 use alloc::vec::Vec;
 
@@ -32,16 +35,16 @@ impl<C: Command> Replica<C> {
     }
     // ANCHOR_END: pre_accept
 
-    /// Basic Paxos phase 2b (lines 26–33). Votes for `value` unless this node has promised a higher ballot.
+    /// Basic Paxos phase 2b (lines 26–33). Votes for `content` unless this node has promised a higher ballot.
     pub(crate) fn on_accept(
         &mut self,
         from: NodeId,
         id: CommandId,
         ballot: Ballot,
-        value: Content<C>,
+        content: Content<C>,
         out: &mut Effects<C>,
     ) {
-        if self.step_acceptor(from, id, single::Message::Accept { ballot, value }, out) {
+        if self.step_acceptor(from, id, single::Message::Accept { ballot, value: content }, out) {
             out.send_after_sync(NodeSet::only(from), Message::AcceptOk { id, ballot });
         }
     }
@@ -77,14 +80,17 @@ impl<C: Command> Replica<C> {
             self.persist_and_apply(Record::Of(id, record), out);
         }
 
+        // The acceptor sends a refusal immediately, but a promise or a vote only after a sync.
+        let is_refused = !effects.sends.is_empty();
+        let is_granted = !effects.sends_after_sync.is_empty();
         if let Some(promised) = acceptor.promised() {
             self.abandon_if_outbid(id, promised);
-            if !effects.sends.is_empty() {
+            if is_refused {
                 out.send(NodeSet::only(from), Message::Refused { id, promised });
             }
         }
 
-        !effects.sends_after_sync.is_empty()
+        is_granted
     }
 
     /// Stores a proposal that may have been committed on the fast path, and reports the commands that contradict it
@@ -105,8 +111,8 @@ impl<C: Command> Replica<C> {
         }
 
         if instance.proposal.is_none() {
-            let (command, first) = proposal.clone();
-            self.persist_and_apply(Record::Seen { id, command, first, answered: None }, out);
+            let (command, initial_deps) = proposal.clone();
+            self.persist_and_apply(Record::Seen { id, command, first: initial_deps, answered: None }, out);
         }
 
         let (is_refuted, doubts) = self.find_contradictions(id, &proposal);

@@ -26,7 +26,12 @@ pub(crate) struct RetainedCommands<C> {
 
 impl<C: Command> RetainedCommands<C> {
     pub(crate) const fn new() -> Self {
-        Self { contents: BTreeMap::new(), eviction_order: VecDeque::new(), total_bytes: 0, max_commands: 1 << 16 }
+        Self {
+            contents: BTreeMap::new(),
+            eviction_order: VecDeque::new(),
+            total_bytes: 0,
+            max_commands: DEFAULT_MAX_RETAINED_COMMANDS,
+        }
     }
 
     /// Retains a command, and evicts the oldest ones while either limit is exceeded.
@@ -52,8 +57,7 @@ impl<C: Command> RetainedCommands<C> {
 pub(crate) struct CatchUp {
     /// The commands that each peer has committed, according to its latest heartbeat.
     committed_by_peer: BTreeMap<NodeId, Deps>,
-    /// The peer that received the latest `Fetch`, and whether this node is still waiting for its reply.
-    last_fetch: Option<(NodeId, bool)>,
+    last_fetch: Option<LastFetch>,
     /// Counts heartbeats to decide when a `Fetch` has timed out.
     backoff: Patience,
     /// Whether [`Replica::with_quick_fetches`] is enabled.
@@ -64,7 +68,8 @@ pub(crate) struct CatchUp {
     received_bytes: usize,
 }
 
-/// Leaves out the fields for quick fetches while that option is off, so that the hashes in saved searches stay valid.
+/// Leaves out the fields for quick fetches while that option is off, so that the state hashes in saved model-checker
+/// searches stay valid.
 impl Hash for CatchUp {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (&self.committed_by_peer, self.last_fetch, self.backoff).hash(state);
@@ -72,6 +77,14 @@ impl Hash for CatchUp {
             (&self.requested_ids, self.received_bytes).hash(state);
         }
     }
+}
+
+/// This node's latest `Fetch` request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct LastFetch {
+    peer: NodeId,
+    /// True until the request times out.
+    is_awaiting_reply: bool,
 }
 
 impl CatchUp {
@@ -112,9 +125,9 @@ impl<C: Command> Replica<C> {
     /// same state.
     #[must_use]
     pub fn is_at_rest(&self) -> bool {
-        let known = &self.instances.highest_known;
-        let peer_agrees = |node| self.catch_up.committed_by_peer.get(&node) == Some(known);
-        self.instances.executed.prefix == *known && self.others().iter().all(peer_agrees)
+        let known_commands = &self.instances.highest_known;
+        let peer_agrees = |node| self.catch_up.committed_by_peer.get(&node) == Some(known_commands);
+        self.instances.executed.prefix == *known_commands && self.others().iter().all(peer_agrees)
     }
 
     /// Sends a heartbeat, and advances the timeouts that are measured in heartbeats.
@@ -126,8 +139,11 @@ impl<C: Command> Replica<C> {
         // Wait for the sync, so that the commands advertised here survive a restart.
         out.send_after_sync(self.others(), Message::Heartbeat { known, committed });
 
-        if let CatchUp { last_fetch: Some((_, is_awaiting_reply @ true)), backoff, .. } = &mut self.catch_up {
-            *is_awaiting_reply = !backoff.is_over(false);
+        if let Some(fetch) = &mut self.catch_up.last_fetch
+            && fetch.is_awaiting_reply
+        {
+            let has_progressed = false;
+            fetch.is_awaiting_reply = !self.catch_up.backoff.is_over(has_progressed);
         }
         self.retry_snapshot_download(out);
         self.short_forms.renew_permits(out);
@@ -143,9 +159,9 @@ impl<C: Command> Replica<C> {
         }
 
         match self.catch_up.last_fetch {
-            Some((_, true)) => {}
+            Some(LastFetch { is_awaiting_reply: true, .. }) => {}
             // This peer didn't reply in time, so let another one have a turn.
-            Some((node, false)) if node == from => self.catch_up.last_fetch = None,
+            Some(LastFetch { peer, .. }) if peer == from => self.catch_up.last_fetch = None,
             _ if self.transfers.is_receiving() => {}
             _ => self.send_fetch(from, &previously_committed, out),
         }
@@ -166,7 +182,7 @@ impl<C: Command> Replica<C> {
         let ids: Vec<_> = self.quorums.members().iter().flat_map(missing_ids).collect();
 
         if !ids.is_empty() {
-            self.catch_up.last_fetch = Some((peer, true));
+            self.catch_up.last_fetch = Some(LastFetch { peer, is_awaiting_reply: true });
             if self.catch_up.resets_backoff {
                 self.catch_up.requested_ids = ids.clone();
                 self.catch_up.received_bytes = 0;
@@ -182,30 +198,35 @@ impl<C: Command> Replica<C> {
         out.send(NodeSet::only(to), self.stored_content(id).map_or(Message::Gone { id }, to_commit));
     }
 
+    /// Returns the content of a committed command, unless it has been executed and then discarded.
     fn stored_content(&self, id: CommandId) -> Option<&Content<C>> {
         self.instances.committed_content(id).or_else(|| self.retained.contents.get(&id))
     }
 
-    /// Sends the requested commands that this node has committed, or only `Gone` if it has discarded any of them.
+    /// Sends the requested commands that this node has committed, in at most [`MAX_CHUNKS_PER_FETCH`] messages. If it
+    /// has discarded any of them, it sends only `Gone`.
     pub(crate) fn on_fetch(&self, from: NodeId, ids: &[CommandId], out: &mut Effects<C>) {
-        if let Some(id) = ids.iter().find(|id| self.is_committed(**id) && self.stored_content(**id).is_none()) {
-            return self.send_outcome(from, *id, out);
+        let is_discarded = |id| self.is_committed(id) && self.stored_content(id).is_none();
+        if let Some(discarded_id) = ids.iter().copied().find(|id| is_discarded(*id)) {
+            return self.send_outcome(from, discarded_id, out);
         }
 
         let contents = ids.iter().filter_map(|id| Some((*id, self.stored_content(*id)?.clone())));
-        for contents in chunks(contents, |(_, content)| content_bytes(content)).take(MAX_CHUNKS_PER_FETCH) {
-            out.send(NodeSet::only(from), Message::Commits { contents });
+        for chunk in chunks(contents, |(_, content)| content_bytes(content)).take(MAX_CHUNKS_PER_FETCH) {
+            out.send(NodeSet::only(from), Message::Commits { contents: chunk });
         }
     }
 
-    /// Commits the fetched commands.
+    /// Commits the fetched commands. With quick fetches, also resets the backoff once a small request has been fully
+    /// served.
     pub(crate) fn on_commits(&mut self, contents: Vec<(CommandId, Content<C>)>, out: &mut Effects<C>) {
         let reply_bytes: usize = contents.iter().map(|(_, content)| content_bytes(content)).sum();
         for (id, content) in contents {
             if !self.is_committed(id) {
                 self.commit(id, content, out);
                 self.catch_up.last_fetch = None;
-                self.catch_up.backoff.is_over(true); // records the progress
+                let has_progressed = true;
+                self.catch_up.backoff.is_over(has_progressed); // only records the progress
             }
         }
 
@@ -255,3 +276,5 @@ const SMALL_REPLY_BYTES: usize = MAX_CHUNK_BYTES / 8;
 const MAX_FETCHED_PER_OWNER: usize = 1_024;
 /// The limit on the total size of the [`RetainedCommands`].
 const MAX_RETAINED_BYTES: usize = 32 << 20;
+/// The default limit on the number of [`RetainedCommands`].
+const DEFAULT_MAX_RETAINED_COMMANDS: u64 = 1 << 16;

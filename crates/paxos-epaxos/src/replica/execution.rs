@@ -1,4 +1,4 @@
-//! Executes committed commands in dependency order (Figure 1 of the paper).
+//! Executes committed commands in dependency order (Figure 1 of the EPaxos\* paper).
 //!
 //! In the dependency graph, each committed command has an edge to every conflicting command that its dependencies
 //! cover. Any two conflicting commands have an edge in at least one direction and may have both, so the graph can
@@ -8,15 +8,15 @@
 //!
 //! # Why execution makes progress
 //!
-//! A command can't execute until every command reachable from it is committed. If owners kept proposing conflicting
-//! commands, each command could depend on a newer one, and the first would wait forever. To prevent this, an owner
-//! starts its next command on a key only after executing its previous one. By then, the graph reachable from the
-//! previous command is complete and doesn't include the next. No path can therefore lead from a command to a later one
-//! with the same owner and key, which makes every path finite.
+//! A command can't execute until every command reachable from it is committed. If nodes kept proposing conflicting
+//! commands, each command could depend on a newer one, and the first would wait forever. To prevent this, an *owner*
+//! (the node that proposes a command) starts its next command on a key only after executing its previous one. By then,
+//! the graph reachable from the previous command is complete and doesn't include the next. No path can therefore lead
+//! from a command to a later one with the same owner and key, which makes every path finite.
 //!
-//! With pipelining, an owner has a few open commands on a key. Any of them that can reach a blocked command is blocked
-//! too, and keeps its place in the pipeline. Once the pipelines are full, no new command can extend the paths, so they
-//! are finite in this case as well.
+//! With pipelining, an owner has a few unexecuted commands on a key. Any of them that can reach a blocked command is
+//! blocked too, and keeps its place in the pipeline. Once the pipelines are full, no new command can extend the paths,
+//! so they are finite in this case as well.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -45,6 +45,7 @@ enum WaitCondition {
 pub(crate) struct ExecutionQueue {
     /// The condition that each blocked command is waiting for.
     conditions: BTreeMap<CommandId, WaitCondition>,
+    /// The inverse of `conditions`: the commands that are waiting for each condition.
     ids_by_condition: BTreeMap<WaitCondition, BTreeSet<CommandId>>,
     /// The commands to search at the end of the current step.
     ready: BTreeSet<CommandId>,
@@ -69,6 +70,7 @@ impl ExecutionQueue {
         self.ready.extend(core::mem::take(&mut self.conditions).into_keys());
     }
 
+    /// Moves the commands that are waiting for any of `met_conditions` to the ready set.
     fn wake(&mut self, met_conditions: RangeInclusive<WaitCondition>) {
         for id in self.ids_by_condition.extract_if(met_conditions, |_, _| true).flat_map(|(_, ids)| ids) {
             self.conditions.remove(&id);
@@ -124,13 +126,17 @@ impl<C: Command> Replica<C> {
         let mut component_starts = Vec::new();
         // The current path from `start`, with each command's position and the edges that remain to be followed.
         let mut path = Vec::<(usize, Vec<CommandId>)>::new();
-        let mut next = Some(start);
+        // The command to visit next, or `None` to backtrack.
+        let mut next_id = Some(start);
 
         loop {
-            match next.map(|id| (id, positions.get(&id).copied())) {
+            match next_id.map(|id| (id, positions.get(&id).copied())) {
                 Some((id, _)) if self.instances.executed.contains(id) => {}
                 // The edge closes a cycle, so every command visited since its target belongs to the target's component.
-                Some((_, Some(position))) => while component_starts.pop_if(|first| *first > position).is_some() {},
+                Some((_, Some(position))) => {
+                    while component_starts.pop_if(|component_start| *component_start > position).is_some() {}
+                }
+                // This is the first visit to the command, so extend the path with it.
                 Some((id, None)) => match self.outgoing_edges(id) {
                     Ok(edges) => {
                         positions.insert(id, stack.len());
@@ -152,7 +158,7 @@ impl<C: Command> Replica<C> {
                 // The last command on the path has no edges left. If it starts a component, that component is complete.
                 None => {
                     if let Some((position, _)) = path.pop()
-                        && let Some(component_start) = component_starts.pop_if(|first| *first == position)
+                        && let Some(component_start) = component_starts.pop_if(|candidate| *candidate == position)
                     {
                         let mut component = stack.split_off(component_start);
                         component.sort_unstable();
@@ -164,7 +170,7 @@ impl<C: Command> Replica<C> {
             }
 
             let Some((_, edges)) = path.last_mut() else { return };
-            next = edges.pop();
+            next_id = edges.pop();
         }
     }
 

@@ -1,8 +1,9 @@
-//! Detects that a node was started from an outdated copy of its data. See [`Past`] for the general mechanism.
+//! Detects that a node was started from an outdated copy of its data. A [`Past`] summarises what a node has stored, and
+//! a [`MissingPast`] is something that the node must once have stored but no longer has.
 //!
-//! An owner records each command before sending it to another node. If an owner with outdated data reused a command
-//! number, it could mistake the earlier command's result for that of its new command. A node therefore stops as soon as
-//! it encounters a command of its own that isn't in its records.
+//! A command's *owner*, the node that proposed it, records the command before sending it to another node. If an owner
+//! with outdated data reused a command number, it could mistake the earlier command's result for that of its new
+//! command. A node therefore stops as soon as it encounters a command of its own that isn't in its records.
 //!
 //! A bare command number, such as one in a heartbeat, proves nothing, because recovery can refer to an owner's next
 //! number before the owner has used it. The owner skips that number, and learns later whether it holds a command or a
@@ -22,6 +23,7 @@ impl<C: Command> Replica<C> {
             return proposed;
         }
 
+        // This node may have replied to a request about any command that it knows of.
         let highest_number = self.instances.highest_known.iter().map(|id| id.number).max().unwrap_or(0);
         proposed.merge(Past::answered(highest_number)).merge(committed_past(&self.instances.committed_prefix))
     }
@@ -45,12 +47,13 @@ impl<C: Command> Replica<C> {
             }
             Message::PreAcceptOk { deps, .. } => self.missing_past_in_deps(deps),
             Message::Page(page) => {
-                let all_numbers =
-                    page.keys.iter().map(|(_, cell)| &cell.numbers).chain(page.end.iter().map(|end| &end.1));
+                let key_numbers = page.keys.iter().map(|(_, cell)| &cell.numbers);
+                let all_numbers = key_numbers.chain(page.end.iter().map(|(_, global_numbers)| global_numbers));
                 all_numbers
                     .flat_map(|numbers| numbers.seen.reads_and_writes())
                     .find_map(|deps| self.missing_past_in_deps(deps))
             }
+            // These messages carry at most bare command numbers.
             Message::RecoverOk { report: Report::Nothing, .. }
             | Message::AcceptOk { .. }
             | Message::Recover { .. }
@@ -69,6 +72,7 @@ impl<C: Command> Replica<C> {
         self.missing_past_in_command(id, command, deps)
     }
 
+    /// Checks that this node has recorded `command` if it owns `id` and hasn't committed it, and then checks `deps`.
     fn missing_past_in_command(&self, id: CommandId, command: &C, deps: &Deps) -> Option<MissingPast> {
         let recorded_command = || self.instances.open.get(&id)?.proposal.as_ref().map(|(command, _)| command);
         if id.owner == self.id && !self.is_committed(id) && recorded_command() != Some(command) {
@@ -111,7 +115,8 @@ impl<C: Command> Message<C> {
     }
 }
 
-/// Returns the past of a node that has committed all of `commands`.
+/// Returns the past of a node that has committed all of `commands`. Numbers start at 1, so the sum of each owner's
+/// highest number is the count of commands.
 fn committed_past(commands: &Deps) -> Past {
     Past::committed(commands.iter().fold(0, |count, highest| highest.number.saturating_add(count)))
 }

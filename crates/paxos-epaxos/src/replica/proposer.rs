@@ -1,5 +1,8 @@
-//! The owner's rules: proposing a command and committing it on the fast or the slow path. Recovery reuses the slow path
-//! as its last step.
+//! The rules for a command's *owner*, the node that proposes it: committing the command on the fast or the slow path.
+//! Recovery reuses the slow path as its last step.
+//!
+//! Line numbers refer to the pseudocode in the EPaxos\* paper, which the crate's documentation cites. A *mutant* is a
+//! deliberately broken variant in `paxos-mutants` that shows why a rule is needed.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -20,7 +23,7 @@ pub(crate) struct Attempt<C> {
     pub(crate) replied: NodeSet,
     /// Decides when to retransmit the request. It is `None` until the retry timer has fired once.
     backoff: Option<Patience>,
-    /// How many times the request has been retransmitted in its short form.
+    /// How many times the request has been retransmitted in its short form, which omits the command itself.
     pub(crate) short_retransmissions: u8,
     /// How many retry timeouts a recovery has let pass without retransmitting, because the links may be saturated.
     skipped_timeouts: u8,
@@ -39,23 +42,24 @@ pub(crate) enum Stage<C> {
     Validating(Validation),
 }
 
-/// The state of a recovery that found no vote, but enough witnesses that the fast path may have succeeded.
+/// The state of a recovery that found no vote, but enough *witnesses* (nodes that pre-accepted the command without
+/// adding dependencies) that the fast path may have succeeded.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Validation {
     /// The majority that replied to `Recover`. Every one of these nodes must also reply to `Validate`.
     pub(crate) reporters: NodeSet,
-    /// How many of the reporters added nothing to the initial dependencies.
+    /// How many of the reporters are witnesses.
     pub(crate) witnesses: u8,
     /// Whether a reporter knows of a committed command that contradicts the initial dependencies.
     pub(crate) is_refuted: bool,
-    /// The uncommitted commands that may turn out to contradict them.
+    /// The uncommitted commands that may turn out to contradict the initial dependencies.
     pub(crate) doubts: BTreeSet<CommandId>,
 }
 
 /// The commands that the local application has proposed and this node hasn't executed yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct LocalCommands<C: Command> {
-    /// The commands that are waiting to be assigned an ID, by key.
+    /// The commands that are waiting to be assigned an ID, by key. Those that read all keys are queued under `None`.
     queues: BTreeMap<Option<C::Key>, VecDeque<C>>,
     /// The keys whose next queued command may be able to start.
     ready_keys: Vec<Option<C::Key>>,
@@ -214,11 +218,15 @@ impl<C: Command> Replica<C> {
         let grace_timeouts = self.recovery_grace_timeouts();
         let mut due_ids = Vec::new();
         for (id, attempt) in &mut self.attempts {
+            // Only recoveries, whose rounds start at 1, are given extra time.
             let is_in_grace_period = attempt.ballot.round > 0 && attempt.skipped_timeouts < grace_timeouts;
             attempt.skipped_timeouts += u8::from(is_in_grace_period);
+
+            // A request sent since the last timeout hasn't waited for a full interval yet.
             let is_new = attempt.backoff.is_none();
             let backoff = attempt.backoff.get_or_insert_default();
-            if !is_new && backoff.is_over(false) && !is_in_grace_period {
+            let has_progressed = false;
+            if !is_new && backoff.is_over(has_progressed) && !is_in_grace_period {
                 due_ids.push(*id);
             }
         }
@@ -232,15 +240,17 @@ impl<C: Command> Replica<C> {
             match (stage, instance.proposal.clone(), instance.acceptor.accepted()) {
                 (Stage::PreAccepting(_), Some((command, deps)), _) => {
                     let request = Message::PreAccept { id, command, deps: deps.clone() };
-                    let to = self.retransmit_short_form(silent_nodes, &request, out);
-                    out.send_after_sync(to, request);
+                    let recipients = self.retransmit_short_form(silent_nodes, &request, out);
+                    out.send_after_sync(recipients, request);
+                    // Re-evaluate the replies. After a timeout, a majority is enough for the slow path.
                     self.on_pre_accept_ok(self.id, id, &deps, out);
                 }
                 (Stage::Accepting, _, Some(vote)) => {
-                    let to = if ballot == Ballot::FAST { NodeSet::only(self.id) } else { silent_nodes };
+                    // In the fast ballot, only this node's own vote is outstanding.
+                    let voters = if ballot == Ballot::FAST { NodeSet::only(self.id) } else { silent_nodes };
                     let request = Message::Accept { id, ballot, content: vote.value.clone() };
-                    let to = self.retransmit_short_form(to, &request, out);
-                    out.send(to, request);
+                    let recipients = self.retransmit_short_form(voters, &request, out);
+                    out.send(recipients, request);
                 }
                 (Stage::Recovering(_), ..) => out.send_after_sync(silent_nodes, Message::Recover { id, ballot }),
                 (Stage::Validating(validation), Some(proposal), _) => {

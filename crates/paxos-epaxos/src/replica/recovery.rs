@@ -1,4 +1,5 @@
-//! Recovery: finishing a command whose owner may have crashed (Figure 5 of the paper).
+//! Recovery: finishing a command whose *owner*, the node that proposed it, may have crashed. Line numbers refer to the
+//! pseudocode in Figure 5 of the EPaxos\* paper.
 //!
 //! The recovering node collects reports from a majority. If any report contains a vote, the Basic Paxos rule applies.
 //! If none does, the owner may still have committed the initial dependencies on the fast path. Fast quorums are small,
@@ -9,6 +10,9 @@
 //! - If it would, the node commits them. This is correct whether or not the owner did the same.
 //! - If it wouldn't, the owner can't have committed them, because fast-path commits are always safe. The node then
 //!   commits a no-op.
+//!
+//! This check is called *validation*. A *doubt* is an uncommitted command that could still make the initial
+//! dependencies unsafe, so the recovery may have to wait for it to commit.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -22,8 +26,9 @@ impl<C: Command> Replica<C> {
     /// Starts recovering `id` in a new ballot, higher than any that this node has promised and than the owner's round-0
     /// ballots (lines 43–45).
     pub(crate) fn start_recovery(&mut self, id: CommandId, out: &mut Effects<C>) {
-        let Some(round) = self.instances.promised(id).map_or(0, |promised| promised.round).checked_add(1) else {
-            return;
+        let promised_round = self.instances.promised(id).map_or(0, |promised| promised.round);
+        let Some(round) = promised_round.checked_add(1) else {
+            return; // the ballot numbers are exhausted
         };
         let ballot = Ballot { round, node: self.id };
 
@@ -62,24 +67,25 @@ impl<C: Command> Replica<C> {
 
         let mut highest_vote = None;
         let mut proposal = None;
-        let mut witnesses = 0;
+        let mut witness_count = 0;
         for report in core::mem::take(reports).into_values() {
             match report {
                 Report::Voted(vote) => highest_vote = highest_vote.max(Some(vote)),
                 Report::Matching(command, deps) => {
                     proposal = Some((command, deps));
-                    witnesses += 1;
+                    witness_count += 1;
                 }
                 Report::Nothing => {}
             }
         }
 
         // An owner that reports no vote can't have committed, and neither can one with too few witnesses.
-        let may_be_fast = !reporters.contains(id.owner) && witnesses >= self.min_witnesses(reporters);
+        let may_be_fast = !reporters.contains(id.owner) && witness_count >= self.min_witnesses(reporters);
         match (highest_vote, proposal) {
             (Some(vote), _) => self.request_votes(id, ballot, vote.value, out),
             (None, Some((command, deps))) if may_be_fast => {
-                let validation = Validation { reporters, witnesses, is_refuted: false, doubts: BTreeSet::new() };
+                let validation =
+                    Validation { reporters, witnesses: witness_count, is_refuted: false, doubts: BTreeSet::new() };
                 self.enter_stage(id, ballot, Stage::Validating(validation));
                 self.on_validate(self.id, id, ballot, (command.clone(), deps.clone()), out);
                 out.send(reporters.without(self.id), Message::Validate { id, ballot, command, deps });
@@ -125,6 +131,7 @@ impl<C: Command> Replica<C> {
         } else if doubts.is_empty() {
             self.propose_initial_deps(id, ballot, out);
         } else {
+            // Wait for the doubts to commit, and announce the wait so that `on_waiting` can break a cycle.
             for other in doubts {
                 self.instances.highest_known.add(other);
             }
@@ -153,8 +160,10 @@ impl<C: Command> Replica<C> {
             let Some((ballot, doubts)) = self.pending_doubts(id) else { continue };
             let Some(instance) = self.instances.open.get(&id) else { continue };
 
-            let is_refuted =
-                instance.proposal.as_ref().is_some_and(|proposal| self.find_contradictions(id, proposal).0);
+            let is_refuted = instance.proposal.as_ref().is_some_and(|proposal| {
+                let (is_refuted, _) = self.find_contradictions(id, proposal);
+                is_refuted
+            });
             if is_refuted {
                 self.request_votes(id, ballot, Content::Noop, out);
             } else if doubts.iter().all(|other| self.is_committed(*other)) {
@@ -167,15 +176,15 @@ impl<C: Command> Replica<C> {
 
     /// Prevents two recoveries from waiting for each other forever (lines 74–75).
     ///
-    /// If the owner of `other` and its `witnesses` are more nodes than a fast quorum can leave out, then no command
-    /// that has `other` as a doubt can have taken the fast path. Those commands become no-ops.
-    pub(crate) fn on_waiting(&mut self, other: CommandId, witnesses: u8, out: &mut Effects<C>) {
+    /// If the owner of `waiting_id` and its `witnesses` are more nodes than a fast quorum can leave out, then no
+    /// command that has `waiting_id` as a doubt can have taken the fast path. Those commands become no-ops.
+    pub(crate) fn on_waiting(&mut self, waiting_id: CommandId, witnesses: u8, out: &mut Effects<C>) {
         if witnesses <= self.quorums.majority().saturating_sub(self.quorums.outside_fast()) {
             return;
         }
 
         for id in self.waiting_recoveries.clone() {
-            if let Some((ballot, _)) = self.pending_doubts(id).filter(|(_, doubts)| doubts.contains(&other)) {
+            if let Some((ballot, _)) = self.pending_doubts(id).filter(|(_, doubts)| doubts.contains(&waiting_id)) {
                 self.request_votes(id, ballot, Content::Noop, out);
             }
         }

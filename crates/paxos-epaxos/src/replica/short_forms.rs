@@ -1,5 +1,5 @@
-//! Short forms of messages, which let a large command cross each link only once. After the `PreAccept`, the owner
-//! refers to the command by its ID.
+//! Short forms of messages, which let a large command cross each link only once. After the `PreAccept`, the command's
+//! *owner* (the node that proposed it) refers to it by its ID.
 //!
 //! Nodes that run an earlier version must be able to decode every message. The short forms therefore reuse existing
 //! message types, sent in a direction that has no other use and that those nodes ignore:
@@ -37,6 +37,7 @@ pub(crate) struct ShortForms {
     /// commands arrive in bursts on a saturated link, and a permit that expired between two bursts would add even more
     /// traffic.
     granted_permits: BTreeMap<NodeId, u8>,
+    /// The number of heartbeats that this node has sent, while it had permits to renew, since it last renewed them.
     heartbeats_since_renewal: u8,
 }
 
@@ -53,6 +54,7 @@ impl ShortForms {
     /// Returns the short form of a message sent in `ballot`, if it has one.
     fn shorten<C: Command>(&self, ballot: Ballot, message: &Message<C>) -> Option<Message<C>> {
         match message {
+            // Rounds above 0 belong to recovery.
             _ if ballot.round > 0 => None,
             Message::PreAccept { id, command, .. } if self.is_large(command) => {
                 Some(Message::Waiting { id: *id, matching: 0 })
@@ -133,10 +135,11 @@ impl<C: Command> Replica<C> {
             return 0;
         }
 
-        let uncommitted = self.instances.open.values().filter(|instance| instance.committed.is_none());
-        let commands = uncommitted.filter_map(|instance| Some(&instance.proposal.as_ref()?.0));
-        let bytes: usize = commands.filter(|command| self.short_forms.is_large(*command)).map(C::bytes).sum();
-        (bytes / BYTES_PER_GRACE_TIMEOUT).min(MAX_GRACE_TIMEOUTS) as u8
+        let uncommitted_instances = self.instances.open.values().filter(|instance| instance.committed.is_none());
+        let commands =
+            uncommitted_instances.filter_map(|instance| instance.proposal.as_ref().map(|(command, _)| command));
+        let large_bytes: usize = commands.filter(|command| self.short_forms.is_large(*command)).map(C::bytes).sum();
+        (large_bytes / BYTES_PER_GRACE_TIMEOUT).min(MAX_GRACE_TIMEOUTS) as u8
     }
 
     /// Whether a message that this node has just sent is a short form.
@@ -162,6 +165,7 @@ impl<C: Command> Replica<C> {
         }
 
         self.update_permits_and_resend(from, &message, out);
+        // Only a command's owner sends short forms.
         let Some(id) = message.id().filter(|id| id.owner == from) else { return Some(message) };
 
         let proposal = || self.instances.open.get(&id)?.proposal.clone();
@@ -191,7 +195,7 @@ impl<C: Command> Replica<C> {
     fn update_permits_and_resend(&mut self, from: NodeId, message: &Message<C>, out: &mut Effects<C>) {
         match message {
             Message::PreAccept { command, .. } if self.short_forms.is_large(command) => {
-                let is_new_permit = self.short_forms.granted_permits.insert(from, u8::MAX).is_none();
+                let is_new_permit = self.short_forms.granted_permits.insert(from, PERMIT_RENEWAL_HEARTBEATS).is_none();
                 if is_new_permit {
                     out.send(NodeSet::only(from), Message::Fetch { ids: Vec::new() });
                 }
@@ -238,6 +242,8 @@ const fn count_down(remaining: &mut u8) -> bool {
 
 /// How long a permit lasts, counted in heartbeats of the node that sent it.
 const PERMIT_LIFETIME_HEARTBEATS: u8 = 16;
+/// For how many heartbeats a node keeps renewing a permit after it last received a large command from that owner.
+const PERMIT_RENEWAL_HEARTBEATS: u8 = u8::MAX;
 /// How many retransmissions of a request use the short form even for nodes that haven't sent a permit. Their first
 /// permits may be stuck on a saturated link too.
 const MAX_RETRANSMISSIONS_WITHOUT_PERMIT: u8 = 4;

@@ -2,10 +2,13 @@
 //! that its peers have discarded.
 //!
 //! With a log, a newer snapshot includes everything in an older state. In EPaxos, two nodes can each have executed
-//! commands that the other hasn't. A node that replaced its state with a snapshot would lose commands (mutant E9), and
-//! if it rejected the snapshot, the two nodes could wait for each other forever. It therefore merges the snapshot,
-//! keeping the newer state of each key. The result reflects the commands of both nodes, because a node executes a
-//! command only together with all those that precede it.
+//! commands that the other hasn't. A node that replaced its state with a snapshot would lose commands (the bug that
+//! script E9 in `paxos-mutants` demonstrates), and if it rejected the snapshot, the two nodes could wait for each other
+//! forever. It therefore merges the snapshot, keeping the newer state of each key. The result reflects the commands of
+//! both nodes, because a node executes a command only together with all those that precede it.
+//!
+//! A snapshot is split into *pages* that each fit in a message, and the receiver requests them one at a time. Idle
+//! transfers expire after a number of *suspicion periods*, which are the intervals of the failure detector's timer.
 
 use alloc::{boxed::Box, vec::Vec};
 
@@ -20,23 +23,32 @@ type PageOf<C> = Page<<C as Command>::Key, <C as Command>::State>;
 /// The snapshot transfers that a node has in progress, in both directions.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct SnapshotTransfers<C: Command> {
-    /// The snapshot that this node is serving to peers: the commands that it includes, its pages, and the number of
-    /// suspicion periods since a page was last requested.
-    outgoing: Option<(ExecutedSet, Vec<PageOf<C>>, u8)>,
+    outgoing: Option<OutgoingSnapshot<C>>,
     incoming: Option<IncomingSnapshot<C>>,
     /// The pages that have been applied from records, held back until the last page of their snapshot follows.
     pending_pages: Vec<PageOf<C>>,
 }
 
+/// A snapshot that this node is serving to its peers.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct OutgoingSnapshot<C: Command> {
+    /// The commands that the snapshot includes.
+    executed: ExecutedSet,
+    pages: Vec<PageOf<C>>,
+    /// The number of suspicion periods since a page was last requested.
+    idle_periods: u8,
+}
+
 /// A snapshot that this node is downloading from a peer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct IncomingSnapshot<C: Command> {
-    from: NodeId,
+    peer: NodeId,
     /// The missing command that made this node request the snapshot.
     needed_command: CommandId,
     pages: Vec<PageOf<C>>,
     /// Whether the transfer has started or received a page since the last heartbeat.
     has_progressed: bool,
+    /// Counts heartbeats to decide when to retransmit the page request.
     backoff: Patience,
     /// The number of suspicion periods since the last page arrived.
     idle_periods: u8,
@@ -45,7 +57,7 @@ struct IncomingSnapshot<C: Command> {
 impl<C: Command> IncomingSnapshot<C> {
     fn request_next_page(&self, out: &mut Effects<C>) {
         let (snapshot, index) = self.pages.last().map_or((0, 0), |last| (last.snapshot, last.index + 1));
-        out.send(NodeSet::only(self.from), Message::FetchPage { id: self.needed_command, snapshot, index });
+        out.send(NodeSet::only(self.peer), Message::FetchPage { id: self.needed_command, snapshot, index });
     }
 }
 
@@ -58,17 +70,17 @@ impl<C: Command> SnapshotTransfers<C> {
         self.incoming.is_some()
     }
 
-    /// Called once per suspicion period. Drops the transfers whose peer has stopped or is no longer receiving this
-    /// node's messages.
+    /// Drops a transfer that has been idle for too long, and a download from a peer that isn't in `live_nodes`. Called
+    /// once per suspicion period.
     pub(crate) fn drop_idle(&mut self, live_nodes: NodeSet) {
         self.incoming.take_if(|incoming| {
             incoming.idle_periods += 1;
-            incoming.idle_periods > MAX_IDLE_PERIODS || !live_nodes.contains(incoming.from)
+            incoming.idle_periods > MAX_IDLE_PERIODS || !live_nodes.contains(incoming.peer)
         });
 
-        self.outgoing.take_if(|(.., idle_periods)| {
-            *idle_periods += 1;
-            *idle_periods > MAX_IDLE_PERIODS
+        self.outgoing.take_if(|outgoing| {
+            outgoing.idle_periods += 1;
+            outgoing.idle_periods > MAX_IDLE_PERIODS
         });
     }
 }
@@ -78,18 +90,20 @@ impl<C: Command> Replica<C> {
     /// include.
     pub(crate) fn snapshot_pages(&self, copy_numbers: fn(&Numbers) -> Numbers) -> Vec<PageOf<C>> {
         let ExecutedSet { prefix, after_gap } = &self.instances.executed;
-        let cells = self.keys.cells.iter().map(|(key, cell)| {
-            (
-                key.clone(),
-                Cell { state: cell.state.clone(), version: cell.version, numbers: copy_numbers(&cell.numbers) },
-            )
-        });
+        let copy_cell = |cell: &Cell<C::State>| Cell {
+            state: cell.state.clone(),
+            version: cell.version,
+            numbers: copy_numbers(&cell.numbers),
+        };
+        let cells = self.keys.cells.iter().map(|(key, cell)| (key.clone(), copy_cell(cell)));
+        // Skip the keys whose copy holds nothing.
         let cells = cells.filter(|(_, cell)| cell.numbers != Numbers::default() || cell.version > 0);
 
         let mut key_chunks = chunks(cells, |(key, cell)| METADATA_BYTES + C::bytes_of(key, &cell.state)).peekable();
         let mut id_chunks = chunks(after_gap.iter().copied(), size_of_val).peekable();
 
-        let snapshot = self.executed();
+        // A snapshot is identified by its number of executed commands. Even an empty one has a last page.
+        let snapshot_id = self.executed();
         let mut pages = Vec::<PageOf<C>>::new();
         while pages.last().is_none_or(|last| last.end.is_none()) {
             let index = pages.len() as u32;
@@ -97,7 +111,7 @@ impl<C: Command> Replica<C> {
             let page_ids = id_chunks.next().unwrap_or_default();
             let is_last = key_chunks.peek().is_none() && id_chunks.peek().is_none();
             let end = is_last.then(|| (prefix.clone(), copy_numbers(&self.keys.all_keys)));
-            pages.push(Page { snapshot, index, keys: page_keys, later: page_ids, end });
+            pages.push(Page { snapshot: snapshot_id, index, keys: page_keys, later: page_ids, end });
         }
         pages
     }
@@ -106,7 +120,7 @@ impl<C: Command> Replica<C> {
     pub(crate) fn on_gone(&mut self, from: NodeId, id: CommandId, out: &mut Effects<C>) {
         if !self.transfers.is_receiving() {
             let incoming = IncomingSnapshot {
-                from,
+                peer: from,
                 needed_command: id,
                 pages: Vec::new(),
                 has_progressed: true,
@@ -138,19 +152,24 @@ impl<C: Command> Replica<C> {
         index: u32,
         out: &mut Effects<C>,
     ) {
-        let outgoing = self.transfers.outgoing.take().filter(|(executed, ..)| executed.contains(id));
-        let (executed, pages, _) =
-            outgoing.unwrap_or_else(|| (self.instances.executed.clone(), self.snapshot_pages(Numbers::of_executed), 0));
+        let reusable_snapshot = self.transfers.outgoing.take().filter(|outgoing| outgoing.executed.contains(id));
+        let outgoing = reusable_snapshot.unwrap_or_else(|| OutgoingSnapshot {
+            executed: self.instances.executed.clone(),
+            pages: self.snapshot_pages(Numbers::of_executed),
+            idle_periods: 0,
+        });
 
-        let page = pages.get(index as usize).filter(|page| page.snapshot == snapshot).unwrap_or(&pages[0]);
+        let requested_page = outgoing.pages.get(index as usize).filter(|page| page.snapshot == snapshot);
+        let page = requested_page.unwrap_or(&outgoing.pages[0]);
         // Wait for the sync. Once the commands are durable, this snapshot's number means the same after a restart.
         out.send_after_sync(NodeSet::only(from), Message::Page(Box::new(page.clone())));
-        self.transfers.outgoing = Some((executed, pages, 0));
+        self.transfers.outgoing = Some(OutgoingSnapshot { idle_periods: 0, ..outgoing });
     }
 
     /// Stores a downloaded page and requests the next one. After the last page, records and applies the whole snapshot.
     pub(crate) fn on_page(&mut self, from: NodeId, page: PageOf<C>, out: &mut Effects<C>) {
-        let Some(incoming) = self.transfers.incoming.as_mut().filter(|incoming| incoming.from == from) else { return };
+        let Some(incoming) = self.transfers.incoming.as_mut().filter(|incoming| incoming.peer == from) else { return };
+        // Accept only the next page of the current snapshot, or the first page of another, which restarts the download.
         let is_same_snapshot = incoming.pages.last().is_some_and(|last| last.snapshot == page.snapshot);
         let expected_index = if is_same_snapshot { incoming.pages.len() } else { 0 };
         if page.index as usize != expected_index {
@@ -176,6 +195,7 @@ impl<C: Command> Replica<C> {
     /// incomplete snapshot in the log.
     pub(crate) fn apply_page(&mut self, mut page: PageOf<C>, out: &mut Effects<C>) {
         let end = page.end.take();
+        // A first page discards whatever is left of an incomplete snapshot.
         self.transfers.pending_pages.truncate(page.index as usize);
         self.transfers.pending_pages.push(page);
         let Some((executed_prefix, global_numbers)) = end else { return };
@@ -190,8 +210,8 @@ impl<C: Command> Replica<C> {
 
         // Keep the newer state of each key.
         let mut executed_after_gap = Vec::new();
-        for Page { keys, later, .. } in core::mem::take(&mut self.transfers.pending_pages) {
-            executed_after_gap.extend(later);
+        for Page { keys, later: ids_after_gap, .. } in core::mem::take(&mut self.transfers.pending_pages) {
+            executed_after_gap.extend(ids_after_gap);
             for (key, Cell { state, version, numbers }) in keys {
                 self.keys.update_cell(&key, |local_cell| {
                     local_cell.numbers.merge(&numbers);

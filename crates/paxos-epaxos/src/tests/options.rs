@@ -1,4 +1,7 @@
 //! Tests for the replica's options: short forms (`sending_once`), pipelining and quick fetches.
+//!
+//! A *short form* is a message that omits the command because the receiver should already have it. A node announces
+//! that it understands short forms by sending a *permit*, which expires unless it is renewed.
 
 use alloc::{collections::BTreeMap, format};
 use core::cell::Cell;
@@ -10,14 +13,20 @@ use crate::{CommandId, Event, Message, Record, Request, Timer};
 
 const ALL_NODES: [u8; 3] = [1, 2, 3];
 
+/// Whether a node runs with all the options enabled or with none.
+#[derive(Clone, Copy, PartialEq)]
+enum Options {
+    Enabled,
+    Disabled,
+}
+
 impl Cluster {
     /// Restarts a node from its log, with either all the options enabled or none.
-    fn restart(&mut self, id: u8, enable_options: bool) {
+    fn restart(&mut self, id: u8, options: Options) {
         let default_node = new_replica(id, self.nodes.len() as u8);
-        let mut node = if enable_options {
-            default_node.sending_once(0).pipelining(3).with_quick_fetches(true)
-        } else {
-            default_node
+        let mut node = match options {
+            Options::Enabled => default_node.sending_once(0).pipelining(3).with_quick_fetches(true),
+            Options::Disabled => default_node,
         };
 
         for record in &self.logs[usize::from(id) - 1] {
@@ -45,7 +54,7 @@ impl Cluster {
 fn cluster_with_permits() -> Cluster {
     let mut cluster = Cluster::new(3);
     for id in ALL_NODES {
-        cluster.restart(id, true);
+        cluster.restart(id, Options::Enabled);
         cluster.request(id, "y get");
     }
     cluster.deliver_among(&ALL_NODES);
@@ -78,6 +87,7 @@ fn a_node_fetches_the_full_message_if_it_cannot_expand_a_short_form() {
     cluster.request(1, "x append a");
     cluster.in_flight.clear();
 
+    // The `PreAccept` was lost, and its retransmission is a short form. Only node 2 receives it.
     for _ in 0..2 {
         cluster.step(1, Event::Timeout(Timer::Retry));
     }
@@ -90,11 +100,12 @@ fn a_node_fetches_the_full_message_if_it_cannot_expand_a_short_form() {
 #[test]
 fn a_downgraded_node_gets_full_messages_once_its_permit_expires() {
     let mut cluster = cluster_with_permits();
-    cluster.restart(3, false);
+    cluster.restart(3, Options::Disabled);
     cluster.request(1, "x append a");
     cluster.deliver_among(&ALL_NODES);
     assert_eq!(cluster.value(3, 'x'), "");
 
+    // Node 3's permit lasts for 16 heartbeats.
     for _ in 0..16 {
         cluster.tick(Timer::Heartbeat, &ALL_NODES);
     }
@@ -107,14 +118,14 @@ fn a_downgraded_node_gets_full_messages_once_its_permit_expires() {
     assert_eq!(cluster.value(3, 'x'), "ab");
 }
 
-/// Node 3 misses several commands in a row, and its first `Fetch` for each of them is lost. With `has_pause`, an extra
-/// heartbeat after each command lets it see that it has caught up.
+/// Node 3 misses several commands in a row, and its first `Fetch` for each of them is lost. With `has_extra_heartbeat`,
+/// one more heartbeat after each command lets it see that it has caught up.
 #[test]
 fn lost_fetches_do_not_accumulate_backoff() {
     // Returns the largest number of heartbeats that node 3 needed to catch up on a command.
-    let max_wait = |enable_options, value_bytes, has_pause| {
+    let max_wait = |options, value_bytes, has_extra_heartbeat| {
         let mut cluster = Cluster::new(3);
-        cluster.restart(3, enable_options);
+        cluster.restart(3, options);
 
         let waits = (1..=8).map(|command_count| {
             cluster.request(1, &format!("x append {}", "a".repeat(value_bytes)));
@@ -130,7 +141,7 @@ fn lost_fetches_do_not_accumulate_backoff() {
                 cluster.in_flight.clear();
             }
 
-            if has_pause {
+            if has_extra_heartbeat {
                 cluster.tick(Timer::Heartbeat, &ALL_NODES);
             }
             heartbeats
@@ -138,18 +149,24 @@ fn lost_fetches_do_not_accumulate_backoff() {
         waits.max()
     };
 
-    assert_eq!([max_wait(true, 1, false), max_wait(true, 100_000, true)], [Some(3); 2]);
-    assert!(max_wait(true, 100_000, false) > Some(3), "a node that catches up on large values stays patient");
-    assert!(max_wait(false, 1, true) >= Some(64));
+    let small_values = max_wait(Options::Enabled, 1, false);
+    let large_values_with_extra_heartbeat = max_wait(Options::Enabled, 100_000, true);
+    assert_eq!([small_values, large_values_with_extra_heartbeat], [Some(3); 2]);
+
+    let large_values = max_wait(Options::Enabled, 100_000, false);
+    assert!(large_values > Some(3), "a node that catches up on large values stays patient");
+
+    let without_quick_fetches = max_wait(Options::Disabled, 1, true);
+    assert!(without_quick_fetches >= Some(64));
 }
 
 /// Uses the message schedule of `run_dependency_chain`, under which nothing would execute if the pipeline were
 /// unlimited.
 #[test]
 fn execution_progresses_with_a_deeper_pipeline() {
-    let (committed, executed) = super::run_dependency_chain(|node, note, out| {
+    let (committed, executed) = super::run_dependency_chain(|node, command, out| {
         node.local_commands.pipeline_depth = 4;
-        node.step(Event::Request(Request::Propose(note)), out);
+        node.step(Event::Request(Request::Propose(command)), out);
     });
     assert!(executed >= 60 && committed <= executed as usize + 8, "{committed} committed, {executed} executed");
 }
@@ -159,7 +176,7 @@ fn execution_progresses_with_a_deeper_pipeline() {
 #[test]
 fn nodes_agree_across_upgrades_and_downgrades() {
     for seed in 0..60_u64 {
-        // A linear congruential generator.
+        // A linear congruential generator. The shift discards its low bits, which are the least random.
         let mut rng_state = seed;
         let mut random_below = |bound: usize| {
             rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -170,14 +187,14 @@ fn nodes_agree_across_upgrades_and_downgrades() {
         let mut cluster = Cluster::new(node_ids.len() as u8);
         let timers = [Timer::Heartbeat, Timer::Retry, Timer::Suspicion];
         for id in node_ids {
-            cluster.restart(*id, true);
+            cluster.restart(*id, Options::Enabled);
         }
 
         for step in 0..1_500 {
             let id = node_ids[random_below(node_ids.len())];
             let owner = NodeId(node_ids[random_below(node_ids.len())]);
             match random_below(200) {
-                0 => cluster.restart(id, random_below(3) > 0),
+                0 => cluster.restart(id, if random_below(3) > 0 { Options::Enabled } else { Options::Disabled }),
                 1 => cluster.request(id, ["compact", "x get", "all get"][random_below(3)]),
                 2..5 => {
                     let number = cluster.nodes[usize::from(id) - 1].instances.highest_known.of(owner);
@@ -204,6 +221,7 @@ fn nodes_agree_across_upgrades_and_downgrades() {
             cluster.tick(timer, node_ids);
         }
 
+        // All nodes must have committed the same content for each command, and finished in the same state.
         let mut chosen = BTreeMap::new();
         for record in cluster.logs.iter().flatten() {
             if let Record::Committed(id, content) = record {

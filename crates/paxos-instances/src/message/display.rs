@@ -9,19 +9,23 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Instance(slot, message) => write!(f, "{slot} {message}"),
-            Self::Ask { question, .. } => write!(f, "Ask {question}"),
-            Self::Heard { question, upto, .. } => write!(f, "Heard {question} to {upto}"),
+            Self::Ask { question: query, .. } => write!(f, "Ask {query}"),
+            Self::Heard { question: query, upto, .. } => write!(f, "Heard {query} to {upto}"),
             Self::Learned { upto } => write!(f, "Learned to {upto}"),
-            Self::Fetch { from, partial: None } => write!(f, "Fetch from {from}"),
-            Self::Fetch { from, partial: Some((slot, 0)) } => write!(f, "Fetch from {from}, has the value of {slot}"),
-            Self::Fetch { from, partial: Some((upto, bytes)) } => {
-                write!(f, "Fetch from {from}, has {bytes} bytes of the snapshot to {upto}")
+            Self::Fetch { from: first_slot, partial: None } => write!(f, "Fetch from {first_slot}"),
+            // A byte count of 0 means that the slot refers to a value instead of a snapshot.
+            Self::Fetch { from: first_slot, partial: Some((slot, 0)) } => {
+                write!(f, "Fetch from {first_slot}, has the value of {slot}")
+            }
+            Self::Fetch { from: first_slot, partial: Some((upto, bytes)) } => {
+                write!(f, "Fetch from {first_slot}, has {bytes} bytes of the snapshot to {upto}")
             }
             Self::Snapshot(part) => write!(f, "Snapshot {part}"),
         }
     }
 }
 
+/// Formats a record as in `Chosen to s4` or `Learned s3 a`.
 impl<V: fmt::Display> fmt::Display for Record<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -29,7 +33,7 @@ impl<V: fmt::Display> fmt::Display for Record<V> {
             Self::Chosen(upto) => write!(f, "Chosen to {upto}"),
             Self::Learned(slot, value) => write!(f, "Learned {slot} {value}"),
             Self::Snapshot(part) => write!(f, "Snapshot {part}"),
-            Self::Life(life) => write!(f, "Life {life}"),
+            Self::Life(incarnation) => write!(f, "Life {incarnation}"),
         }
     }
 }
