@@ -1,10 +1,15 @@
-//! Limits on the requests, timeouts and faults in a run. They keep the model checker's state space finite.
+//! [`Bounds`] limits the requests, timeouts and faults in a run, which keeps the model checker's search finite.
+//! [`Spent`] counts how much of those limits a run has used.
 
 use std::ops::Range;
 
 use paxos_process::{NodeId, NodeSet, Process};
 
-/// Limits on how often each kind of event can happen in a run. They make a search finite.
+/// The widest window within which requests can be reordered. It is the number of bits in `Spent::requested_bits`.
+const MAX_WINDOW_LEN: u8 = 64;
+
+/// Limits on how often each kind of event can happen in a run. They make a model checker's search finite. `Q` is the
+/// type of the requests.
 #[derive(Clone, Debug)]
 pub struct Bounds<Q> {
     /// The requests to make, each with the node that receives it. Each is made at most once, and `ahead` limits how far
@@ -44,7 +49,7 @@ impl<Q> Bounds<Q> {
     pub const fn requests(requests: Vec<(NodeId, Q)>) -> Self {
         Self {
             requests,
-            ahead: 64,
+            ahead: MAX_WINDOW_LEN,
             fires: 0,
             may_fire: NodeSet::first(NodeId::LIMIT - 1),
             duplicates: 0,
@@ -60,7 +65,8 @@ impl<Q> Bounds<Q> {
     /// already been made.
     pub(crate) fn request_window(&self, spent: &Spent) -> Range<usize> {
         let first = spent.window_start as usize;
-        first..self.requests.len().min(first + usize::from(self.ahead.min(64)))
+        let window_len = usize::from(self.ahead.min(MAX_WINDOW_LEN));
+        first..self.requests.len().min(first + window_len)
     }
 }
 
@@ -72,6 +78,7 @@ pub struct Spent {
     /// A bitmap of the later requests that have been made, in which bit `i` stands for position `window_start + i`. Bit
     /// 0 is always clear.
     pub(crate) requested_bits: u64,
+    // The remaining fields count the events that the `Bounds` fields of the same names limit.
     pub(crate) fires: u32,
     pub(crate) duplicates: u16,
     pub(crate) drops: u16,
@@ -84,8 +91,8 @@ impl Spent {
     /// Whether the request at `position` has been made.
     pub(crate) const fn is_requested(&self, position: usize) -> bool {
         match position.checked_sub(self.window_start as usize) {
-            None => true,
-            Some(offset) => offset < 64 && (self.requested_bits >> offset) & 1 == 1,
+            None => true, // the window has already moved past this request
+            Some(offset) => offset < MAX_WINDOW_LEN as usize && (self.requested_bits >> offset) & 1 == 1,
         }
     }
 
@@ -93,7 +100,8 @@ impl Spent {
     pub(crate) fn mark_requested(&mut self, position: usize) {
         self.requested_bits |= 1 << (position - self.window_start as usize);
 
-        // Slide the window past the leading requests that have all been made.
+        // Slide the window past the leading requests that have all been made. If that is all 64 of them, a plain shift
+        // would overflow.
         let shift = self.requested_bits.trailing_ones();
         self.requested_bits = self.requested_bits.checked_shr(shift).unwrap_or(0);
         self.window_start += shift;

@@ -2,8 +2,9 @@
 
 use paxos_process::{NodeId, Process};
 
-/// One thing that can happen next in a world. Messages are identified by their index in the sorted
-/// [network](crate::World::network).
+/// One thing that can happen next in a world. `T` is the protocol's timer type, and `Q` is its request type.
+///
+/// Messages are identified by their index in the sorted [network](crate::World::network).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Choice<T, Q> {
     /// The message arrives.

@@ -1,18 +1,21 @@
 //! Conformance tests, which check that a protocol follows the rules of [`Process`](paxos_process::Process).
 //!
-//! [`conformance!`](crate::conformance!) generates these tests for a [`System`]. Each test simulates many seeds with
-//! many kinds of faults, so messages are duplicated, delayed and delivered to nodes that have since restarted. Every
-//! protocol in this workspace must pass them.
+//! [`conformance!`](crate::conformance!) generates these tests for a [`System`], which is a protocol together with its
+//! workload. Each test simulates many seeds with many kinds of faults, so messages are duplicated, delayed and
+//! delivered to nodes that have since restarted. Every protocol in this workspace must pass them.
 //!
-//! [`a_checkpoint_answers_like`] tests the checkpoint of any process, including a role that is used on its own.
+//! [`a_checkpoint_answers_like`] tests a process's checkpoint, meaning the records that replace its log on disk. It
+//! works for any process, including a role that is used on its own.
 //!
 //! Individual rules are also tested elsewhere. The list below uses the rule numbers from the `paxos-process`
-//! documentation, and the mutants are in `paxos-mutants`:
+//! documentation. A *driver* is the code that performs a process's I/O, and a *mutant* is a version of the code in
+//! `paxos-mutants` with one rule deliberately broken.
 //!
 //! - Rule 1 (a vote waits for all earlier records): [`a_driver_keeps_the_order`], which can also test your own driver;
-//!   `drive/tests.rs` in `paxos-node`; `repeated_prepare.script` in `paxos-basic`; and mutants B1 and B2.
+//!   `drive/tests.rs` in `paxos-node`; `repeated_prepare.script` in `paxos-basic`; and mutants B1 (which never waits
+//!   for the disk) and B2 (in which a reply waits only for its own record).
 //! - Rule 2 (unique numbers are recorded first): `no_ballot_is_used_twice_across_restarts` in `paxos-proposer`, and
-//!   mutant M6b.
+//!   mutant M6b (which reuses a ballot after a restart).
 //! - Rules 3, 5 and 6 (messages to self, batching and storage errors): `drive/tests.rs` in `paxos-node`, and that
 //!   crate's tests that use a failing disk.
 //! - Rule 4 (timers are only names): the unit tests in `paxos-node`'s `clock.rs`.
@@ -86,8 +89,13 @@ pub fn the_same_seed_is_the_same_run<S: System<Process: Observed<Decree: Display
         let (first_path, first_trace) = run_with_trace(seed);
         let (second_path, second_trace) = run_with_trace(seed);
 
-        let equal_steps = first_path.iter().zip(&second_path).take_while(|(first, second)| first == second).count();
-        assert!(first_path == second_path, "seed {seed}: two runs with this seed diverge at step {}", equal_steps + 1);
+        let common_prefix_len =
+            first_path.iter().zip(&second_path).take_while(|(first, second)| first == second).count();
+        assert!(
+            first_path == second_path,
+            "seed {seed}: two runs with this seed diverge at step {}",
+            common_prefix_len + 1
+        );
         assert!(
             first_trace == second_trace,
             "seed {seed}: two runs with this seed take the same steps but write different traces"
@@ -124,6 +132,7 @@ pub fn every_run_holds_and_recovers<S: System>(system: &S, seeds: Range<u64>) {
 pub fn every_step_is_deterministic<S: System>(system: &S, seeds: Range<u64>) {
     for seed in seeds {
         let run = simulate(system, seed, &mut ());
+        // Replay the run's choices in two identical worlds, and compare them after each choice.
         let mut twins = [(); 2].map(|()| World::new(system.setting(), |id| system.make(id)));
 
         for choice in &run.path {
@@ -131,6 +140,7 @@ pub fn every_step_is_deterministic<S: System>(system: &S, seeds: Range<u64>) {
                 let obstacle = world.obstacle(choice);
                 assert!(obstacle.is_none(), "seed {seed} is not deterministic: cannot replay {choice:?}: {obstacle:?}");
 
+                // Rebuild the step's effects from the events that the world reports.
                 let mut effects = EffectsOf::<S::Process>::new();
                 let mut watch = |happening: Happening<'_, S::Process>| match happening {
                     Happening::Sent(packet) => effects.send(NodeSet::only(packet.to), packet.message.clone()),
@@ -173,7 +183,8 @@ pub fn a_checkpoint_keeps_promises_and_votes<S: System>(system: &S, seeds: Range
     for seed in seeds {
         let run = simulate(system, seed, &mut ());
         let mut world = World::new(system.setting(), |id| system.make(id));
-        // The state in which each node starts before replaying any records. It changes if the node loses its disk.
+        // The state in which each node starts before replaying any records. After a node loses its disk, this is the
+        // state in which it starts its recovery.
         let mut blank_processes: Vec<(NodeId, S::Process)> =
             system.setting().quorums.members().iter().map(|id| (id, system.make(id))).collect();
         let last_index = run.path.len().saturating_sub(1);

@@ -1,5 +1,5 @@
-//! Space-time diagrams for the terminal. Each node is a column, time runs downwards, and each arrow is a delivered
-//! message.
+//! Space-time diagrams for the terminal. Each node has a vertical line, its *lifeline*. Time runs downwards, and each
+//! arrow is a delivered message.
 //!
 //! Lamport used such diagrams in *Time, Clocks, and the Ordering of Events* (1978). A message that never arrives has no
 //! arrow.
@@ -11,7 +11,7 @@ use paxos_process::{NodeId, NodeSet};
 
 use crate::{Happening, Watch};
 
-/// A [`Watch`] that draws a run as a space-time diagram, one row per event.
+/// An observer that draws a run as a space-time diagram, one row per event.
 #[derive(Clone, Debug)]
 pub struct Diagram {
     nodes: Vec<NodeId>,
@@ -22,6 +22,13 @@ pub struct Diagram {
 
 /// The distance between neighbouring lifelines, in characters.
 const COLUMN_WIDTH: usize = 8;
+
+// The ANSI escape codes for the colours of the phases.
+const CYAN: &str = "\x1b[36m";
+const YELLOW: &str = "\x1b[33m";
+const MAGENTA: &str = "\x1b[35m";
+const GREEN: &str = "\x1b[32m";
+const RESET: &str = "\x1b[0m";
 
 impl Diagram {
     /// Creates an empty diagram with a column for each of `nodes`. If `coloured` is true, ANSI escape codes give each
@@ -48,6 +55,7 @@ impl Diagram {
 
     /// Returns a row that contains only the nodes' vertical lines. A crashed node's line is dotted.
     fn lifelines(&self) -> Vec<char> {
+        // The row extends from the first lifeline to the last, plus one space on either side.
         let mut cells = vec![' '; (self.nodes.len() - 1) * COLUMN_WIDTH + 3];
         for (position, node) in self.nodes.iter().enumerate() {
             cells[1 + position * COLUMN_WIDTH] = if self.crashed_nodes.contains(*node) { '┊' } else { '│' };
@@ -55,16 +63,19 @@ impl Diagram {
         cells
     }
 
+    /// Returns the position of a node's lifeline within a row. Panics if the node isn't in the diagram.
     fn column(&self, node: NodeId) -> usize {
         1 + COLUMN_WIDTH * self.nodes.iter().position(|other| *other == node).expect("a node of this diagram")
     }
 
-    fn draw_mark(&mut self, node: NodeId, symbol: char, label: &str) {
+    /// Draws a row with `symbol` on the lifeline of `node`.
+    fn draw_symbol(&mut self, node: NodeId, symbol: char, label: &str) {
         let mut cells = self.lifelines();
         cells[self.column(node)] = symbol;
         self.draw_row(&cells, None, label);
     }
 
+    /// Draws a row with an arrow between two lifelines, or with a loop for a node's message to itself.
     fn draw_arrow(&mut self, from: NodeId, to: NodeId, phase: Phase, label: &str) {
         let (start, end) = (self.column(from), self.column(to));
         let mut cells = self.lifelines();
@@ -72,6 +83,7 @@ impl Diagram {
         if start == end {
             cells[start] = '↺';
         } else {
+            // Draw the shaft, with a crossing at each lifeline that it passes.
             let (left, right) = (start.min(end), start.max(end));
             for (offset, cell) in cells[left + 1..right].iter_mut().enumerate() {
                 *cell = if (offset + 1) % COLUMN_WIDTH == 0 { '┼' } else { '─' };
@@ -85,14 +97,15 @@ impl Diagram {
         self.draw_row(&cells, Some(phase), label);
     }
 
+    /// Appends a row, followed by the name of its protocol phase, if any, and `label`.
     fn draw_row(&mut self, cells: &[char], phase: Option<Phase>, label: &str) {
         let cells: String = cells.iter().collect();
         let phase_name = phase.map_or("", Phase::name);
         let (colour, reset) = match phase.filter(|_| self.coloured) {
-            Some(Phase::Elect) => ("\x1b[36m", "\x1b[0m"),
-            Some(Phase::Propose) => ("\x1b[33m", "\x1b[0m"),
-            Some(Phase::Decide) => ("\x1b[35m", "\x1b[0m"),
-            Some(Phase::Learn) => ("\x1b[32m", "\x1b[0m"),
+            Some(Phase::Elect) => (CYAN, RESET),
+            Some(Phase::Propose) => (YELLOW, RESET),
+            Some(Phase::Decide) => (MAGENTA, RESET),
+            Some(Phase::Learn) => (GREEN, RESET),
             None => ("", ""),
         };
 
@@ -109,12 +122,16 @@ where
             Happening::Delivered(packet) => {
                 self.draw_arrow(packet.from, packet.to, P::phase(&packet.message), &packet.message.to_string());
             }
-            Happening::Asked(node, request) => self.draw_mark(node, '?', &format!("request to {node}: {request}")),
-            Happening::Fired(node, timer) => self.draw_mark(node, '◷', &format!("{node}'s {timer} timer fires")),
-            Happening::Synced(node) => self.draw_mark(node, '▣', &format!("{node} syncs its disk")),
-            Happening::Told(node, output) => self.draw_mark(node, '★', &format!("{node} {output}")),
+            Happening::Asked(node, request) => self.draw_symbol(node, '?', &format!("request to {node}: {request}")),
+            Happening::Fired(node, timer) => self.draw_symbol(node, '◷', &format!("{node}'s {timer} timer fires")),
+            Happening::Synced(node) => self.draw_symbol(node, '▣', &format!("{node} syncs its disk")),
+            Happening::Told(node, output) => self.draw_symbol(node, '★', &format!("{node} {output}")),
             Happening::Dropped(packet) => {
-                self.draw_mark(packet.from, '╳', &format!("lost: {} → {}  {}", packet.from, packet.to, packet.message));
+                self.draw_symbol(
+                    packet.from,
+                    '╳',
+                    &format!("lost: {} → {}  {}", packet.from, packet.to, packet.message),
+                );
             }
             Happening::Crashed(node, lost_records) => {
                 let suffix = match lost_records {
@@ -122,16 +139,17 @@ where
                     1 => " and loses 1 unsynced record".to_owned(),
                     _ => format!(" and loses {lost_records} unsynced records"),
                 };
-                self.draw_mark(node, '✗', &format!("{node} crashes{suffix}"));
+                self.draw_symbol(node, '✗', &format!("{node} crashes{suffix}"));
                 self.crashed_nodes.insert(node);
             }
-            Happening::Lost(node) => self.draw_mark(node, '✗', &format!("{node} loses its disk")),
+            Happening::Lost(node) => self.draw_symbol(node, '✗', &format!("{node} loses its disk")),
             Happening::Restarted(node, _) => {
                 self.crashed_nodes = self.crashed_nodes.without(node);
-                self.draw_mark(node, '○', &format!("{node} restarts"));
+                self.draw_symbol(node, '○', &format!("{node} restarts"));
             }
-            Happening::Cut(from, to) => self.draw_mark(from, '╱', &format!("the link {from} → {to} is cut")),
-            Happening::Healed(from, to) => self.draw_mark(from, '─', &format!("the link {from} → {to} works again")),
+            Happening::Cut(from, to) => self.draw_symbol(from, '╱', &format!("the link {from} → {to} is cut")),
+            Happening::Healed(from, to) => self.draw_symbol(from, '─', &format!("the link {from} → {to} works again")),
+            // These events get no row. A message is drawn only when it arrives or is lost.
             Happening::Sent(_)
             | Happening::TimerSet(..)
             | Happening::Duplicated(_)

@@ -8,12 +8,13 @@ use std::{
 
 use foldhash::quality::FixedState;
 
+/// Hashes `value` with a fixed seed, so that the result is the same in every run of the program.
 pub(crate) fn fingerprint(value: &impl Hash) -> u64 {
     FixedState::default().hash_one(value)
 }
 
-/// A node's fingerprint, computed lazily. Only searches need it, and a simulation that recomputed it after every choice
-/// would spend most of its time hashing.
+/// A simulated node's fingerprint, computed lazily. Only the model checker needs it, and a simulation that recomputed
+/// it after every step would spend most of its time hashing.
 #[derive(Debug, Default)]
 pub(crate) struct CachedFingerprint(OnceLock<u64>);
 

@@ -1,5 +1,5 @@
-//! Golden tests for protocols. Each test is a script that is stored together with the output that its replay must
-//! produce.
+//! Golden tests for protocols. Each test is a [`Script`], a run written as text, that is stored together with the
+//! output that its replay must produce.
 
 use std::{env, fs, path::Path};
 
@@ -15,8 +15,9 @@ use crate::{
 /// environment variable `UPDATE_GOLDEN` is set, the scripts are overwritten instead of compared, and you should review
 /// the diff.
 ///
-/// A script also passes if it consistently uses an alternative spelling: `chosen s3` for `chosen below s3` in all its
-/// messages, or `has 0 bytes of the snapshot to s2` for `has the value of s2` in every `Fetch`.
+/// A script also passes if it consistently uses an alternative spelling of some messages: `chosen s3` for
+/// `chosen below s3` everywhere, or `has 0 bytes of the snapshot to s2` for `has the value of s2` in every `Fetch`.
+/// Here `s2` and `s3` are slots.
 ///
 /// # Panics
 ///
@@ -58,8 +59,8 @@ pub fn golden<P: Scriptable>(directory: impl AsRef<Path>, make_world: impl Fn(&H
 fn matches_alternative_spelling(stored: &str, replayed: &str) -> bool {
     let respell =
         |text: &str, spelling: fn(&str) -> String| text.split_inclusive('\n').map(spelling).collect::<String>();
-    let shortened = respell(replayed, to_short_spelling);
-    stored == shortened
+    let short_spelling = respell(replayed, to_short_spelling);
+    stored == short_spelling
         || stored == respell(replayed, to_snapshot_spelling)
-        || stored == respell(&shortened, to_snapshot_spelling)
+        || stored == respell(&short_spelling, to_snapshot_spelling)
 }

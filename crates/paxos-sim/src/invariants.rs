@@ -1,5 +1,5 @@
-//! The safety properties that must hold in every state. The simulator, model checker, scripts, examples and
-//! documentation all use these names.
+//! The safety properties that must hold in every state, and the code that checks them against a run's [`History`]. The
+//! simulator, model checker, scripts, examples and documentation all use these names.
 //!
 //! - The first three are the requirements of consensus (*Paxos Made Simple*, §2.1).
 //! - `LogsArePrefixes` and `FreshReads` are requirements of a replicated log.
@@ -108,7 +108,8 @@ impl Invariant {
     /// membership changes, the chosen changes determine the quorums.
     #[must_use]
     pub fn holds<V: Value>(self, history: &History<V>, quorums: &Quorums) -> bool {
-        self.holds_in_view(&history.view(Some((Slot(0), Slot(u64::MAX)))), quorums)
+        let all_slots = (Slot(0), Slot(u64::MAX));
+        self.holds_in_view(&history.view(Some(all_slots)), quorums)
     }
 
     /// Whether this invariant holds for the slots in `view`, and for the facts that aren't tied to a slot.
@@ -121,6 +122,7 @@ impl Invariant {
             && view.range.is_none_or(|range| self.holds_in_slots(range, view, quorums))
     }
 
+    /// Checks this invariant in the inclusive `range` of slots, which `view` covers.
     fn holds_in_slots<V: Value>(self, range: (Slot, Slot), view: &HistoryView<'_, V>, quorums: &Quorums) -> bool {
         let HistoryView { history, proposals, votes, learned, .. } = *view;
         match self {
@@ -128,9 +130,15 @@ impl Invariant {
                 // Chosen values are sorted by slot, so it is enough to compare neighbours.
                 let all_chosen = || chosen_values(history, votes, quorums);
                 let mut pairs = all_chosen().zip(all_chosen().skip(1));
-                pairs.all(|((slot, _, value), (next_slot, _, next_value))| slot != next_slot || value == next_value)
-                    // An owner's commit is a decision in itself, even if the owner miscounted the votes.
-                    && (!history.voters.slots_have_owners || learned.windows(2).all(|pair| pair[0].0 != pair[1].0))
+                let has_one_value_per_slot = pairs
+                    .all(|((slot, _, value), (next_slot, _, next_value))| slot != next_slot || value == next_value);
+
+                // In Egalitarian Paxos, each slot has an owner. Its commit is a decision in itself, even if it
+                // miscounted the votes, so the learned values and their dependencies must agree too.
+                let learned_values_agree =
+                    || learned.array_windows().all(|[(slot, _), (next_slot, _)]| slot != next_slot);
+                has_one_value_per_slot
+                    && (!history.voters.slots_have_owners || learned_values_agree())
                     && history.graph.has_unique_commits(range)
             }
             Self::Validity => chosen_values(history, votes, quorums)
@@ -148,16 +156,17 @@ impl Invariant {
                 let mut votes_by_ballot = votes.chunk_by(|(slot, vote, _), (next_slot, next_vote, _)| {
                     (slot, vote.ballot) == (next_slot, next_vote.ballot)
                 });
-                has_unique_proposals
-                    && votes_by_ballot.all(|votes| {
-                        votes.len() == 1 || (votes[0].1.ballot == Ballot::FAST && have_disjoint_voters(votes))
-                    })
+                let is_legal = |ballot_votes: &[(Slot, Vote<V>, NodeSet)]| {
+                    let (_, first_vote, _) = &ballot_votes[0];
+                    ballot_votes.len() == 1 || (first_vote.ballot == Ballot::FAST && have_disjoint_voters(ballot_votes))
+                };
+                has_unique_proposals && votes_by_ballot.all(is_legal)
             }
             Self::ChosenStaysChosen => {
                 // If a value is chosen again in a higher ballot, the check for the lower ballot already covers it.
-                let mut previous = None;
+                let mut previous_chosen = None;
                 chosen_values(history, votes, quorums).all(|(slot, ballot, value)| {
-                    let is_already_checked = previous.replace((slot, value)) == Some((slot, value));
+                    let is_already_checked = previous_chosen.replace((slot, value)) == Some((slot, value));
                     let slot_proposals = filter_by_slot(proposals, (slot, slot), |(slot, ..)| *slot);
                     let mut later_proposals =
                         slot_proposals.iter().filter(|(_, proposal_ballot, _)| *proposal_ballot > ballot);
@@ -235,16 +244,16 @@ mod tests {
         Fact::Installed { upto: Slot(upto) }
     }
 
-    const fn promised(slot: u64, round: u64) -> Fact<char> {
-        Fact::Promised { ballot: ballot(round), from: Slot(slot), votes: Vec::new() }
+    const fn promised(first_slot: u64, round: u64) -> Fact<char> {
+        Fact::Promised { ballot: ballot(round), from: Slot(first_slot), votes: Vec::new() }
     }
 
     /// Returns the state of an acceptor that has promised the ballot of `round` (or nothing, if `round` is 0) and knows
-    /// that the slots below `from` are chosen. `votes` holds `(slot, round)` pairs.
-    fn disk(round: u64, from: u64, votes: &[(u64, u64)]) -> Memory<char> {
+    /// that the slots below `chosen_below` are chosen. `votes` holds `(slot, round)` pairs.
+    fn acceptor_state(round: u64, chosen_below: u64, votes: &[(u64, u64)]) -> Memory<char> {
         let vote = |(slot, round): &(u64, u64)| (Slot(*slot), Vote { ballot: ballot(*round), value: 'a' });
         let promised = (round > 0).then_some(ballot(round));
-        Memory { promised, promises: Vec::new(), from: Slot(from), votes: votes.iter().map(vote).collect() }
+        Memory { promised, promises: Vec::new(), from: Slot(chosen_below), votes: votes.iter().map(vote).collect() }
     }
 
     /// Records the `(node, fact)` pairs in order, and asserts that exactly the `expected` invariants are violated.
@@ -253,13 +262,13 @@ mod tests {
     #[track_caller]
     fn assert_violations(facts: &[(u8, Fact<char>)], expected: &[Invariant]) {
         let mut history = History::new(vec!['a', 'b', 'c']);
-        let mut delivered = [DeliveredPrefix::EMPTY; 4];
+        let mut delivered_by_node = [DeliveredPrefix::EMPTY; 4];
 
         for (node, fact) in facts {
-            if !delivered[usize::from(*node)].try_advance(fact) {
+            if !delivered_by_node[usize::from(*node)].try_advance(fact) {
                 history.record_violation(NodeId(*node), Invariant::LogsArePrefixes);
             }
-            history.record_fact(NodeId(*node), fact.clone(), &|| disk(99, 0, &[(0, 99), (1, 99), (2, 99)]));
+            history.record_fact(NodeId(*node), fact.clone(), &|| acceptor_state(99, 0, &[(0, 99), (1, 99), (2, 99)]));
         }
 
         assert_eq!(violations(&history), expected, "{facts:?}");
@@ -349,23 +358,23 @@ mod tests {
         let node = NodeId(2);
         let is_fresh = |history: &History<char>| Invariant::FreshReads.violators(history).is_empty();
         let mut history = History::new(vec!['a']);
-        let mut delivered = DeliveredPrefix::EMPTY;
+        let mut delivered_prefix = DeliveredPrefix::EMPTY;
 
         // Read 1 is requested before slot 0 is delivered, and read 2 afterwards.
         history.record_read_request(node, 1);
         history.record_fact(NodeId(1), learned(0, 'a'), &|| unreachable!("nothing was promised"));
-        history.check_read_response(node, 1, delivered);
+        history.check_read_response(node, 1, delivered_prefix);
         assert!(is_fresh(&history), "no node had delivered anything when the read was requested");
 
         history.record_read_request(node, 2);
         let mut stale_history = history.clone();
-        stale_history.check_read_response(NodeId(3), 2, delivered);
+        stale_history.check_read_response(NodeId(3), 2, delivered_prefix);
         assert!(is_fresh(&stale_history), "node 3 has no such read");
-        stale_history.check_read_response(node, 2, delivered);
+        stale_history.check_read_response(node, 2, delivered_prefix);
         assert!(!Invariant::FreshReads.holds(&stale_history, &Quorums::majority(NodeSet::first(3)).unwrap()));
 
-        assert!(delivered.try_advance(&learned(0, 'a')));
-        history.check_read_response(node, 2, delivered);
+        assert!(delivered_prefix.try_advance(&learned(0, 'a')));
+        history.check_read_response(node, 2, delivered_prefix);
         assert!(is_fresh(&history), "the node has delivered slot 0 too");
         history.check_read_response(node, 2, DeliveredPrefix::EMPTY);
         assert!(is_fresh(&history), "a read is answered once");
@@ -376,8 +385,8 @@ mod tests {
         let mut history = History::new(vec!['a', 'b']);
         // Two different values are chosen in slot 3, but only one in slot 4.
         for (node, round, value) in [(1, 1, 'a'), (2, 1, 'a'), (2, 2, 'b'), (3, 2, 'b')] {
-            history.record_fact(NodeId(node), voted(3, round, value), &|| disk(9, 9, &[]));
-            history.record_fact(NodeId(node), voted(4, round, 'a'), &|| disk(9, 9, &[]));
+            history.record_fact(NodeId(node), voted(3, round, value), &|| acceptor_state(9, 9, &[]));
+            history.record_fact(NodeId(node), voted(4, round, 'a'), &|| acceptor_state(9, 9, &[]));
         }
         let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
 
@@ -393,10 +402,10 @@ mod tests {
 
     #[test]
     fn promises_and_votes_must_be_durable() {
-        let empty = disk(0, 0, &[]);
-        let with_promise = disk(1, 0, &[]);
-        let with_vote = disk(1, 0, &[(0, 1)]);
-        let slot_0_chosen = disk(1, 1, &[]);
+        let empty = acceptor_state(0, 0, &[]);
+        let with_promise = acceptor_state(1, 0, &[]);
+        let with_vote = acceptor_state(1, 0, &[(0, 1)]);
+        let slot_0_chosen = acceptor_state(1, 1, &[]);
 
         // Each row holds a fact, the disk when its message is sent, the disk after a restart (if any), and whether
         // `DurableBeforeVote` holds.
@@ -433,6 +442,7 @@ mod tests {
     /// proposed something. A higher promise alone isn't enough.
     #[test]
     fn a_vote_may_be_given_up_only_after_a_newer_leader_proposes() {
+        // Each row holds whether the protocol allows giving up votes, a leader's proposal, and the expected violations.
         for (gives_up_votes, proposal, expected) in [
             (true, None, vec![Invariant::DurableBeforeVote]),
             (true, Some(proposed(1, 2, 'a')), vec![]),
@@ -443,13 +453,13 @@ mod tests {
         ] {
             let mut history = History::new(vec!['a']);
             history.gives_up_votes = gives_up_votes;
-            history.record_fact(NodeId(1), voted(1, 1, 'a'), &|| disk(1, 0, &[(1, 1)]));
+            history.record_fact(NodeId(1), voted(1, 1, 'a'), &|| acceptor_state(1, 0, &[(1, 1)]));
             if let Some(fact) = proposal {
                 history.record_fact(NodeId(2), fact, &|| unreachable!("a proposal promises nothing"));
             }
 
             // The node restarts with a promise for round 2, but without its vote.
-            history.check_restart(NodeId(1), &disk(2, 0, &[]), &|_| false);
+            history.check_restart(NodeId(1), &acceptor_state(2, 0, &[]), &|_| false);
             assert_eq!(violations(&history), expected);
         }
     }
@@ -459,7 +469,7 @@ mod tests {
     #[test]
     fn per_slot_promises_are_checked_separately() {
         let promises = vec![(Slot(0), ballot(2)), (Slot(1), ballot(1))];
-        let per_slot_disk = Memory { promises, ..disk(0, 0, &[]) };
+        let per_slot_disk = Memory { promises, ..acceptor_state(0, 0, &[]) };
         let mut history = History::new(Vec::new());
         history.promises_each_slot = true;
         history.record_fact(NodeId(1), promised(0, 2), &|| per_slot_disk.clone());
@@ -470,7 +480,7 @@ mod tests {
             assert_eq!(violations(&with_lower_promise), is_violated.then_some(Invariant::PromisesOnlyGrow).as_slice());
 
             let mut after_restart = history.clone();
-            after_restart.check_restart(NodeId(1), &disk(0, slot, &[]), &|_| false);
+            after_restart.check_restart(NodeId(1), &acceptor_state(0, slot, &[]), &|_| false);
             assert_eq!(violations(&after_restart), is_violated.then_some(Invariant::DurableBeforeVote).as_slice());
         }
     }

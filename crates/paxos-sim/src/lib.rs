@@ -1,8 +1,9 @@
 //! A deterministic cluster simulator in which every run is a list of choices.
 //!
-//! A [`World`] holds the state of a cluster between two events: its processes, their synced and unsynced records, the
-//! votes that are waiting for a disk sync, the timers, and the messages in flight. A [`Choice`] is one thing that can
-//! happen next. A run is a list of choices, and so is a counterexample. There are several ways to make these choices:
+//! A [`World`] holds the state of a cluster between two events: its processes (the protocol's state machines, one per
+//! node), the synced and unsynced records on their disks, the votes that are waiting for a disk sync, the timers, and
+//! the messages in flight. A [`Choice`] is one thing that can happen next. A run is a list of choices, and so is a
+//! counterexample. There are several ways to make these choices:
 //!
 //! - [`Random`] derives them from a seed. The same seed always produces exactly the same run.
 //! - [`Script`] reads them from a text file that you write. The file also states the expected results, so it can serve
@@ -16,7 +17,8 @@
 //!
 //! The world isn't tied to a protocol. It runs any [`Process`](paxos_process::Process) that implements
 //! [`Observed`](paxos_messages::Observed), and can check the [`Invariant`]s after each step. The invariants are defined
-//! over the messages that were *sent* (promises, votes and proposals), regardless of what the processes believe.
+//! over the messages that were *sent* (promises, votes and proposals), regardless of what the processes believe. To
+//! follow a run, pass in an observer (a [`Watch`]), which receives each event as a [`Happening`].
 //!
 //! # What can happen
 //!

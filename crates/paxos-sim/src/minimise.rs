@@ -1,4 +1,5 @@
-//! Shrinks a counterexample by removing every choice that the violation doesn't depend on.
+//! Shrinks a counterexample by removing every choice that the violation doesn't depend on. A [`Choice`] is one event in
+//! a run, such as the arrival of a message or a crash.
 //!
 //! The minimiser replays the run with some of its choices removed. It also skips any choices that have become
 //! impossible, such as delivering a message that was never sent or firing a timer that was never set. If the same
@@ -89,6 +90,7 @@ pub fn minimise_steps<P: Observed + Clone + Hash>(
     should_continue: &mut dyn FnMut(usize) -> bool,
 ) -> Smaller<StepOf<P>> {
     let mut minimiser = Minimiser::new(initial, invariant, path, budget, should_continue);
+    // Alternate between the two ways of matching messages until neither shortens the run.
     loop {
         let previous_len = minimiser.shortest_run.len();
         minimiser.shrink(Matching::Similar);
@@ -115,6 +117,7 @@ struct Minimiser<'a, P: Observed> {
 }
 
 impl<'a, P: Observed + Clone + Hash> Minimiser<'a, P> {
+    /// Records the run that `path` describes, up to its first violation. Panics if there is no violation.
     fn new(
         initial: &'a World<P>,
         invariant: Invariant,
@@ -140,12 +143,13 @@ impl<'a, P: Observed + Clone + Hash> Minimiser<'a, P> {
         self.shortest_run.into_iter().map(|recorded| recorded.step).collect()
     }
 
-    /// Removes choices until no more can be removed.
+    /// Removes choices until no more can be removed or the minimiser is stopped.
     fn shrink(&mut self, matching: Matching) {
         loop {
             let previous_len = self.shortest_run.len();
             self.remove_faults(matching);
             self.remove_nodes(matching);
+            // Removing a request changes the slots of later messages, which only `Similar` can make up for.
             if matching == Matching::Similar {
                 self.remove_in_chunks(
                     |step| matches!(step, Step::Choose(Choice::Request(..)) | Step::Hold(..)),
@@ -183,6 +187,7 @@ impl<'a, P: Observed + Clone + Hash> Minimiser<'a, P> {
     /// possible.
     fn remove_faults(&mut self, matching: Matching) {
         use Choice::{Crash, CrashKeeping, Cut, Drop, Duplicate, Heal, Lose, Restart};
+        // Related choices are grouped, because a restart is impossible without its crash, and a heal without its cut.
         let fault_kinds: [fn(&StepOf<P>) -> bool; 5] = [
             |step| matches!(step, Step::Choose(Lose(_))),
             |step| matches!(step, Step::Choose(Cut(..) | Heal(..))),
@@ -219,6 +224,7 @@ impl<'a, P: Observed + Clone + Hash> Minimiser<'a, P> {
         while chunk_len > 0 && !self.is_stopped {
             let mut end = removable_positions(&self.shortest_run).len();
             while end > 0 && !self.is_stopped {
+                // A successful removal shortens the run, so the positions must be recomputed for each chunk.
                 let positions = removable_positions(&self.shortest_run);
                 end = end.min(positions.len());
                 let start = end.saturating_sub(chunk_len);
@@ -289,11 +295,12 @@ impl<P: Observed + Clone + Hash> RecordedStep<P> {
 
     /// Returns the equivalent step in `world`, or `None` if it isn't possible there.
     fn resolve_in(&self, world: &World<P>, matching: Matching) -> Option<StepOf<P>> {
-        let index = || find_packet(world.network(), self.packet.as_ref()?, matching);
+        let find_index = || find_packet(world.network(), self.packet.as_ref()?, matching);
         let step = match &self.step {
-            Step::Choose(Choice::Deliver(_)) => Step::Choose(Choice::Deliver(index()?)),
-            Step::Choose(Choice::Duplicate(_)) => Step::Choose(Choice::Duplicate(index()?)),
-            Step::Choose(Choice::Drop(_)) => Step::Choose(Choice::Drop(index()?)),
+            Step::Choose(Choice::Deliver(_)) => Step::Choose(Choice::Deliver(find_index()?)),
+            Step::Choose(Choice::Duplicate(_)) => Step::Choose(Choice::Duplicate(find_index()?)),
+            Step::Choose(Choice::Drop(_)) => Step::Choose(Choice::Drop(find_index()?)),
+            // The node may have fewer unsynced records in this run than in the original.
             Step::Choose(Choice::CrashKeeping(id, kept)) => match world.unsynced(*id).min(*kept) {
                 0 => Step::Choose(Choice::Crash(*id)),
                 kept => Step::Choose(Choice::CrashKeeping(*id, kept)),

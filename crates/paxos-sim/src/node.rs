@@ -1,4 +1,5 @@
-//! A simulated node: a process, its disk, and the records and messages that are waiting for a sync.
+//! A simulated node: its process (the protocol's state machine), its disk, and the records and messages that are
+//! waiting for a disk sync.
 
 use std::{
     hash::{Hash, Hasher},
@@ -24,27 +25,34 @@ pub(crate) struct Node<P: Observed> {
     pub(crate) unsynced: Vec<P::Record>,
     /// Messages that are held back until those records are durable.
     pub(crate) held_messages: Vec<HeldMessageOf<P>>,
-    /// If a sync is in progress, the numbers of unsynced records and held messages that it covers. See
-    /// [`Step::BeginSync`](crate::Step::BeginSync).
-    pub(crate) sync_in_progress: Option<(usize, usize)>,
+    /// What the sync in progress covers, if there is one. See [`Step::BeginSync`](crate::Step::BeginSync).
+    pub(crate) sync_in_progress: Option<SyncCoverage>,
     /// The pending timers, sorted.
     pub(crate) timers: Vec<P::Timer>,
-    /// The nodes whose links to this node are cut.
-    pub(crate) cut_from: NodeSet,
+    /// The nodes that can't reach this one, because their links to it are cut.
+    pub(crate) unreachable_from: NodeSet,
     /// Requests that will be handled together with the next event. See [`Step::Hold`](crate::Step::Hold).
     pub(crate) held_requests: Vec<P::Request>,
-    /// The latest copy of `disk` that an operator has made.
+    /// The latest backup of `disk`. See [`Step::Copy`](crate::Step::Copy).
     pub(crate) disk_copy: Option<Arc<P>>,
     /// The process as it was created, before replaying any records.
     pub(crate) blank_process: Arc<P>,
     /// How much of the log has been delivered to the application.
     pub(crate) delivered: DeliveredPrefix,
-    /// The fingerprint of all the fields above except `blank_process` and `delivered`.
+    /// The cached hash of all the fields above except `blank_process` and `delivered`.
     pub(crate) fingerprint: CachedFingerprint,
 }
 
-/// A message that is waiting for a sync, and the fact that sending it will establish. The fact is computed as soon as
-/// the process creates the message, because the process's state may change before the message is sent.
+/// How many of a node's oldest unsynced records and held messages a sync covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct SyncCoverage {
+    pub(crate) record_count: usize,
+    pub(crate) message_count: usize,
+}
+
+/// A message that is waiting for a sync, and the [`Fact`] that sending it will establish, such as a promise or a vote.
+/// The fact is computed as soon as the process creates the message, because the process's state may change before the
+/// message is sent.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct HeldMessage<M, V> {
     pub(crate) outgoing: Outgoing<M>,
@@ -59,7 +67,7 @@ impl<P: Observed + Hash> Hash for Node<P> {
         (
             self.id,
             self.is_up,
-            self.cut_from,
+            self.unreachable_from,
             &self.process,
             &self.disk,
             &self.unsynced,
@@ -68,25 +76,26 @@ impl<P: Observed + Hash> Hash for Node<P> {
         )
             .hash(state);
 
-        // Searches never set the remaining fields. Hashing them only when they are set keeps a search's fingerprints
+        // The model checker never sets the remaining fields. Hashing them only when they are set keeps its fingerprints
         // independent of them.
         if !self.held_requests.is_empty() || self.disk_copy.is_some() {
             (&self.held_requests, &self.disk_copy).hash(state);
         }
-        if let Some(covered) = &self.sync_in_progress {
-            covered.hash(state);
+        if let Some(coverage) = &self.sync_in_progress {
+            coverage.hash(state);
         }
     }
 }
 
 impl<P: Observed + Clone> Node<P> {
+    /// Creates a running node with an empty disk. `process` must be newly created.
     pub(crate) fn new(id: NodeId, process: P) -> Self {
         let disk = process.clone();
         let blank_process = Arc::new(process.clone());
         Self {
             id,
             is_up: true,
-            cut_from: NodeSet::EMPTY,
+            unreachable_from: NodeSet::EMPTY,
             process,
             disk,
             unsynced: Vec::new(),
@@ -103,8 +112,8 @@ impl<P: Observed + Clone> Node<P> {
 
     /// Completes the sync in progress, or syncs everything if there is none. Returns the messages that may now be sent.
     pub(crate) fn sync(&mut self) -> Vec<HeldMessageOf<P>> {
-        let (record_count, message_count) =
-            self.sync_in_progress.take().unwrap_or((self.unsynced.len(), self.held_messages.len()));
+        let everything = SyncCoverage { record_count: self.unsynced.len(), message_count: self.held_messages.len() };
+        let SyncCoverage { record_count, message_count } = self.sync_in_progress.take().unwrap_or(everything);
         for record in self.unsynced.drain(..record_count) {
             self.disk.replay(record);
         }
@@ -118,10 +127,10 @@ impl<P: Observed + Clone> Node<P> {
         self.held_messages.extend(messages);
 
         // If nothing has been written since the current sync started, that sync covers the new messages too.
-        if let Some((covered_records, covered_messages)) = &mut self.sync_in_progress
-            && *covered_records == self.unsynced.len()
+        if let Some(coverage) = &mut self.sync_in_progress
+            && coverage.record_count == self.unsynced.len()
         {
-            *covered_messages = self.held_messages.len();
+            coverage.message_count = self.held_messages.len();
         }
     }
 
@@ -135,10 +144,10 @@ impl<P: Observed + Clone> Node<P> {
         self.delivered = DeliveredPrefix::EMPTY;
     }
 
-    /// Like [`crash`](Self::crash), but the first `kept` unsynced records reach the disk. Also discards held requests
-    /// and any sync in progress.
-    pub(crate) fn crash_keeping(&mut self, kept: usize) {
-        for record in self.unsynced.drain(..kept) {
+    /// Like [`crash`](Self::crash), but the first `kept_records` unsynced records reach the disk. Also discards held
+    /// requests and any sync in progress.
+    pub(crate) fn crash_keeping(&mut self, kept_records: usize) {
+        for record in self.unsynced.drain(..kept_records) {
             self.disk.replay(record);
         }
 
@@ -157,8 +166,8 @@ impl<P: Observed + Clone> Node<P> {
         self.timers.retain(|pending| *pending != timer);
     }
 
-    /// Returns the pending timers that a search may fire.
-    pub(crate) fn searched_timers(&self) -> impl Iterator<Item = P::Timer> {
+    /// Returns the pending timers that the model checker or a random run may fire.
+    pub(crate) fn explorable_timers(&self) -> impl Iterator<Item = P::Timer> {
         self.timers.iter().copied().filter(|timer| P::is_searched(*timer))
     }
 }

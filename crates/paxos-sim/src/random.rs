@@ -1,4 +1,5 @@
-//! Runs a world by making random choices. The same seed produces the same run, byte for byte.
+//! Runs a simulated cluster (a [`World`]) by picking each next event (a [`Choice`]) at random. The same seed produces
+//! the same run, byte for byte.
 
 use std::{collections::BTreeSet, hash::Hash};
 
@@ -71,7 +72,7 @@ impl Random {
 
         let cut_per_mille = sample_swarm_weight(&mut link_rng, 20);
         let heal_per_mille = 1 + sample_swarm_weight(&mut link_rng, 30);
-        let frequent_timer_factor = 1 << link_rng.random_range(0..=4);
+        let frequent_timer_factor = 1 << link_rng.random_range(0..=4); // 1, 2, 4, 8 or 16
 
         let mut sample_weight = |max| sample_swarm_weight(&mut rng, max);
         let weights = Weights {
@@ -79,6 +80,7 @@ impl Random {
             drop: sample_weight(20),
             fire: sample_weight(10),
             crash: sample_weight(6),
+            // Syncs and restarts aren't faults, so their weights are never 0.
             sync: 1 + sample_weight(60),
             restart: 1 + sample_weight(30),
             cut_per_mille,
@@ -117,9 +119,9 @@ impl Random {
         run.tally
     }
 
-    /// Runs `world` without faults until `is_healed` returns true, for at most `max_steps` choices. It first heals all
-    /// links and restarts all crashed nodes. Before each timer fires, all messages in flight are delivered in random
-    /// order.
+    /// Runs `world` without faults until `is_healed` returns true, for at most `max_steps` choices. It first restores
+    /// all links and restarts all crashed nodes. Before each timer fires, all messages in flight are delivered in
+    /// random order.
     ///
     /// Given enough steps, every pending timer that is [searched](Observed::is_searched) fires. The lowest timer by the
     /// timer type's ordering fires most often, on every node in turn, while the others fire on just one node at a time.
@@ -181,17 +183,17 @@ impl Random {
 
     /// With a small probability, starts a partition or heals the current one.
     fn maybe_change_links<P: Observed + Clone + Hash>(&mut self, run: &mut Run<'_, P>) {
-        let roll = self.link_rng.random_range(0..1_000);
-        if roll >= self.weights.heal_per_mille.max(self.weights.cut_per_mille) {
+        let sample_per_mille = self.link_rng.random_range(0..1_000);
+        if sample_per_mille >= self.weights.heal_per_mille.max(self.weights.cut_per_mille) {
             return; // the common case, in which there is no need to list the cut links
         }
 
         let is_partitioned = !run.world.cut_links().is_empty();
-        if is_partitioned && roll < self.weights.heal_per_mille {
+        if is_partitioned && sample_per_mille < self.weights.heal_per_mille {
             for (from, to) in run.world.cut_links() {
                 run.choose_if_possible(Choice::Heal(from, to));
             }
-        } else if !is_partitioned && roll < self.weights.cut_per_mille {
+        } else if !is_partitioned && sample_per_mille < self.weights.cut_per_mille {
             for (from, to) in self.pick_partition(run.world.setting().quorums.members()) {
                 if run.tally.cuts < usize::from(run.bounds.cuts) {
                     run.choose_if_possible(Choice::Cut(from, to));
@@ -204,25 +206,26 @@ impl Random {
     /// ever isolate a node. Some of the shapes are asymmetric, because many replicated logs stall in such partitions
     /// (*OmniPaxos*, EuroSys 2023, §2).
     fn pick_partition(&mut self, members: NodeSet) -> Vec<(NodeId, NodeId)> {
-        let node = members.iter().nth(self.link_rng.random_range(0..members.len())).expect("one of the members");
+        // Each shape uses some of these: one random node, the node after it, and a random side for every node.
+        let target = members.iter().nth(self.link_rng.random_range(0..members.len())).expect("one of the members");
         let side_bits = self.link_rng.next_u64();
         let side_of = |id: NodeId| (side_bits >> id.0) & 1 == 1;
         let next_node =
-            members.iter().find(|id| *id > node).or_else(|| members.iter().next()).expect("the cluster has members");
+            members.iter().find(|id| *id > target).or_else(|| members.iter().next()).expect("the cluster has members");
         let links = members.iter().flat_map(|from| members.iter().map(move |to| (from, to)));
 
         let shape = self.link_rng.random_range(0..7);
         let is_cut = |(from, to): &(NodeId, NodeId)| match shape {
             // One node is isolated, can't receive, or can't send.
-            0 => *from == node || *to == node,
-            1 => *to == node,
-            2 => *from == node,
+            0 => *from == target || *to == target,
+            1 => *to == target,
+            2 => *from == target,
             // The cluster splits into two sides, either completely or with one node that both sides can still reach.
             3 => side_of(*from) != side_of(*to),
-            4 => side_of(*from) != side_of(*to) && *from != node && *to != node,
+            4 => side_of(*from) != side_of(*to) && *from != target && *to != target,
             // A single link fails, in one or both directions.
-            5 => (*from, *to) == (node, next_node),
-            _ => (*from, *to) == (node, next_node) || (*to, *from) == (node, next_node),
+            5 => (*from, *to) == (target, next_node),
+            _ => (*from, *to) == (target, next_node) || (*to, *from) == (target, next_node),
         };
 
         links.filter(|(from, to)| from != to).filter(is_cut).collect()
@@ -234,6 +237,7 @@ impl Random {
         let Self { rng, weights, .. } = self;
         let timers = || choices.iter().filter_map(fired_timer);
         let frequent_timer = timers().min().filter(|lowest| timers().any(|other| other > *lowest));
+        // The lowest timer gets extra weight, but only if other kinds of timers are competing with it.
         let weight_of = |choice: &Choice<T, Q>| match fired_timer(choice) {
             Some(timer) if Some(timer) == frequent_timer => weights.fire * weights.frequent_timer_factor,
             _ => weights.for_choice(choice),
@@ -244,13 +248,14 @@ impl Random {
             return None;
         }
 
-        let mut remaining = rng.next_u32() % total_weight;
+        // Pick a point below the total weight, and find the choice whose share contains it.
+        let mut offset = rng.next_u32() % total_weight;
         for choice in choices {
             let weight = weight_of(choice);
-            if remaining < weight {
+            if offset < weight {
                 return Some(choice.clone());
             }
-            remaining -= weight;
+            offset -= weight;
         }
         None
     }
@@ -265,6 +270,7 @@ const fn fired_timer<T: Copy, Q>(choice: &Choice<T, Q>) -> Option<T> {
 }
 
 impl Weights {
+    /// Returns the weight of `choice`. Deliveries, requests and disk losses have the same weight in every run.
     const fn for_choice<T, Q>(&self, choice: &Choice<T, Q>) -> u32 {
         match choice {
             Choice::Deliver(_) => 40,
@@ -294,6 +300,7 @@ struct Run<'a, P: Observed> {
     invariants: &'a [Invariant],
     path: &'a mut Vec<ChoiceOf<P>>,
     watch: &'a mut dyn Watch<P>,
+    /// The event counts and outcome so far.
     tally: Tally,
     max_steps: usize,
 }
@@ -303,6 +310,7 @@ impl<P: Observed + Clone + Hash> Run<'_, P> {
         self.tally.steps >= self.max_steps || self.tally.violated.is_some()
     }
 
+    /// Makes `choice`, records it and checks the invariants.
     fn choose(&mut self, choice: ChoiceOf<P>) {
         self.world.apply_within(self.bounds, &choice, self.watch);
         self.tally.count(&choice);
@@ -353,6 +361,7 @@ fn timers_for_round<P: Observed + Clone + Hash>(world: &World<P>, round: u32) ->
 
     let mut due_timers: Vec<_> = pending_timers().filter(|(_, timer)| *timer == kind).collect();
     if rank > 0 {
+        // This is every 4th round at most, so divide by 4 to let the nodes take turns.
         let turn = round as usize / 4 % due_timers.len();
         due_timers = vec![due_timers[turn]];
     }

@@ -1,4 +1,4 @@
-//! Implements [`Watch`] for [`Recorder`], so that a simulated run can be recorded as it happens.
+//! Lets a [`Recorder`], which logs a run's events as JSON, act as an observer ([`Watch`]) of a simulated run.
 
 use std::{fmt::Display, io::Write, time::Duration};
 
@@ -14,6 +14,8 @@ impl<P, W: Write> Watch<P> for Recorder<W>
 where
     P: Observed<Message: Display + Serialize, Record: Display, Timer: Display, Request: Display, Output: Display>,
 {
+    /// Writes an event to the recording. A message is recorded when it arrives, is duplicated or is lost, rather than
+    /// when it is sent.
     fn see(&mut self, happening: Happening<'_, P>) {
         match happening {
             Happening::Delivered(packet) => self.message("receive", packet.from, packet.to, &packet.message),
@@ -27,6 +29,7 @@ where
             Happening::Crashed(node, lost_records) => {
                 self.event(node, json!({"ev": "crashed", "forgets": lost_records}));
             }
+            // The node has lost its disk.
             Happening::Lost(node) => self.event(node, json!({"ev": "lost"})),
             Happening::Restarted(node, _) => self.event(node, json!({"ev": "restart"})),
             Happening::Cut(from, to) => self.event(to, json!({"ev": "cut", "from": from.to_string()})),
@@ -35,6 +38,7 @@ where
         }
     }
 
+    /// Sets the timestamp of the events that follow.
     fn at(&mut self, now: Duration) {
         self.set_time(now);
     }

@@ -3,7 +3,8 @@
 //!
 //! A script consists of a header followed by one command per line. Each command's results appear indented below it.
 //! With its results included, a script is both a readable example and a test, because a replay must reproduce the same
-//! lines. Result lines are recognised by their content, so commands may be indented too.
+//! lines. Result lines are recognised by their content, so commands may be indented too. In a script, `n1` is node 1,
+//! `b1.2` is round 1 of node 2's ballots, and `s0` is slot 0.
 //!
 //! A line that starts with `#` is a comment, and so is any text after ` # `. Values can contain `#`, so a comment that
 //! follows a value needs two spaces before the `#`.
@@ -109,18 +110,25 @@ pub(crate) struct Line {
     pub(crate) instruction: Option<Instruction>,
 }
 
-/// What a line tells a replay to do: either a [`Command`], or one of the [`Step`](crate::Step)s that aren't choices.
+/// What a line tells a replay to do: either a [`Command`], or the [`Step`](crate::Step) with the same name as the
+/// variant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Instruction {
     Command(Command),
+    /// Queues the request with this text at a node.
     Hold(NodeId, String),
+    /// Backs up a node's disk.
     Copy(NodeId),
+    /// Replaces a crashed node's disk with its backup.
     Restore(NodeId),
+    /// Replaces a node's log with a checkpoint.
     Checkpoint(NodeId),
+    /// Starts a sync in the background.
     BeginSync(NodeId),
 }
 
-/// A script command. Its requests, timers and messages are still text, so it doesn't depend on any protocol's types.
+/// A script command, which stands for one or more [`Choice`](crate::Choice)s. Its requests, timers and messages are
+/// still text, so it doesn't depend on any protocol's types.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
     /// Delivers one or all messages.
@@ -189,8 +197,8 @@ impl Links {
     }
 }
 
-/// Returns the index of the message that `text` selects, in any spelling. An exact match takes precedence over a prefix
-/// match.
+/// Returns the index of the message that `text` selects, in the usual spelling or one of the two alternatives below. An
+/// exact match takes precedence over a prefix match.
 fn select_message(text: &str, messages: &[String]) -> Option<usize> {
     let find_first = |is_match: &dyn Fn(&str) -> bool| {
         messages.iter().position(|message| {
@@ -204,15 +212,15 @@ fn select_message(text: &str, messages: &[String]) -> Option<usize> {
 /// last occurrence is rewritten, because the value that precedes this field could contain the same words.
 pub(crate) fn to_short_spelling(line: &str) -> String {
     line.rsplit_once(", chosen below s")
-        .map_or_else(|| line.to_owned(), |(start, end)| format!("{start}, chosen s{end}"))
+        .map_or_else(|| line.to_owned(), |(before, after)| format!("{before}, chosen s{after}"))
 }
 
 /// Rewrites `has the value of s2` in a `Fetch` line as `has 0 bytes of the snapshot to s2`, the spelling found in
 /// scripts that users have saved.
 pub(crate) fn to_snapshot_spelling(line: &str) -> String {
     match line.rsplit_once(", has the value of s") {
-        Some((start, end)) if start.contains("Fetch from s") => {
-            format!("{start}, has 0 bytes of the snapshot to s{end}")
+        Some((before, after)) if before.contains("Fetch from s") => {
+            format!("{before}, has 0 bytes of the snapshot to s{after}")
         }
         _ => line.to_owned(),
     }

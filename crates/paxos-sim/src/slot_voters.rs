@@ -1,4 +1,5 @@
-//! Tracks each slot's voters for a [`Watch`](crate::Watch), which sees a run's votes but has no access to its world.
+//! Works out which nodes vote in each slot of a log whose membership can change. This is for observers
+//! ([`Watch`](crate::Watch)), which see a run's votes but have no access to the simulated cluster.
 
 use std::{hash::Hash, ops::RangeInclusive};
 
@@ -15,9 +16,10 @@ pub struct SlotVoters {
     initial_quorums: Quorums,
     /// The configuration after all chosen membership changes, or `None` if the membership is fixed.
     configuration: Option<Configuration>,
+    /// Whether a new leader can make acceptors discard votes, as in Raft. See [`Observed::GIVES_UP_VOTES`].
     gives_up_votes: bool,
     voters: Voters<String>,
-    /// The votes for membership changes, in slot order.
+    /// The votes for membership changes in slot order, each with the acceptors that cast it.
     change_votes: Vec<(Slot, Vote<String>, NodeSet)>,
 }
 
@@ -38,8 +40,11 @@ impl SlotVoters {
     #[must_use]
     pub fn of<P: Observed + Clone + Hash>(world: &World<P>) -> Self {
         let world_quorums = world.setting().quorums;
-        let members = world_quorums.members().iter().find_map(|node| world.process(node).first_members()?.parse().ok());
-        let configuration = members.map(|members| Configuration { members, ..Configuration::first(world_quorums, 1) });
+        // Only processes that support membership changes report their initial members.
+        let initial_members =
+            world_quorums.members().iter().find_map(|node| world.process(node).first_members()?.parse().ok());
+        let configuration =
+            initial_members.map(|members| Configuration { members, ..Configuration::first(world_quorums, 1) });
         let initial_quorums = configuration.as_ref().map_or(world_quorums, |initial| initial.members.quorums);
 
         let mut tracker = Self { configuration, gives_up_votes: P::GIVES_UP_VOTES, ..Self::fixed(initial_quorums) };
@@ -53,6 +58,7 @@ impl SlotVoters {
     /// Returns the slots for which [`is_quorum`](Self::is_quorum) may now give a different result. For a membership
     /// change, that includes all later slots.
     pub fn voted(&mut self, slot: Slot, ballot: Ballot, value: &str, nodes: NodeSet) -> RangeInclusive<Slot> {
+        // Any vote other than one for a membership change affects only its own slot.
         let Some(configuration) = &mut self.configuration else { return slot..=slot };
         let Ok(change) = value.parse() else { return slot..=slot };
 
@@ -62,7 +68,10 @@ impl SlotVoters {
             .change_votes
             .binary_search_by(|(other_slot, other_vote, _)| (*other_slot, other_vote).cmp(&(slot, &vote)))
         {
-            Ok(position) => self.change_votes[position].2 = nodes,
+            Ok(position) => {
+                let (_, _, recorded_nodes) = &mut self.change_votes[position];
+                *recorded_nodes = nodes;
+            }
             Err(position) => self.change_votes.insert(position, (slot, vote, nodes)),
         }
 
@@ -80,7 +89,8 @@ impl SlotVoters {
         self.voters.is_quorum(slot, ballot, nodes, &self.initial_quorums, self.gives_up_votes)
     }
 
-    /// Returns a display name for `slot`: either its number, as in `s3`, or its command ID if slots have owners.
+    /// Returns a display name for `slot`: either its number, as in `s3`, or its command ID if each slot belongs to one
+    /// node, as in Egalitarian Paxos.
     #[must_use]
     pub fn name(&self, slot: Slot) -> String {
         if self.voters.slots_have_owners { CommandId::of(slot).to_string() } else { slot.to_string() }

@@ -5,7 +5,8 @@ use paxos_process::{NodeId, Process};
 use crate::Choice;
 
 /// One thing that happens in a [`World`](crate::World), applied with [`World::take_step`](crate::World::take_step). The
-/// model checker explores only the steps that are choices.
+/// model checker explores only the steps that are choices. `T` is the protocol's timer type, and `Q` is its request
+/// type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step<T, Q> {
@@ -16,10 +17,11 @@ pub enum Step<T, Q> {
     ///
     /// Only requests can be queued, because the invariants need to see the process's state after each message.
     Hold(NodeId, Q),
-    /// An operator copies a node's disk.
+    /// An operator backs up a node's disk.
     Copy(NodeId),
-    /// An operator replaces a crashed node's disk with its latest copy. No protocol survives this, which is why a real
-    /// node stops when a peer proves that the node has lost part of its past.
+    /// An operator replaces a crashed node's disk with its latest backup, so the node forgets its later promises and
+    /// votes. No protocol survives this, which is why a real node stops when a peer proves that its disk is out of
+    /// date.
     Restore(NodeId),
     /// A node with no unsynced records replaces its log with a checkpoint of its running process, as a real node does.
     /// This also persists state that has no record of its own, such as the application's snapshot.
@@ -44,6 +46,7 @@ impl<T, Q> Step<T, Q> {
 /// The [`Step`] for the timers and requests of the process `P`.
 pub type StepOf<P> = Step<<P as Process>::Timer, <P as Process>::Request>;
 
+/// Wraps each choice in a [`Step::Choose`].
 pub(crate) fn choices_to_steps<T: Clone, Q: Clone>(path: &[Choice<T, Q>]) -> Vec<Step<T, Q>> {
     path.iter().cloned().map(Step::Choose).collect()
 }

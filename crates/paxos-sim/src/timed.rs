@@ -16,10 +16,12 @@
 //! 2. All faults end, and the cluster must make progress within [`Limits::healing`] of virtual time. Earlier faults may
 //!    delay its progress, but must not prevent it.
 //!
-//! Like a real node, a simulated node handles events in batches, and its inputs wait for
+//! Like a real node, a simulated node handles events in batches, and its messages and requests wait for
 //! [overdue timers](paxos_process::Overdue). It doesn't handle events during a sync unless the system
 //! [enables that](System::works_during_syncs). [`Random`](crate::Random) and the model checker always try events during
 //! a sync.
+//!
+//! To simulate a protocol, implement [`System`] for it and [`Load`] for its workload, and call [`simulate`].
 //!
 //! The simulator only injects faults that a protocol can survive, so it never damages more disks than the remaining
 //! nodes can make up for. If a node's log is rejected on startup, the node either stays down or restarts knowing that
@@ -117,15 +119,15 @@ pub trait System {
         &[]
     }
 
-    /// Whether a node passes the requests in a batch to [`Process::step_all`], which lets the process combine their
-    /// messages.
+    /// Whether a node batches requests. If so, it passes the requests in a batch to [`Process::step_all`], which lets
+    /// the process combine their messages.
     fn joins(&self) -> bool {
         false
     }
 
-    /// Whether the messages from one batch leave together and arrive together, as they do in a real node's frames. If
-    /// so, a batch contains all the events that have arrived by the time its node gets a CPU core. Otherwise batches
-    /// are smaller, and runs cover more interleavings.
+    /// Whether the messages from one batch leave together and arrive together, like those that a real node packs into
+    /// one network frame. If so, a batch contains all the events that have arrived by the time its node gets a CPU
+    /// core. Otherwise batches are smaller, and runs cover more interleavings.
     fn sends_together(&self) -> bool {
         false
     }
@@ -187,7 +189,8 @@ pub struct Limits {
 
 /// A workload: the applications that run on the nodes, and their clients.
 pub trait Load<P: Observed> {
-    /// Appends the requests that are due at `now` to `requests`. Returns the time at which it should be called next.
+    /// Polls the workload, which appends the requests that are due at `now` to `requests`. Returns the time of the next
+    /// poll, or `None` if none is needed.
     fn ask(&mut self, now: Duration, world: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration>;
 
     /// Appends requests that are meant to follow an event immediately, and therefore can't wait for the next call to
@@ -279,7 +282,7 @@ pub struct Run<S: System + ?Sized> {
     /// [combines messages](System::joins), has [targeted faults](System::aims) or
     /// [works during syncs](System::works_during_syncs). Use [`simulate_steps`] in that case.
     pub path: Vec<ChoiceOf<S::Process>>,
-    /// The number of choices made before the faults ended.
+    /// The number of choices in the fault phase, which is the part of `path` before the faults ended.
     pub broken: usize,
     /// The final state of the world.
     pub world: World<S::Process>,
@@ -300,10 +303,13 @@ impl<S: System> Run<S> {
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
         // FNV-1a over the choices' text form, so that the result doesn't depend on the pointer size.
-        let mut hash = 0xcbf2_9ce4_8422_2325_u64;
+        const FNV_OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+        const FNV_PRIME: u64 = 0x100_0000_01b3;
+
+        let mut hash = FNV_OFFSET_BASIS;
         for choice in &self.path {
             for byte in format!("{choice:?}").bytes() {
-                hash = (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
+                hash = (hash ^ u64::from(byte)).wrapping_mul(FNV_PRIME);
             }
         }
         hash
@@ -357,6 +363,7 @@ fn run_engine<S: System>(
     let system: &dyn System<Process = S::Process, Load = S::Load> = system;
     let (run, steps) = Engine::new(system, conditions, seed, watch).run();
 
+    // Rebuild the run to change its type parameter from the trait object back to `S`.
     let Run { path, broken, world, load, counts, violation, time, healing } = run;
     (Run { path, broken, world, load, counts, violation, time, healing }, steps)
 }

@@ -3,7 +3,8 @@
 //!
 //! The first line gives the format, the acceptors and the *stride*. The stride is greater than every proposer's number,
 //! and is used to turn a ballot `[round, proposer]` into a single integer. If the quorums aren't majorities, `quorums1`
-//! and `quorums2` list the minimal quorums of each phase. Every other line is one event:
+//! and `quorums2` list the minimal quorums of each phase. Every other line is one event, and `1a` to `2b` are Lamport's
+//! names for the phases:
 //!
 //! | `ev` | fields | written when |
 //! |---|---|---|
@@ -44,11 +45,12 @@ use serde_json::{Value as Json, json};
 
 use crate::{Happening, Watch, fingerprint::fingerprint};
 
-/// A [`Watch`] that writes a `paxos-trace/1` trace of a run, for an external validator to check.
+/// An observer that writes a `paxos-trace/1` trace of a run, for an external validator to check.
 #[derive(Debug)]
 pub struct Trace<W> {
     lines: JsonLines<W>,
-    run: u64,
+    /// The number of the current run, which is added to each event.
+    run_number: u64,
     /// The events written in this run, indexed by [`event_key`]. A later event with the same key is a duplicate.
     written_events: BTreeMap<String, Json>,
     value_names: ValueNames,
@@ -83,9 +85,9 @@ impl<W: Write> Trace<W> {
     pub const fn of_run(out: W, run: u64) -> Self {
         Self {
             lines: JsonLines::new(out),
-            run,
+            run_number: run,
             written_events: BTreeMap::new(),
-            value_names: ValueNames(BTreeMap::new()),
+            value_names: ValueNames { fingerprints_by_text: BTreeMap::new() },
             has_lost_disk: false,
         }
     }
@@ -98,7 +100,7 @@ impl<W: Write> Trace<W> {
 
     /// Starts a new run with the number `run` in the same trace.
     pub fn begin(&mut self, run: u64) {
-        self.run = run;
+        self.run_number = run;
         self.written_events.clear();
         self.value_names = ValueNames::default();
         self.has_lost_disk = false;
@@ -120,7 +122,7 @@ impl<W: Write> Trace<W> {
         let key = event_key(&event);
 
         match self.written_events.get(&key) {
-            _ if kind == "restart" => {}
+            _ if kind == "restart" => {} // every restart is a new event
             None => _ = self.written_events.insert(key, event.clone()),
             Some(_) if kind == "chosen" => return, // a restarted learner has relearned the value
             Some(original) if kind == "1b" && *original != event => {
@@ -141,7 +143,7 @@ impl<W: Write> Trace<W> {
 
     fn add_node_and_run(&self, node: NodeId, event: &mut Json) {
         event["node"] = json!(node.to_string());
-        event["run"] = json!(self.run);
+        event["run"] = json!(self.run_number);
     }
 
     /// Remembers `event` as if it had been written.
@@ -155,13 +157,14 @@ impl<W: Write> Trace<W> {
 }
 
 impl<P: Observed<Decree: Display>, W: Write> Watch<P> for Trace<W> {
+    /// Writes the trace events for facts (promises, proposals, votes and so on) and for restarts.
     fn see(&mut self, happening: Happening<'_, P>) {
         match happening {
             _ if self.has_lost_disk => {}
             Happening::Lost(_) => self.has_lost_disk = true,
             Happening::Fact(node, fact) => {
-                if let Fact::VotedAll { ballot, from, values } = fact {
-                    for (slot, value) in (from.0..).zip(values) {
+                if let Fact::VotedAll { ballot, from: first_slot, values } = fact {
+                    for (slot, value) in (first_slot.0..).zip(values) {
                         let vote = self.value_names.vote_event(*ballot, Slot(slot), value);
                         self.write_event(node, vote);
                     }
@@ -169,20 +172,20 @@ impl<P: Observed<Decree: Display>, W: Write> Watch<P> for Trace<W> {
                     self.write_event(node, event);
                 }
             }
-            Happening::Restarted(node, memory) => {
-                let promised = memory.promised.map_or_else(|| json!([]), ballot_json);
-                let votes = self.value_names.votes_json(&memory.votes);
+            Happening::Restarted(node, acceptor_state) => {
+                let promised = acceptor_state.promised.map_or_else(|| json!([]), ballot_json);
+                let votes = self.value_names.votes_json(&acceptor_state.votes);
                 self.write_event(
                     node,
-                    json!({"ev": "restart", "promised": promised, "from": memory.from.0, "votes": votes}),
+                    json!({"ev": "restart", "promised": promised, "from": acceptor_state.from.0, "votes": votes}),
                 );
 
-                for (slot, vote) in &memory.votes {
+                for (slot, vote) in &acceptor_state.votes {
                     let vote = self.value_names.vote_event(vote.ballot, *slot, &vote.value);
                     self.mark_as_written(node, vote);
                 }
-                if let Some(promised) = memory.promised {
-                    let promise = self.value_names.promise_event(promised, memory.from, &memory.votes);
+                if let Some(promised) = acceptor_state.promised {
+                    let promise = self.value_names.promise_event(promised, acceptor_state.from, &acceptor_state.votes);
                     self.mark_as_written(node, promise);
                 }
             }
@@ -216,6 +219,7 @@ fn have_same_votes(first: &Json, second: &Json) -> bool {
     shared_votes(first) == shared_votes(second)
 }
 
+/// Returns the first line of a trace, without the lists of quorums.
 fn header_json(members: NodeSet) -> Json {
     let stride = members.iter().map(|node| u32::from(node.0) + 1).max().unwrap_or(1);
     json!({"ev": "meta", "format": "paxos-trace/1", "acceptors": node_names(members), "stride": stride})
@@ -228,17 +232,19 @@ fn minimal_quorums(members: NodeSet, is_quorum: impl Fn(NodeSet) -> bool) -> Vec
     members.subsets().filter(is_minimal).map(node_names).collect()
 }
 
-/// Gives each value in a run a unique name. It maps each text to the fingerprints of the values that have that text, in
-/// order of first appearance.
+/// Gives each value in a run a unique name: its text, plus a suffix such as `~2` if an earlier value has the same text.
 #[derive(Clone, Debug, Default)]
-struct ValueNames(BTreeMap<String, Vec<u64>>);
+struct ValueNames {
+    /// For each text, the hashes of the values that have it, in order of first appearance.
+    fingerprints_by_text: BTreeMap<String, Vec<u64>>,
+}
 
 impl ValueNames {
     fn name_of<V: Display + Hash>(&mut self, value: &V) -> String {
         let text = value.to_string();
         let hash = fingerprint(value);
 
-        let known_hashes = self.0.entry(text.clone()).or_default();
+        let known_hashes = self.fingerprints_by_text.entry(text.clone()).or_default();
         let position = known_hashes.iter().position(|known_hash| *known_hash == hash).unwrap_or_else(|| {
             known_hashes.push(hash);
             known_hashes.len() - 1
@@ -251,7 +257,7 @@ impl ValueNames {
     fn fact_event<V: Display + Hash>(&mut self, fact: &Fact<V>) -> Option<Json> {
         Some(match fact {
             Fact::Opened { ballot } => json!({"ev": "1a", "bal": ballot_json(*ballot), "from": 0}),
-            Fact::Promised { ballot, from, votes } => self.promise_event(*ballot, *from, votes),
+            Fact::Promised { ballot, from: first_slot, votes } => self.promise_event(*ballot, *first_slot, votes),
             Fact::Proposed { slot, ballot, value, quorum } => json!({
                 "ev": "2a",
                 "bal": ballot_json(*ballot),
@@ -269,8 +275,13 @@ impl ValueNames {
         })
     }
 
-    fn promise_event<V: Display + Hash>(&mut self, ballot: Ballot, from: Slot, votes: &[(Slot, Vote<V>)]) -> Json {
-        json!({"ev": "1b", "bal": ballot_json(ballot), "from": from.0, "votes": self.votes_json(votes)})
+    fn promise_event<V: Display + Hash>(
+        &mut self,
+        ballot: Ballot,
+        first_slot: Slot,
+        votes: &[(Slot, Vote<V>)],
+    ) -> Json {
+        json!({"ev": "1b", "bal": ballot_json(ballot), "from": first_slot.0, "votes": self.votes_json(votes)})
     }
 
     fn vote_event<V: Display + Hash>(&mut self, ballot: Ballot, slot: Slot, value: &V) -> Json {

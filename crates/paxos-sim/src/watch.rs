@@ -1,5 +1,5 @@
-//! The observer interface for runs. A [`Watch`] receives each event as it happens, which is how scripts print their
-//! results, traces are written and diagrams are drawn.
+//! The observer interface for simulated runs. An observer implements [`Watch`], and receives each event as a
+//! [`Happening`]. This is how scripts print their results, traces are written and diagrams are drawn.
 
 use std::time::Duration;
 
@@ -46,18 +46,19 @@ pub enum Happening<'a, P: Observed> {
     Crashed(NodeId, usize),
     /// A crashed node lost its disk.
     Lost(NodeId),
-    /// A node restarted with the given state from its disk.
+    /// A node restarted with the given acceptor state (its promises and votes) from its disk.
     Restarted(NodeId, &'a Memory<P::Decree>),
     /// The link from the first node to the second was cut.
     Cut(NodeId, NodeId),
     /// The link from the first node to the second was restored.
     Healed(NodeId, NodeId),
-    /// A node established a fact by sending a message or delivering an output. If the message has to wait for a sync,
-    /// so does the fact.
+    /// A node established a [`Fact`] that matters for safety, such as a promise or a vote, by sending a message or
+    /// delivering an output. If the message has to wait for a sync, so does the fact.
     Fact(NodeId, &'a Fact<P::Decree>),
 }
 
-/// An event holds only references and small values, so it is cheap to copy to several observers.
+/// Implemented by hand, because deriving it would require `P: Clone`. An event holds only references and small values,
+/// so it is cheap to copy to several observers.
 impl<P: Observed> Clone for Happening<'_, P> {
     fn clone(&self) -> Self {
         *self
@@ -79,6 +80,7 @@ pub trait Watch<P: Observed> {
     fn at(&mut self, _now: Duration) {}
 }
 
+/// Ignores all events.
 impl<P: Observed> Watch<P> for () {
     fn see(&mut self, _: Happening<'_, P>) {}
 }
@@ -92,6 +94,7 @@ impl<P: Observed> Watch<P> for Vec<(NodeId, P::Output)> {
     }
 }
 
+/// Lets a closure act as an observer.
 impl<P: Observed, F: FnMut(Happening<'_, P>)> Watch<P> for F {
     fn see(&mut self, happening: Happening<'_, P>) {
         self(happening);

@@ -1,5 +1,6 @@
-//! Defines [`World`], the state of a simulated cluster, along with the choices that are possible in it and what each of
-//! them does.
+//! Defines [`World`], the state of a simulated cluster. A [`Choice`] is one event that can happen next, such as the
+//! arrival of a message or a crash. This file lists the possible choices, applies them, and checks the invariants
+//! afterwards. The model checker *searches* all the worlds that these choices lead to.
 
 mod commuting;
 mod driver;
@@ -29,8 +30,11 @@ use crate::{
 pub struct World<P: Observed> {
     setting: Arc<Setting>,
     nodes: Vec<Arc<Node<P>>>,
+    /// The messages in flight, sorted so that the order in which they were sent doesn't affect equality.
     network: Vec<Packet<P::Message>>,
+    /// The promises, votes and outputs so far, against which the invariants are checked.
     history: Arc<History<P::Decree>>,
+    /// How many requests, timeouts and faults the run has used.
     spent: Spent,
     /// The wrapping sum of the fingerprints of the messages in flight.
     network_fingerprint: u64,
@@ -46,12 +50,14 @@ impl<P: Observed + Clone + Hash> World<P> {
         Self::new_dyn(setting, &make_process)
     }
 
+    /// The body of [`new`](Self::new), which is compiled once per protocol rather than once per closure.
     #[inline(never)]
     fn new_dyn(setting: Setting, make_process: &dyn Fn(NodeId) -> P) -> Self {
         let nodes: Vec<_> =
             setting.quorums.members().iter().map(|id| Arc::new(Node::new(id, make_process(id)))).collect();
 
-        let mut history = History::new(P::unasked());
+        let always_valid_values = P::unasked();
+        let mut history = History::new(always_valid_values);
         let initial_members = nodes[0].process.first_members().and_then(|text| text.parse::<Members>().ok());
         history.voters.initial_members =
             initial_members.filter(|members| members.voters() != setting.quorums.members());
@@ -108,7 +114,7 @@ impl<P: Observed + Clone + Hash> World<P> {
         self.position(id).is_some_and(|position| self.nodes[position].is_up)
     }
 
-    /// Returns a node's pending timers.
+    /// Returns a node's pending timers, or none if there is no such node.
     #[must_use]
     pub fn timers(&self, id: NodeId) -> &[P::Timer] {
         self.position(id).map_or(&[], |position| &self.nodes[position].timers)
@@ -176,12 +182,15 @@ impl<P: Observed + Clone + Hash> World<P> {
                 require_up(id).or_else(|| (!self.has_unsynced(*id)).then(|| format!("{id} has nothing to sync")))
             }
             Choice::Request(id, _) | Choice::Crash(id) => require_up(id),
-            Choice::CrashKeeping(id, kept) => require_up(id).or_else(|| {
+            Choice::CrashKeeping(id, kept_records) => require_up(id).or_else(|| {
                 let unsynced = self.unsynced(*id);
-                (*kept > unsynced).then(|| format!("{id} doesn't have that many unsynced records (it has {unsynced})"))
+                (*kept_records > unsynced)
+                    .then(|| format!("{id} doesn't have that many unsynced records (it has {unsynced})"))
             }),
             Choice::Restart(id) => require_down(id),
             Choice::Lose(id) => require_down(id).or_else(|| {
+                // A protocol without a recovery procedure has no process to replace this one. The incarnation number is
+                // irrelevant here.
                 let replacement = self.disk(*id).without_memory(0);
                 replacement.is_none().then(|| "this protocol can't recover from a lost disk".to_owned())
             }),
@@ -229,7 +238,7 @@ impl<P: Observed + Clone + Hash> World<P> {
             }
             Choice::Sync(id) => self.sync(self.expect_position(*id), watch),
             Choice::Crash(id) => self.crash(self.expect_position(*id), 0, watch),
-            Choice::CrashKeeping(id, kept) => self.crash(self.expect_position(*id), *kept, watch),
+            Choice::CrashKeeping(id, kept_records) => self.crash(self.expect_position(*id), *kept_records, watch),
             Choice::Restart(id) => self.restart(self.expect_position(*id), watch),
             Choice::Lose(id) => self.lose_disk(self.expect_position(*id), watch),
             Choice::Cut(from, to) => self.cut_link(*from, *to, watch),
@@ -275,9 +284,10 @@ impl<P: Observed + Clone + Hash> World<P> {
         }
 
         for (index, packet) in self.network.iter().enumerate() {
-            let is_duplicate = index > 0 && self.network[index - 1] == *packet;
+            // Offer identical messages only once. The network is sorted, so they are adjacent.
+            let is_same_as_previous = index > 0 && self.network[index - 1] == *packet;
             let ignores_packet = |node: &Arc<Node<P>>| node.id == packet.to && node.process.ignores(&packet.message);
-            if is_duplicate || !self.can_deliver(packet) || self.nodes.iter().any(ignores_packet) {
+            if is_same_as_previous || !self.can_deliver(packet) || self.nodes.iter().any(ignores_packet) {
                 continue;
             }
 
@@ -309,7 +319,7 @@ impl<P: Observed + Clone + Hash> World<P> {
                 choices.push(Choice::Sync(node.id));
             }
             if self.spent.fires < bounds.fires && bounds.may_fire.contains(node.id) {
-                choices.extend(node.searched_timers().map(|timer| Choice::Fire(node.id, timer)));
+                choices.extend(node.explorable_timers().map(|timer| Choice::Fire(node.id, timer)));
             }
             if may_crash && bounds.may_crash.contains(node.id) {
                 choices.push(Choice::Crash(node.id));
@@ -322,6 +332,7 @@ impl<P: Observed + Clone + Hash> World<P> {
     /// Like [`apply`](Self::apply), but also counts the choice against `bounds`, so that each request is made only
     /// once.
     pub fn apply_within(&mut self, bounds: &BoundsOf<P>, choice: &ChoiceOf<P>, watch: &mut (impl Watch<P> + ?Sized)) {
+        // Equal requests may be listed more than once, so use up the first one that hasn't been made.
         if let Choice::Request(id, request) = choice {
             let is_unused_match = |position: &usize| {
                 let (target, candidate) = &bounds.requests[*position];
@@ -342,6 +353,7 @@ impl<P: Observed + Clone + Hash> World<P> {
         Self { spent: Spent { losses: self.spent.losses, ..Spent::default() }, ..self }
     }
 
+    /// Returns the index of a node in `nodes`, or `None` if it isn't in this cluster.
     fn position(&self, id: NodeId) -> Option<usize> {
         self.nodes.iter().position(|node| node.id == id)
     }
@@ -370,11 +382,11 @@ impl<P: Observed + Clone + Hash> World<P> {
     }
 }
 
-fn no_such_message_error(index: usize, in_flight: usize) -> String {
-    let reason = match in_flight {
+fn no_such_message_error(index: usize, in_flight_count: usize) -> String {
+    let reason = match in_flight_count {
         0 => "no messages are in flight".to_owned(),
         1 => "only message 0 is in flight".to_owned(),
-        _ => format!("the messages in flight are numbered 0 to {}", in_flight - 1),
+        _ => format!("the messages in flight are numbered 0 to {}", in_flight_count - 1),
     };
     format!("there is no message {index}: {reason}")
 }

@@ -1,4 +1,5 @@
-//! Conformance tests for checkpoints: a process that is restored from a checkpoint must behave like the original.
+//! Conformance tests for checkpoints. A checkpoint is a list of records that replaces a process's log on disk, and a
+//! process that is restored from it must behave like the original.
 //!
 //! These tests compare behaviour rather than fields, so they also catch lost state that [`Observed::memory`] doesn't
 //! expose.
@@ -15,9 +16,9 @@ use crate::{
 
 /// Checks that a process restored from a checkpoint of `original` behaves like `original`.
 ///
-/// The checkpoint is replayed into `blank`, a newly created process. Both processes then receive [`Event::Start`] and
-/// `later_events`, and must produce the same messages, timers and outputs. Their records may differ, because their logs
-/// differ.
+/// The checkpoint is replayed into `restored`, which must be a newly created process. Both processes then receive
+/// [`Event::Start`] and `later_events`, and must produce the same messages, timers and outputs. Their records may
+/// differ, because their logs differ.
 ///
 /// A restart loses all volatile state, so `original` must not have any. Use a process that has just replayed its whole
 /// log, or one whose entire state is durable, such as an acceptor.
@@ -27,16 +28,16 @@ use crate::{
 /// If the two processes respond differently to an event.
 pub fn a_checkpoint_answers_like<P: Process>(
     mut original: P,
-    mut blank: P,
+    mut restored: P,
     later_events: impl IntoIterator<Item = EventOf<P>>,
 ) {
     let checkpoint = original.checkpoint();
     for record in &checkpoint {
-        blank.replay(record.clone());
+        restored.replay(record.clone());
     }
 
     for event in [Event::Start].into_iter().chain(later_events) {
-        let [expected, actual] = [&mut original, &mut blank].map(|process| {
+        let [expected, actual] = [&mut original, &mut restored].map(|process| {
             let mut out = Effects::new();
             process.step(event.clone(), &mut out);
             out.records.clear();
@@ -70,10 +71,11 @@ pub fn a_checkpoint_answers_like_the_log<S: System>(
 ) {
     let mut tested_restarts = 0;
     for seed in seeds {
-        let mut by_node = Incarnations(BTreeMap::new());
-        simulate(system, seed, &mut |happening: Happening<'_, S::Process>| by_node.see(happening));
+        let mut incarnation_log = IncarnationLog { by_node: BTreeMap::new() };
+        simulate(system, seed, &mut |happening: Happening<'_, S::Process>| incarnation_log.observe(happening));
 
-        for (id, incarnations) in by_node.0 {
+        for (id, incarnations) in incarnation_log.by_node {
+            // Each pair of consecutive incarnations is one restart. `original` accumulates the log up to that point.
             let mut original = system.make(id);
             for pair in incarnations.windows(2) {
                 let (previous, next) = (&pair[0], &pair[1]);
@@ -81,6 +83,7 @@ pub fn a_checkpoint_answers_like_the_log<S: System>(
                     original.replay(record.clone());
                 }
 
+                // A node that has lost its disk starts again with an empty log. A blank process has nothing to test.
                 if previous.has_lost_disk {
                     original = system.make(id);
                 } else if original != system.make(id) && !may_differ(&original) {
@@ -94,14 +97,19 @@ pub fn a_checkpoint_answers_like_the_log<S: System>(
     assert!(tested_restarts > 0, "no run tested a restart. Use more seeds");
 }
 
-/// The incarnations of each node, oldest first.
-struct Incarnations<P: Process>(BTreeMap<NodeId, Vec<Incarnation<P>>>);
+/// Splits a run's events into incarnations.
+struct IncarnationLog<P: Process> {
+    /// The incarnations of each node, oldest first.
+    by_node: BTreeMap<NodeId, Vec<Incarnation<P>>>,
+}
 
 /// What happened on a node between one start and the next.
 struct Incarnation<P: Process> {
+    /// The messages, requests and timeouts that the process received.
     events: Vec<EventOf<P>>,
     /// The records written by this incarnation, minus those lost in its crash.
     records: Vec<P::Record>,
+    /// Whether the node lost its disk before the next start.
     has_lost_disk: bool,
 }
 
@@ -109,8 +117,9 @@ impl<P: Process> Incarnation<P> {
     const NEW: Self = Self { events: Vec::new(), records: Vec::new(), has_lost_disk: false };
 }
 
-impl<P: Observed> Incarnations<P> {
-    fn see(&mut self, happening: Happening<'_, P>) {
+impl<P: Observed> IncarnationLog<P> {
+    /// Adds an event to the current incarnation of its node. A restart begins a new incarnation.
+    fn observe(&mut self, happening: Happening<'_, P>) {
         match happening {
             Happening::Delivered(packet) => {
                 self.current(packet.to)
@@ -130,8 +139,9 @@ impl<P: Observed> Incarnations<P> {
         }
     }
 
+    /// Returns a node's incarnations, creating the first one if necessary.
     fn for_node(&mut self, id: NodeId) -> &mut Vec<Incarnation<P>> {
-        self.0.entry(id).or_insert_with(|| vec![Incarnation::NEW])
+        self.by_node.entry(id).or_insert_with(|| vec![Incarnation::NEW])
     }
 
     fn current(&mut self, id: NodeId) -> &mut Incarnation<P> {

@@ -1,10 +1,12 @@
-//! A conformance test for drivers, which checks the sync barrier: a vote may be sent only once all earlier records are
-//! durable.
+//! A conformance test for drivers, the code that performs a process's I/O. It checks the *sync barrier*: a vote or
+//! promise may be sent only once all earlier records are durable.
+//!
+//! The test runs a minimal acceptor ([`Promiser`]) on a fake disk and network ([`Fragile`]).
 
 use paxos_process::{EffectsOf, Environment, Event, EventOf, NodeId, NodeSet, Outgoing, Process, TimerOp};
 
-/// A minimal acceptor that replies to each message by promising the highest number it has received so far. If that
-/// number hasn't changed, it sends the promise without writing a new record.
+/// A minimal acceptor whose only state is the highest number that it has received. It replies to each message by
+/// promising that number. If the number hasn't changed, it sends the promise without writing a new record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Promiser(u64);
 
@@ -16,12 +18,13 @@ impl Process for Promiser {
     type Output = ();
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
+        let Self(promised) = self;
         if let Event::Receive { from, message } = event {
-            if message > self.0 {
-                self.0 = message;
+            if message > *promised {
+                *promised = message;
                 out.persist(message);
             }
-            out.send_after_sync(NodeSet::only(from), self.0);
+            out.send_after_sync(NodeSet::only(from), *promised);
         }
     }
 
@@ -37,7 +40,8 @@ impl Process for Promiser {
 /// A fake disk and network that panics if it is given a promise that the process would forget in a crash.
 #[derive(Debug, Default)]
 pub struct Fragile {
-    unsynced: Vec<u64>,
+    /// The promises that have been written to disk since the last sync.
+    unsynced_promises: Vec<u64>,
     /// The highest promise that has been synced.
     durable_promise: u64,
     promises_sent: usize,
@@ -56,12 +60,12 @@ impl Environment<Promiser> for Fragile {
     fn deliver(&mut self, _: &mut Vec<()>) {}
 
     fn append(&mut self, records: &mut Vec<u64>) -> Result<(), ()> {
-        self.unsynced.append(records);
+        self.unsynced_promises.append(records);
         Ok(())
     }
 
     fn sync(&mut self) -> Result<(), ()> {
-        self.durable_promise = self.unsynced.drain(..).fold(self.durable_promise, u64::max);
+        self.durable_promise = self.unsynced_promises.drain(..).fold(self.durable_promise, u64::max);
         Ok(())
     }
 
@@ -90,6 +94,8 @@ pub fn a_driver_keeps_the_order(
     let mut environment = Fragile::default();
     let receive_event = |message| Event::Receive { from: NodeId(2), message };
 
+    // Each of these seven messages needs a reply. In the batch `[2, 2]`, the second reply has no record of its own, but
+    // must still wait for the first one's.
     for batch in [vec![1], vec![1], vec![2, 2], vec![3, 1], vec![], vec![4]] {
         turn(&mut process, batch.into_iter().map(receive_event).collect(), &mut out, &mut environment);
     }

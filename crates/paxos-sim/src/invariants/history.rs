@@ -1,5 +1,9 @@
 //! The history of a run: the proposals, promises, votes and outputs so far. This is the *ghost state* that the
 //! invariants are checked against, meaning that it exists only for verification.
+//!
+//! The history is built from [`Fact`]s, which say what a message or output means for safety. Some invariants are
+//! checked here, as each fact is recorded. They compare the fact with a [`Memory`], the acceptor state on the sender's
+//! disk, in which all slots below `from` are known to be chosen.
 
 mod graph;
 mod sorted_set;
@@ -13,7 +17,7 @@ use paxos_quorums::Quorums;
 
 pub(crate) use sorted_set::SortedSet;
 
-use self::graph::DependencyGraph;
+use self::graph::{CommittedCommand, DependencyGraph};
 use super::{Invariant, voters::Voters};
 
 /// All the messages and outputs of a run that matter for safety. Checkers can read the history, but processes can't.
@@ -25,16 +29,17 @@ pub struct History<V> {
     /// The values that may be chosen without violating [`Invariant::Validity`].
     pub(crate) valid_values: SortedSet<V>,
     pub(crate) proposals: SortedSet<(Slot, Ballot, V)>,
+    /// Each distinct vote, with its slot and the acceptors that cast it.
     pub(crate) votes: SortedSet<(Slot, Vote<V>, NodeSet)>,
     pub(crate) learned: SortedSet<(Slot, V)>,
+    /// The dependencies and results of commands in Egalitarian Paxos. Empty for other protocols.
     pub(crate) graph: DependencyGraph,
     /// The voters of each slot. They are derived from the votes, so they aren't hashed.
     pub(crate) voters: Voters<V>,
-    /// Each node's highest promise. The slot is `None` if the promise covers all slots.
-    promised: SortedSet<(Option<Slot>, NodeId, Ballot)>,
-    /// The reads that are waiting for a response. Each entry holds the node, the read's number, and the first slot that
-    /// no application had received when the read was requested.
-    pending_reads: SortedSet<(NodeId, u64, Slot)>,
+    /// Each acceptor's highest promise.
+    promised: SortedSet<Promise>,
+    /// The reads that are waiting for a response.
+    pending_reads: SortedSet<PendingRead>,
     /// For each invariant, the nodes that have violated it. Empty for invariants that aren't about a single node.
     pub(crate) violators: [NodeSet; Invariant::ALL.len()],
     /// The nodes that have lost a disk. After a restart, they are no longer expected to have their promises and votes.
@@ -47,6 +52,26 @@ pub struct History<V> {
     pub(crate) promises_each_slot: bool,
 }
 
+/// An acceptor's promise not to vote in any ballot lower than `ballot`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Promise {
+    /// The slot that the promise applies to, or `None` if it covers all slots.
+    slot: Option<Slot>,
+    acceptor: NodeId,
+    ballot: Ballot,
+}
+
+/// A read that the application on `node` has requested.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct PendingRead {
+    node: NodeId,
+    number: u64,
+    /// The first slot that no application had received when the read was requested. The response must reflect all
+    /// slots below it.
+    required_prefix: Slot,
+}
+
+/// Hashes everything that can differ between two states of a run, except what is derived from the votes.
 impl<V> Hash for History<V> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let violators = |invariant: Invariant| invariant.violators(self);
@@ -139,7 +164,13 @@ impl<V: Value> History<V> {
     /// Whether any slot in `range` has more than twice as many proposals as [`prune`](Self::prune) always keeps.
     pub(crate) fn needs_pruning(&self, range: (Slot, Slot)) -> bool {
         const THRESHOLD: usize = 2 * MIN_KEPT_BALLOTS;
-        let is_within_one_slot = |window: &[(Slot, Ballot, V)]| window[0].0 == window[THRESHOLD].0;
+        // The proposals are sorted by slot, so a window lies within one slot if its two ends do.
+        let is_within_one_slot = |window: &[(Slot, Ballot, V)]| {
+            let (first_slot, ..) = &window[0];
+            let (last_slot, ..) = &window[THRESHOLD];
+            first_slot == last_slot
+        };
+
         self.proposals.len() > THRESHOLD
             && filter_by_slot(&self.proposals, range, |(slot, ..)| *slot).windows(THRESHOLD + 1).any(is_within_one_slot)
     }
@@ -151,6 +182,7 @@ impl<V: Value> History<V> {
     /// discarded ballot. A second value in that ballot is detected only if a lower ballot has chosen a different value.
     #[inline(never)]
     pub(crate) fn prune(&mut self, range: (Slot, Slot), quorums: &Quorums) {
+        // In each slot, find the first old vote that chose a value. Later old votes for that value are redundant.
         let mut redundant_votes = Vec::new();
         let votes = filter_by_slot(&self.votes, range, |(slot, ..)| *slot);
         for slot_votes in votes.chunk_by(|(slot, ..), (next_slot, ..)| slot == next_slot) {
@@ -158,12 +190,15 @@ impl<V: Value> History<V> {
             let mut old_votes = old_votes
                 .iter()
                 .skip_while(|(slot, vote, voters)| !self.is_quorum(*slot, vote.ballot, *voters, quorums));
-            let Some((_, chosen, _)) = old_votes.next() else { continue };
+            let Some((_, choosing_vote, _)) = old_votes.next() else { continue };
 
             // Keep each acceptor's latest vote, because that vote must still be on its disk after a restart.
             let recent_voters = recent_votes.iter().fold(NodeSet::EMPTY, |nodes, (.., voters)| nodes.union(*voters));
             for (slot, vote, voters) in old_votes {
-                if vote.ballot > chosen.ballot && voters.is_subset(recent_voters) && vote.value == chosen.value {
+                if vote.ballot > choosing_vote.ballot
+                    && voters.is_subset(recent_voters)
+                    && vote.value == choosing_vote.value
+                {
                     redundant_votes.push((*slot, vote.clone()));
                 }
             }
@@ -174,9 +209,15 @@ impl<V: Value> History<V> {
 
         // Among proposals of the same value, the one with the highest ballot is enough to reveal any violation. A
         // proposal is therefore redundant if the next one has the same value and its slot has enough later proposals.
+        let starts_with_redundant_proposal = |window: &&[(Slot, Ballot, V)]| {
+            let (slot, _, value) = &window[0];
+            let (_, _, next_value) = &window[1];
+            let (last_slot, ..) = &window[MIN_KEPT_BALLOTS];
+            slot == last_slot && value == next_value
+        };
         let redundant_proposals: Vec<_> = filter_by_slot(&self.proposals, range, |(slot, ..)| *slot)
             .windows(MIN_KEPT_BALLOTS + 1)
-            .filter(|window| window[0].0 == window[MIN_KEPT_BALLOTS].0 && window[0].2 == window[1].2)
+            .filter(starts_with_redundant_proposal)
             .map(|window| window[0].clone())
             .collect();
         for proposal in redundant_proposals {
@@ -196,20 +237,22 @@ impl<V: Value> History<V> {
             Fact::Opened { .. } | Fact::Installed { .. } | Fact::Answered { .. } => {}
             Fact::Proposed { slot, ballot, value, .. } => self.proposals.insert((slot, ballot, value)),
             Fact::Learned { slot, value } => self.learned.insert((slot, value)),
-            Fact::Depends { slot, key, writes, deps } => self.graph.committed.insert((slot, key, writes, deps)),
-            Fact::Executed { slot, answer } => self.graph.results.insert((slot, answer)),
-            Fact::Promised { ballot, from, .. } => {
-                self.record_promise(node, from, ballot);
-                self.require_durable(node, self.keeps_promise(&durable_state(), from, ballot));
+            Fact::Depends { slot, key, writes, deps } => {
+                self.graph.committed.insert(CommittedCommand { slot, key, is_write: writes, dependencies: deps });
+            }
+            Fact::Executed { slot, answer: result } => self.graph.results.insert((slot, result)),
+            Fact::Promised { ballot, from: first_slot, .. } => {
+                self.record_promise(node, first_slot, ballot);
+                self.require_durable(node, self.keeps_promise(&durable_state(), first_slot, ballot));
             }
             Fact::Voted { slot, vote } => {
                 if let Some(new_vote) = self.record_vote(node, slot, vote, &durable_state()) {
                     self.votes.insert(new_vote);
                 }
             }
-            Fact::VotedAll { ballot, from, values } => {
+            Fact::VotedAll { ballot, from: first_slot, values } => {
                 let disk = durable_state();
-                let slots = (from.0..).map(Slot);
+                let slots = (first_slot.0..).map(Slot);
                 let new_votes = slots
                     .zip(values)
                     .filter_map(|(slot, value)| self.record_vote(node, slot, Vote { ballot, value }, &disk))
@@ -243,8 +286,11 @@ impl<V: Value> History<V> {
         chosen_below: Slot,
         world_quorums: &Quorums,
     ) {
+        // A `Settle` completes a change and lets the old voters stop. The leader proposes it on its own initiative, so
+        // it is valid without a request.
         if let Change::Settle(switch_slot) = change {
-            self.add_valid_value(value.clone()); // the leader proposes this value on its own initiative
+            self.add_valid_value(value.clone());
+
             // The voter must have stored all of the old voters' slots. In Raft, a vote covers all earlier entries
             // anyway.
             self.require_durable(node, self.gives_up_votes || switch_slot <= chosen_below);
@@ -287,19 +333,19 @@ impl<V: Value> History<V> {
     /// application has received so far.
     pub(crate) fn record_read_request(&mut self, node: NodeId, read_number: u64) {
         let required_prefix = self.learned.last().map_or(Slot(0), |(slot, _)| slot.next());
-        self.pending_reads.insert((node, read_number, required_prefix));
+        self.pending_reads.insert(PendingRead { node, number: read_number, required_prefix });
     }
 
     /// Checks [`Invariant::FreshReads`] when `node` reports that a read may be served. `delivered` is how much of the
     /// log the node has delivered to its application.
     pub(crate) fn check_read_response(&mut self, node: NodeId, read_number: u64, delivered: DeliveredPrefix) {
-        let mut matching_reads =
-            self.pending_reads.iter().filter(|(reader, number, _)| (*reader, *number) == (node, read_number));
-        if matching_reads.any(|(.., required_prefix)| delivered.0 < *required_prefix) {
+        let is_this_read = |read: &PendingRead| read.node == node && read.number == read_number;
+        let is_stale = |read: &PendingRead| delivered.first_undelivered < read.required_prefix;
+        if self.pending_reads.iter().any(|read| is_this_read(read) && is_stale(read)) {
             self.record_violation(node, Invariant::FreshReads);
         }
 
-        self.pending_reads.retain(|(reader, number, _)| (*reader, *number) != (node, read_number));
+        self.pending_reads.retain(|read| !is_this_read(read));
     }
 
     /// Checks that `memory`, the state with which `node` has restarted, contains all its promises and votes. Nodes that
@@ -310,12 +356,15 @@ impl<V: Value> History<V> {
             return;
         }
 
-        let mut promises =
-            self.promised.iter().filter(|(slot, acceptor, _)| *acceptor == node && !slot.is_some_and(is_known_chosen));
+        let mut promises = self
+            .promised
+            .iter()
+            .filter(|promise| promise.acceptor == node && !promise.slot.is_some_and(is_known_chosen));
         let keeps_promises =
-            promises.all(|(slot, _, ballot)| self.keeps_promise(memory, slot.unwrap_or(Slot(0)), *ballot));
+            promises.all(|promise| self.keeps_promise(memory, promise.slot.unwrap_or(Slot(0)), promise.ballot));
         self.require_durable(node, keeps_promises);
 
+        // Only the votes in open slots, which the node doesn't know to be chosen, have to survive.
         let first_open_index = self.votes.partition_point(|(slot, ..)| *slot < memory.from);
         let mut open_votes = self.votes[first_open_index..]
             .iter()
@@ -331,7 +380,7 @@ impl<V: Value> History<V> {
     /// another node.
     pub(crate) fn record_disk_loss(&mut self, node: NodeId) {
         self.nodes_with_lost_disk.insert(node);
-        self.promised.retain(|(_, acceptor, ballot)| *acceptor != node || ballot.node != node);
+        self.promised.retain(|promise| promise.acceptor != node || promise.ballot.node != node);
     }
 
     /// Whether an acceptor in the state `memory` still honours its vote for `ballot` in `slot`. It does if any of the
@@ -365,6 +414,7 @@ impl<V: Value> History<V> {
             .any(|(_, leader_ballot, _)| *leader_ballot > ballot && Some(*leader_ballot) <= memory.promised)
     }
 
+    /// Records that `node` has violated `DurableBeforeVote`, unless `is_durable` is true.
     fn require_durable(&mut self, node: NodeId, is_durable: bool) {
         if !is_durable {
             self.record_violation(node, Invariant::DurableBeforeVote);
@@ -378,15 +428,12 @@ impl<V: Value> History<V> {
     /// Raises the node's highest promise to `ballot`, or records a violation if it has already promised a higher one.
     fn record_promise(&mut self, node: NodeId, slot: Slot, ballot: Ballot) {
         let slot = self.promises_each_slot.then_some(slot);
-        match self
-            .promised
-            .binary_search_by_key(&(slot, node), |(promise_slot, acceptor, _)| (*promise_slot, *acceptor))
-        {
-            Ok(position) if ballot < self.promised[position].2 => {
+        match self.promised.binary_search_by_key(&(slot, node), |promise| (promise.slot, promise.acceptor)) {
+            Ok(position) if ballot < self.promised[position].ballot => {
                 self.record_violation(node, Invariant::PromisesOnlyGrow);
             }
-            Ok(position) => self.promised.update(position, |(_, _, promised)| *promised = ballot),
-            Err(_) => self.promised.insert((slot, node, ballot)),
+            Ok(position) => self.promised.update(position, |promise| promise.ballot = ballot),
+            Err(_) => self.promised.insert(Promise { slot, acceptor: node, ballot }),
         }
     }
 }
@@ -401,6 +448,7 @@ pub(crate) struct HistoryView<'a, V> {
     pub(crate) proposals: &'a [(Slot, Ballot, V)],
     pub(crate) votes: &'a [(Slot, Vote<V>, NodeSet)],
     pub(crate) learned: &'a [(Slot, V)],
+    /// The first and last slot in the view, or `None` if it covers no slots.
     pub(crate) range: Option<(Slot, Slot)>,
 }
 
@@ -411,24 +459,25 @@ pub(crate) fn filter_by_slot<T>(items: &[T], (first, last): (Slot, Slot), slot_o
     &items[start..start + length]
 }
 
-/// The prefix of the log that a node has delivered to its application since it last started, stored as the first
-/// undelivered slot.
+/// The prefix of the log that a node has delivered to its application since it last started.
 ///
 /// This isn't part of a world's hash, because most processes track their own deliveries and their state is hashed
 /// already. For a process that doesn't, a search visits only one of two worlds that differ in nothing but this value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct DeliveredPrefix(Slot);
+pub(crate) struct DeliveredPrefix {
+    first_undelivered: Slot,
+}
 
 impl DeliveredPrefix {
-    pub(crate) const EMPTY: Self = Self(Slot(0));
+    pub(crate) const EMPTY: Self = Self { first_undelivered: Slot(0) };
 
-    /// Updates the prefix if `fact` is a delivery, and returns false if that delivery would leave a gap. Redelivering
-    /// an earlier slot is allowed.
+    /// Updates the prefix if `fact` is a delivery or an installed snapshot. Returns false if a delivery would leave a
+    /// gap. Redelivering an earlier slot is allowed.
     pub(crate) fn try_advance<V>(&mut self, fact: &Fact<V>) -> bool {
         match fact {
-            Fact::Learned { slot, .. } if *slot > self.0 => return false,
-            Fact::Learned { slot, .. } => self.0 = self.0.max(slot.next()),
-            Fact::Installed { upto } => self.0 = *upto,
+            Fact::Learned { slot, .. } if *slot > self.first_undelivered => return false,
+            Fact::Learned { slot, .. } => self.first_undelivered = self.first_undelivered.max(slot.next()),
+            Fact::Installed { upto: snapshot_end } => self.first_undelivered = *snapshot_end,
             _ => {} // not a delivery
         }
         true

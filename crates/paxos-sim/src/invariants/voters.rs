@@ -2,9 +2,9 @@
 //! membership changes, regardless of what the processes believe.
 //!
 //! One rule covers both Multi-Paxos and Raft. In Multi-Paxos, a change in slot i determines the voters from slot i + α
-//! on. Raft behaves the same way with α = 1: a quorum of the old voters commits the change's entry, and a quorum of the
-//! new voters commits each entry after it. A Raft leader waits for both quorums only because it can't know which of
-//! them the next election will use.
+//! on, where α is the number of slots that a leader may have in flight. Raft behaves the same way with α = 1: a quorum
+//! of the old voters commits the change's entry, and a quorum of the new voters commits each entry after it. A Raft
+//! leader waits for both quorums only because it can't know which of them the next election will use.
 
 use paxos_members::{Change, Configuration, Members};
 use paxos_messages::{Ballot, CommandId, Slot, Vote};
@@ -16,13 +16,24 @@ use paxos_quorums::{Egalitarian, Quorums};
 pub(crate) struct Voters<V> {
     /// The initial members, if some of the world's nodes aren't voters at the start.
     pub(crate) initial_members: Option<Members>,
-    /// See [`Observed::HAS_OWNERS`](paxos_messages::Observed::HAS_OWNERS).
+    /// Whether each slot belongs to one node, as in Egalitarian Paxos. See
+    /// [`Observed::HAS_OWNERS`](paxos_messages::Observed::HAS_OWNERS).
     pub(crate) slots_have_owners: bool,
-    /// The membership changes that have received at least one vote, in slot order.
+    /// The membership changes that have received at least one vote, in slot order. Each comes with its slot and the
+    /// value that encodes it.
     changes: Vec<(Slot, V, Change)>,
-    /// The points at which the voters change. Each entry holds the new voters' first slot, the lowest ballot that chose
-    /// the change, and the new quorums.
-    switches: Vec<(Slot, Ballot, Quorums)>,
+    /// The points at which the voters change, oldest first.
+    switches: Vec<VoterSwitch>,
+}
+
+/// A point in the log at which a chosen membership change takes effect.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct VoterSwitch {
+    /// The first slot in which the new voters vote.
+    first_slot: Slot,
+    /// The lowest ballot that chose the change.
+    ballot: Ballot,
+    quorums: Quorums,
 }
 
 impl<V: Value> Voters<V> {
@@ -43,10 +54,9 @@ impl<V: Value> Voters<V> {
         world_quorums: &Quorums,
         gives_up_votes: bool,
     ) -> bool {
-        match self.switches.iter().rfind(|(first_slot, ..)| *first_slot <= slot) {
-            Some((_, change_ballot, quorums)) => {
-                quorums.is_phase2(nodes) && (ballot >= *change_ballot || !gives_up_votes)
-            }
+        match self.switches.iter().rfind(|switch| switch.first_slot <= slot) {
+            Some(switch) => switch.quorums.is_phase2(nodes) && (ballot >= switch.ballot || !gives_up_votes),
+            // In Egalitarian Paxos, a fast quorum must include the slot's owner.
             None if ballot == Ballot::FAST && self.slots_have_owners => {
                 nodes.contains(CommandId::of(slot).owner) && Egalitarian::of(world_quorums).is_fast(nodes)
             }
@@ -73,7 +83,7 @@ impl<V: Value> Voters<V> {
 
     /// Returns the quorums of `slot`, or `None` if it still has the initial voters.
     pub(crate) fn quorums_at(&self, slot: Slot) -> Option<Quorums> {
-        self.switches.iter().rfind(|(first_slot, ..)| *first_slot <= slot).map(|(.., quorums)| *quorums)
+        self.switches.iter().rfind(|switch| switch.first_slot <= slot).map(|switch| switch.quorums)
     }
 
     /// Recomputes which changes are chosen, and returns the resulting configuration. Call this after each new vote for
@@ -88,18 +98,24 @@ impl<V: Value> Voters<V> {
         let mut configuration = Configuration::first(initial_quorums, 1);
         self.switches.clear();
 
+        // Apply the changes in slot order, because each one can determine the voters that choose the next.
         for (slot, value, change) in &self.changes {
             let start = votes.partition_point(|(vote_slot, ..)| vote_slot < slot);
             let mut slot_votes = votes[start..].iter().take_while(|(vote_slot, ..)| vote_slot == slot);
-            let chosen = slot_votes.find(|(_, vote, nodes)| {
+            let choosing_vote = slot_votes.find(|(_, vote, nodes)| {
                 vote.value == *value && self.is_quorum(*slot, vote.ballot, *nodes, world_quorums, gives_up_votes)
             });
 
-            if let (Some((_, vote, _)), Some(next)) = (chosen, configuration.after(*slot, change)) {
-                if let Some(first_slot) = next.switch() {
-                    self.switches.push((first_slot, vote.ballot, next.members.quorums));
+            if let (Some((_, vote, _)), Some(next_configuration)) = (choosing_vote, configuration.after(*slot, change))
+            {
+                if let Some(first_slot) = next_configuration.switch() {
+                    self.switches.push(VoterSwitch {
+                        first_slot,
+                        ballot: vote.ballot,
+                        quorums: next_configuration.members.quorums,
+                    });
                 }
-                configuration = next;
+                configuration = next_configuration;
             }
         }
 

@@ -7,7 +7,8 @@ use paxos_process::NodeId;
 use super::select_message;
 use crate::{Choice, Scriptable, World};
 
-/// Returns the error for a timer that isn't set.
+/// Returns the error for a `fire` command whose timer, `name`, isn't set on node `id`. If the node is down or doesn't
+/// exist, the error says that instead.
 pub(super) fn timer_error<P: Scriptable>(world: &World<P>, id: NodeId, name: &str) -> String {
     // A timer can fire only on a node that exists and is running, which is exactly the precondition for a crash.
     if let Some(obstacle) = world.obstacle(&Choice::Crash(id)) {
@@ -22,8 +23,8 @@ pub(super) fn timer_error<P: Scriptable>(world: &World<P>, id: NodeId, name: &st
     }
 }
 
-/// Returns the error for a message that isn't in flight. `in_flight` holds the texts of the messages that are on the
-/// link.
+/// Returns the error for a command whose `text` matches no message on the link from `from` to `to`. `in_flight` holds
+/// the texts of the messages that are on that link.
 pub(super) fn message_error<P: Scriptable>(
     world: &World<P>,
     (from, to): (NodeId, NodeId),
@@ -34,18 +35,18 @@ pub(super) fn message_error<P: Scriptable>(
         return format!("there is no node {unknown_node}");
     }
 
-    let waiting = world.waiting(from).filter(|outgoing| outgoing.to.contains(to));
-    let waiting: Vec<String> = waiting.map(|outgoing| outgoing.message.to_string()).collect();
-    format_message_error((from, to), text, in_flight, &waiting, world.is_cut(from, to))
+    let held_for_link = world.waiting(from).filter(|outgoing| outgoing.to.contains(to));
+    let awaiting_sync: Vec<String> = held_for_link.map(|outgoing| outgoing.message.to_string()).collect();
+    format_message_error((from, to), text, in_flight, &awaiting_sync, world.is_cut(from, to))
 }
 
-/// The non-generic part of [`message_error`], which is compiled only once for all protocols. `waiting` holds the texts
-/// of the messages for this link that are waiting for the sender's disk.
+/// The non-generic part of [`message_error`], which is compiled only once for all protocols. `awaiting_sync` holds the
+/// texts of the messages for this link that are waiting for the sender's disk.
 fn format_message_error(
     (from, to): (NodeId, NodeId),
     text: &str,
     in_flight: &[String],
-    waiting: &[String],
+    awaiting_sync: &[String],
     is_cut: bool,
 ) -> String {
     let mut error = if in_flight.is_empty() {
@@ -57,14 +58,15 @@ fn format_message_error(
         )
     };
 
+    // Add a hint about the most likely cause.
     if text.split(' ').any(|word| word == "#") {
         error.push_str("\nhelp: to start a comment after a message, put two spaces before the `#`");
     } else if is_cut {
         _ = write!(error, "\nnote: the link is cut, so any message that {from} sends on it is lost");
-    } else if select_message(text, waiting).is_some() {
+    } else if select_message(text, awaiting_sync).is_some() {
         _ = write!(error, "\nhelp: the message is waiting for {from}'s disk. Add `sync {from}` before this line");
-    } else if !waiting.is_empty() {
-        _ = write!(error, "\nnote: after `sync {from}`, {from} will send {} to {to}", quote_list(waiting));
+    } else if !awaiting_sync.is_empty() {
+        _ = write!(error, "\nnote: after `sync {from}`, {from} will send {} to {to}", quote_list(awaiting_sync));
     }
 
     error

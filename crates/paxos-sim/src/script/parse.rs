@@ -1,4 +1,5 @@
-//! Parses the text of a script into its header and commands. The parent module describes the syntax.
+//! Parses the text of a script, which describes a simulated run, into its header and commands. The parent module
+//! describes the syntax.
 
 use paxos_messages::Phase;
 use paxos_process::{NodeId, NodeSet};
@@ -41,6 +42,7 @@ impl Script {
             } else {
                 without_comment(line)
             };
+            // Words may be separated by commas as well as spaces.
             let words =
                 content.split_whitespace().map(|word| word.trim_end_matches(',')).filter(|word| !word.is_empty());
             let words: Vec<&str> = words.collect();
@@ -48,6 +50,7 @@ impl Script {
             let instruction = match words.as_slice() {
                 [] => None,
                 [first, ..] if first.starts_with('#') => None,
+                // `parse_line` stores a header line's setting, and returns false for any other line.
                 words if header_parser.parse_line(words).map_err(line_error)? => {
                     if lines.iter().any(|line: &Line| line.instruction.is_some()) {
                         return Err(line_error(format!(
@@ -79,12 +82,14 @@ impl Script {
 fn is_replay_output(line: &str) -> bool {
     let words: Vec<&str> = line.split_whitespace().take(3).collect();
     match *words.as_slice() {
+        // A verdict, or the result of a command.
         ["output" | "violates", _, ..] | ["held:" | "?", ..] => true,
         ["disk", _, "writes" | "synced"] | ["crash", _, "forgets" | "loses"] | ["restart", _, "remembers"] => true,
         // A replay pads its labels with spaces. Without the padding, `cut n1 → n2` is a mistyped command, which must be
         // reported rather than skipped.
         ["cut" | "heal", _, "→"] => line.contains("  "),
         ["lost", _, "→"] => true,
+        // A message that was sent or received, labelled with its phase.
         [label, _, "→" | "←"] => Phase::ALL.iter().any(|phase| phase.name() == label),
         [] => false,
         // A row of a diagram, or its heading, which lists the nodes.
@@ -141,6 +146,7 @@ impl HeaderParser {
         Ok(true)
     }
 
+    /// Checks that the required lines were present and returns the header. The quorums default to majorities.
     fn finish(self) -> Result<Header, String> {
         if self.header.protocol.is_empty() {
             return Err("the protocol is missing from the header\nhelp: add a line such as `protocol basic`".to_owned());
@@ -150,11 +156,13 @@ impl HeaderParser {
         let members = NodeSet::first(self.node_count.ok_or(missing_nodes_error)?);
 
         let rule = self.quorum_rule.map_or(Ok(Rule::Majority), |rule| rule.parse::<Rule>());
-        let quorums = rule.map_err(|error| format!("invalid quorums: {error}"))?.of(members);
-        Ok(Header { quorums: quorums.map_err(|error| error.to_string())?, ..self.header })
+        let rule = rule.map_err(|error| format!("invalid quorums: {error}"))?;
+        let quorums = rule.of(members).map_err(|error| error.to_string())?;
+        Ok(Header { quorums, ..self.header })
     }
 }
 
+/// Parses a line below the header. `words` is `line` split into words.
 fn parse_instruction(words: &[&str], line: &str) -> Result<Instruction, String> {
     Ok(match words {
         ["hold", id, _, ..] => Instruction::Hold(parse_node(id)?, skip_words(line, 2).to_owned()),
@@ -224,6 +232,7 @@ fn parse_selector(words: &[&str], line: &str) -> Result<Which, String> {
         "help: specify its sender, its receiver and the start of its text, such as `n1 n2 Prepare`, or its number";
     match words {
         [word] if word.starts_with(char::is_alphabetic) => Err(format!("`{word}` doesn't identify a message\n{help}")),
+        // Message names are capitalised. A leading `N` is exempt, because a node may be written as `N2`.
         [_, to, ..] if to.starts_with(char::is_uppercase) && !to.starts_with('N') => {
             Err(format!("expected the receiver before `{to}`\n{help}"))
         }
@@ -236,6 +245,7 @@ fn parse_selector(words: &[&str], line: &str) -> Result<Which, String> {
     }
 }
 
+/// Parses the arguments of `cut` or `heal`.
 fn parse_links(nodes: &[&str]) -> Result<Links, String> {
     match nodes {
         [] => Ok(Links::All),
@@ -245,6 +255,7 @@ fn parse_links(nodes: &[&str]) -> Result<Links, String> {
     }
 }
 
+/// Parses a node name such as `n1` or `N1`.
 fn parse_node(word: &str) -> Result<NodeId, String> {
     let invalid_node_error = || format!("invalid node {word:?}: expected a name such as n1");
     let digits = word.strip_prefix(['n', 'N']).ok_or_else(invalid_node_error)?;
@@ -259,9 +270,9 @@ fn parse_number<N: std::str::FromStr>(word: &str) -> Result<N, String> {
 }
 
 /// Parses a setting that has two modes: `at-once`, and another one called `other_name`.
-fn parse_mode<T>(word: &str, at_once_mode: T, other_name: &str, other_mode: T) -> Result<T, String> {
+fn parse_mode<T>(word: &str, immediate_mode: T, other_name: &str, other_mode: T) -> Result<T, String> {
     match word {
-        "at-once" => Ok(at_once_mode),
+        "at-once" => Ok(immediate_mode),
         word if word == other_name => Ok(other_mode),
         _ => Err(format!("invalid value {word:?}: expected `at-once` or `{other_name}`")),
     }

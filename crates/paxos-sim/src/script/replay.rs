@@ -1,4 +1,6 @@
-//! Replays a script in a world, checking the invariants along the way and writing each command's results below it.
+//! Replays a script in a simulated cluster, checking the invariants along the way and writing each command's results
+//! below it. This file also adapts a script for a *mutant*, a deliberately broken protocol, so that it runs with the
+//! correct one.
 
 use std::fmt::Write as _;
 
@@ -44,7 +46,7 @@ impl Script {
 
         // Drop the comments above the header, which describe the mutant.
         let remaining_lines = self.lines.iter().skip_while(|line| line.text.is_empty() || line.text.starts_with('#'));
-        let is_mutant_header = |line: &&Line| {
+        let is_mutant_setting = |line: &&Line| {
             line.instruction.is_none() && matches!(line.text.split_whitespace().next(), Some("mutant" | "expect"))
         };
 
@@ -52,7 +54,7 @@ impl Script {
             self.header.mutant.as_ref().map_or_else(String::new, |mutant| format!(" of mutant {mutant}"));
         let text = format!("# The script{mutant_suffix}, replayed with the correct protocol.");
         let mut lines = vec![Line { number: 1, text, instruction: None }];
-        for line in remaining_lines.filter(|line| !is_mutant_header(line)) {
+        for line in remaining_lines.filter(|line| !is_mutant_setting(line)) {
             lines.push(if line.instruction.as_ref().is_none_or(&mut *try_execute) {
                 line.clone()
             } else {
@@ -97,11 +99,12 @@ impl Script {
         watch: &mut dyn Watch<P>,
     ) -> Result<Replayed<P>, ScriptError> {
         let (text, violated) = self.run_instructions(invariants, &mut |instruction, invariants| {
+            // Other commands name the message that arrives, so a line for its arrival would be redundant.
             let show_arrivals =
                 matches!(instruction, Instruction::Command(Command::Deliver(Which::All) | Command::Stabilize));
-            let mut lines = ResultLines::<P>::new(show_arrivals);
+            let mut result_lines = ResultLines::<P>::new(show_arrivals);
             let mut combined_watch = |happening: Happening<'_, P>| {
-                lines.see(&happening);
+                result_lines.add_event(&happening);
                 watch.see(happening);
             };
 
@@ -112,7 +115,7 @@ impl Script {
             let mut check_invariants = |world: &mut World<P>| violations.extend(world.all_newly_violated(invariants));
 
             execute(instruction, &mut world, &mut combined_watch, &mut check_invariants)?;
-            Ok((lines.finish(), violations))
+            Ok((result_lines.finish(), violations))
         })?;
         Ok(Replayed { world, text, violated })
     }
@@ -135,6 +138,7 @@ impl Script {
                 .map_err(|message| ScriptError { line: *number, what: message })?;
             text += &result_lines;
 
+            // Report each invariant only at its first violation.
             for invariant in invariants.iter().filter(|invariant| violations.contains(invariant)) {
                 if violated.iter().all(|(reported, _)| reported != invariant) {
                     violated.push((*invariant, *number));
@@ -169,7 +173,8 @@ impl Script {
 /// violated.
 type RunInstruction<'a> = &'a mut dyn FnMut(&Instruction, &[Invariant]) -> Result<(String, Vec<Invariant>), String>;
 
-/// Executes one instruction in `world`, or returns the reason why it is impossible.
+/// Executes one instruction in `world`, or returns the reason why it is impossible. `after_choice` is passed on to
+/// [`execute_command`].
 fn execute<P: Scriptable>(
     instruction: &Instruction,
     world: &mut World<P>,
@@ -209,6 +214,8 @@ fn execute_command<P: Scriptable>(
             return Ok(());
         }
         Command::Deliver(Which::All) => {
+            // Deliver only the messages that are in flight now, and skip those that can't arrive. Indices shift with
+            // each delivery, so each message is looked up again.
             for packet in world.network().to_vec() {
                 if let Some(index) = world.network().iter().position(|in_flight| *in_flight == packet) {
                     _ = world.try_apply(&Choice::Deliver(index), watch);
@@ -218,6 +225,7 @@ fn execute_command<P: Scriptable>(
             return Ok(());
         }
         Command::Sync(None) => {
+            // Nodes that are down or have nothing to sync are skipped.
             for id in world.setting().quorums.members() {
                 _ = world.try_apply(&Choice::Sync(id), watch);
                 after_choice(world);
@@ -228,9 +236,9 @@ fn execute_command<P: Scriptable>(
         Command::Heal(Links::One(from, to)) => Choice::Heal(*from, *to),
         Command::Cut(links) => return apply_to_links(*links, Choice::Cut, world, watch),
         Command::Heal(links) => return apply_to_links(*links, Choice::Heal, world, watch),
-        Command::Deliver(which) => Choice::Deliver(find_message(which, world)?),
-        Command::Duplicate(which) => Choice::Duplicate(find_message(which, world)?),
-        Command::Drop(which) => Choice::Drop(find_message(which, world)?),
+        Command::Deliver(selector) => Choice::Deliver(find_message(selector, world)?),
+        Command::Duplicate(selector) => Choice::Duplicate(find_message(selector, world)?),
+        Command::Drop(selector) => Choice::Drop(find_message(selector, world)?),
         Command::Request(id, request) => Choice::Request(*id, request.parse().map_err(|error| format!("{error}"))?),
         Command::Fire(id, name) => {
             let timer = world.timers(*id).iter().find(|timer| timer.to_string() == *name);
@@ -238,7 +246,7 @@ fn execute_command<P: Scriptable>(
         }
         Command::Sync(Some(id)) => Choice::Sync(*id),
         Command::Crash(id, 0) => Choice::Crash(*id),
-        Command::Crash(id, kept) => Choice::CrashKeeping(*id, *kept),
+        Command::Crash(id, kept_records) => Choice::CrashKeeping(*id, *kept_records),
         Command::Restart(id) => Choice::Restart(*id),
         Command::Lose(id) => Choice::Lose(*id),
     };
@@ -298,9 +306,15 @@ struct ResultLines<P: Scriptable> {
     text: String,
     /// Whether to write a line for each delivered message. This is unnecessary if the command itself names the message.
     show_arrivals: bool,
-    /// The sender, message and recipients of a line that hasn't been written yet. It is buffered so that a broadcast
-    /// takes up only one line.
-    pending_send: Option<(NodeId, P::Message, Vec<NodeId>)>,
+    /// A sent message whose line hasn't been written yet. It is buffered so that a broadcast takes up only one line.
+    pending_send: Option<PendingSend<P::Message>>,
+}
+
+/// A message, and the nodes that it has been sent to so far.
+struct PendingSend<M> {
+    sender: NodeId,
+    message: M,
+    recipients: Vec<NodeId>,
 }
 
 impl<P: Scriptable> ResultLines<P> {
@@ -308,15 +322,17 @@ impl<P: Scriptable> ResultLines<P> {
         Self { text: String::new(), show_arrivals, pending_send: None }
     }
 
-    fn see(&mut self, happening: &Happening<'_, P>) {
+    /// Writes the line for an event, if it has one. Consecutive sends of the same message share a line.
+    fn add_event(&mut self, happening: &Happening<'_, P>) {
         if let Happening::Sent(packet) = happening {
             match &mut self.pending_send {
-                Some((from, message, recipients)) if *from == packet.from && *message == packet.message => {
-                    recipients.push(packet.to);
+                Some(pending) if pending.sender == packet.from && pending.message == packet.message => {
+                    pending.recipients.push(packet.to);
                 }
                 _ => {
                     self.flush_pending_send();
-                    self.pending_send = Some((packet.from, packet.message.clone(), vec![packet.to]));
+                    let message = packet.message.clone();
+                    self.pending_send = Some(PendingSend { sender: packet.from, message, recipients: vec![packet.to] });
                 }
             }
             return;
@@ -338,11 +354,15 @@ impl<P: Scriptable> ResultLines<P> {
                 self.write_line("crash", &format!("{node} forgets {lost_records} unsynced records"));
             }
             Happening::Lost(node) => self.write_line("crash", &format!("{node} loses its disk")),
-            Happening::Restarted(node, memory) => {
-                let promised =
-                    memory.promised.map_or_else(|| "no promise".to_owned(), |ballot| format!("promise {ballot}"));
-                let votes: Vec<String> =
-                    memory.votes.iter().map(|(_, vote)| format!(", vote {} in {}", vote.value, vote.ballot)).collect();
+            Happening::Restarted(node, acceptor_state) => {
+                let promised = acceptor_state
+                    .promised
+                    .map_or_else(|| "no promise".to_owned(), |ballot| format!("promise {ballot}"));
+                let votes: Vec<String> = acceptor_state
+                    .votes
+                    .iter()
+                    .map(|(_, vote)| format!(", vote {} in {}", vote.value, vote.ballot))
+                    .collect();
                 self.write_line("restart", &format!("{node} remembers {promised}{}", votes.concat()));
             }
             Happening::Cut(from, to) => self.write_line("cut", &format!("{from} → {to}")),
@@ -358,7 +378,7 @@ impl<P: Scriptable> ResultLines<P> {
     }
 
     fn flush_pending_send(&mut self) {
-        if let Some((from, message, recipients)) = self.pending_send.take() {
+        if let Some(PendingSend { sender: from, message, recipients }) = self.pending_send.take() {
             let recipients: Vec<String> = recipients.iter().map(ToString::to_string).collect();
             self.write_line(P::phase(&message).name(), &format!("{from} → {}  {message}", recipients.join(" ")));
         }

@@ -4,6 +4,7 @@ use super::*;
 
 const HEADER: &str = "protocol basic\nnodes 3\n";
 
+/// Returns the error message for a script that must fail to parse.
 fn parse_error(text: &str) -> String {
     Script::parse(text).expect_err("a script that cannot be read").to_string()
 }
@@ -11,10 +12,12 @@ fn parse_error(text: &str) -> String {
 /// Parses `text` as the body of a three-node script and returns its commands.
 fn parse_commands(text: &str) -> Vec<Command> {
     let script = Script::parse(&format!("{HEADER}{text}")).unwrap_or_else(|error| panic!("{text:?}: {error}"));
-    script
-        .lines
-        .into_iter()
-        .filter_map(|line| if let Instruction::Command(command) = line.instruction? { Some(command) } else { None })
+    let instructions = script.lines.into_iter().filter_map(|line| line.instruction);
+    instructions
+        .filter_map(|instruction| match instruction {
+            Instruction::Command(command) => Some(command),
+            _ => None,
+        })
         .collect()
 }
 
@@ -25,6 +28,7 @@ fn errors_report_the_line_and_the_reason() {
 
     assert_error("", "the protocol is missing");
     assert_error("protocol\nnodes 3\n", "line 1: `protocol` takes exactly one value");
+    // A script may have at most 16 MiB.
     assert_error(&"#".repeat(17 << 20), "at most");
 
     for (lines, expected) in [
@@ -98,6 +102,7 @@ fn indented_commands_are_not_skipped() {
 
 #[test]
 fn values_may_contain_spaces() {
+    // After a value, a `#` starts a comment only if two spaces precede it.
     for (input, value) in [("two words", "two words"), ("fix # 5", "fix # 5"), ("fix  # a comment", "fix")] {
         let expected = Command::Request(NodeId(1), format!("propose {value}"));
         assert_eq!(parse_commands(&format!("request n1 propose {input}\n")), [expected]);
@@ -107,6 +112,7 @@ fn values_may_contain_spaces() {
     assert_eq!(parse_commands("drop n1 n1 Accept b1.1 two  spaces\n"), [Command::Drop(selector)]);
 }
 
+/// `chosen s1` is the short spelling of `chosen below s1`. It applies only to the last occurrence in a message.
 #[test]
 fn both_spellings_select_the_same_message() {
     let messages =

@@ -1,4 +1,5 @@
-//! Converts a run, such as a counterexample from a search or a simulation, into a script.
+//! Converts a run, such as a counterexample from the model checker or a simulation, into a script: a text that replays
+//! the run, with one command per line.
 
 use std::fmt::Write as _;
 
@@ -38,6 +39,7 @@ pub fn write_steps<P: Scriptable>(
     }
     text += &format_header(header);
 
+    // The world follows along, because a step's message index refers to the network at that point in the run.
     for step in steps {
         let format_selector = |index: &usize| {
             let packet = &world.network()[*index];
@@ -83,6 +85,7 @@ pub fn write_steps<P: Scriptable>(
 
 /// Parses `text` as a message selector, exactly as a script would.
 fn parse_as_selector(text: &str) -> Option<Which> {
+    // Parse a minimal script in which the command follows two header lines.
     let script = Script::parse(&format!("protocol any\nnodes 1\ndeliver {text}")).ok()?;
     match script.lines.into_iter().nth(2)?.instruction? {
         Instruction::Command(Command::Deliver(selector)) => Some(selector),
@@ -90,6 +93,7 @@ fn parse_as_selector(text: &str) -> Option<Which> {
     }
 }
 
+/// Formats the header lines and a blank line after them. Settings that have their default values are omitted.
 fn format_header(header: &Header) -> String {
     let mut text = format!("protocol {}\nnodes {}\n", header.protocol, header.quorums.members().len());
 

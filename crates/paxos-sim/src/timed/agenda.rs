@@ -1,10 +1,12 @@
-//! The simulator's event queue. Events are ordered by time, and events with the same time stay in insertion order.
+//! The simulator's event queue, called the [`Agenda`]. Events are ordered by time, and events with the same time stay
+//! in insertion order.
 
 use std::{cmp::Ordering, collections::BinaryHeap, time::Duration};
 
 /// A duration in nanoseconds, or a point in virtual time measured from the start of the run.
 pub(super) type Time = u64;
 
+/// Converts `duration` to a [`Time`], saturating if it doesn't fit.
 pub(super) fn nanoseconds(duration: Duration) -> Time {
     u64::try_from(duration.as_nanos()).unwrap_or(Time::MAX)
 }
@@ -27,13 +29,13 @@ impl<T> Agenda<T> {
     /// Schedules `event` for the time `at`. Events with the same time happen in the order in which they were added.
     pub fn enter(&mut self, at: Time, event: T) {
         self.last_sequence += 1;
-        self.events.push(Entry((at, self.last_sequence), event));
+        self.events.push(Entry { at, sequence: self.last_sequence, event });
     }
 
     /// The time of the next event, if there is one.
     #[must_use]
     pub fn next_at(&self) -> Option<Time> {
-        self.events.peek().map(|Entry((at, _), _)| *at)
+        self.events.peek().map(|entry| entry.at)
     }
 
     /// Removes and returns the next event and its time, unless that time is later than `end`.
@@ -41,7 +43,7 @@ impl<T> Agenda<T> {
         if self.next_at()? > end {
             return None;
         }
-        self.events.pop().map(|Entry((at, _), event)| (at, event))
+        self.events.pop().map(|entry| (entry.at, entry.event))
     }
 }
 
@@ -51,14 +53,19 @@ impl<T> Default for Agenda<T> {
     }
 }
 
-/// An event, keyed by its time and sequence number. The ordering is reversed, because `BinaryHeap` pops its greatest
-/// item first.
+/// A scheduled event. Entries are compared only by time and sequence number, and in reverse, because `BinaryHeap` pops
+/// its greatest item first.
 #[derive(Debug)]
-struct Entry<T>((Time, u64), T);
+struct Entry<T> {
+    at: Time,
+    /// Breaks ties between events with the same time.
+    sequence: u64,
+    event: T,
+}
 
 impl<T> Ord for Entry<T> {
     fn cmp(&self, other: &Self) -> Ordering {
-        other.0.cmp(&self.0)
+        (other.at, other.sequence).cmp(&(self.at, self.sequence))
     }
 }
 
@@ -70,7 +77,7 @@ impl<T> PartialOrd for Entry<T> {
 
 impl<T> PartialEq for Entry<T> {
     fn eq(&self, other: &Self) -> bool {
-        self.0 == other.0
+        (self.at, self.sequence) == (other.at, other.sequence)
     }
 }
 

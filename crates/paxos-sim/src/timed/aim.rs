@@ -1,4 +1,4 @@
-//! The kinds of targeted faults, which deliberately create rare situations.
+//! The kinds of targeted faults, which deliberately create rare situations. Each kind is an [`Aim`].
 //!
 //! A random fault hits a random node at a random time. Some bugs only show up after several events in a particular
 //! order, for example when a node misses two membership changes and then can't reach the leader. Even thousands of
@@ -11,8 +11,8 @@
 #[non_exhaustive]
 pub enum Aim {
     /// A voter is down or isolated during several membership changes, and then returns behind a partition. When it
-    /// opens a ballot, the leader may lose its remaining links too, so that the leader doesn't hear of the ballot while
-    /// its lease is valid.
+    /// opens a ballot, the leader may lose its remaining links too. The leader then doesn't learn of the ballot while
+    /// its lease (its permission to serve reads on its own) is still valid.
     Away,
     /// The leader pauses, usually for longer than its lease. At the same time, it may be partitioned from the rest of
     /// the cluster together with some of its followers.
@@ -20,8 +20,8 @@ pub enum Aim {
     /// Several nodes pause together, as if they shared a machine or a disk. When they resume, all their timers are
     /// overdue.
     Freeze,
-    /// A node restarts from an outdated copy of its disk, and can be reached by a peer that knows what the copy is
-    /// missing.
+    /// A node restarts from an outdated backup of its disk, while it can be reached by a peer that has seen a promise,
+    /// vote or command that the backup lacks.
     OldCopy,
     /// The leader's disk becomes slow, so the leader delivers commands that aren't on its own disk yet. Then either
     /// that node or the whole cluster loses power. In a protocol without a leader, the target is the node that proposed
@@ -44,14 +44,16 @@ impl Aim {
     /// The name used on the command line.
     #[must_use]
     pub const fn word(self) -> &'static str {
-        self.names()[0]
+        let [command_line_name, _] = self.names();
+        command_line_name
     }
 
     /// The name used in reports. It must not change, because it is also the JSON key by which `paxos merge` adds up
     /// saved results.
     #[must_use]
     pub const fn name(self) -> &'static str {
-        self.names()[1]
+        let [_, report_name] = self.names();
+        report_name
     }
 
     /// The command-line name and the report name.

@@ -1,11 +1,12 @@
 //! A simulated node's event loop. Like `paxos_node::drive`, it handles events in batches:
 //!
-//! 1. The node processes an overdue timer and the inputs that [`Overdue`] admits, and sends the messages that don't
-//!    have to wait for a sync.
+//! 1. The node processes an overdue timer and the inputs (messages and requests) that may run after it, as decided by
+//!    [`Overdue`]. It sends the messages that don't have to wait for a sync.
 //! 2. If any votes are waiting for their records, it syncs once and then sends the votes. See `syncing.rs`.
 //! 3. It sets its timers. The events that have arrived in the meantime form the next batch.
 //!
-//! A simulated node therefore uses its CPU, network link and disk in the same order as a real node.
+//! A simulated node therefore uses its CPU, network link and disk in the same order as a real node. A node's `position`
+//! is its index in the engine's list of nodes.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -17,7 +18,7 @@ use super::{
     Kind, System,
     agenda::{Time, nanoseconds},
     engine::Engine,
-    machine::{InboxEvent, Machine, SimEvent, Work},
+    machine::{CollectedEvents, InboxEvent, Machine, SimEvent, Work},
 };
 use crate::{Choice, Step};
 
@@ -38,12 +39,12 @@ impl<S: System + ?Sized> Engine<'_, S> {
 
     /// Makes everything that a node does take `factor` times as long from now on.
     pub fn slow_down(&mut self, node: usize, factor: u32) {
-        self.nodes[node].slowdown.0 = factor.into();
+        self.nodes[node].slowdown.node = factor.into();
     }
 
     /// Makes a node's disk take `factor` times as long from now on, on top of [`slow_down`](Self::slow_down).
     pub fn slow_disk(&mut self, node: usize, factor: u32) {
-        self.nodes[node].slowdown.1 = factor.into();
+        self.nodes[node].slowdown.disk = factor.into();
     }
 
     /// Reserves a CPU core for another program on the same machine, which needs `cost` nanoseconds and can start at
@@ -64,8 +65,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
-    /// Schedules a node's next batch for the time at which a core is free. The rest of the current frame arrives before
-    /// the batch starts.
+    /// Schedules a node's next batch for the time at which a core is free. Any messages that were sent together with
+    /// the current one arrive before the batch starts.
     fn schedule_batch(&mut self, position: usize) {
         self.nodes[position].is_busy = true;
         let start = self.cores.earliest_start(self.now);
@@ -74,12 +75,13 @@ impl<S: System + ?Sized> Engine<'_, S> {
 
     /// Sends the messages and responses that were deferred until the end of the batch.
     fn send_deferred(&mut self) {
-        if std::mem::take(&mut self.observed.is_sending_deferred) {
+        if std::mem::take(&mut self.observations.is_sending_deferred) {
             self.send_pending();
         }
     }
 
-    /// Queues an expired timer ahead of the node's inputs, unless it has been restarted or cancelled.
+    /// Queues an expired timer ahead of the node's inputs, unless it has been restarted or cancelled. `generation`
+    /// counts how many times the timer had been set when this expiry was scheduled.
     pub(super) fn on_timer_expired(&mut self, position: usize, timer: <S::Process as Process>::Timer, generation: u32) {
         if self.is_timer_active(position, timer, generation) {
             // A real node also checks its timers first. After a pause, a timer can therefore fire even though a message
@@ -102,7 +104,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         node.timer_generations.get(&timer) == Some(&generation) && self.world.timers(node.id).contains(&timer)
     }
 
-    /// Runs a node's next batch if the node is idle and has events waiting.
+    /// Runs a node's next batch if it has events waiting, unless it is busy, paused or waiting for its disk.
     pub(super) fn try_run_batch(&mut self, position: usize) {
         let node = &self.nodes[position];
         if node.is_busy
@@ -116,12 +118,12 @@ impl<S: System + ?Sized> Engine<'_, S> {
             return self.schedule_batch(position);
         }
 
-        self.observed.is_sending_deferred = self.system.sends_together();
+        self.observations.is_sending_deferred = self.system.sends_together();
         let batch_len = self.select_batch(position);
 
         // Work out how much CPU time the batch takes.
         let node = &mut self.nodes[position];
-        let mut events = 0;
+        let mut event_count = 0;
         let mut bytes = 0;
         for event in node.inbox.range(..batch_len) {
             let size = match event {
@@ -130,24 +132,25 @@ impl<S: System + ?Sized> Engine<'_, S> {
                 InboxEvent::Deliver(_, size) | InboxEvent::Request(_, size) => *size,
                 InboxEvent::Fire(..) | InboxEvent::ConnectionClosed(_) => 0,
             };
-            events += 1;
+            event_count += 1;
             bytes += size as Time;
         }
-        let (slow_until, slow_step_delay) = node.slow_steps;
-        let extra_delay = if self.now < slow_until { slow_step_delay } else { 0 };
-        let cpu_time = events * (self.conditions.costs.step + extra_delay) + bytes * self.hardware.kilobyte / 1_000;
+        let extra_delay = if self.now < node.slow_steps.until { node.slow_steps.extra_delay } else { 0 };
+        let step_time = event_count * (self.conditions.costs.step + extra_delay);
+        let decoding_time = bytes * self.hardware.kilobyte / 1_000;
+        let cpu_time = step_time + decoding_time;
+
         let incarnation = node.incarnation;
         let start = self.cores.earliest_start(self.now);
-        let (node_slowdown, _) = node.slowdown;
-        self.departure_time = start + node_slowdown * cpu_time;
+        self.departure_time = start + node.slowdown.node * cpu_time;
         node.is_busy = true;
         if extra_delay > 0 {
             self.extend_fault_until(self.departure_time);
         }
 
-        for remaining in (0..batch_len).rev() {
+        for events_left in (0..batch_len).rev() {
             let Some(event) = self.nodes[position].inbox.pop_front() else { return self.send_deferred() };
-            self.process_event(position, event, remaining > 0);
+            self.process_event(position, event, events_left > 0);
             if self.nodes[position].incarnation != incarnation {
                 return; // the node has crashed
             }
@@ -160,16 +163,19 @@ impl<S: System + ?Sized> Engine<'_, S> {
 
     /// Moves the events for the next batch to the front of the inbox, and returns how many there are.
     fn select_batch(&mut self, position: usize) -> usize {
-        let Machine { id, inbox, collected, .. } = &self.nodes[position];
+        // If earlier inputs are still waiting for overdue timers, consider only the events collected back then.
+        let Machine { id, inbox, collected_events: collected, .. } = &self.nodes[position];
         let queued_timers = inbox.iter().take_while(|event| matches!(event, InboxEvent::Fire(..))).count();
-        let (timer_count, input_count) = collected.unwrap_or((queued_timers, inbox.len() - queued_timers));
+        let whole_inbox = CollectedEvents { timer_count: queued_timers, input_count: inbox.len() - queued_timers };
+        let CollectedEvents { timer_count, input_count } = collected.unwrap_or(whole_inbox);
         let active_timer = |event: &InboxEvent<S::Process>| match event {
             InboxEvent::Fire(timer, generation) if self.is_timer_active(position, *timer, *generation) => Some(*timer),
             _ => None,
         };
         let overdue = Overdue::of(self.world.process(*id), inbox.range(..timer_count).filter_map(active_timer));
 
-        let Machine { inbox, collected, .. } = &mut self.nodes[position];
+        // In the common case, nothing has to wait and the batch is the whole inbox.
+        let Machine { inbox, collected_events: collected, .. } = &mut self.nodes[position];
         if collected.take().is_none() && overdue.admits_requests {
             return inbox.len();
         }
@@ -182,7 +188,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let mut remaining_inputs = input_count;
         for (index, event) in inbox.drain(..).enumerate() {
             let is_collected = index < queued_timers + input_count;
-            let (is_admitted, remaining) = match &event {
+            let (is_admitted, remaining_count) = match &event {
                 InboxEvent::Fire(timer, _) => {
                     (index < timer_count && Some(*timer) == overdue.first, &mut remaining_timers)
                 }
@@ -192,18 +198,19 @@ impl<S: System + ?Sized> Engine<'_, S> {
                 InboxEvent::Request(..) => (is_collected && overdue.admits_requests, &mut remaining_inputs),
             };
             if is_admitted {
-                *remaining -= 1;
+                *remaining_count -= 1;
                 batch.push_back(event);
             } else {
                 postponed.push_back(event);
             }
         }
 
-        let count = batch.len();
+        let batch_len = batch.len();
         *inbox = batch;
         inbox.append(&mut postponed);
-        *collected = if overdue.admits_requests { None } else { Some((remaining_timers, remaining_inputs)) };
-        count
+        let remaining_events = CollectedEvents { timer_count: remaining_timers, input_count: remaining_inputs };
+        *collected = if overdue.admits_requests { None } else { Some(remaining_events) };
+        batch_len
     }
 
     /// Whether the next event in the inbox will step the process. If so, a request can be held and handled together
@@ -226,17 +233,19 @@ impl<S: System + ?Sized> Engine<'_, S> {
                 node.heard_from_peer |= packet.from != id;
                 self.deliver(packet, bytes);
             }
+            // Queue the request, so that the process can combine its messages with those of the next event.
             InboxEvent::Request(request, _) if has_more && self.system.joins() && self.next_event_is_step(position) => {
                 self.take_step(Step::Hold(id, request));
             }
             InboxEvent::Request(request, _) => self.apply(Choice::Request(id, request)),
             InboxEvent::Fire(timer, generation) if self.is_timer_active(position, timer, generation) => {
+                // Let the adaptive timeouts know what the process was waiting for.
                 if let Some(wait) = self.world.process(id).wait(timer) {
                     self.nodes[position].pace.fired(wait);
                 }
                 self.apply(Choice::Fire(id, timer));
             }
-            InboxEvent::Fire(..) => return,
+            InboxEvent::Fire(..) => return, // the timer has been restarted or cancelled
             InboxEvent::ConnectionClosed(peer) => {
                 self.nodes[position].closed_peers.insert(peer);
                 return;
@@ -244,8 +253,11 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
 
         // Occasionally crash right after the step, before its records are durable.
-        let crash_rate = self.conditions.boundary;
-        if crash_rate > 0 && self.faults_ended.is_none() && self.rng.next_u32() % 100_000 < crash_rate {
+        let crashes_per_100k_steps = self.conditions.boundary;
+        if crashes_per_100k_steps > 0
+            && self.fault_phase_end.is_none()
+            && self.rng.next_u32() % 100_000 < crashes_per_100k_steps
+        {
             self.counts.increment(Kind::AtBoundary);
             self.send_deferred();
             self.crash_and_schedule_restart(position);
@@ -294,7 +306,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
-    /// Makes the timers that are waiting for `peer` fire soon, because its connection has closed.
+    /// Makes the timers that are waiting for `peer` fire soon, because its closed connection suggests that it has
+    /// crashed.
     fn expedite_timers(&mut self, position: usize, peer: NodeId) {
         let node = &self.nodes[position];
         let process = self.world.process(node.id);
@@ -310,7 +323,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// idle.
     pub(super) fn continue_or_idle(&mut self, position: usize) {
         let node = &mut self.nodes[position];
-        node.is_busy = node.sync.is_some_and(|sync| sync.is_finished) && node.paused_until <= self.now;
+        // Sending the votes of a finished background sync comes before the next batch.
+        node.is_busy = node.running_sync.is_some_and(|sync| sync.is_finished) && node.paused_until <= self.now;
         if node.is_busy {
             return self.finish_batch(position);
         }

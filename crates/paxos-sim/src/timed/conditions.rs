@@ -1,4 +1,5 @@
-//! The conditions of a run: how long operations take, and how often each kind of fault happens.
+//! The conditions of a simulated run: how long operations take, and how often each kind of fault happens. A run starts
+//! with a *fault phase*, after which all faults end and the cluster must recover.
 
 use std::mem;
 
@@ -29,7 +30,7 @@ pub struct Conditions {
     pub drift: u32,
     /// The number of timers per thousand that fire late.
     pub timers_late: u32,
-    /// The number of steps per hundred thousand after which the node crashes.
+    /// The number of steps per hundred thousand after which the node crashes, before that step's records are durable.
     pub boundary: u32,
     /// The faults that start at random times, each with the mean interval between its occurrences in nanoseconds.
     pub strikes: Vec<(Kind, Time)>,
@@ -88,21 +89,28 @@ pub struct Hardware {
 impl Conditions {
     /// Conditions without any faults. Every message takes 0.5 ms and every sync takes 0.25 ms.
     #[must_use]
-    pub fn calm(nodes: usize) -> Self {
+    pub fn calm(node_count: usize) -> Self {
         let costs = Costs { sync: (250 * MICROSECOND, 250 * MICROSECOND), ..Costs::default() };
-        Self { latency: vec![vec![500 * MICROSECOND; nodes]; nodes], costs, lasting: Time::MAX, ..Self::default() }
+        Self {
+            latency: vec![vec![500 * MICROSECOND; node_count]; node_count],
+            costs,
+            lasting: Time::MAX,
+            ..Self::default()
+        }
     }
 
-    /// Generates random conditions from `seed` for swarm testing. On average, fewer than half of the kinds of faults
-    /// are enabled, each at a random rate.
+    /// Generates random conditions from `seed` for swarm testing, in which each run enables a different subset of the
+    /// kinds of faults. On average, fewer than half of them are enabled, each at a random rate.
     #[must_use]
     pub fn swarm(seed: u64, members: NodeSet, limits: &Limits) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(CONDITIONS_RNG_STREAM);
 
-        let nodes = members.len();
+        let node_count = members.len();
+        // Pick a fast, medium or slow network, and give each link its own latency.
         let max_latency = [200 * MICROSECOND, 2 * MILLISECOND, 20 * MILLISECOND][rng.random_range(0..3)];
-        let rows = (0..nodes).map(|_| (0..nodes).map(|_| rng.random_range(max_latency / 10..=max_latency)).collect());
+        let rows = (0..node_count)
+            .map(|_| (0..node_count).map(|_| rng.random_range(max_latency / 10..=max_latency)).collect());
         let latency = rows.collect();
         let jitter = match rng.random_range(0..3) {
             0 => Jitter::None,
@@ -112,34 +120,49 @@ impl Conditions {
 
         // Each of these faults is enabled with a probability of one half.
         let mut pick_rate = |max: u32| if rng.random_bool(0.5) { rng.random_range(1..=max) } else { 0 };
-        let loss = pick_rate(200);
-        let copies = pick_rate(200);
-        let late = pick_rate(50);
-        let drift = pick_rate(200);
-        let timers_late = pick_rate(100);
-        let boundary = pick_rate(300);
+        let loss_rate = pick_rate(200);
+        let duplicate_rate = pick_rate(200);
+        let late_rate = pick_rate(50);
+        let max_drift = pick_rate(200);
+        let late_timer_rate = pick_rate(100);
+        let step_crash_rate = pick_rate(300);
         let torn = pick_rate(1) > 0;
         let zeros = pick_rate(1) > 0;
         let holes = pick_rate(1) > 0;
         let disk = DiskFaults { torn, zeros, holes, damage: pick_rate(300) };
 
+        // Each enabled fault happens between once and twelve times per fault phase, on average.
         let fault_phase = nanoseconds(limits.faults);
-        let mut strikes = Vec::new();
+        let mut scheduled_faults = Vec::new();
         for kind in SCHEDULED_FAULTS {
             if rng.random_bool(0.3) {
-                strikes.push((kind, rng.random_range(fault_phase / 12..=fault_phase)));
+                scheduled_faults.push((kind, rng.random_range(fault_phase / 12..=fault_phase)));
             }
         }
 
         let min_sync_time = [20 * MICROSECOND, MILLISECOND, 5 * MILLISECOND][rng.random_range(0..3)];
         let costs = Costs { step: 0, byte: 0, sync: (min_sync_time, min_sync_time * rng.random_range(1..=4)) };
         let lasting = fault_phase;
-        Self { latency, jitter, loss, copies, late, drift, timers_late, boundary, strikes, disk, costs, lasting }
+        Self {
+            latency,
+            jitter,
+            loss: loss_rate,
+            copies: duplicate_rate,
+            late: late_rate,
+            drift: max_drift,
+            timers_late: late_timer_rate,
+            boundary: step_crash_rate,
+            strikes: scheduled_faults,
+            disk,
+            costs,
+            lasting,
+        }
     }
 
     /// The kinds of faults that are enabled, a subset of [`Kind::FAULTS`].
     #[must_use]
     pub fn faults(&self) -> Vec<Kind> {
+        // `disable` reports whether a kind was enabled, so call it on a copy.
         Kind::FAULTS.into_iter().filter(|kind| self.clone().disable(*kind)).collect()
     }
 
@@ -168,7 +191,7 @@ impl Conditions {
         mem::take(rate) > 0
     }
 
-    /// The maximum duration of a single fault, in nanoseconds: a fifth of the fault phase.
+    /// The maximum duration of a single fault, in nanoseconds: a fifth of the fault phase, but at least a millisecond.
     pub(super) fn max_fault_duration(limits: &Limits) -> Time {
         nanoseconds(limits.faults / 5).max(MILLISECOND)
     }

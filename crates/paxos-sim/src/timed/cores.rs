@@ -2,22 +2,26 @@
 
 use super::agenda::Time;
 
-/// The time at which each core becomes free. The list is empty if each node has a core of its own.
-pub(super) struct Cores(Vec<Time>);
+/// A pool of CPU cores.
+pub(super) struct Cores {
+    /// The time at which each core becomes free. The list is empty if each node has a core of its own.
+    free_at: Vec<Time>,
+}
 
 impl Cores {
+    /// Creates `count` shared cores. With `None`, each node has its own core and no task ever waits.
     pub(super) fn new(count: Option<usize>) -> Self {
-        Self(vec![0; count.unwrap_or(0)])
+        Self { free_at: vec![0; count.unwrap_or(0)] }
     }
 
-    /// The earliest time at which a task that is ready at `now` can start.
-    pub(super) fn earliest_start(&self, now: Time) -> Time {
-        self.0.iter().min().map_or(now, |free_at| now.max(*free_at))
+    /// The earliest time at which a task that is ready at `ready_at` can start.
+    pub(super) fn earliest_start(&self, ready_at: Time) -> Time {
+        self.free_at.iter().min().map_or(ready_at, |free_at| ready_at.max(*free_at))
     }
 
     /// Occupies the core that becomes free first until `finish_time`.
     pub(super) fn occupy_until(&mut self, finish_time: Time) {
-        if let Some(free_at) = self.0.iter_mut().min() {
+        if let Some(free_at) = self.free_at.iter_mut().min() {
             *free_at = finish_time.max(*free_at);
         }
     }

@@ -1,5 +1,5 @@
-//! Counters for each kind of event. They show whether a sweep has reached the rare states, because a fault that never
-//! happened hasn't been tested.
+//! Counters for each kind of event in a simulation. They show whether a series of runs has reached the rare states,
+//! because a fault that never happened hasn't been tested.
 
 use std::{fmt, str::FromStr};
 
@@ -29,9 +29,9 @@ macro_rules! kinds {
             #[must_use]
             pub fn word(self) -> String {
                 let camel_case = match self { $(Self::$kind => stringify!($kind),)* };
-                camel_case.chars().fold(String::new(), |word, letter| {
-                    let dash = if letter.is_uppercase() && !word.is_empty() { "-" } else { "" };
-                    format!("{word}{dash}{}", letter.to_lowercase())
+                camel_case.chars().fold(String::new(), |kebab_case, letter| {
+                    let dash = if letter.is_uppercase() && !kebab_case.is_empty() { "-" } else { "" };
+                    format!("{kebab_case}{dash}{}", letter.to_lowercase())
                 })
             }
         }
@@ -115,7 +115,9 @@ impl FromStr for Kind {
 /// The number of events of each kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Counts {
+    /// The count of each [`Kind`], indexed by its discriminant.
     by_kind: [u64; Kind::ALL.len()],
+    /// The count of each kind of targeted fault ([`Aim`]), indexed by its discriminant.
     by_aim: [u64; Aim::ALL.len()],
     /// The number of choices made.
     pub choices: u64,

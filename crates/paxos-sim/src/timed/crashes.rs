@@ -1,27 +1,35 @@
-//! Crashes and restarts nodes. This includes checking what a crash leaves on disk, deciding which disks may be lost,
-//! and bringing the nodes back when the fault phase ends.
+//! Crashes and restarts simulated nodes. This includes checking what a crash leaves on disk, deciding which disks may
+//! be lost, and bringing the nodes back when the run's fault phase ends. A node's `position` is its index in the
+//! engine's list of nodes.
 
 use std::{mem::take, time::Duration};
 
 use paxos_host::writer::{Activity, Writer};
-use paxos_messages::{Memory, Observed};
+use paxos_messages::{Memory, Observed, Slot};
 use paxos_process::{NodeSet, Pace, Process, Silence};
 
 use super::{
     Kind, Load, System, Violation,
+    agenda::Time,
     conditions::MILLISECOND,
     delay::exponential,
     engine::Engine,
-    machine::{InboxEvent, Machine, SimEvent},
+    machine::{FaultPhaseEnd, InboxEvent, Machine, SimEvent, SlowPeriod},
     storage::{RecoveryOutcome, SimulatedLog},
 };
 use crate::Choice;
+
+/// The mean time for which a crashed node stays down.
+const MEAN_RESTART_DELAY: Time = 200 * MILLISECOND;
+
+/// The mean time for which a node in a restart loop runs before it crashes again.
+const MEAN_CRASH_LOOP_UPTIME: Time = 5 * MILLISECOND;
 
 impl<S: System + ?Sized> Engine<'_, S> {
     /// Crashes a node and schedules its restart.
     pub(super) fn crash_and_schedule_restart(&mut self, position: usize) {
         if self.crash(position) {
-            let restart_at = self.now + exponential(&mut self.rng, 200 * MILLISECOND);
+            let restart_at = self.now + exponential(&mut self.rng, MEAN_RESTART_DELAY);
             self.agenda.enter(restart_at, SimEvent::Restart(position, self.nodes[position].incarnation));
         }
     }
@@ -35,8 +43,9 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
 
         self.counts.increment(Kind::Crashed);
-        let may_lose_disk = self.faults_ended.is_none() && self.may_lose_disk(position);
+        let may_lose_disk = self.fault_phase_end.is_none() && self.may_lose_disk(position);
         let node = &mut self.nodes[position];
+        // A run that only measures performance has no log, and loses all unsynced records.
         let outcome = node.log.as_mut().map_or(RecoveryOutcome::Recovered { kept: 0, records: Vec::new() }, |log| {
             log.crash(self.conditions.disk, may_lose_disk, &mut self.rng, &mut self.counts)
         });
@@ -51,9 +60,9 @@ impl<S: System + ?Sized> Engine<'_, S> {
         node.closed_peers = NodeSet::EMPTY;
         node.silence = Silence::default();
         node.pace = Pace::default();
-        node.collected = None;
-        node.sync = None;
-        node.slow_disk = (0, 0);
+        node.collected_events = None;
+        node.running_sync = None;
+        node.slow_disk = SlowPeriod::NONE;
         node.writer = Writer::new(id, self.system.works_during_syncs());
         node.pending_timers.clear();
         node.evidence.clear();
@@ -64,6 +73,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         });
         self.drop_packets(unread_packets.collect());
 
+        // Tell the world how many unsynced records survived, and check the result of the recovery.
         match outcome {
             RecoveryOutcome::Recovered { kept, records } => {
                 self.apply(if kept > 0 { Choice::CrashKeeping(id, kept) } else { Choice::Crash(id) });
@@ -81,8 +91,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
             }
         }
 
-        let lost = self.links.crash(position, self.now);
-        self.drop_packets(lost);
+        let lost_packets = self.links.crash(position, self.now);
+        self.drop_packets(lost_packets);
         true
     }
 
@@ -110,27 +120,27 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
-    /// Whether this node's disk may be damaged or lost. A protocol with a recovery rule survives the loss of one disk,
-    /// provided that all the others stay intact. Without such a rule, the remaining nodes must form a quorum. A cluster
-    /// whose membership changes is only known to tolerate one failure.
+    /// Whether this node's disk may be damaged or lost. A protocol that can recover from a lost disk survives the loss
+    /// of one, provided that all the others stay intact. In any other protocol, the remaining nodes must form a quorum.
+    /// A cluster whose membership changes is only known to tolerate one failure.
     pub(super) fn may_lose_disk(&self, position: usize) -> bool {
         if self.has_recovery_rule || self.world.history().first_members().is_some() {
-            return self.lost_disks == 0;
+            return self.lost_disk_count == 0;
         }
 
-        let remaining = self.survivors().without(self.nodes[position].id);
+        let remaining_nodes = self.survivors().without(self.nodes[position].id);
         let quorums = &self.world.setting().quorums;
-        quorums.is_phase1(remaining) && quorums.is_phase2(remaining)
+        quorums.is_phase1(remaining_nodes) && quorums.is_phase2(remaining_nodes)
     }
 
     /// Marks the disk of a crashed node as lost, because it was damaged or replaced with an empty one.
     pub fn refuse(&mut self, position: usize) {
-        self.lost_disks += 1;
+        self.lost_disk_count += 1;
         self.nodes[position].is_disk_unusable = true;
     }
 
-    /// Restarts a crashed node. If the node has lost its disk, it only starts if its protocol has a rule for recovering
-    /// from that.
+    /// Restarts a crashed node, unless the workload has shut it down permanently. A node that has lost its disk starts
+    /// only if its protocol can recover from that.
     pub fn restart(&mut self, position: usize) {
         let id = self.nodes[position].id;
         if self.world.is_up(id) || self.load.stopped().contains(id) {
@@ -143,6 +153,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             }
             self.apply(Choice::Lose(id));
             self.counts.increment(Kind::Replaced);
+            // What the peers know about the node's earlier promises and votes no longer applies.
             for peer in &mut self.nodes {
                 peer.evidence.remove(&id);
             }
@@ -172,14 +183,15 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.apply_if_possible(Choice::Restart(id));
         self.reconnect();
 
+        // Starting up counts as the node's first batch of events.
         self.departure_time = self.departure_time.max(self.cores.earliest_start(self.now));
         self.finish_processing(position, self.departure_time, Activity::Busy);
 
         let node = &mut self.nodes[position];
-        if node.remaining_crashes > 0 && self.faults_ended.is_none() {
+        if node.remaining_crashes > 0 && self.fault_phase_end.is_none() {
             node.remaining_crashes -= 1;
             self.counts.increment(Kind::Looped);
-            let crash_at = self.now + exponential(&mut self.rng, 5 * MILLISECOND);
+            let crash_at = self.now + exponential(&mut self.rng, MEAN_CRASH_LOOP_UPTIME);
             self.agenda.enter(crash_at, SimEvent::Crash(position, self.nodes[position].incarnation));
         }
     }
@@ -188,11 +200,11 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// has lost its disk and the protocol has no recovery rule. Messages that a fault has already delayed still arrive
     /// late.
     pub(super) fn end_faults(&mut self) {
-        if self.faults_ended.is_some() {
+        if self.fault_phase_end.is_some() {
             return;
         }
 
-        self.faults_ended = Some((self.now, self.steps.len()));
+        self.fault_phase_end = Some(FaultPhaseEnd { at: self.now, step_count: self.steps.len() });
         self.load.mended(Duration::from_nanos(self.now));
 
         for (from, to) in self.world.cut_links() {
@@ -203,8 +215,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
 
         for position in 0..self.nodes.len() {
             let node = &mut self.nodes[position];
-            node.slow_steps = (0, 0);
-            node.slow_disk = (0, 0);
+            node.slow_steps = SlowPeriod::NONE;
+            node.slow_disk = SlowPeriod::NONE;
             node.next_sync_fault = None;
             node.paused_until = 0;
             self.resume(position);
@@ -220,14 +232,15 @@ impl<S: System + ?Sized> Engine<'_, S> {
     }
 }
 
-/// Whether the acceptor state `restored` honours everything in `expected`. It must have the same promise, and every
-/// vote in a slot that it doesn't know to be chosen.
+/// Whether the acceptor state `restored` honours everything in `expected`. It must have the same overall promise, and
+/// every vote and per-slot promise in the slots that it doesn't know to be chosen.
 pub(crate) fn keeps_promises_and_votes<V: Eq>(restored: &Memory<V>, expected: &Memory<V>) -> bool {
+    let is_known_chosen = |slot: &Slot| *slot < restored.from;
     let keeps_votes =
-        expected.votes.iter().all(|vote @ (slot, ..)| *slot < restored.from || restored.votes.contains(vote));
+        expected.votes.iter().all(|vote @ (slot, ..)| is_known_chosen(slot) || restored.votes.contains(vote));
     let keeps_promises = expected
         .promises
         .iter()
-        .all(|promise @ (slot, _)| *slot < restored.from || restored.promises.contains(promise));
+        .all(|promise @ (slot, _)| is_known_chosen(slot) || restored.promises.contains(promise));
     restored.promised == expected.promised && keeps_promises && keeps_votes
 }

@@ -20,6 +20,7 @@ pub enum Jitter {
 }
 
 impl Jitter {
+    /// Picks a delay from this distribution.
     pub(super) fn sample(self, rng: &mut ChaCha8Rng) -> Time {
         match self {
             Self::None => 0,
@@ -37,20 +38,23 @@ impl Jitter {
 pub(super) fn exponential(rng: &mut ChaCha8Rng, mean: Time) -> Time {
     let mut integer_part = 0;
     loop {
+        // Generate numbers for as long as they keep descending.
         let first = rng.next_u32();
         let mut previous = first;
-        let mut length = 1;
+        let mut sequence_len = 1;
         loop {
             let next = rng.next_u32();
             if next > previous {
                 break;
             }
             previous = next;
-            length += 1;
+            sequence_len += 1;
         }
 
-        if length % 2 == 1 {
-            return integer_part * mean + ((u128::from(mean) * u128::from(first)) >> 32) as Time;
+        if sequence_len % 2 == 1 {
+            // `first` is a fraction of 2^32, so the shift turns the product into that fraction of the mean.
+            let fraction_of_mean = ((u128::from(mean) * u128::from(first)) >> 32) as Time;
+            return integer_part * mean + fraction_of_mean;
         }
         integer_part += 1;
     }
@@ -58,11 +62,14 @@ pub(super) fn exponential(rng: &mut ChaCha8Rng, mean: Time) -> Time {
 
 /// Samples a delay of up to about a thousand times `scale`. Doubling a delay halves its frequency.
 pub(super) fn heavy_tail(rng: &mut ChaCha8Rng, scale: Time) -> Time {
-    let doublings = rng.next_u32().trailing_zeros().min(10);
+    const MAX_DOUBLINGS: u32 = 10;
+
+    // A random number has exactly n trailing zeros with a probability of 1 in 2^(n + 1).
+    let doublings = rng.next_u32().trailing_zeros().min(MAX_DOUBLINGS);
     rng.random_range(0..=scale << doublings)
 }
 
-/// Returns true with a probability of `rate` per thousand.
+/// Returns true with a probability of `rate` per thousand. A rate of 0 consumes no random number.
 pub(super) fn happens_per_mille(rng: &mut ChaCha8Rng, rate: u32) -> bool {
     rate > 0 && rng.next_u32() % 1_000 < rate
 }

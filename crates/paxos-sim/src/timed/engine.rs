@@ -1,4 +1,6 @@
-//! The core of the simulator. It advances the virtual clock and turns scheduled events into choices.
+//! The core of the simulator. It advances the virtual clock, takes events from a queue (the [`Agenda`]), and turns them
+//! into [`Choice`]s, which are the steps of the simulated cluster's [`World`]. The sibling modules add the engine's
+//! methods for batches, disks, the network and faults.
 
 use std::{
     any::Any,
@@ -19,7 +21,9 @@ use super::{
     conditions::MILLISECOND,
     cores::Cores,
     delay::{exponential, happens_per_mille, heavy_tail},
-    machine::{HeldMessages, Machine, Observations, Outage, SimEvent, Work, position_of},
+    machine::{
+        FaultPhaseEnd, HeldMessages, Machine, Observations, Outage, SimEvent, SlowPeriod, Slowdown, Work, position_of,
+    },
     storage::SimulatedLog,
 };
 use crate::{Choice, ChoiceOf, Disk, Happening, Invariant, Packet, Step, StepOf, Watch, World};
@@ -34,11 +38,13 @@ use crate::{Choice, ChoiceOf, Disk, Happening, Invariant, Packet, Step, StepOf, 
 #[expect(missing_debug_implementations, reason = "it contains a reference to an observer")]
 pub struct Engine<'a, S: System + ?Sized> {
     pub(super) system: &'a S,
+    /// The caller's observer, which sees every event.
     watch: &'a mut dyn Watch<S::Process>,
     pub(super) conditions: Conditions,
     pub(super) hardware: Hardware,
     invariants: Vec<Invariant>,
     pub(super) rng: ChaCha8Rng,
+    /// The queue of scheduled events.
     pub(super) agenda: Agenda<SimEvent<S::Process>>,
     pub(super) now: Time,
     /// The time at which the current step's effects leave the node. It advances as the node spends CPU time.
@@ -53,21 +59,25 @@ pub struct Engine<'a, S: System + ?Sized> {
     pub(super) clogged_until: Vec<Time>,
     /// The workload: the nodes' applications and clients.
     pub load: S::Load,
+    /// The steps taken so far. Empty if the run is only a measurement.
     pub(super) steps: Vec<StepOf<S::Process>>,
     pub(super) counts: Counts,
-    pub(super) observed: Observations<S::Process>,
+    pub(super) observations: Observations<S::Process>,
     /// Whether the protocol has a rule for recovering from a lost disk.
     pub(super) has_recovery_rule: bool,
     /// The number of damaged or lost disks.
-    pub(super) lost_disks: usize,
-    /// The node that has returned behind a partition after its absence, and the time at which that partition ends.
+    pub(super) lost_disk_count: usize,
+    /// The node that [`Aim::Away`](super::Aim::Away) has brought back behind a partition, and the time at which that
+    /// partition ends.
     pub(super) returned_node: Option<(NodeId, Time)>,
+    /// The messages that a targeted fault is holding back from the leader.
     pub(super) held_messages: Option<HeldMessages<S::Process>>,
+    /// The current period without a decision.
     pub(super) outage: Outage,
     /// The time of the latest event that a fault has delayed, not counting [timers](Machine::late_timers).
     pub(super) delayed_until: Option<Time>,
-    /// Once the faults have ended, the time at which they ended and the number of steps taken until then.
-    pub(super) faults_ended: Option<(Time, usize)>,
+    /// When the fault phase ended, or `None` while it lasts.
+    pub(super) fault_phase_end: Option<FaultPhaseEnd>,
     pub(super) violation: Option<Violation>,
 }
 
@@ -88,14 +98,16 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
 
         let members = setting.quorums.members();
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        // A protocol can recover from a lost disk if it has a process to replace the one that lost it.
         let has_recovery_rule = members.iter().next().is_some_and(|id| system.make(id).without_memory(0).is_some());
         let mut counts = Counts::new();
-        let drift = conditions.drift;
-        if drift > 0 {
+        let max_drift = conditions.drift;
+        if max_drift > 0 {
             counts.increment(Kind::Drifted);
         }
 
-        let mut links = Links::new(members.len(), 1_000 * conditions.costs.byte + hardware.wire);
+        let time_per_kilobyte = 1_000 * conditions.costs.byte + hardware.wire;
+        let mut links = Links::new(members.len(), time_per_kilobyte);
         for position in 0..members.len() {
             links.mark_up(position);
         }
@@ -105,18 +117,18 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             id,
             incarnation: 0,
             inbox: VecDeque::new(),
-            collected: None,
+            collected_events: None,
             is_busy: false,
             has_paused_batch: false,
             writer: Writer::new(id, system.works_during_syncs()),
-            sync: None,
+            running_sync: None,
             disk_stalled_until: 0,
-            slow_disk: (0, 0),
+            slow_disk: SlowPeriod::NONE,
             is_idle_sync_scheduled: false,
             paused_until: 0,
-            slow_steps: (0, 0),
-            slowdown: (1, 1),
-            clock_rate: Time::from(rng.random_range(1_000 - drift..=1_000 + drift)),
+            slow_steps: SlowPeriod::NONE,
+            slowdown: Slowdown { node: 1, disk: 1 },
+            clock_rate: Time::from(rng.random_range(1_000 - max_drift..=1_000 + max_drift)),
             timer_generations: BTreeMap::new(),
             pending_timers: Vec::new(),
             late_timers: BTreeMap::new(),
@@ -153,14 +165,14 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             load: system.load(seed),
             steps: Vec::new(),
             counts,
-            observed: Observations::new(),
+            observations: Observations::new(),
             has_recovery_rule,
-            lost_disks: 0,
+            lost_disk_count: 0,
             returned_node: None,
             held_messages: None,
             outage: Outage::default(),
             delayed_until: None,
-            faults_ended: None,
+            fault_phase_end: None,
             violation: None,
         };
 
@@ -179,7 +191,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             }
         }
 
-        self.observed.messages = self.world.network().to_vec();
+        self.observations.unsent_messages = self.world.network().to_vec();
         self.send_pending();
         for position in 0..self.nodes.len() {
             self.try_run_batch(position);
@@ -193,7 +205,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
         let limits = self.system.limits();
         self.schedule_initial_events(nanoseconds(limits.faults).min(self.conditions.lasting));
 
-        let mut healing = Duration::ZERO;
+        let mut recovery_time = Duration::ZERO;
         while self.violation.is_none() {
             // A panic in a process is a result of the run too. The choice that caused it is the last one recorded.
             let handle_next_event = || {
@@ -205,13 +217,13 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             };
             match catch_unwind(AssertUnwindSafe(handle_next_event)) {
                 Ok(true) => {}
-                Ok(false) => break,
+                Ok(false) => break, // no events are left
                 Err(panic) => self.violation = Some(Violation::Panicked(panic_message(&*panic).to_owned())),
             }
 
-            if let Some((ended_at, _)) = self.faults_ended {
-                healing = Duration::from_nanos(self.now - ended_at);
-                if healing > limits.healing || self.load.has_recovered(self.survivors(), &self.world) {
+            if let Some(phase_end) = self.fault_phase_end {
+                recovery_time = Duration::from_nanos(self.now - phase_end.at);
+                if recovery_time > limits.healing || self.load.has_recovered(self.survivors(), &self.world) {
                     break;
                 }
             } else if self.steps.len() >= limits.choices {
@@ -227,20 +239,34 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
         }
 
         self.counts.choices = self.steps.len() as u64;
-        let Self { steps, world, load, counts, violation, now, faults_ended, .. } = self;
-        let fault_phase = &steps[..faults_ended.map_or(steps.len(), |(_, step_count)| step_count)];
-        let broken = fault_phase.iter().filter(|step| matches!(step, Step::Choose(_) | Step::Hold(..))).count();
+        let Self { steps, world, load, counts, violation, now, fault_phase_end: faults_ended, .. } = self;
+        let fault_phase = &steps[..faults_ended.map_or(steps.len(), |phase_end| phase_end.step_count)];
+        // Count only the steps that become choices in a run's path.
+        let fault_phase_choices =
+            fault_phase.iter().filter(|step| matches!(step, Step::Choose(_) | Step::Hold(..))).count();
         let time = Duration::from_nanos(now);
-        (Run { path: Vec::new(), broken, world, load, counts, violation, time, healing }, steps)
+        (
+            Run {
+                path: Vec::new(),
+                broken: fault_phase_choices,
+                world,
+                load,
+                counts,
+                violation,
+                time,
+                healing: recovery_time,
+            },
+            steps,
+        )
     }
 
     /// Schedules the first requests, the first fault of each kind, and the end of the fault phase.
-    fn schedule_initial_events(&mut self, end: Time) {
+    fn schedule_initial_events(&mut self, faults_end_at: Time) {
         for (at, from, to) in self.system.cuts() {
             self.agenda.enter(nanoseconds(at), SimEvent::Cut(vec![(from, to)]));
         }
         self.agenda.enter(0, SimEvent::PollLoad);
-        self.agenda.enter(end, SimEvent::EndFaults);
+        self.agenda.enter(faults_end_at, SimEvent::EndFaults);
 
         for (kind, mean_interval) in self.conditions.strikes.clone() {
             let first_at = exponential(&mut self.rng, mean_interval);
@@ -283,19 +309,22 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
     /// Handles the next event if it is due before `end`, and returns true. Otherwise advances the clock to `end` and
     /// returns false.
     pub fn next_before(&mut self, end: Time) -> bool {
-        let next = end.checked_sub(1).and_then(|last| self.agenda.next_before(last));
-        let at = next.as_ref().map_or(end, |(at, _)| *at);
+        // The agenda's bound is inclusive, whereas `end` is exclusive.
+        let next_event = end.checked_sub(1).and_then(|last| self.agenda.next_before(last));
+        let at = next_event.as_ref().map_or(end, |(at, _)| *at);
+        // `Time::MAX` means that there is no limit, so the clock never advances to it.
         if at > self.now && at < Time::MAX {
             self.now = at;
             self.watch.at(Duration::from_nanos(at));
         }
         self.departure_time = self.now;
 
-        let Some((_, event)) = next else { return false };
+        let Some((_, event)) = next_event else { return false };
         self.handle_event(event);
         true
     }
 
+    /// Dispatches a scheduled event to its handler, unless the event is obsolete.
     fn handle_event(&mut self, event: SimEvent<S::Process>) {
         let is_current = |position: usize, incarnation| self.nodes[position].incarnation == incarnation;
         match event {
@@ -316,7 +345,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             | SimEvent::TargetedFault(_)
             | SimEvent::PowerCut(_)
             | SimEvent::TryEndAbsence(_)
-                if self.faults_ended.is_some() => {}
+                if self.fault_phase_end.is_some() => {}
             SimEvent::Transmit(from, to) => self.transmit(from, to),
             SimEvent::Deliver(packet, bytes) => self.on_arrival(packet, bytes),
             SimEvent::ConnectionClosed(from, to) => self.on_connection_closed(from, to),
@@ -359,7 +388,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
         }
     }
 
-    /// Performs the restarts, shutdowns and requests that the workload wants now.
+    /// Polls the workload, performs the restarts, shutdowns and requests that are due, and schedules the next poll.
     fn poll_load(&mut self) {
         let mut requests = Vec::new();
         let next_poll = self.load.ask(Duration::from_nanos(self.now), &self.world, &mut requests);
@@ -381,9 +410,9 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
 
     /// Checks for an outage, and lets the targeted faults and the workload react to the event that just happened.
     fn after_event(&mut self) {
-        let decider = self.observed.decider.take();
-        self.check_outage(decider.is_some());
-        self.check_leader_replaced(decider);
+        let first_learner = self.observations.first_learner.take();
+        self.check_outage(first_learner.is_some());
+        self.check_leader_replaced(first_learner);
         self.check_returned_node();
 
         let mut requests = Vec::new();
@@ -393,6 +422,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
         }
     }
 
+    /// Makes `choice`, unless it is impossible or the run has already found a violation.
     pub(super) fn apply_if_possible(&mut self, choice: ChoiceOf<S::Process>) {
         if self.violation.is_none() && self.world.obstacle(&choice).is_none() {
             self.apply(choice);
@@ -403,7 +433,8 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
         self.take_step(Step::Choose(choice));
     }
 
-    /// Applies a step to the world, checks the invariants and sends the resulting messages.
+    /// Applies a step to the world, checks the invariants and sends the resulting messages. Does nothing after a
+    /// violation.
     pub(super) fn take_step(&mut self, step: StepOf<S::Process>) {
         if self.violation.is_some() {
             return;
@@ -412,7 +443,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             self.steps.push(step.clone());
         }
 
-        let Self { system, world, watch, load, nodes, counts, observed, now, .. } = self;
+        let Self { system, world, watch, load, nodes, counts, observations: observed, now, .. } = self;
         let observer: &mut dyn Watch<_> = &mut |happening: Happening<'_, S::Process>| {
             observed.observe(*system, &happening, *now, nodes, counts);
             load.see(Duration::from_nanos(*now), &happening);
@@ -430,7 +461,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
         let (min, max) = self.timer_range(position, timer).into_inner();
         let mut duration = self.rng.random_range(nanoseconds(min)..=nanoseconds(max));
 
-        if self.faults_ended.is_none() {
+        if self.fault_phase_end.is_none() {
             duration = duration * 1_000 / self.nodes[position].clock_rate;
             if happens_per_mille(&mut self.rng, self.conditions.timers_late) {
                 self.counts.increment(Kind::TimerLate);
@@ -442,12 +473,13 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
         self.agenda.enter(self.now + duration, SimEvent::TimerExpired(position, timer, generation));
     }
 
+    /// Returns the index of a node in `nodes`.
     pub(super) fn position(&self, id: NodeId) -> usize {
         position_of(&self.nodes, id)
     }
 }
 
-/// Extracts the message from a caught panic's payload.
+/// Extracts the message from a caught panic's payload, or returns a placeholder if the payload isn't a string.
 #[must_use]
 pub fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());

@@ -11,15 +11,16 @@ use super::{Load, System, agenda::Time, engine::Engine};
 impl<S: System + ?Sized> Engine<'_, S> {
     /// Sends everything that a batch has produced: first the messages to peers, and then the responses to clients.
     pub(super) fn send_frames(&mut self) {
-        let mut encoded = Vec::new();
-        let mut previous = None;
-        for packet in take(&mut self.observed.messages) {
-            encoded.push((self.charge_for_message(&packet, &mut previous), packet));
+        // The node spends the CPU time for all the messages before any of them leaves.
+        let mut sized_packets = Vec::new();
+        let mut previous_message = None;
+        for packet in take(&mut self.observations.unsent_messages) {
+            sized_packets.push((self.charge_for_message(&packet, &mut previous_message), packet));
         }
 
         // Queue all the messages before transmitting any, so that those on the same link can share a frame.
         let mut used_links = Vec::new();
-        for (bytes, packet) in encoded {
+        for (bytes, packet) in sized_packets {
             if let Some(link) = self.enqueue(packet, bytes)
                 && !used_links.contains(&link)
             {
@@ -30,7 +31,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
             self.transmit(from, to);
         }
 
-        let responses = take(&mut self.observed.responses);
+        // Responses are packed into frames too, and each one is reported with the departure time of its frame.
+        let responses = take(&mut self.observations.unsent_responses);
         for (id, _, bytes) in &responses {
             self.charge_for_response(*id, *bytes);
         }
@@ -46,13 +48,15 @@ impl<S: System + ?Sized> Engine<'_, S> {
     }
 }
 
-/// Packs messages into frames. Each message comes with the time at which its last byte is sent, and its size. Each
-/// frame is returned with the time of its last message.
+/// Packs messages into frames. Each message is given as `(sent_at, bytes, message)`, where `sent_at` is the time at
+/// which its last byte is sent. Each frame is returned as the time of its last message and a list of
+/// `(bytes, message)`.
 pub(super) fn pack_into_frames<M>(messages: impl Iterator<Item = (Time, usize, M)>) -> Vec<(Time, Vec<(usize, M)>)> {
     let mut frames: Vec<(Time, Vec<_>)> = Vec::new();
     let mut frame_bytes = 0;
     for (sent_at, bytes, message) in messages {
         frame_bytes += bytes;
+        // Add the message to the current frame if it fits, and otherwise start a new frame.
         if frame_bytes <= MAX_FRAME_BYTES
             && let Some((frame_sent_at, frame)) = frames.last_mut()
         {

@@ -1,8 +1,9 @@
-//! The links between nodes, with their bandwidth and their queues of outgoing messages.
+//! The links between simulated nodes, with their bandwidth and their queues of outgoing messages.
 //!
-//! Messages are queued in the same [`Backlog`] as on a real node. A link accepts a message whenever its buffer has free
-//! space, and from then on no later message can overtake it. Even a heartbeat therefore has to wait until the link has
-//! transferred the messages ahead of it.
+//! Messages wait in a [`Backlog`], the same send queue as on a real node, in which ordinary messages can overtake
+//! *bulk* data such as snapshots. A link accepts a message whenever its buffer has free space, and from then on no
+//! later message can overtake it. Even a heartbeat therefore has to wait until the link has transferred the messages
+//! ahead of it.
 
 use std::time::Duration;
 
@@ -10,11 +11,11 @@ use paxos_process::{Backlog, Waiting};
 
 use super::agenda::Time;
 
-/// All the links in a cluster. The methods identify nodes by position.
+/// All the links in a cluster. The methods identify a node by its index, counting from 0.
 #[derive(Clone, Debug)]
 pub(super) struct Links<M> {
-    nodes: Vec<Interface>,
-    /// One row of links per sender.
+    interfaces: Vec<Interface>,
+    /// The link from node `from` to node `to` is at index `from * node_count + to`.
     links: Vec<Link<M>>,
     /// The time that a node takes to send a thousand bytes, regardless of the receiver.
     time_per_kilobyte: Time,
@@ -35,8 +36,8 @@ struct Link<M> {
     /// The time at which the link's outage ends.
     cut_until: Time,
     is_connected: bool,
-    /// The bandwidth in bytes per second, or `None` if transfers are instantaneous.
-    rate: Option<u64>,
+    /// The bandwidth, or `None` if transfers are instantaneous.
+    bytes_per_second: Option<u64>,
     loss_probability: f64,
     /// The time at which the link finishes transferring the messages that it has accepted.
     busy_until: Time,
@@ -52,13 +53,13 @@ impl<M> Links<M> {
             backlog: Backlog::new(),
             cut_until: 0,
             is_connected: false,
-            rate: None,
+            bytes_per_second: None,
             loss_probability: 0.0,
             busy_until: 0,
             last_scheduled: 0,
         };
         Self {
-            nodes: vec![Interface::default(); node_count],
+            interfaces: vec![Interface::default(); node_count],
             links: (0..node_count * node_count).map(new_link).collect(),
             time_per_kilobyte,
         }
@@ -66,18 +67,19 @@ impl<M> Links<M> {
 
     /// Marks a node as up. Call [`update_connections`](Self::update_connections) afterwards.
     pub(super) fn mark_up(&mut self, node: usize) {
-        self.nodes[node].is_up = true;
+        self.interfaces[node].is_up = true;
     }
 
     /// Marks a node as down, and returns the messages that are lost as a result.
     pub(super) fn crash(&mut self, node: usize, now: Time) -> Vec<M> {
-        self.nodes[node].is_up = false;
-        let mut lost = self.update_connections(now);
-        let node_count = self.nodes.len();
+        self.interfaces[node].is_up = false;
+        let mut lost_messages = self.update_connections(now);
+        // The node's own send queues are lost too.
+        let node_count = self.interfaces.len();
         for link in &mut self.links[node * node_count..(node + 1) * node_count] {
-            lost.extend(std::iter::from_fn(|| link.backlog.pop()).map(|waiting| waiting.message));
+            lost_messages.extend(std::iter::from_fn(|| link.backlog.pop()).map(|waiting| waiting.message));
         }
-        lost
+        lost_messages
     }
 
     /// Cuts a link in one direction, and returns the messages that are lost as a result. Call
@@ -96,10 +98,10 @@ impl<M> Links<M> {
 
     /// Sets the bandwidth of all links to and from a node, in bytes per second. `None` makes transfers instantaneous.
     pub(super) fn set_rate(&mut self, node: usize, rate: Option<u64>) {
-        let node_count = self.nodes.len();
+        let node_count = self.interfaces.len();
         for other in 0..node_count {
-            self.links[node * node_count + other].rate = rate;
-            self.links[other * node_count + node].rate = rate;
+            self.links[node * node_count + other].bytes_per_second = rate;
+            self.links[other * node_count + node].bytes_per_second = rate;
         }
     }
 
@@ -111,16 +113,16 @@ impl<M> Links<M> {
     /// Whether the link from `from` to `to` is cut at the time `now`.
     #[must_use]
     pub(super) fn is_cut(&self, from: usize, to: usize, now: Time) -> bool {
-        now < self.links[from * self.nodes.len() + to].cut_until
+        now < self.links[from * self.interfaces.len() + to].cut_until
     }
 
     /// Queues a message. Returns any messages that the [`Backlog`] drops, for example because it is full or because the
     /// same data is already queued.
-    pub(super) fn push(&mut self, from: usize, to: usize, waiting: Waiting<M>) -> Vec<M> {
-        let mut lost = Vec::new();
-        let duplicate = self.link_mut(from, to).backlog.push(waiting, |message| lost.push(message));
-        lost.extend(duplicate);
-        lost
+    pub(super) fn push(&mut self, from: usize, to: usize, queued_message: Waiting<M>) -> Vec<M> {
+        let mut lost_messages = Vec::new();
+        let duplicate = self.link_mut(from, to).backlog.push(queued_message, |message| lost_messages.push(message));
+        lost_messages.extend(duplicate);
+        lost_messages
     }
 
     /// Takes the next message from a link's backlog if the link has capacity for it. Returns the time at which its last
@@ -131,8 +133,9 @@ impl<M> Links<M> {
             return None;
         }
 
-        let Waiting { since, bytes, message, .. } = link.backlog.pop()?;
-        let sent_at = self.send_bytes(from, now.max(since.as_nanos() as Time), bytes);
+        let Waiting { since: queued_at, bytes, message, .. } = link.backlog.pop()?;
+        // The message first leaves the sender's interface, and then crosses the link.
+        let sent_at = self.send_bytes(from, now.max(queued_at.as_nanos() as Time), bytes);
         let link = self.link_mut(from, to);
         link.busy_until = link.busy_until.max(sent_at) + link.transfer_time(bytes);
         Some((link.busy_until, bytes, message))
@@ -141,9 +144,9 @@ impl<M> Links<M> {
     /// Occupies a node's interface with sending `bytes` to a peer or a client, starting no earlier than `ready_at`.
     /// Returns the time at which the last byte leaves.
     pub(super) fn send_bytes(&mut self, node: usize, ready_at: Time, bytes: usize) -> Time {
-        let node = &mut self.nodes[node];
-        node.busy_until = node.busy_until.max(ready_at) + bytes as Time * self.time_per_kilobyte / 1_000;
-        node.busy_until
+        let interface = &mut self.interfaces[node];
+        interface.busy_until = interface.busy_until.max(ready_at) + bytes as Time * self.time_per_kilobyte / 1_000;
+        interface.busy_until
     }
 
     /// Returns the time at which a link has capacity for its next message, if it is connected and has messages queued.
@@ -161,36 +164,38 @@ impl<M> Links<M> {
     }
 
     fn link_mut(&mut self, from: usize, to: usize) -> &mut Link<M> {
-        let node_count = self.nodes.len();
+        let node_count = self.interfaces.len();
         &mut self.links[from * node_count + to]
     }
 
     /// Connects the links that work and disconnects the rest. The nodes notice the change immediately. Returns the
     /// messages that are lost as a result.
     pub(super) fn update_connections(&mut self, now: Time) -> Vec<M> {
-        let node_count = self.nodes.len();
-        let mut lost = Vec::new();
+        let node_count = self.interfaces.len();
+        let mut lost_messages = Vec::new();
         for (index, link) in self.links.iter_mut().enumerate() {
             let (from, to) = (index / node_count, index % node_count);
-            let is_working = link.cut_until <= now && self.nodes[from].is_up && self.nodes[to].is_up;
+            let is_working = link.cut_until <= now && self.interfaces[from].is_up && self.interfaces[to].is_up;
             if link.is_connected != is_working {
                 link.is_connected = is_working;
                 link.busy_until = now;
-                link.backlog.connected(is_working, Duration::from_nanos(now), |message| lost.push(message));
+                link.backlog.connected(is_working, Duration::from_nanos(now), |message| lost_messages.push(message));
             }
         }
-        lost
+        lost_messages
     }
 }
 
 impl<M> Link<M> {
     /// The time at which the link's buffer has free space again.
     fn ready_at(&self) -> Time {
-        self.rate.map_or(0, |_| (self.busy_until + 1).saturating_sub(self.transfer_time(BUFFER_BYTES)))
+        // The buffer has space once less than a whole buffer remains to be transferred, hence the extra nanosecond.
+        self.bytes_per_second.map_or(0, |_| (self.busy_until + 1).saturating_sub(self.transfer_time(BUFFER_BYTES)))
     }
 
+    /// The time that the link takes to transfer `bytes`, in nanoseconds.
     fn transfer_time(&self, bytes: usize) -> Time {
-        self.rate.map_or(0, |rate| bytes as Time * 1_000_000_000 / rate)
+        self.bytes_per_second.map_or(0, |rate| bytes as Time * 1_000_000_000 / rate)
     }
 }
 
@@ -203,8 +208,9 @@ mod tests {
 
     const SECOND: Time = 1_000_000_000;
 
-    const fn queued_message(bulk: Option<u64>, bytes: usize, message: char) -> Waiting<char> {
-        let bulk = if let Some(number) = bulk { Some((0, number)) } else { None };
+    /// Creates a queue entry. It is a bulk message if `bulk_number` is given, which identifies its data.
+    const fn queued_message(bulk_number: Option<u64>, bytes: usize, message: char) -> Waiting<char> {
+        let bulk = if let Some(number) = bulk_number { Some((0, number)) } else { None };
         Waiting { since: Duration::ZERO, bytes, bulk, message }
     }
 

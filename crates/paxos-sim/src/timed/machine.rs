@@ -1,5 +1,6 @@
-//! The engine's data types: scheduled events, the state of each simulated node, and the observations from which the
-//! engine schedules further events.
+//! The simulation engine's data types: scheduled events, the state of each simulated node, and the observations from
+//! which the engine schedules further events. An [`Aim`] is a kind of targeted fault, which deliberately creates a rare
+//! situation.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -20,41 +21,49 @@ use super::{
 };
 use crate::{Happening, Packet};
 
-/// A scheduled event. Nodes are identified by position (`usize`), and links by the positions of their sender and
-/// receiver. An event that carries a node's incarnation (`u32`) is ignored if that node has crashed in the meantime.
+/// A node's index in the engine's list of nodes.
+type Position = usize;
+
+/// The number of times that a node has crashed.
+type Incarnation = u32;
+
+/// The number of times that a timer has been set. Only a timer's latest generation may fire.
+type Generation = u32;
+
+/// A scheduled event. An event that carries a node's incarnation is ignored if that node has crashed in the meantime.
 pub(super) enum SimEvent<P: Observed> {
-    /// A link has capacity for its next message.
-    Transmit(usize, usize),
-    /// A message of the given size reaches its receiver.
+    /// The link from the first node to the second has capacity for its next message.
+    Transmit(Position, Position),
+    /// A message reaches its receiver. The number is its size in bytes.
     Deliver(Packet<P::Message>, usize),
     /// The second node notices that the first node's connection has closed.
-    ConnectionClosed(usize, usize),
-    /// The given generation of a timer expires, unless the timer has been restarted or cancelled.
-    TimerExpired(usize, P::Timer, u32),
-    /// A node starts a batch if a core is free.
-    StartBatch(usize, u32),
+    ConnectionClosed(Position, Position),
+    /// A timer expires, unless it has been restarted or cancelled.
+    TimerExpired(Position, P::Timer, Generation),
+    /// A node starts a batch of events if a CPU core is free.
+    StartBatch(Position, Incarnation),
     /// A node has processed a batch, and has finished waiting for the sync if its votes needed one.
-    BatchProcessed(usize, u32),
+    BatchProcessed(Position, Incarnation),
     /// A sync finishes in the background, while its node was free to handle other events.
-    SyncFinished(usize, u32),
+    SyncFinished(Position, Incarnation),
     /// A node has finished sending its votes.
-    VotesSent(usize, u32),
+    VotesSent(Position, Incarnation),
     /// A node's pause ends.
-    Resume(usize),
+    Resume(Position),
     /// An idle node checks whether it has waited long enough to start its next sync.
-    IdleSync(usize, u32),
+    IdleSync(Position, Incarnation),
     /// The workload is polled for its next requests.
     PollLoad,
     /// A node restarts.
-    Restart(usize, u32),
+    Restart(Position, Incarnation),
     /// A node crashes.
-    Crash(usize, u32),
+    Crash(Position, Incarnation),
     /// A fault of this kind starts. The time is the mean interval until the next one.
     RandomFault(Kind, Time),
     /// A targeted fault starts.
     TargetedFault(Aim),
     /// A node whose disk was slowed down by [`Aim::PowerCut`] loses power.
-    PowerCut(usize),
+    PowerCut(Position),
     /// The messages held back by [`Aim::HeldAnswers`] are delivered.
     ReleaseHeldMessages,
     /// An absent node returns if the time has come.
@@ -63,55 +72,57 @@ pub(super) enum SimEvent<P: Observed> {
     Cut(Vec<(NodeId, NodeId)>),
     /// These links are restored.
     Heal(Vec<(NodeId, NodeId)>),
-    /// All of a node's links are clogged until the given time.
-    Clog(usize, Time),
+    /// All of a node's links are clogged: they hold their messages back until the given time.
+    Clog(Position, Time),
     /// A link's outage ends.
     Reconnect,
     /// The fault phase ends.
     EndFaults,
 }
 
-/// The state of a simulated node, apart from its process, which lives in the world.
+/// The state of a simulated node, apart from its process (the protocol's state machine), which lives in the
+/// [`World`](crate::World).
 pub(super) struct Machine<P: Observed> {
     pub(super) id: NodeId,
-    /// The number of times that the node has crashed.
-    pub(super) incarnation: u32,
+    pub(super) incarnation: Incarnation,
     /// Events that have arrived but haven't been processed yet.
     pub(super) inbox: VecDeque<InboxEvent<P>>,
-    /// While inputs are waiting for overdue timers, the numbers of timers and inputs that remain from the last time the
-    /// node read its clock. See [`Overdue`](paxos_process::Overdue).
-    pub(super) collected: Option<(usize, usize)>,
+    /// While messages and requests are waiting for overdue timers, the events that remain from the last time the node
+    /// read its clock. See [`Overdue`](paxos_process::Overdue).
+    pub(super) collected_events: Option<CollectedEvents>,
     /// Whether the node is working on a batch.
     pub(super) is_busy: bool,
     /// Whether the node's batch was completed during a pause that hasn't ended yet.
     pub(super) has_paused_batch: bool,
+    /// Decides when to write and sync records, as on a real node.
     pub(super) writer: Writer,
-    pub(super) sync: Option<RunningSync>,
+    pub(super) running_sync: Option<RunningSync>,
     /// The time before which no sync can finish.
     pub(super) disk_stalled_until: Time,
-    /// The time until which the disk is slow, and the extra delay per sync until then.
-    pub(super) slow_disk: (Time, Time),
+    /// A fault that delays each sync.
+    pub(super) slow_disk: SlowPeriod,
     /// Whether a [`SimEvent::IdleSync`] event is pending.
     pub(super) is_idle_sync_scheduled: bool,
     pub(super) paused_until: Time,
-    /// The time until which the node is slow, and the extra delay per step until then.
-    pub(super) slow_steps: (Time, Time),
-    /// The factor by which the whole node is slowed down, and an additional factor for its disk.
-    pub(super) slowdown: (Time, Time),
+    /// A fault that delays each step.
+    pub(super) slow_steps: SlowPeriod,
+    pub(super) slowdown: Slowdown,
     /// The speed of the node's clock, in thousandths of the correct speed.
     pub(super) clock_rate: Time,
-    /// How many times each timer has been set. Only a timer's latest generation may fire.
-    pub(super) timer_generations: BTreeMap<P::Timer, u32>,
+    /// The latest generation of each timer.
+    pub(super) timer_generations: BTreeMap<P::Timer, Generation>,
     /// The timers to start at the end of the batch.
     pub(super) pending_timers: Vec<P::Timer>,
     /// For each timer, the last generation that a fault has delayed. The delay matters only while that generation can
     /// still fire, and most election timers are restarted long before they would.
-    pub(super) late_timers: BTreeMap<P::Timer, u32>,
+    pub(super) late_timers: BTreeMap<P::Timer, Generation>,
     /// The peers whose connections closed during the batch.
     pub(super) closed_peers: NodeSet,
     /// Whether the batch contains a message from another node.
     pub(super) heard_from_peer: bool,
+    /// Adapts the timers that wait for another node, according to how long it usually stays silent.
     pub(super) silence: Silence,
+    /// Lengthens timeouts when links or disks are slow, and after failed ballots.
     pub(super) pace: Pace,
     /// The disk fault that will hit the node's next sync.
     pub(super) next_sync_fault: Option<Kind>,
@@ -121,8 +132,8 @@ pub(super) struct Machine<P: Observed> {
     pub(super) is_disk_unusable: bool,
     /// Whether the node has ever restarted without its data.
     pub(super) has_lost_disk: bool,
-    /// What the node knows about each peer's past from that peer's messages. Only runs with [`Aim::OldCopy`] track
-    /// this.
+    /// What the node has learned from each peer's messages about the data that this peer must have on disk. Only runs
+    /// with [`Aim::OldCopy`] track this.
     pub(super) evidence: BTreeMap<NodeId, Evidence>,
     /// The state of the process before the first record in `log`. Recovery is checked by replaying the records on a
     /// copy.
@@ -130,6 +141,41 @@ pub(super) struct Machine<P: Observed> {
     /// The contents of the disk, or `None` if the run is only a [measurement](System::is_measurement).
     pub(super) log: Option<SimulatedLog>,
     pub(super) work: Work,
+}
+
+/// The numbers of expired timers and of inputs (messages and requests) that a node has collected but not yet handled.
+#[derive(Clone, Copy)]
+pub(super) struct CollectedEvents {
+    pub(super) timer_count: usize,
+    pub(super) input_count: usize,
+}
+
+/// A period during which a fault adds `extra_delay` to each operation.
+#[derive(Clone, Copy)]
+pub(super) struct SlowPeriod {
+    pub(super) until: Time,
+    pub(super) extra_delay: Time,
+}
+
+impl SlowPeriod {
+    pub(super) const NONE: Self = Self { until: 0, extra_delay: 0 };
+}
+
+/// The factors by which a node is slower than normal.
+#[derive(Clone, Copy)]
+pub(super) struct Slowdown {
+    /// The factor for everything that the node does.
+    pub(super) node: u64,
+    /// An additional factor for its disk.
+    pub(super) disk: u64,
+}
+
+/// The point in a run at which all faults ended.
+#[derive(Clone, Copy)]
+pub(super) struct FaultPhaseEnd {
+    pub(super) at: Time,
+    /// The number of steps taken until then.
+    pub(super) step_count: usize,
 }
 
 /// A sync that the node has started but hasn't yet seen finish.
@@ -163,7 +209,7 @@ pub(super) struct HeldMessages<P: Observed> {
 
 /// The absence of a node that a targeted fault has crashed or isolated during membership changes.
 pub(super) struct Absence {
-    pub(super) position: usize,
+    pub(super) position: Position,
     /// The voters at the time when the node left.
     pub(super) voters: NodeSet,
     /// The node returns once the voters have changed this many times in the run, or at `until` if that is earlier.
@@ -171,13 +217,15 @@ pub(super) struct Absence {
     pub(super) until: Time,
 }
 
-/// What a node has learned about one peer's past, from the messages that it has received since it last started.
+/// What a node knows that one peer has promised, voted for or proposed, from the messages that it has received since it
+/// last started. It is used to detect that the peer has restarted from an outdated backup.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Evidence {
-    /// The evidence that a real driver collects.
+    /// The summary of the peer's earlier actions that a real node would collect.
     pub(super) past: Past,
     /// The highest round in which the peer has made a promise. Like `last_command`, this comes from the facts that the
-    /// invariants use, so it reveals a missing past even if the process doesn't report a [`Past`] (mutant X3).
+    /// invariants use, so it reveals an outdated disk even if a faulty process doesn't report a [`Past`] (as in the
+    /// deliberately broken mutant X3).
     pub(super) promised_round: Option<u64>,
     /// The last of its own commands that the peer has proposed.
     pub(super) last_command: Option<Slot>,
@@ -190,7 +238,7 @@ pub(super) enum InboxEvent<P: Observed> {
     /// The connection from this peer has closed.
     ConnectionClosed(NodeId),
     /// The given generation of a timer fires, unless the timer has been restarted or cancelled.
-    Fire(P::Timer, u32),
+    Fire(P::Timer, Generation),
 }
 
 impl<P: Observed> InboxEvent<P> {
@@ -217,6 +265,7 @@ pub struct Work {
     pub written: u64,
 }
 
+/// Returns the index of node `id` in `nodes`, and panics if it isn't there.
 pub(super) fn position_of<P: Observed>(nodes: &[Machine<P>], id: NodeId) -> usize {
     nodes.iter().position(|node| node.id == id).expect("the node is in this cluster")
 }
@@ -224,9 +273,9 @@ pub(super) fn position_of<P: Observed>(nodes: &[Machine<P>], id: NodeId) -> usiz
 /// What the engine has observed in the world's steps: the messages and responses that it still has to send, and the
 /// facts that the targeted faults and the outage check depend on.
 pub(super) struct Observations<P: Observed> {
-    pub(super) messages: Vec<Packet<P::Message>>,
+    pub(super) unsent_messages: Vec<Packet<P::Message>>,
     /// Responses to clients, each with its node and its size in bytes.
-    pub(super) responses: Vec<(NodeId, P::Output, usize)>,
+    pub(super) unsent_responses: Vec<(NodeId, P::Output, usize)>,
     /// Whether sending is deferred until the end of the batch.
     pub(super) is_sending_deferred: bool,
     /// The node that proposed most recently. In a leader-based log, this is probably the leader.
@@ -235,24 +284,24 @@ pub(super) struct Observations<P: Observed> {
     pub(super) candidate: Option<NodeId>,
     /// The ballots in which a candidate has requested promises during the current [`Outage`]. This is a set because
     /// every `Prepare` reports its ballot as opened, including retransmissions and requests for further pages.
-    pub(super) ballots: BTreeSet<Ballot>,
+    pub(super) opened_ballots: BTreeSet<Ballot>,
     /// The highest slot that any node has learned.
     highest_learned: Option<Slot>,
-    /// The node that has just raised `highest_learned`, if any.
-    pub(super) decider: Option<NodeId>,
+    /// The node that has just raised `highest_learned` by being the first to learn a slot, if any.
+    pub(super) first_learner: Option<NodeId>,
 }
 
 impl<P: Observed<Record: Serialize>> Observations<P> {
     pub(super) const fn new() -> Self {
         Self {
-            messages: Vec::new(),
-            responses: Vec::new(),
+            unsent_messages: Vec::new(),
+            unsent_responses: Vec::new(),
             is_sending_deferred: false,
             last_proposer: None,
             candidate: None,
-            ballots: BTreeSet::new(),
+            opened_ballots: BTreeSet::new(),
             highest_learned: None,
-            decider: None,
+            first_learner: None,
         }
     }
 
@@ -267,16 +316,17 @@ impl<P: Observed<Record: Serialize>> Observations<P> {
         counts: &mut Counts,
     ) {
         match happening {
-            Happening::Sent(packet) => self.messages.push((*packet).clone()),
+            Happening::Sent(packet) => self.unsent_messages.push((*packet).clone()),
             // A message sent on a cut link is lost immediately.
             Happening::Dropped(packet) => {
-                if let Some(index) = self.messages.iter().rposition(|sent| sent == *packet) {
-                    self.messages.remove(index);
+                if let Some(index) = self.unsent_messages.iter().rposition(|sent| sent == *packet) {
+                    self.unsent_messages.remove(index);
                 }
             }
+            // An output for the application may have to be sent on to a client.
             Happening::Told(id, output) => {
                 if let Some(bytes) = system.answer(output) {
-                    self.responses.push((*id, (*output).clone(), bytes));
+                    self.unsent_responses.push((*id, (*output).clone(), bytes));
                 }
             }
             Happening::TimerSet(id, timer) => {
@@ -303,7 +353,7 @@ impl<P: Observed<Record: Serialize>> Observations<P> {
             Happening::Fact(id, fact) => counts.increment(match fact {
                 Fact::Opened { ballot } => {
                     self.candidate = Some(*id);
-                    self.ballots.insert(*ballot);
+                    self.opened_ballots.insert(*ballot);
                     Kind::Opened
                 }
                 Fact::Promised { .. } => Kind::Promised,
@@ -315,7 +365,7 @@ impl<P: Observed<Record: Serialize>> Observations<P> {
                 Fact::Learned { slot, .. } => {
                     if Some(*slot) > self.highest_learned {
                         self.highest_learned = Some(*slot);
-                        self.decider = Some(*id);
+                        self.first_learner = Some(*id);
                     }
                     Kind::Learned
                 }

@@ -1,5 +1,6 @@
-//! Carries messages between nodes. This file decides how long each message takes, and whether it is lost, duplicated or
-//! delayed.
+//! Carries messages between simulated nodes. This file decides how long each message takes, and whether it is lost,
+//! duplicated or delayed. It also has the methods with which a benchmark changes the links. Wherever `from` and `to`
+//! are numbers, they are indices into the engine's list of nodes.
 
 use std::{iter::from_fn, mem::take, time::Duration};
 
@@ -20,53 +21,54 @@ use crate::{Choice, Loopback, Packet};
 type PacketOf<S> = Packet<<<S as System>::Process as Process>::Message>;
 
 impl<S: System + ?Sized> Engine<'_, S> {
-    /// Sends the messages and responses that a step has produced. Each of them costs the node some CPU time.
+    /// Sends the messages and responses that a step has produced, unless sending is deferred until the end of the
+    /// batch. Each of them costs the node some CPU time.
     pub(super) fn send_pending(&mut self) {
-        if self.observed.is_sending_deferred {
+        if self.observations.is_sending_deferred {
             return;
         }
         if self.system.sends_together() {
             return self.send_frames();
         }
 
-        let mut packets = take(&mut self.observed.messages);
-        let mut previous = None;
+        let mut packets = take(&mut self.observations.unsent_messages);
+        let mut previous_message = None;
         for packet in packets.drain(..) {
-            let bytes = self.charge_for_message(&packet, &mut previous);
+            let bytes = self.charge_for_message(&packet, &mut previous_message);
             if let Some((from, to)) = self.enqueue(packet, bytes) {
                 self.transmit(from, to);
             }
         }
-        packets.append(&mut self.observed.messages);
-        self.observed.messages = packets; // let the next step reuse the allocation
+        packets.append(&mut self.observations.unsent_messages);
+        self.observations.unsent_messages = packets; // let the next step reuse the allocation
 
-        for (id, output, bytes) in take(&mut self.observed.responses) {
+        for (id, output, bytes) in take(&mut self.observations.unsent_responses) {
             self.charge_for_response(id, bytes);
             let sent_at = self.links.send_bytes(self.position(id), self.departure_time, bytes);
             self.load.answered(Duration::from_nanos(sent_at), id, output);
         }
     }
 
-    /// Charges the sender the CPU time for a message, and returns the message's size. `previous` holds the preceding
-    /// message and its size.
+    /// Charges the sender the CPU time for a message, and returns the message's size. A node's message to itself is
+    /// free and has size 0. `previous_message` caches the last message that was encoded, and its size.
     pub(super) fn charge_for_message(
         &mut self,
         packet: &PacketOf<S>,
-        previous: &mut Option<(PacketOf<S>, usize)>,
+        previous_message: &mut Option<(PacketOf<S>, usize)>,
     ) -> usize {
         if packet.from == packet.to {
             return 0;
         }
 
-        let (slowdown, _) = self.nodes[self.position(packet.from)].slowdown;
+        let slowdown = self.nodes[self.position(packet.from)].slowdown.node;
         self.departure_time += slowdown * self.hardware.send;
-        match previous {
+        match previous_message {
             // A broadcast is encoded only once.
-            Some((previous, bytes)) if previous.message == packet.message => *bytes,
+            Some((previous_packet, bytes)) if previous_packet.message == packet.message => *bytes,
             _ => {
                 let bytes = self.system.size(&packet.message);
                 self.departure_time += slowdown * bytes as Time * self.hardware.kilobyte / 1_000;
-                *previous = Some((packet.clone(), bytes));
+                *previous_message = Some((packet.clone(), bytes));
                 bytes
             }
         }
@@ -75,7 +77,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// Charges a node the CPU time for a response of this size.
     pub(super) fn charge_for_response(&mut self, id: NodeId, bytes: usize) {
         let cpu_time = self.hardware.send + bytes as Time * self.hardware.kilobyte / 1_000;
-        let (slowdown, _) = self.nodes[self.position(id)].slowdown;
+        let slowdown = self.nodes[self.position(id)].slowdown.node;
         self.departure_time += slowdown * cpu_time;
     }
 
@@ -94,10 +96,11 @@ impl<S: System + ?Sized> Engine<'_, S> {
             return None;
         }
 
-        let since = Duration::from_nanos(self.departure_time);
-        let bulk = S::Process::bulk(&packet.message);
-        let lost = self.links.push(from, to, Waiting { since, bytes, bulk, message: packet });
-        self.drop_packets(lost);
+        let queued_at = Duration::from_nanos(self.departure_time);
+        let bulk_id = S::Process::bulk(&packet.message);
+        let lost_packets =
+            self.links.push(from, to, Waiting { since: queued_at, bytes, bulk: bulk_id, message: packet });
+        self.drop_packets(lost_packets);
         Some((from, to))
     }
 
@@ -118,8 +121,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
-    /// Schedules the arrival of a frame's messages, which come with their sizes. Faults may drop or delay individual
-    /// messages.
+    /// Schedules the arrival of a frame, which is a group of messages that travel together, each with its size. Faults
+    /// may drop or delay individual messages.
     fn schedule_arrival(
         &mut self,
         from: usize,
@@ -127,20 +130,22 @@ impl<S: System + ?Sized> Engine<'_, S> {
         sent_at: Time,
         frame: impl IntoIterator<Item = (usize, PacketOf<S>)>,
     ) {
-        let link = from * self.nodes.len() + to;
-        let loss = *self.links.loss_mut(from, to);
+        let link_index = from * self.nodes.len() + to;
+        let link_loss_probability = *self.links.loss_mut(from, to);
         let mut frame_arrival =
             sent_at + self.conditions.latency[from][to] + self.conditions.jitter.sample(&mut self.rng);
+        // On an ordered link, a frame can't arrive before the previous one.
         if self.hardware.in_order {
-            frame_arrival = frame_arrival.max(self.last_arrival[link]);
-            self.last_arrival[link] = frame_arrival;
+            frame_arrival = frame_arrival.max(self.last_arrival[link_index]);
+            self.last_arrival[link_index] = frame_arrival;
         }
 
         for (bytes, packet) in frame {
             self.load.sent(Duration::from_nanos(self.now), &packet, bytes);
             let mut arrival = frame_arrival;
-            if self.faults_ended.is_none() {
-                if happens_per_mille(&mut self.rng, self.conditions.loss) || (loss > 0.0 && self.rng.random_bool(loss))
+            if self.fault_phase_end.is_none() {
+                if happens_per_mille(&mut self.rng, self.conditions.loss)
+                    || (link_loss_probability > 0.0 && self.rng.random_bool(link_loss_probability))
                 {
                     self.drop_packet(&packet);
                     continue;
@@ -155,6 +160,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
+    /// Removes a message from the world's network and counts it as lost.
     pub(super) fn drop_packet(&mut self, packet: &PacketOf<S>) {
         let index = self.world.network().binary_search(packet).expect("the message is in flight");
         self.counts.increment(Kind::Lost);
@@ -171,6 +177,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// or a fault affects the link.
     pub(super) fn on_arrival(&mut self, packet: PacketOf<S>, bytes: usize) {
         let (from, to) = (self.position(packet.from), self.position(packet.to));
+        // A targeted fault may be holding back all messages to the leader.
         if let Some(held) = self.held_messages.as_mut().filter(|held| held.leader == packet.to) {
             return held.packets.push((packet, bytes));
         }
@@ -187,8 +194,9 @@ impl<S: System + ?Sized> Engine<'_, S> {
             // The message is lost along with its connection.
             self.drop_packet(&packet);
         } else {
-            let arrival = self.now + exponential(&mut self.rng, 100 * MILLISECOND);
-            self.deliver_late(arrival, packet, bytes);
+            // The link is partitioned, so retry later, in case it has healed by then.
+            let retry_at = self.now + exponential(&mut self.rng, 100 * MILLISECOND);
+            self.deliver_late(retry_at, packet, bytes);
         }
     }
 
@@ -208,7 +216,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.counts.delivered += 1;
         self.collect_evidence(&packet);
         if packet.from != packet.to
-            && self.faults_ended.is_none()
+            && self.fault_phase_end.is_none()
             && happens_per_mille(&mut self.rng, self.conditions.copies)
         {
             self.counts.increment(Kind::Copied);
@@ -241,8 +249,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// Cuts a link in one direction until the given time. New messages are queued at the sender, and messages in flight
     /// are lost.
     pub fn cut(&mut self, from: usize, to: usize, until: Time) {
-        let lost = self.links.cut(from, to, until, self.now);
-        self.drop_packets(lost);
+        let lost_packets = self.links.cut(from, to, until, self.now);
+        self.drop_packets(lost_packets);
         if until < Time::MAX {
             self.agenda.enter(until, SimEvent::Reconnect);
         }
@@ -283,8 +291,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// Reconnects the links that work again, for example after a node has restarted, and transmits their queued
     /// messages.
     pub(super) fn reconnect(&mut self) {
-        let lost = self.links.update_connections(self.now);
-        self.drop_packets(lost);
+        let lost_packets = self.links.update_connections(self.now);
+        self.drop_packets(lost_packets);
 
         for from in 0..self.nodes.len() {
             for to in 0..self.nodes.len() {

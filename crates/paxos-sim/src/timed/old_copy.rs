@@ -1,4 +1,6 @@
-//! Restarts nodes from outdated copies of their disks, to test the rule that stops a node whose [`Past`] is missing.
+//! Restarts nodes from outdated copies (backups) of their disks, to test the rule that stops such a node. A node's
+//! [`Past`] summarises what it has promised, voted for and proposed. If a peer has evidence of something that is
+//! missing from it, the node must not run.
 //!
 //! A real node compares its past with what a peer knows when the two connect. A simulated node compares it on startup
 //! with what all the peers that can reach it know. A run checks both sides of the rule: a node with its own disk must
@@ -12,7 +14,8 @@ use super::{Aim, System, Violation, engine::Engine, machine::Evidence};
 use crate::{Packet, Step};
 
 impl Evidence {
-    /// Records the promise or proposal that a message from `peer` reveals.
+    /// Records the promise or proposal that a message from `peer` reveals. `has_owners` is true in Egalitarian Paxos,
+    /// where each node proposes its own commands.
     fn add_fact<V>(&mut self, peer: NodeId, fact: &Fact<V>, has_owners: bool) {
         match fact {
             // CASPaxos derives this promise from the voter's current state, so the receiver can't see it in the
@@ -33,9 +36,10 @@ impl Evidence {
 
     /// Whether `copy`, a copy of node `id`, is missing a command or a promise in this evidence.
     fn is_missing_in<P: Observed>(&self, id: NodeId, copy: &P) -> bool {
+        // The copy knows nothing of a command if its slot is neither chosen nor promised there.
         let is_missing_command = |slot| {
-            let memory = copy.memory_of(slot, slot);
-            memory.from <= slot && memory.promised_in(slot).is_none()
+            let acceptor_state = copy.memory_of(slot, slot);
+            acceptor_state.from <= slot && acceptor_state.promised_in(slot).is_none()
         };
 
         // CASPaxos's facts cover only one register, so the copy may have a higher promise than they show.
@@ -69,7 +73,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
     }
 
     /// Copies a node's disk if there is no copy yet. Otherwise, if a peer knows something that the copy is missing,
-    /// crashes the node and tries to start it from the copy.
+    /// crashes the node and tries to start it from the copy. Does nothing if the node is down or has ever lost its
+    /// disk.
     pub(super) fn try_restore_old_copy(&mut self, position: usize) {
         let id = self.nodes[position].id;
         if self.nodes[position].has_lost_disk || self.nodes[position].is_disk_unusable || !self.world.is_up(id) {
@@ -77,17 +82,20 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
 
         let Some(copy) = self.world.disk_copy(id).cloned() else { return self.take_step(Step::Copy(id)) };
-        let is_detected = self.find_missing_past(id, &copy).is_some();
-        if !is_detected && !self.witnesses(id).any(|(_, evidence)| evidence.is_missing_in(id, &copy)) {
+        let is_caught_by_rule = self.find_missing_past(id, &copy).is_some();
+        let is_provably_outdated =
+            is_caught_by_rule || self.peer_evidence(id).any(|(_, evidence)| evidence.is_missing_in(id, &copy));
+        if !is_provably_outdated {
             return;
         }
 
         self.counts.increment_aim(Aim::OldCopy);
-        if is_detected {
+        if is_caught_by_rule {
             self.take_step(Step::Copy(id));
             // The node stops immediately, and the operator gives it back its own disk.
             self.crash_and_schedule_restart(position);
         } else if self.crash(position) && !self.nodes[position].is_disk_unusable {
+            // The rule has missed an outdated copy, so let the node run from it and leave the rest to the invariants.
             self.take_step(Step::Restore(id));
             self.reset_log(position);
             self.start_node(position);
@@ -110,21 +118,21 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// that peer and what is missing.
     fn find_missing_past(&self, id: NodeId, process: &S::Process) -> Option<(NodeId, MissingPast)> {
         let stored_past = process.past(id);
-        self.witnesses(id).find_map(|(peer, evidence)| {
+        self.peer_evidence(id).find_map(|(peer, evidence)| {
             let known_past = evidence.past.merge(self.world.process(peer).past(id)).merge(self.newest_entry(peer));
             Some((peer, stored_past.lacks(known_past)?))
         })
     }
 
-    /// The newest [entry](Past::entry) that `node` has in its log or has seen in a message from any node.
+    /// The newest Raft log [entry](Past::entry) that `node` has in its log or has seen in a message from any node.
     fn newest_entry(&self, node: NodeId) -> Past {
-        let received = self.nodes[self.position(node)].evidence.values().map(|evidence| evidence.past);
-        let merged = received.fold(self.world.process(node).past(node), Past::merge);
+        let received_pasts = self.nodes[self.position(node)].evidence.values().map(|evidence| evidence.past);
+        let merged = received_pasts.fold(self.world.process(node).past(node), Past::merge);
         merged.known_entry().map_or(Past::NONE, |(term, slot)| Past::entry(term, slot))
     }
 
     /// The running peers that can reach node `id`, each with its evidence about that node.
-    fn witnesses(&self, id: NodeId) -> impl Iterator<Item = (NodeId, Evidence)> {
+    fn peer_evidence(&self, id: NodeId) -> impl Iterator<Item = (NodeId, Evidence)> {
         let can_reach = move |peer| peer != id && self.world.is_up(peer) && !self.world.is_cut(peer, id);
         let peers = self.nodes.iter().filter(move |peer| can_reach(peer.id));
         peers.map(move |peer| (peer.id, peer.evidence.get(&id).copied().unwrap_or_default()))

@@ -1,4 +1,5 @@
-//! Checks that a log doesn't go too long without a decision while no fault is active. See [`System::election_timeout`].
+//! Checks that a replicated log doesn't go too long without a decision while no fault is active. Such a period is an
+//! *outage*. See [`System::election_timeout`].
 
 use std::time::Duration;
 
@@ -13,33 +14,34 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// Reports a violation if the current outage has lasted too long. Call this after each event. `has_decided` says
     /// whether that event led to a new slot being learned.
     pub(super) fn check_outage(&mut self, has_decided: bool) {
-        let Some(timeout) = self.system.election_timeout() else { return };
+        let Some(election_timeout) = self.system.election_timeout() else { return };
         if self.outage.has_recovered {
             return;
         }
 
+        // A decision or an active fault restarts the measurement.
         if has_decided || self.is_fault_active() {
             self.outage = Outage {
                 started_at: self.now,
                 max_timer_factor: 0,
-                has_recovered: has_decided && self.faults_ended.is_some(),
+                has_recovered: has_decided && self.fault_phase_end.is_some(),
             };
-            self.observed.ballots.clear();
+            self.observations.opened_ballots.clear();
             return;
         }
 
         // It takes one timeout for a leader to step down, and another for a candidate to start an election. Each ballot
         // may fail and cost one more.
-        let allowed_timeouts = 2 + u32::try_from(self.observed.ballots.len()).unwrap_or(u32::MAX - 2);
-        let duration = Duration::from_nanos(self.now - self.outage.started_at);
-        if duration < timeout {
+        let allowed_timeouts = 2 + u32::try_from(self.observations.opened_ballots.len()).unwrap_or(u32::MAX - 2);
+        let outage_duration = Duration::from_nanos(self.now - self.outage.started_at);
+        if outage_duration < election_timeout {
             return;
         }
 
         // A successful election ends the backoff, but the time already spent on the longer timers still counts.
         self.outage.max_timer_factor = self.outage.max_timer_factor.max(self.allowed_timer_factor());
-        let limit = timeout * allowed_timeouts * self.outage.max_timer_factor + MAX_REQUEST_INTERVAL;
-        if duration > limit && self.violation.is_none() {
+        let limit = election_timeout * allowed_timeouts * self.outage.max_timer_factor + MAX_REQUEST_INTERVAL;
+        if outage_duration > limit && self.violation.is_none() {
             let since = Duration::from_nanos(self.outage.started_at).as_millis();
             let allowed = limit.as_millis();
             let description = format!(
@@ -56,28 +58,30 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.delayed_until = self.delayed_until.max(Some(at));
     }
 
-    /// The factor by which timers may exceed their configured duration. They are supposed to adapt to silent nodes and
-    /// failed ballots, but not to a stall of the disks, which says nothing about the time that follows.
+    /// The factor by which timers may exceed their configured duration. Adaptive timers are supposed to grow after
+    /// silent nodes and failed ballots, but not after a stall of the disks, which says nothing about the time that
+    /// follows.
     fn allowed_timer_factor(&self) -> u32 {
         let has_other_faults = self.system.aims() != [Aim::DiskStall] || !self.conditions.faults().is_empty();
         let failed_ballots = self.nodes.iter().map(|node| node.pace.failed_ballots()).max().unwrap_or(0);
+        // An adaptive timer may take twice its configured duration, and each failed ballot doubles that again.
         if self.system.measures_delays() && has_other_faults { 2 << failed_ballots } else { 1 }
     }
 
     /// Whether a fault is active now. A fault lasts until everything that it delayed has happened.
     fn is_fault_active(&self) -> bool {
         let conditions = &self.conditions;
-        let is_unreliable =
-            self.faults_ended.is_none() && conditions.loss + conditions.late + conditions.timers_late > 0;
-        let expected_up = self.survivors().difference(self.load.stopped());
+        // Random message loss and delays count as active throughout the fault phase.
+        let has_random_delays_or_loss =
+            self.fault_phase_end.is_none() && conditions.loss + conditions.late + conditions.timers_late > 0;
+        let nodes_expected_up = self.survivors().difference(self.load.stopped());
         let is_affected = |node: &Machine<S::Process>| {
-            let (slow_until, _) = node.slow_steps;
-            let (disk_slow_until, _) = node.slow_disk;
-            let until = node.paused_until.max(slow_until).max(disk_slow_until).max(node.disk_stalled_until);
-            self.now < until || (expected_up.contains(node.id) && !self.world.is_up(node.id))
+            let until =
+                node.paused_until.max(node.slow_steps.until).max(node.slow_disk.until).max(node.disk_stalled_until);
+            self.now < until || (nodes_expected_up.contains(node.id) && !self.world.is_up(node.id))
         };
 
-        is_unreliable
+        has_random_delays_or_loss
             || self.held_messages.is_some()
             || self.nodes.iter().any(is_affected)
             || self.clogged_until.iter().any(|until| self.now < *until)
@@ -86,6 +90,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             || (0..self.nodes.len()).any(|position| self.has_late_timer(position))
     }
 
+    /// Whether a timer that a fault has delayed can still fire on this node.
     fn has_late_timer(&self, position: usize) -> bool {
         self.nodes[position]
             .late_timers

@@ -1,14 +1,22 @@
-//! Injects the faults that start at random times, such as partitions, clogged links, pauses and crashes.
+//! Injects the faults that start at random times, such as partitions, clogged links (which hold their messages back for
+//! a while), pauses and crashes. A node's `position` is its index in the engine's list of nodes.
 
 use chacha20::ChaCha8Rng;
 use paxos_process::{NodeId, NodeSet};
 use rand::{Rng, RngExt, seq::SliceRandom};
 
 use super::{
-    Conditions, Kind, System, agenda::Time, conditions::MILLISECOND, delay::exponential, engine::Engine,
-    machine::SimEvent,
+    Conditions, Kind, System,
+    agenda::Time,
+    conditions::MILLISECOND,
+    delay::exponential,
+    engine::Engine,
+    machine::{SimEvent, SlowPeriod},
 };
 use crate::Choice;
+
+/// The maximum number of times that one fault cuts and restores a flapping link.
+const MAX_FLAPS: usize = 20;
 
 impl<S: System + ?Sized> Engine<'_, S> {
     /// Starts a fault of this kind and schedules the next one.
@@ -28,15 +36,15 @@ impl<S: System + ?Sized> Engine<'_, S> {
             Kind::Swizzled => self.swizzle(end),
             Kind::Flapped => self.flap(end),
             Kind::Paused => {
-                let position = self.random_node();
+                let position = self.random_position();
                 self.nodes[position].paused_until = end;
                 self.agenda.enter(end, SimEvent::Resume(position));
                 self.counts.increment(kind);
             }
             Kind::Slowed => {
                 let step_delay = self.rng.random_range(MILLISECOND / 10..=5 * MILLISECOND);
-                let position = self.random_node();
-                self.nodes[position].slow_steps = (end, step_delay);
+                let position = self.random_position();
+                self.nodes[position].slow_steps = SlowPeriod { until: end, extra_delay: step_delay };
                 self.counts.increment(kind);
             }
             Kind::Crashed | Kind::SyncFailed | Kind::DiskFull | Kind::Looped | Kind::AllCrashed | Kind::Replaced => {
@@ -46,13 +54,14 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
-    pub(super) fn random_node(&mut self) -> usize {
+    /// Returns the position of a random node.
+    pub(super) fn random_position(&mut self) -> usize {
         self.rng.random_range(0..self.nodes.len())
     }
 
     /// Injects one of the faults that crash a node.
     fn inject_crash(&mut self, kind: Kind) {
-        let position = self.random_node();
+        let position = self.random_position();
         let id = self.nodes[position].id;
 
         match kind {
@@ -68,6 +77,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
                 self.nodes[position].remaining_crashes = self.rng.random_range(1..6);
                 self.crash_and_schedule_restart(position);
             }
+            // A disk is replaced only if the cluster can survive that. If the protocol can't recover from a lost disk,
+            // the last arm makes this an ordinary crash.
             Kind::Replaced if !self.may_lose_disk(position) => {}
             Kind::Replaced if self.has_recovery_rule => {
                 self.crash_and_schedule_restart(position);
@@ -88,6 +99,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.cut_links_until(links, end);
     }
 
+    /// Cuts `links` now, and schedules them to be restored at `end`.
     pub(super) fn cut_links_until(&mut self, links: Vec<(NodeId, NodeId)>, end: Time) {
         for (from, to) in &links {
             self.apply_if_possible(Choice::Cut(*from, *to));
@@ -98,6 +110,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// Repeatedly cuts and restores a link until `end`, in one direction or both. The interruptions may be shorter or
     /// longer than a failure detector's timeout.
     fn flap(&mut self, end: Time) {
+        // Pick a random link by taking the first one that isolating a random node would cut.
         let candidates = partition_links(Kind::Isolated, self.world.setting().quorums.members(), &mut self.rng);
         let Some((from, to)) = candidates.first().copied() else { return };
         let mut links = vec![(from, to)];
@@ -108,7 +121,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
 
         let period = self.rng.random_range(MILLISECOND..=400 * MILLISECOND);
         let mut at = self.now;
-        for _ in 0..20 {
+        for _ in 0..MAX_FLAPS {
             if at >= end {
                 break;
             }
@@ -123,11 +136,13 @@ impl<S: System + ?Sized> Engine<'_, S> {
     fn swizzle(&mut self, end: Time) {
         self.counts.increment(Kind::Swizzled);
 
+        // Each bit of the mask selects one node.
         let node_mask = self.rng.next_u64();
         let mut positions: Vec<usize> =
             (0..self.nodes.len()).filter(|position| (node_mask >> position) & 1 == 1).collect();
         positions.shuffle(&mut self.rng);
 
+        // Clog the nodes at regular intervals in the first half of the fault, and unclog them in the second half.
         let interval = (end - self.now) / (2 * self.nodes.len() as Time + 1);
         let mut clog_at = self.now;
         for position in positions {
@@ -142,29 +157,33 @@ impl<S: System + ?Sized> Engine<'_, S> {
 /// replicated logs stop making progress in asymmetric partitions (*OmniPaxos*, EuroSys 2023, §2).
 fn partition_links(kind: Kind, members: NodeSet, rng: &mut ChaCha8Rng) -> Vec<(NodeId, NodeId)> {
     let mut shuffled: Vec<NodeId> = members.iter().collect();
+    // A Fisher-Yates shuffle, so that the shapes below can use fixed positions.
     for last in (1..shuffled.len()).rev() {
         shuffled.swap(last, rng.random_range(0..=last));
     }
 
     let side_mask = rng.next_u64();
-    let can_receive = rng.random_bool(0.5);
-    let count = shuffled.len();
+    let victim_can_receive = rng.random_bool(0.5);
+    let node_count = shuffled.len();
 
-    // The arguments are positions in `shuffled`.
+    // The arguments are positions in `shuffled`. Node 0 is the victim of a fault that affects a single node, and node 1
+    // is the bridge that can reach both sides.
     let is_cut = |from: usize, to: usize| match kind {
         Kind::Isolated => from == 0 || to == 0,
-        Kind::OneWay => (if can_receive { from } else { to }) == 0,
+        Kind::OneWay => (if victim_can_receive { from } else { to }) == 0,
         // The first and last nodes are always on opposite sides, so neither side is empty.
-        Kind::Halves => side_of(side_mask, from, count) != side_of(side_mask, to, count),
-        Kind::Bridge => from != 1 && to != 1 && side_of(side_mask, from, count) != side_of(side_mask, to, count),
+        Kind::Halves => side_of(side_mask, from, node_count) != side_of(side_mask, to, node_count),
+        Kind::Bridge => {
+            from != 1 && to != 1 && side_of(side_mask, from, node_count) != side_of(side_mask, to, node_count)
+        }
         Kind::Chain => from.abs_diff(to) > 1,
         // In a ring of three, all nodes are neighbours, so this ring works in only one direction.
-        Kind::Ring if count <= 3 => (from + 1) % count != to,
-        Kind::Ring => (from + 1) % count != to && (to + 1) % count != from,
+        Kind::Ring if node_count <= 3 => (from + 1) % node_count != to,
+        Kind::Ring => (from + 1) % node_count != to && (to + 1) % node_count != from,
         _ => false,
     };
 
-    let pairs = (0..count).flat_map(|from| (0..count).map(move |to| (from, to)));
+    let pairs = (0..node_count).flat_map(|from| (0..node_count).map(move |to| (from, to)));
     pairs
         .filter(|(from, to)| from != to && is_cut(*from, *to))
         .map(|(from, to)| (shuffled[from], shuffled[to]))
@@ -172,10 +191,10 @@ fn partition_links(kind: Kind, members: NodeSet, rng: &mut ChaCha8Rng) -> Vec<(N
 }
 
 /// Which of a partition's two sides a node is on. `side_mask` has one random bit per node.
-fn side_of(side_mask: u64, position: usize, count: usize) -> bool {
+fn side_of(side_mask: u64, position: usize, node_count: usize) -> bool {
     match position {
         0 => false,
-        last if last + 1 == count => true,
+        last if last + 1 == node_count => true,
         position => (side_mask >> position) & 1 == 1,
     }
 }
@@ -189,7 +208,7 @@ mod tests {
     #[test]
     fn each_partition_cuts_the_expected_number_of_links() {
         let mut rng = ChaCha8Rng::seed_from_u64(3);
-        let mut count_cuts = |kind, nodes| partition_links(kind, NodeSet::first(nodes), &mut rng).len();
+        let mut count_cuts = |kind, node_count| partition_links(kind, NodeSet::first(node_count), &mut rng).len();
 
         for (kind, three_node_cuts, five_node_cuts) in [
             (Kind::Isolated, 4, 8),

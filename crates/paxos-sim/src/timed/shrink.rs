@@ -1,6 +1,7 @@
-//! Shrinks a failing run as a whole, by using fewer kinds of faults and a shorter fault phase.
+//! Shrinks a failing simulation as a whole, by using fewer kinds of faults and a shorter *fault phase*, the first part
+//! of the run, in which faults are injected.
 //!
-//! [`minimise_within`](crate::minimise_within) removes individual choices from a run. That doesn't work if the cluster
+//! [`minimise_within`](crate::minimise_within) removes individual events from a run. That doesn't work if the cluster
 //! failed to recover or a client saw an incorrect result, because these failures depend on the clock and on how the run
 //! ends. However, the seed also selects a list of *fault kinds*, and that list can be shortened. Removing a kind
 //! changes everything after its first occurrence, so the search has to rerun the simulation to see whether it still
@@ -20,13 +21,16 @@ pub fn shrink<S: System>(
     violation: &Violation,
     should_continue: &mut dyn FnMut() -> bool,
 ) -> Conditions {
-    // Returns `None` if the caller wants the search to stop.
-    let mut still_fails = |conditions: &Conditions| {
+    let mut rerun = |conditions: &Conditions| {
         if !should_continue() {
-            return None;
+            return Outcome::Cancelled;
         }
         let run = simulate_under(system, conditions.clone(), seed, &mut ());
-        Some(run.violation.is_some_and(|found| found.is_like(violation)))
+        if run.violation.is_some_and(|found| found.is_like(violation)) {
+            Outcome::Reproduced
+        } else {
+            Outcome::NotReproduced
+        }
     };
 
     loop {
@@ -36,26 +40,26 @@ pub fn shrink<S: System>(
         for kind in conditions.faults() {
             let mut candidate = conditions.clone();
             candidate.disable(kind);
-            match still_fails(&candidate) {
-                Some(true) => conditions = candidate,
-                Some(false) => {}
-                None => return conditions,
+            match rerun(&candidate) {
+                Outcome::Reproduced => conditions = candidate,
+                Outcome::NotReproduced => {}
+                Outcome::Cancelled => return conditions,
             }
         }
 
         let max_duration = nanoseconds(system.limits().faults);
-        // Try half of the duration, then three quarters, then seven eighths.
+        // Try to shorten the fault phase to half of its duration, then three quarters, then seven eighths.
         for eighths in [4, 6, 7] {
             let duration = conditions.lasting.min(max_duration) / 8 * eighths;
             // Whole milliseconds are easier to report.
             let candidate = Conditions { lasting: duration - duration % MILLISECOND, ..conditions.clone() };
-            match still_fails(&candidate) {
-                Some(true) => {
+            match rerun(&candidate) {
+                Outcome::Reproduced => {
                     conditions = candidate;
                     break;
                 }
-                Some(false) => {}
-                None => return conditions,
+                Outcome::NotReproduced => {}
+                Outcome::Cancelled => return conditions,
             }
         }
 
@@ -63,6 +67,15 @@ pub fn shrink<S: System>(
             return conditions;
         }
     }
+}
+
+/// The result of rerunning the simulation under simpler conditions.
+enum Outcome {
+    /// The run ended with the same kind of violation.
+    Reproduced,
+    NotReproduced,
+    /// The caller has stopped the search, so nothing was run.
+    Cancelled,
 }
 
 /// The search stops once the fault phase is shorter than this, in nanoseconds.

@@ -29,9 +29,9 @@ use super::{Counts, DiskFaults, Kind, delay::happens_per_mille};
 /// A function that reopens a log: either [`Image::reopened`] or a deliberately broken version of it.
 pub type Reopen = fn(&Image, Vec<u8>) -> Result<(Image, Recovered), WalError>;
 
-/// The rules that `paxos-wal` and a node's driver follow when they use a disk. Real nodes follow
-/// [`SOUND`](Self::SOUND). If you break a rule, some runs end with [`WrongRecord`](super::Violation::WrongRecord), and
-/// the faults in those runs show what the rule protects against.
+/// The rules that `paxos-wal` and a node follow when they use a disk. Real nodes follow [`SOUND`](Self::SOUND). If you
+/// break a rule, some runs end with [`WrongRecord`](super::Violation::WrongRecord), and the faults in those runs show
+/// what the rule protects against.
 #[derive(Clone, Copy, Debug)]
 pub struct Storage {
     /// Opens a log from the bytes found on disk, and returns the new log and its records.
@@ -58,6 +58,7 @@ impl Storage {
 #[derive(Clone, Debug)]
 pub(super) struct SimulatedLog {
     pub(super) rules: Storage,
+    /// The bytes of the file, including those that aren't synced yet.
     image: Image,
     /// The byte offset at which each record ends.
     record_ends: Vec<usize>,
@@ -74,7 +75,7 @@ pub(super) struct SimulatedLog {
 #[derive(Clone, Debug, Default)]
 struct AtRiskData {
     /// The byte ranges whose sync failed.
-    unwritten: Vec<Range<usize>>,
+    unwritten_ranges: Vec<Range<usize>>,
     /// The log that was replaced, which a crash can bring back.
     old_log: Option<Vec<u8>>,
     /// If the end of the log was only read from a cache, the offset at which that part starts.
@@ -113,10 +114,12 @@ impl SimulatedLog {
         Image::RECORD_HEADER + record.len()
     }
 
+    /// Starts a sync that covers only the records appended so far.
     pub(super) fn start_background_sync(&mut self) {
         self.syncing_count = Some(self.record_ends.len());
     }
 
+    /// Completes the background sync if there is one, and otherwise syncs all records.
     pub(super) fn finish_sync(&mut self) {
         self.synced_count = self.syncing_count.take().unwrap_or(self.record_ends.len());
         self.at_risk.cached_from = None;
@@ -124,7 +127,7 @@ impl SimulatedLog {
 
     /// Records that the current sync has failed, although the node will treat its records as durable.
     pub(super) fn fail_sync_silently(&mut self) {
-        self.at_risk.unwritten.push(self.durable_len()..self.image.bytes().len());
+        self.at_risk.unwritten_ranges.push(self.durable_len()..self.image.bytes().len());
     }
 
     /// The length of the prefix that the node believes to be durable, in bytes.
@@ -167,7 +170,7 @@ impl SimulatedLog {
     }
 
     /// Simulates a crash. Decides which bytes survive on disk, reads them as a restarted node would, and checks the
-    /// result.
+    /// result. Synced data can be damaged only if `may_lose_disk` is true.
     pub(super) fn crash(
         &mut self,
         faults: DiskFaults,
@@ -188,6 +191,7 @@ impl SimulatedLog {
             }
         };
 
+        // Recovery must return all synced records and a prefix of the rest, unchanged.
         if records.len() < self.synced_count || records.len() > self.record_ends.len() {
             let found = records.len();
             let synced = self.synced_count;
@@ -201,16 +205,18 @@ impl SimulatedLog {
         }
 
         let kept = records.len() - self.synced_count;
-        let uncached_count = (kept > 0 && !self.rules.writes_anew).then_some(self.synced_count);
+        // Unless the log is rewritten on startup, the surviving unsynced records may exist only in a cache.
+        let records_on_disk = (kept > 0 && !self.rules.writes_anew).then_some(self.synced_count);
         if kept > 0 {
             counts.increment(Kind::Kept);
         }
         counts.increment(Kind::Recovered);
         self.install(image, &records);
-        self.at_risk.cached_from = uncached_count.map(|count| self.offset_after(count));
+        self.at_risk.cached_from = records_on_disk.map(|count| self.offset_after(count));
         RecoveryOutcome::Recovered { kept, records }
     }
 
+    /// Returns the payload of the record at `index`, as it was written.
     fn record(&self, index: usize) -> &[u8] {
         &self.image.bytes()[self.offset_after(index) + Image::RECORD_HEADER..self.record_ends[index]]
     }
@@ -242,11 +248,13 @@ impl SimulatedLog {
                     counts.increment(Kind::Zeroed);
                 }
                 3 if faults.holes && may_lose_disk => {
+                    // Later bytes reached the disk, but a range before them didn't.
                     let end = rng.random_range(cut_at..=bytes.len());
                     bytes[cut_at..end].fill(0);
                     counts.increment(Kind::Hole);
                 }
                 _ if faults.torn => {
+                    // The write was interrupted at an arbitrary byte.
                     bytes.truncate(cut_at);
                     counts.increment(Kind::Torn);
                 }
@@ -264,7 +272,7 @@ impl SimulatedLog {
     /// Removes data that the node wrongly believes to be durable. If no rule is broken, there is no such data, and this
     /// doesn't consume any random numbers.
     fn lose_at_risk_data(&self, bytes: &mut Vec<u8>, rng: &mut ChaCha8Rng) {
-        let AtRiskData { unwritten, old_log, cached_from } = &self.at_risk;
+        let AtRiskData { unwritten_ranges: unwritten, old_log, cached_from } = &self.at_risk;
         for range in unwritten {
             let end = range.end.min(bytes.len());
             bytes[range.start.min(end)..end].fill(0);
@@ -301,12 +309,13 @@ fn corrupt(bytes: &mut Vec<u8>, durable_len: usize, noted_len: usize, rng: &mut 
         },
         1 if durable_len > Image::HEADER + BLOCK_BYTES => {
             // Overwrite one block of the log with another. The damage must lie entirely within the synced bytes.
-            let to = rng.random_range(Image::HEADER..durable_len - BLOCK_BYTES);
-            let from = rng.random_range(0..durable_len - BLOCK_BYTES);
-            bytes.copy_within(from..from + BLOCK_BYTES, to);
+            let target_offset = rng.random_range(Image::HEADER..durable_len - BLOCK_BYTES);
+            let source_offset = rng.random_range(0..durable_len - BLOCK_BYTES);
+            bytes.copy_within(source_offset..source_offset + BLOCK_BYTES, target_offset);
             counts.increment(Kind::Misdirected);
         }
         _ => {
+            // Flip a single bit.
             let offset = rng.random_range(0..durable_len);
             bytes[offset] ^= 1 << (rng.next_u32() % 8);
             counts.increment(Kind::Flipped);
@@ -356,7 +365,8 @@ mod tests {
         let mut kept_histogram = [0; 4];
 
         for _ in 0..2_000 {
-            let outcome = log_with(5, 3).crash(ALL_FAULTS, false, &mut rng, &mut counts);
+            let may_lose_disk = false;
+            let outcome = log_with(5, 3).crash(ALL_FAULTS, may_lose_disk, &mut rng, &mut counts);
             let RecoveryOutcome::Recovered { kept, records } = outcome else { panic!("{outcome:?}") };
             assert_eq!(records.len(), 5 + kept);
             kept_histogram[kept] += 1;
@@ -382,7 +392,8 @@ mod tests {
             log.finish_sync();
             log.append(&[3; 9]);
 
-            let outcome = log.crash(ALL_FAULTS, true, &mut rng, &mut counts);
+            let may_lose_disk = true;
+            let outcome = log.crash(ALL_FAULTS, may_lose_disk, &mut rng, &mut counts);
             assert!(!matches!(outcome, RecoveryOutcome::Incorrect(_)), "{outcome:?}");
             rejections += usize::from(matches!(outcome, RecoveryOutcome::Rejected));
         }
@@ -399,6 +410,7 @@ mod tests {
         let mut rng = ChaCha8Rng::seed_from_u64(4);
         let mut counts = Counts::new();
 
+        // Try 200 logs. After each append, randomly fail a sync, sync, replace the log or crash.
         (0..200).any(|_| {
             let mut log = SimulatedLog { rules, ..log_with(3, 2) };
             (0..12).any(|step| {
@@ -425,6 +437,7 @@ mod tests {
     #[test]
     fn each_broken_storage_rule_is_detected() {
         let sound = Storage::SOUND;
+        // A faulty recovery that silently drops everything from the first corrupt byte on.
         let truncate_at_corruption = |image: &Image, bytes: Vec<u8>| match image.reopened(bytes.clone()) {
             Err(WalError::Corrupt { offset, .. }) => Image::new().reopened(bytes[..offset as usize].to_vec()),
             other => other,

@@ -1,8 +1,10 @@
-//! Simulates a node's disk syncs. The disk gets its jobs from the same [`Writer`](paxos_host::writer::Writer) as on a
-//! real node.
+//! Simulates a node's disk syncs. The same [`Writer`](paxos_host::writer::Writer) as on a real node decides when to
+//! append and sync records, and when the votes that depend on them may be sent. This file also makes a leader with a
+//! slow disk transfer its leadership.
 //!
-//! The records and the waiting votes are kept in the world. A long log is replaced in a single step, so the writer is
-//! never told that the log is long.
+//! The records and the waiting votes are kept in the simulated [`World`](crate::World). A long log is replaced with a
+//! checkpoint in a single step, so the writer is never told that the log is long. A node's `position` is its index in
+//! the engine's list of nodes.
 
 use std::time::Duration;
 
@@ -30,15 +32,15 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.nodes[position].writer.end_batch(activity);
 
         let now = self.elapsed();
-        let mut end = self.departure_time;
+        let mut batch_end = self.departure_time;
         while let Some(action) = self.nodes[position].writer.next_action(now) {
             let node = &mut self.nodes[position];
             match action {
                 Action::Append => {
-                    let decides_alone = self.world.process(node.id).is_quorum(NodeSet::only(node.id));
-                    node.writer.on_appended(now, LogStatus { decides_alone, ..LogStatus::default() });
+                    let is_quorum_alone = self.world.process(node.id).is_quorum(NodeSet::only(node.id));
+                    node.writer.on_appended(now, LogStatus { decides_alone: is_quorum_alone, ..LogStatus::default() });
                 }
-                Action::RunJob(Job::Sync, max_wait) => end = self.start_sync(position, max_wait.map(nanoseconds)),
+                Action::RunJob(Job::Sync, max_wait) => batch_end = self.start_sync(position, max_wait.map(nanoseconds)),
                 _ => unreachable!("{action:?}: votes leave only after a sync, and the log is never long"),
             }
         }
@@ -46,7 +48,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let node = &mut self.nodes[position];
         node.work.busy += self.departure_time - start;
         self.cores.occupy_until(self.departure_time);
-        self.agenda.enter(end, SimEvent::BatchProcessed(position, node.incarnation));
+        self.agenda.enter(batch_end, SimEvent::BatchProcessed(position, node.incarnation));
         self.departure_time = self.now;
     }
 
@@ -68,18 +70,18 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let (min_time, max_time) = self.conditions.costs.sync;
         let base_time = if min_time < max_time { self.rng.random_range(min_time..=max_time) } else { min_time };
         let write_time = node.writer.unsynced_bytes() * self.hardware.written / 1_000;
-        let (slow_until, slow_sync_delay) = node.slow_disk;
-        let extra_delay = if self.now < slow_until { slow_sync_delay } else { 0 };
-        let stall = node.disk_stalled_until.saturating_sub(start);
-        let (node_slowdown, disk_slowdown) = node.slowdown;
-        let duration = node_slowdown * disk_slowdown * (base_time + write_time) + extra_delay + stall;
+        let extra_delay = if self.now < node.slow_disk.until { node.slow_disk.extra_delay } else { 0 };
+        let stall_time = node.disk_stalled_until.saturating_sub(start);
+        let duration = node.slowdown.node * node.slowdown.disk * (base_time + write_time) + extra_delay + stall_time;
         node.work.syncing += duration;
         node.work.syncs += 1;
 
-        let cpu_busy_until = start + duration.min(node_slowdown * self.hardware.flush);
-        let max_wait = max_wait.filter(|max_wait| *max_wait < duration);
-        node.sync = Some(RunningSync { duration, is_blocking: max_wait.is_none(), is_finished: false });
-        if max_wait.is_some() {
+        let cpu_busy_until = start + duration.min(node.slowdown.node * self.hardware.flush);
+        // The node blocks for the whole sync, unless that would exceed `max_wait`.
+        let exceeded_max_wait = max_wait.filter(|limit| *limit < duration);
+        node.running_sync =
+            Some(RunningSync { duration, is_blocking: exceeded_max_wait.is_none(), is_finished: false });
+        if exceeded_max_wait.is_some() {
             let id = node.id;
             if let Some(log) = &mut node.log {
                 log.start_background_sync();
@@ -87,18 +89,18 @@ impl<S: System + ?Sized> Engine<'_, S> {
             self.agenda.enter(start + duration, SimEvent::SyncFinished(position, node.incarnation));
             self.take_step(Step::BeginSync(id));
         }
-        if extra_delay + stall > 0 {
+        if extra_delay + stall_time > 0 {
             self.extend_fault_until(start + duration);
         }
 
         self.departure_time = cpu_busy_until;
-        cpu_busy_until.max(start + max_wait.unwrap_or(duration))
+        cpu_busy_until.max(start + exceeded_max_wait.unwrap_or(duration))
     }
 
     /// Called when the disk finishes a background sync.
     pub(super) fn on_background_sync_finished(&mut self, position: usize) {
         let node = &mut self.nodes[position];
-        if let Some(sync) = &mut node.sync {
+        if let Some(sync) = &mut node.running_sync {
             sync.is_finished = true;
         }
         if !node.is_busy {
@@ -110,14 +112,14 @@ impl<S: System + ?Sized> Engine<'_, S> {
     pub(super) fn collect_finished_sync(&mut self, position: usize) {
         let now = self.elapsed();
         let node = &mut self.nodes[position];
-        let Some(sync) = node.sync.take_if(|sync| sync.is_blocking || sync.is_finished) else { return };
+        let Some(sync) = node.running_sync.take_if(|sync| sync.is_blocking || sync.is_finished) else { return };
         let duration = Duration::from_nanos(sync.duration);
         node.pace.synced(duration);
         node.writer.on_job_finished(now, JobOutcome::Synced(duration));
 
         let released_votes = if let Some(Action::SendVotes(count)) = node.writer.next_action(now) { count } else { 0 };
-        // With `Loopback::AtOnce`, one choice consists of several steps, and the writer doesn't see the order of their
-        // votes and records.
+        // Check that the writer and the world agree. This is impossible with `Loopback::AtOnce`, where one choice
+        // consists of several steps and the writer doesn't see the order of their votes and records.
         let is_comparable = self.world.setting().loopback == Loopback::InFlight;
         assert!(
             !is_comparable || released_votes == self.world.messages_covered_by_sync(node.id),
@@ -139,6 +141,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let id = self.nodes[position].id;
         if let Some(kind) = self.nodes[position].next_sync_fault.take() {
             self.counts.increment(kind);
+            // A node exits after a disk error, unless that storage rule is deliberately broken.
             match &mut self.nodes[position].log {
                 Some(log) if !log.rules.ends_with_its_disk => log.fail_sync_silently(),
                 _ => return self.crash_and_schedule_restart(position),
@@ -148,7 +151,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.apply_if_possible(Choice::Sync(id));
 
         if self.nodes[position].log.as_ref().is_some_and(|log| log.needs_checkpoint()) && !self.world.has_unsynced(id) {
-            // A run without targeted faults must consist of choices only, and this step isn't a choice.
+            // A run without targeted faults must be reproducible from its list of `Choice`s, and this step isn't one.
             if !self.system.aims().is_empty() && self.world.is_up(id) {
                 self.take_step(Step::Checkpoint(id));
             }
@@ -165,7 +168,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     pub(super) fn transfer_leadership_if_disk_is_slow(&mut self, position: usize) {
         let now = self.elapsed();
         let id = self.nodes[position].id;
-        if !self.nodes[position].writer.advice(now).transfer_leadership || self.observed.last_proposer != Some(id) {
+        if !self.nodes[position].writer.advice(now).transfer_leadership || self.observations.last_proposer != Some(id) {
             return;
         }
 
@@ -180,9 +183,9 @@ impl<S: System + ?Sized> Engine<'_, S> {
         };
         let followers: Vec<_> = (0..self.nodes.len()).filter_map(eligible_follower).collect();
 
-        let successor =
+        let best_follower =
             choose_successor(TransferReason::SlowDisk(&|nodes| self.world.process(id).is_quorum(nodes)), &followers);
-        if let Some(successor) = successor
+        if let Some(successor) = best_follower
             && let Some(request) = self.load.hand_over(successor.node)
         {
             self.nodes[position].inbox.push_back(InboxEvent::Request(request, 0));
@@ -216,9 +219,13 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
-    /// The time at which an idle node should start its next sync.
+    /// The time at which an idle node should start its next sync, or `None` if it is busy, already syncing or has
+    /// nothing to sync.
     fn idle_sync_time(&self, position: usize) -> Option<Time> {
         let node = &self.nodes[position];
-        node.writer.next_wakeup(self.elapsed()).filter(|_| !node.is_busy && node.sync.is_none()).map(nanoseconds)
+        node.writer
+            .next_wakeup(self.elapsed())
+            .filter(|_| !node.is_busy && node.running_sync.is_none())
+            .map(nanoseconds)
     }
 }

@@ -1,4 +1,6 @@
-//! Injects the targeted faults that [`Aim`] describes.
+//! Injects targeted faults, which use the state of the run (such as which node leads) to create rare situations.
+//! [`Aim`] describes each kind. Their durations are random multiples of [`time_scale`](Engine::time_scale), and a
+//! node's `position` is its index in the engine's list of nodes.
 
 use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
@@ -10,7 +12,7 @@ use super::{
     conditions::MILLISECOND,
     delay::exponential,
     engine::Engine,
-    machine::{Absence, HeldMessages, SimEvent},
+    machine::{Absence, HeldMessages, SimEvent, SlowPeriod},
 };
 use crate::Choice;
 
@@ -26,25 +28,27 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// the leader.
     pub(super) fn inject_targeted_fault(&mut self, aim: Aim) {
         let scale = self.time_scale();
+        // The time at which this fault ends. The next one is scheduled after that.
         let mut end = self.now;
 
-        match (aim, self.observed.last_proposer) {
+        match (aim, self.observations.last_proposer) {
             (Aim::Away, Some(leader)) => return self.start_absence(leader),
             (Aim::Stall, Some(leader)) => {
                 end += self.rng.random_range(scale / 4..=scale);
                 self.pause(leader, end);
                 if self.rng.random_bool(0.7) {
-                    let side = self.pick_few(self.voters().without(leader)).with(leader);
+                    let leader_side = self.pick_few(self.voters().without(leader)).with(leader);
                     // The partition outlasts the pause, so that the leader doesn't find out immediately what it has
                     // missed.
-                    self.separate(side, self.all_nodes().difference(side), end + scale / 8);
+                    self.partition_between(leader_side, self.all_nodes().difference(leader_side), end + scale / 8);
                 }
                 self.counts.increment_aim(aim);
             }
             (Aim::PowerCut, leader) => {
                 end += self.rng.random_range(scale / 8..=scale);
-                let position = leader.map(|leader| self.position(leader)).unwrap_or_else(|| self.random_node());
-                self.nodes[position].slow_disk = (end, self.rng.random_range(scale / 64..=scale / 4));
+                let position = leader.map(|leader| self.position(leader)).unwrap_or_else(|| self.random_position());
+                let extra_delay = self.rng.random_range(scale / 64..=scale / 4);
+                self.nodes[position].slow_disk = SlowPeriod { until: end, extra_delay };
                 self.agenda.enter(end, SimEvent::PowerCut(position));
             }
             (Aim::HeldAnswers, Some(leader)) => {
@@ -59,9 +63,14 @@ impl<S: System + ?Sized> Engine<'_, S> {
             (Aim::DiskStall, leader) => {
                 // A node only keeps working for the first two seconds of a sync, so some stalls have to last longer.
                 end += self.rng.random_range(scale / 8..=3 * scale);
-                let leader: NodeSet = leader.into_iter().collect();
-                let spared_options =
-                    [NodeSet::EMPTY, leader, self.all_nodes().difference(leader), self.pick_few(self.all_nodes())];
+                let leader_set: NodeSet = leader.into_iter().collect();
+                // Spare no node, the leader, the followers, or a few random nodes.
+                let spared_options = [
+                    NodeSet::EMPTY,
+                    leader_set,
+                    self.all_nodes().difference(leader_set),
+                    self.pick_few(self.all_nodes()),
+                ];
                 let index = self.rng.random_range(0..spared_options.len());
                 for id in self.all_nodes().difference(spared_options[index]) {
                     let position = self.position(id);
@@ -75,8 +84,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
             }
             (Aim::Freeze, _) => {
                 end += self.rng.random_range(scale / 16..=scale / 2);
-                let spared = self.pick_few(self.all_nodes());
-                for id in self.all_nodes().difference(spared) {
+                let spared_nodes = self.pick_few(self.all_nodes());
+                for id in self.all_nodes().difference(spared_nodes) {
                     let until = end + exponential(&mut self.rng, MILLISECOND);
                     self.pause(id, until);
                 }
@@ -97,7 +106,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// Cuts a node's power if it is currently handling events during a sync. Half of the time, the other nodes share
     /// its power supply and crash too.
     pub(super) fn cut_power(&mut self, position: usize) {
-        if self.nodes[position].sync.is_some_and(|sync| !sync.is_blocking && !sync.is_finished) {
+        if self.nodes[position].running_sync.is_some_and(|sync| !sync.is_blocking && !sync.is_finished) {
             let hits_all = self.rng.random_bool(0.5);
             for node in 0..self.nodes.len() {
                 if hits_all || node == position {
@@ -108,7 +117,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
-    /// Starts [`Aim::Away`] by crashing or isolating a voter, which is usually a follower.
+    /// Starts an absence ([`Aim::Away`]) by crashing or isolating a voter, which is usually a follower.
     fn start_absence(&mut self, leader: NodeId) {
         let voters = self.voters();
         let id = self.pick_few(voters.without(leader)).iter().next().unwrap_or(leader);
@@ -118,9 +127,10 @@ impl<S: System + ?Sized> Engine<'_, S> {
         if self.rng.random_bool(0.8) {
             self.crash(position);
         } else {
-            self.separate(NodeSet::only(id), self.all_nodes().without(id), until);
+            self.partition_between(NodeSet::only(id), self.all_nodes().without(id), until);
         }
 
+        // The node should miss two or three membership changes.
         let return_after_changes = self.world.history().voters.switch_count() + self.rng.random_range(2..=3);
         self.try_end_absence(Absence { position, voters, return_after_changes, until });
     }
@@ -141,18 +151,21 @@ impl<S: System + ?Sized> Engine<'_, S> {
 
         let id = self.nodes[absence.position].id;
         let end = self.now + self.rng.random_range(self.time_scale() / 2..=self.time_scale());
-        let leader: NodeSet = self.observed.last_proposer.into_iter().collect();
-        let near_side =
-            self.pick_few(absence.voters.intersection(self.voters()).without(id).difference(leader)).with(id);
-        let far_side = if self.rng.random_bool(0.8) { leader } else { self.all_nodes() }.difference(near_side);
+        let leader_set: NodeSet = self.observations.last_proposer.into_iter().collect();
+        let known_followers = absence.voters.intersection(self.voters()).without(id).difference(leader_set);
+        let near_side = self.pick_few(known_followers).with(id);
+        // The partition usually cuts the node's side off from the leader only, and otherwise from all other nodes.
+        let unreachable_nodes = if self.rng.random_bool(0.8) { leader_set } else { self.all_nodes() };
+        let far_side = unreachable_nodes.difference(near_side);
 
         for other in self.all_nodes().difference(far_side) {
             self.apply_if_possible(Choice::Heal(id, other));
             self.apply_if_possible(Choice::Heal(other, id));
         }
-        self.separate(near_side, far_side, end);
+        self.partition_between(near_side, far_side, end);
 
         self.restart(absence.position);
+        // Usually watch for the node to open a ballot, so that `check_returned_node` can isolate the leader.
         self.returned_node = self.rng.random_bool(0.8).then_some((id, end));
         self.counts.increment_aim(Aim::Away);
         self.schedule_targeted_fault(Aim::Away, end);
@@ -161,37 +174,40 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// Isolates the leader if the node that returned from its absence has just opened a ballot. Call this after each
     /// event.
     pub(super) fn check_returned_node(&mut self) {
-        let candidate = self.observed.candidate.take();
+        let candidate = self.observations.candidate.take();
         if let Some((id, end)) = self.returned_node.take_if(|(id, _)| Some(*id) == candidate)
-            && let Some(leader) = self.observed.last_proposer
+            && let Some(leader) = self.observations.last_proposer
             && leader != id
             && self.now < end
-            && self.faults_ended.is_none()
+            && self.fault_phase_end.is_none()
         {
-            self.separate(NodeSet::only(leader), self.all_nodes().without(leader), end);
+            self.partition_between(NodeSet::only(leader), self.all_nodes().without(leader), end);
         }
     }
 
-    /// Schedules the release of the held messages once their recipient has been replaced as leader. A short delay gives
-    /// clients time to send requests to the old leader. Call this after each event, passing the node that has just
-    /// learned a new slot, if any.
-    pub(super) fn check_leader_replaced(&mut self, decider: Option<NodeId>) {
-        if let Some((held, decider)) = self.held_messages.as_mut().zip(decider)
-            && held.leader != decider
-            && !std::mem::replace(&mut held.is_leader_replaced, true)
+    /// Schedules the release of the messages that [`Aim::HeldAnswers`] is holding back, once their recipient has been
+    /// replaced as leader. A short delay gives clients time to send requests to the old leader. Call this after each
+    /// event, passing the node that has just learned a new slot, if any.
+    pub(super) fn check_leader_replaced(&mut self, first_learner: Option<NodeId>) {
+        if let Some((held, first_learner)) = self.held_messages.as_mut().zip(first_learner)
+            && held.leader != first_learner
+            && !held.is_leader_replaced
         {
+            held.is_leader_replaced = true;
             let release_at = self.now + self.rng.random_range(0..=self.time_scale() / 16);
             self.agenda.enter(release_at, SimEvent::ReleaseHeldMessages);
             self.counts.increment_aim(Aim::HeldAnswers);
         }
     }
 
+    /// Delivers the messages that were held back from the leader, and stops holding new ones.
     pub(super) fn release_held_messages(&mut self) {
         for (packet, bytes) in self.held_messages.take().into_iter().flat_map(|held| held.packets) {
             self.deliver_late(self.now, packet, bytes);
         }
     }
 
+    /// Keeps a node from handling any events until the given time.
     fn pause(&mut self, id: NodeId, until: Time) {
         let position = self.position(id);
         self.nodes[position].paused_until = until;
@@ -199,7 +215,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     }
 
     /// Cuts the links between two sets of nodes in both directions, and restores them at `until`.
-    fn separate(&mut self, side: NodeSet, other_side: NodeSet, until: Time) {
+    fn partition_between(&mut self, side: NodeSet, other_side: NodeSet, until: Time) {
         let links = side.iter().flat_map(|from| other_side.iter().flat_map(move |to| [(from, to), (to, from)]));
         self.cut_links_until(links.collect(), until);
     }

@@ -1,4 +1,5 @@
-//! Determines which choices commute, meaning that they lead to the same world in either order.
+//! Determines which choices (possible next events) commute, meaning that they lead to the same state of the simulated
+//! cluster in either order. The model checker uses this to avoid exploring both orders.
 //!
 //! A choice modifies one node, the messages in flight and the history. The messages in flight are unordered, and the
 //! history consists of sets. As the history grows, it also checks that promises never decrease and that every promise

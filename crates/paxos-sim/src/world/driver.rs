@@ -1,6 +1,9 @@
-//! The driver for simulated nodes, which runs a process's steps and applies their effects to the simulated disks and
-//! network. It is all in this one file so that you can compare it with `paxos-node`, which does the same job with real
-//! disks and a real network.
+//! The driver for simulated nodes. A *process* is a protocol's state machine, and its *driver* runs its steps and
+//! performs their effects, here on simulated disks and a simulated network. It is all in this one file so that you can
+//! compare it with `paxos-node`, which does the same job with real disks and a real network.
+//!
+//! This driver also feeds the invariants. It translates each message and output into a [`Fact`], such as a promise or a
+//! vote, and adds that fact to the run's history. A node's `position` is its index in the world's list of nodes.
 
 use std::{collections::VecDeque, hash::Hash, sync::Arc};
 
@@ -63,29 +66,32 @@ impl<P: Observed + Clone + Hash> World<P> {
         driver.run(None);
     }
 
-    /// Crashes a node. Its first `kept` unsynced records reach the disk.
-    pub(super) fn crash(&mut self, position: usize, kept: usize, watch: &mut dyn Watch<P>) {
+    /// Crashes a node. Its first `kept_records` unsynced records reach the disk.
+    pub(super) fn crash(&mut self, position: usize, kept_records: usize, watch: &mut dyn Watch<P>) {
         self.spent.crashes = self.spent.crashes.saturating_add(1);
         let Node { id, unsynced, .. } = &*self.nodes[position];
-        watch.see(Happening::Crashed(*id, unsynced.len() - kept));
-        self.node_mut(position).crash_keeping(kept);
+        watch.see(Happening::Crashed(*id, unsynced.len() - kept_records));
+        self.node_mut(position).crash_keeping(kept_records);
     }
 
+    /// Restarts a crashed node, after checking that its disk still holds its promises and votes.
     pub(super) fn restart(&mut self, position: usize, watch: &mut dyn Watch<P>) {
         let id = self.nodes[position].id;
-        let memory = self.nodes[position].disk.memory();
-        watch.see(Happening::Restarted(id, &memory));
+        let acceptor_state = self.nodes[position].disk.memory();
+        watch.see(Happening::Restarted(id, &acceptor_state));
 
-        // If slots have owners, they are chosen in any order, so the disk has to be queried for each slot.
+        // In Egalitarian Paxos (`HAS_OWNERS`), slots are chosen in any order, so the disk has to be queried for each
+        // slot.
         let node = P::HAS_OWNERS.then(|| Arc::clone(&self.nodes[position]));
         let is_known_chosen = |slot| node.as_ref().is_some_and(|node| slot < node.disk.memory_of(slot, slot).from);
-        self.history_mut().check_restart(id, &memory, &is_known_chosen);
+        self.history_mut().check_restart(id, &acceptor_state, &is_known_chosen);
         drop(node); // otherwise `node_mut` would have to copy the node
 
         self.node_mut(position).is_up = true;
         self.step(position, Event::Start, watch);
     }
 
+    /// Replaces a crashed node's disk with an empty one, from which the node starts its protocol's recovery procedure.
     pub(super) fn lose_disk(&mut self, position: usize, watch: &mut dyn Watch<P>) {
         let id = self.nodes[position].id;
         self.spent.losses = self.spent.losses.saturating_add(1);
@@ -130,7 +136,7 @@ impl<P: Observed + Clone + Hash> World<P> {
     #[cfg(feature = "random")]
     pub(crate) fn messages_covered_by_sync(&self, id: NodeId) -> usize {
         let node = &self.nodes[self.expect_position(id)];
-        node.sync_in_progress.map_or(node.held_messages.len(), |(_, message_count)| message_count)
+        node.sync_in_progress.map_or(node.held_messages.len(), |coverage| coverage.message_count)
     }
 
     /// Returns the process that replaying a node's disk would produce.
@@ -145,9 +151,9 @@ impl<P: Observed + Clone + Hash> World<P> {
 
     /// Extends the range of slots that the next invariant check covers to include those of `fact`.
     fn mark_unchecked(&mut self, fact: &Fact<P::Decree>) {
-        if let Some((from, to)) = slot_range(fact) {
-            let (first, last) = self.unchecked_slots.unwrap_or((from, to));
-            self.unchecked_slots = Some((first.min(from), last.max(to)));
+        if let Some((fact_first, fact_last)) = slot_range(fact) {
+            let (first, last) = self.unchecked_slots.unwrap_or((fact_first, fact_last));
+            self.unchecked_slots = Some((first.min(fact_first), last.max(fact_last)));
         }
     }
 }
@@ -193,6 +199,7 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
     /// Performs the effects of a step: it sends messages, delivers outputs, writes records and updates timers. Messages
     /// in `sends` go out immediately, while those in `sends_after_sync` are held until all records are durable.
     fn perform_effects(&mut self, out: &mut EffectsOf<P>) {
+        // `said` and `told` return the fact that a message or an output establishes, if any.
         let process = &self.world.nodes[self.position].process;
         let with_fact =
             |outgoing: Outgoing<P::Message>| HeldMessage { fact: process.said(&outgoing.message), outgoing };
@@ -264,7 +271,8 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
         }
     }
 
-    /// Reports a fact about this node to the observer and adds it to the history.
+    /// Reports a fact about this node to the observer and adds it to the history. Reads and deliveries are checked
+    /// immediately.
     fn establish_fact(&mut self, fact: Fact<P::Decree>) {
         if let Fact::All(facts) = fact {
             return self.establish_facts(facts);
@@ -272,11 +280,13 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
 
         self.watch.see(Happening::Fact(self.id, &fact));
         match &fact {
+            // Opening a ballot affects no invariant.
             Fact::Opened { .. } => return,
             Fact::Answered { read } => {
-                let delivered = self.world.nodes[self.position].delivered;
-                return self.world.history_mut().check_read_response(self.id, *read, delivered);
+                let delivered_prefix = self.world.nodes[self.position].delivered;
+                return self.world.history_mut().check_read_response(self.id, *read, delivered_prefix);
             }
+            // A log must be delivered in order, unless its slots have owners and are therefore unordered.
             Fact::Learned { .. } | Fact::Installed { .. }
                 if !P::HAS_OWNERS && !self.node_mut().delivered.try_advance(&fact) =>
             {
@@ -292,8 +302,8 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
 
         let node = Arc::clone(&self.world.nodes[self.position]);
         // A disk can hold many slots, so read only the few that the fact affects.
-        let (first, last) = if let Fact::Promised { from, .. } = &fact {
-            (*from, *from)
+        let (first, last) = if let Fact::Promised { from: first_slot, .. } = &fact {
+            (*first_slot, *first_slot)
         } else {
             slot_range(&fact).unwrap_or((Slot(0), Slot(0)))
         };
@@ -344,7 +354,7 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
 fn membership_changes<P: Observed>(process: &P, fact: &Fact<P::Decree>) -> Vec<(Slot, P::Decree, Change)> {
     let (first_slot, values) = match fact {
         Fact::Voted { slot, vote } => (*slot, std::slice::from_ref(&vote.value)),
-        Fact::VotedAll { from, values, .. } => (*from, values.as_slice()),
+        Fact::VotedAll { from: first_slot, values, .. } => (*first_slot, values.as_slice()),
         _ => return Vec::new(),
     };
 
@@ -362,8 +372,8 @@ const fn slot_range<V>(fact: &Fact<V>) -> Option<(Slot, Slot)> {
         | Fact::Learned { slot, .. }
         | Fact::Depends { slot, .. }
         | Fact::Executed { slot, .. } => Some((*slot, *slot)),
-        Fact::VotedAll { from, values, .. } if !values.is_empty() => {
-            Some((*from, Slot(from.0 + values.len() as u64 - 1)))
+        Fact::VotedAll { from: first_slot, values, .. } if !values.is_empty() => {
+            Some((*first_slot, Slot(first_slot.0 + values.len() as u64 - 1)))
         }
         _ => None,
     }
@@ -378,7 +388,8 @@ mod tests {
 
     use crate::{Choice, Setting, World, invariants::DeliveredPrefix};
 
-    /// After a restart, the node's next delivery must therefore be the first slot or a snapshot.
+    /// A crash makes a node forget what it has delivered, so after a restart its next delivery must be the first slot
+    /// or a snapshot.
     #[test]
     fn a_crash_resets_the_delivered_prefix() {
         let quorums = Quorums::majority(NodeSet::first(1)).unwrap();

@@ -19,7 +19,7 @@ impl<P: Observed + Clone + Hash> World<P> {
     /// Returns the cut links as `(sender, receiver)` pairs.
     #[must_use]
     pub fn cut_links(&self) -> Vec<(NodeId, NodeId)> {
-        self.nodes.iter().flat_map(|node| node.cut_from.iter().map(move |from| (from, node.id))).collect()
+        self.nodes.iter().flat_map(|node| node.unreachable_from.iter().map(move |from| (from, node.id))).collect()
     }
 
     /// Cuts and heals links so that each link works exactly if `is_connected(from, to)` returns true.
@@ -27,17 +27,18 @@ impl<P: Observed + Clone + Hash> World<P> {
         let members = self.setting.quorums.members();
         for (from, to) in members.iter().flat_map(|from| members.iter().map(move |to| (from, to))) {
             let choice = if is_connected(from, to) { Choice::Heal(from, to) } else { Choice::Cut(from, to) };
+            // A link that is already in the desired state rejects the choice, and so does a node's link to itself.
             _ = self.try_apply(&choice, &mut ());
         }
     }
 
     pub(crate) fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
-        self.nodes.iter().any(|node| node.id == to && node.cut_from.contains(from))
+        self.nodes.iter().any(|node| node.id == to && node.unreachable_from.contains(from))
     }
 
     /// Whether `packet` can be delivered now, which requires a running receiver and a working link.
     pub(crate) fn can_deliver(&self, packet: &Packet<P::Message>) -> bool {
-        self.nodes.iter().any(|node| node.id == packet.to && node.is_up && !node.cut_from.contains(packet.from))
+        self.nodes.iter().any(|node| node.id == packet.to && node.is_up && !node.unreachable_from.contains(packet.from))
     }
 
     /// Returns the reason why `choice` can't cut or heal the link between `from` and `to`, if there is one.
@@ -55,20 +56,23 @@ impl<P: Observed + Clone + Hash> World<P> {
         }
     }
 
+    /// Cuts the link from `from` to `to`. The cut is stored at the receiver.
     pub(super) fn cut_link(&mut self, from: NodeId, to: NodeId, watch: &mut dyn Watch<P>) {
         self.spent.cuts = self.spent.cuts.saturating_add(1);
-        self.node_mut(self.expect_position(to)).cut_from.insert(from);
+        self.node_mut(self.expect_position(to)).unreachable_from.insert(from);
         watch.see(Happening::Cut(from, to));
     }
 
     pub(super) fn heal_link(&mut self, from: NodeId, to: NodeId, watch: &mut dyn Watch<P>) {
         let node = self.node_mut(self.expect_position(to));
-        node.cut_from = node.cut_from.without(from);
+        node.unreachable_from = node.unreachable_from.without(from);
         watch.see(Happening::Healed(from, to));
     }
 
-    /// Appends a choice for each link that may be cut or healed next.
+    /// Appends a choice for each link that may be cut or healed next within `bounds`.
     pub(super) fn append_link_choices(&self, bounds: &BoundsOf<P>, choices: &mut Vec<ChoiceOf<P>>) {
+        // Healing is offered only once this run has cut a link, so links that were cut before a search started stay cut
+        // until then.
         if self.spent.cuts > 0 {
             choices.extend(self.cut_links().into_iter().map(|(from, to)| Choice::Heal(from, to)));
         }

@@ -1,5 +1,5 @@
-//! Applies [`Step`]s to a world, including those that aren't choices: queued requests, disk copies, checkpoints and
-//! syncs that run in the background.
+//! Applies [`Step`]s to a simulated cluster. Besides the [`Choice`]s that the model checker explores, steps include
+//! queued requests, disk backups, checkpoints and syncs that run in the background.
 
 use std::{hash::Hash, sync::Arc};
 
@@ -7,15 +7,17 @@ use paxos_messages::Observed;
 use paxos_process::NodeId;
 
 use super::World;
-use crate::{Choice, Happening, Step, StepOf, Watch};
+use crate::{Choice, Happening, Step, StepOf, Watch, node::SyncCoverage};
 
 impl<P: Observed + Clone + Hash> World<P> {
     /// Returns the reason why `step` is impossible in the current state, or `None` if it is possible.
     #[must_use]
     pub fn obstacle_of_step(&self, step: &StepOf<P>) -> Option<String> {
+        // Most steps have the same precondition as some choice: `Crash` needs a running node, `Restart` a crashed one,
+        // and `Sync` a node with unsynced records.
         match step {
             Step::Choose(choice) => self.obstacle(choice),
-            Step::Hold(id, _) => self.obstacle(&Choice::Crash(*id)), // both need a running node
+            Step::Hold(id, _) => self.obstacle(&Choice::Crash(*id)),
             Step::Copy(id) => self.position(*id).is_none().then(|| format!("there is no node {id}")),
             Step::Restore(id) => self.obstacle(&Choice::Restart(*id)).or_else(|| {
                 let has_no_copy = self.nodes[self.expect_position(*id)].disk_copy.is_none();
@@ -61,9 +63,11 @@ impl<P: Observed + Clone + Hash> World<P> {
             }
             Step::BeginSync(id) => {
                 let node = self.node_mut(self.expect_position(*id));
-                node.sync_in_progress = Some((node.unsynced.len(), node.held_messages.len()));
+                node.sync_in_progress =
+                    Some(SyncCoverage { record_count: node.unsynced.len(), message_count: node.held_messages.len() });
             }
             Step::Checkpoint(id) => {
+                // A disk is represented as the process that its records restore, so rebuild it from the checkpoint.
                 let node = self.node_mut(self.expect_position(*id));
                 node.disk = P::clone(&node.blank_process);
                 for record in node.process.checkpoint() {

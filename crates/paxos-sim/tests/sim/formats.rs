@@ -1,5 +1,5 @@
-//! Tests the text that appears in saved files. The expected text is spelled out here so that `UPDATE_GOLDEN` can't
-//! rewrite it.
+//! Tests the text that appears in users' saved files: replayed scripts and the names of counters. The expected text is
+//! spelled out here so that setting `UPDATE_GOLDEN`, which regenerates the stored scripts, can't rewrite it.
 
 use paxos_basic::Replica;
 use paxos_sim::{
@@ -7,7 +7,8 @@ use paxos_sim::{
     timed::{Aim, Kind},
 };
 
-/// Generated tests and golden scripts compare every byte, including the plural in `1 unsynced records`.
+/// A replay's result lines must never change, not even the plural in `1 unsynced records`, because generated tests and
+/// stored scripts compare every byte.
 #[test]
 fn replaying_a_saved_script_reproduces_its_text_exactly() {
     let saved_text = "\
@@ -45,6 +46,7 @@ heal n1 n2
     assert_eq!(script.replay(world, &mut ()).expect("every command is possible").text, saved_text);
 }
 
+/// Scripts saved by earlier releases contain these result lines, and the parser must not mistake them for commands.
 #[test]
 fn parser_skips_output_lines_from_released_versions() {
     let output_lines = [
@@ -63,7 +65,8 @@ fn parser_skips_output_lines_from_released_versions() {
     }
 }
 
-/// `paxos sim kv` and `paxos sweep` use these names as JSON keys.
+/// The names of the event counters and targeted faults are JSON keys in the results of `paxos sim kv` and
+/// `paxos sweep`.
 #[test]
 fn counter_names_do_not_change() {
     assert_eq!(

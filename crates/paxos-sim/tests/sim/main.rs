@@ -1,5 +1,6 @@
-//! Integration tests for `paxos-sim`: worlds, file formats, minimisation and the outage check. They form a single
-//! binary so that the code for a world is compiled only once.
+//! Integration tests for `paxos-sim`: simulated clusters (worlds), file formats, the minimisation of counterexamples,
+//! and the check for long outages. They form a single binary so that the generic code for a world is compiled only
+//! once.
 
 mod formats;
 mod minimise;

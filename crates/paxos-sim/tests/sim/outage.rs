@@ -1,5 +1,6 @@
-//! Tests when a timed simulation reports an outage. The test cluster never decides anything, so every run must end with
-//! an outage report, and the time of that report shows how long the simulator was willing to wait.
+//! Tests when a timed simulation reports an *outage*: too long a period without a decision while no fault is active.
+//! The test cluster never decides anything, so every run must end with an outage report, and the time of that report
+//! shows how long the simulator was willing to wait.
 
 use std::{ops::RangeInclusive, time::Duration};
 
@@ -18,33 +19,36 @@ const MS: Duration = Duration::from_millis(1);
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(400);
 /// The limit for an outage without ballots: two election timeouts and the longest gap between requests.
 const OUTAGE_LIMIT: Duration = Duration::from_millis(900);
+/// The time at which the simulator stops injecting faults.
 const FAULTS_END: Duration = Duration::from_millis(500);
 /// The simulator checks for an outage after each event, and the workload causes an event at this interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// The rate, in thousandths, of a fault that happens every time.
+const ALWAYS: u32 = 1_000;
 
 #[test]
 fn a_cluster_that_never_decides_has_an_outage() {
-    assert_reported_at(&Cluster::with_schedule([]).run(no_faults(), 0).0, OUTAGE_LIMIT);
+    assert_reported_at(&Cluster::with_schedule([]).run(no_faults()), OUTAGE_LIMIT);
 }
 
 #[test]
 fn ordinary_messages_do_not_excuse_an_outage() {
     let cluster = Cluster::with_schedule((0..30).map(|index| (100 * index * MS, N1, Action::Send)));
     let slow_links = Conditions { latency: vec![vec![nanoseconds(300 * MS); 2]; 2], ..no_faults() };
-    assert_reported_at(&cluster.run(slow_links, 0).0, OUTAGE_LIMIT);
+    assert_reported_at(&cluster.run(slow_links), OUTAGE_LIMIT);
 }
 
 #[test]
 fn a_fault_lasts_until_a_late_message_arrives() {
     assert_waits_for_last_event(
         &Cluster::just_before_faults_end([Action::Send]),
-        &Conditions { late: 1_000, ..no_faults() },
+        &Conditions { late: ALWAYS, ..no_faults() },
     );
 }
 
 #[test]
 fn a_fault_lasts_until_a_duplicate_arrives() {
-    let conditions = Conditions { copies: 1_000, ..no_faults() };
+    let conditions = Conditions { copies: ALWAYS, ..no_faults() };
     assert_waits_for_last_event(&Cluster::just_before_faults_end([Action::Send]), &conditions);
 }
 
@@ -57,7 +61,7 @@ fn a_fault_lasts_until_a_message_from_a_cut_link_arrives() {
 
 #[test]
 fn a_fault_lasts_until_a_late_timer_fires() {
-    let conditions = Conditions { timers_late: 1_000, ..no_faults() };
+    let conditions = Conditions { timers_late: ALWAYS, ..no_faults() };
     assert_waits_for_last_event(&Cluster::just_before_faults_end([Action::SetTimer]), &conditions);
 }
 
@@ -69,7 +73,7 @@ fn a_late_timer_that_was_cancelled_or_restarted_does_not_excuse_an_outage() {
             (FAULTS_END + POLL_INTERVAL, N1, action),
         ]);
         for seed in 0..50 {
-            let (run, _) = cluster.run(Conditions { timers_late: 1_000, ..no_faults() }, seed);
+            let (run, _) = cluster.run_with_seed(Conditions { timers_late: ALWAYS, ..no_faults() }, seed);
             assert_reported_at(&run, FAULTS_END + OUTAGE_LIMIT);
         }
     }
@@ -84,20 +88,20 @@ fn a_fault_lasts_until_a_slow_node_finishes_its_batch() {
 #[test]
 fn a_fault_lasts_until_a_slow_disk_finishes_its_sync() {
     // This fault starts by slowing a disk down. The fault phase ends before the power is cut.
-    let cluster = Cluster { aims: vec![Aim::PowerCut], ..Cluster::just_before_faults_end([Action::SendAfterSync]) };
+    let cluster =
+        Cluster { targeted_faults: vec![Aim::PowerCut], ..Cluster::just_before_faults_end([Action::SendAfterSync]) };
     assert_waits_for_last_event(&cluster, &no_faults());
 }
 
 #[test]
 fn each_ballot_extends_the_limit_by_a_timeout() {
     let cluster = Cluster::with_schedule((1..=3).map(|round| (100 * round * MS, N1, Action::Prepare(round.into()))));
-    assert_reported_at(&cluster.run(no_faults(), 0).0, OUTAGE_LIMIT + 3 * ELECTION_TIMEOUT);
+    assert_reported_at(&cluster.run(no_faults()), OUTAGE_LIMIT + 3 * ELECTION_TIMEOUT);
 }
 
 #[test]
 fn a_retransmitted_prepare_does_not_extend_the_limit() {
-    let (run, _) =
-        Cluster::with_schedule((1..=5).map(|index| (100 * index * MS, N1, Action::Prepare(1)))).run(no_faults(), 0);
+    let run = Cluster::with_schedule((1..=5).map(|index| (100 * index * MS, N1, Action::Prepare(1)))).run(no_faults());
     assert_reported_at(&run, OUTAGE_LIMIT + ELECTION_TIMEOUT);
     assert_eq!(run.counts.of(Kind::Opened), 5, "the public counter includes retransmissions");
 }
@@ -105,7 +109,7 @@ fn a_retransmitted_prepare_does_not_extend_the_limit() {
 #[test]
 fn two_candidates_in_one_raft_term_count_as_one_ballot() {
     let cluster = Cluster::with_schedule([N1, N2].map(|candidate| (100 * MS, candidate, Action::Prepare(1))));
-    assert_reported_at(&cluster.run(no_faults(), 0).0, OUTAGE_LIMIT + ELECTION_TIMEOUT);
+    assert_reported_at(&cluster.run(no_faults()), OUTAGE_LIMIT + ELECTION_TIMEOUT);
 }
 
 #[test]
@@ -114,9 +118,9 @@ fn a_ballot_counts_only_if_it_is_still_in_use_after_the_fault() {
     let during_faults = (100 * MS, N1, Action::Prepare(1));
     let after_faults = (FAULTS_END + 100 * MS, N1, Action::Prepare(1));
 
-    assert_reported_at(&Cluster::with_schedule([during_faults]).run(lossy.clone(), 0).0, FAULTS_END + OUTAGE_LIMIT);
+    assert_reported_at(&Cluster::with_schedule([during_faults]).run(lossy.clone()), FAULTS_END + OUTAGE_LIMIT);
     assert_reported_at(
-        &Cluster::with_schedule([during_faults, after_faults]).run(lossy, 0).0,
+        &Cluster::with_schedule([during_faults, after_faults]).run(lossy),
         FAULTS_END + OUTAGE_LIMIT + ELECTION_TIMEOUT,
     );
 }
@@ -127,14 +131,15 @@ fn the_end_of_a_backoff_does_not_shorten_the_limit() {
     let failed_ballot = (100 * MS, N1, Action::SetTimer);
     let election = (1_000 * MS, N1, Action::Lead);
     let cluster = Cluster { adapts_timers: true, ..Cluster::with_schedule([failed_ballot, election]) };
-    assert_reported_at(&cluster.run(no_faults(), 0).0, OUTAGE_LIMIT + 6 * ELECTION_TIMEOUT);
+    // After one failed ballot, each of the two timeouts may take four times as long, which adds six timeouts.
+    assert_reported_at(&cluster.run(no_faults()), OUTAGE_LIMIT + 6 * ELECTION_TIMEOUT);
 }
 
 /// Asserts that the outage is measured from the last message or timer. Delays are random, so this only considers the
 /// seeds that delay that event well past the end of the faults.
 #[track_caller]
 fn assert_waits_for_last_event(cluster: &Cluster, conditions: &Conditions) {
-    let runs = (0..50).map(|seed| cluster.run(conditions.clone(), seed));
+    let runs = (0..50).map(|seed| cluster.run_with_seed(conditions.clone(), seed));
     let delayed_runs: Vec<_> = runs.filter(|(_, last_event)| *last_event > FAULTS_END + 10 * POLL_INTERVAL).collect();
 
     assert!(!delayed_runs.is_empty(), "no seed delayed an event for long enough");
@@ -143,6 +148,7 @@ fn assert_waits_for_last_event(cluster: &Cluster, conditions: &Conditions) {
     }
 }
 
+/// Asserts that the run ended with an outage report at the `expected` time, give or take two polls.
 #[track_caller]
 fn assert_reported_at(run: &Run<Cluster>, expected: Duration) {
     let violation = run.violation.as_ref().expect("the cluster never decides").to_string();
@@ -162,11 +168,13 @@ fn nanoseconds(time: Duration) -> u64 {
     time.as_nanos().try_into().expect("a short time")
 }
 
-/// A system of two [`Puppet`]s that follow a fixed schedule.
+/// A system of two [`ScriptedProcess`]es that follow a fixed schedule.
 struct Cluster {
     schedule: Schedule,
+    /// The links to cut, as `(time, sender, receiver)`.
     cuts: Vec<(Duration, NodeId, NodeId)>,
-    aims: Vec<Aim>,
+    /// The targeted faults to inject.
+    targeted_faults: Vec<Aim>,
     adapts_timers: bool,
 }
 
@@ -175,17 +183,23 @@ impl Cluster {
         Self {
             schedule: Schedule(actions.into_iter().collect()),
             cuts: Vec::new(),
-            aims: Vec::new(),
+            targeted_faults: Vec::new(),
             adapts_timers: false,
         }
     }
 
+    /// Creates a cluster in which n1 performs `actions` at the last poll before the faults end.
     fn just_before_faults_end(actions: impl IntoIterator<Item = Action>) -> Self {
         Self::with_schedule(actions.into_iter().map(|action| (FAULTS_END - POLL_INTERVAL, N1, action)))
     }
 
-    /// Runs the simulation. Also returns the last time at which a message arrived or a timer fired.
-    fn run(&self, conditions: Conditions, seed: u64) -> (Run<Self>, Duration) {
+    /// Runs the simulation with seed 0.
+    fn run(&self, conditions: Conditions) -> Run<Self> {
+        simulate_under(self, conditions, 0, &mut ())
+    }
+
+    /// Runs the simulation with `seed`. Also returns the last time at which a message arrived or a timer fired.
+    fn run_with_seed(&self, conditions: Conditions, seed: u64) -> (Run<Self>, Duration) {
         let mut watch = LastEventWatch::default();
         let run = simulate_under(self, conditions, seed, &mut watch);
         (run, watch.last_event)
@@ -193,15 +207,15 @@ impl Cluster {
 }
 
 impl System for Cluster {
-    type Process = Puppet;
+    type Process = ScriptedProcess;
     type Load = Schedule;
 
     fn setting(&self) -> Setting {
         Setting { disk: Disk::Manual, ..Setting::new(Quorums::majority(NodeSet::first(2)).expect("two nodes")) }
     }
 
-    fn make(&self, _: NodeId) -> Puppet {
-        Puppet { is_leader: false }
+    fn make(&self, _: NodeId) -> ScriptedProcess {
+        ScriptedProcess { is_leader: false }
     }
 
     fn clock(&self, (): ()) -> RangeInclusive<Duration> {
@@ -221,7 +235,7 @@ impl System for Cluster {
     }
 
     fn aims(&self) -> &[Aim] {
-        &self.aims
+        &self.targeted_faults
     }
 
     fn measures_delays(&self) -> bool {
@@ -233,21 +247,27 @@ impl System for Cluster {
     }
 }
 
-/// The remaining actions, each with its time and the node that performs it.
+/// The workload: the remaining actions, each with its time and the node that performs it.
 #[derive(Clone)]
 struct Schedule(Vec<(Duration, NodeId, Action)>);
 
-impl Load<Puppet> for Schedule {
-    fn ask(&mut self, now: Duration, _: &World<Puppet>, requests: &mut Vec<(NodeId, Action)>) -> Option<Duration> {
+impl Load<ScriptedProcess> for Schedule {
+    /// Submits the actions that are due as requests.
+    fn ask(
+        &mut self,
+        now: Duration,
+        _: &World<ScriptedProcess>,
+        requests: &mut Vec<(NodeId, Action)>,
+    ) -> Option<Duration> {
         requests.extend(self.0.extract_if(.., |(at, ..)| *at <= now).map(|(_, node, action)| (node, action)));
         Some(now + POLL_INTERVAL)
     }
 
-    fn see(&mut self, _: Duration, _: &Happening<'_, Puppet>) {}
+    fn see(&mut self, _: Duration, _: &Happening<'_, ScriptedProcess>) {}
 
     fn mended(&mut self, _: Duration) {}
 
-    fn has_recovered(&self, _: NodeSet, _: &World<Puppet>) -> bool {
+    fn has_recovered(&self, _: NodeSet, _: &World<ScriptedProcess>) -> bool {
         false
     }
 }
@@ -259,8 +279,8 @@ struct LastEventWatch {
     last_event: Duration,
 }
 
-impl Watch<Puppet> for LastEventWatch {
-    fn see(&mut self, happening: Happening<'_, Puppet>) {
+impl Watch<ScriptedProcess> for LastEventWatch {
+    fn see(&mut self, happening: Happening<'_, ScriptedProcess>) {
         if matches!(happening, Happening::Delivered(_) | Happening::Fired(..)) {
             self.last_event = self.now;
         }
@@ -273,10 +293,11 @@ impl Watch<Puppet> for LastEventWatch {
 
 /// A process that only performs the actions that it is asked to. It sends all its messages to n2.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Puppet {
+struct ScriptedProcess {
     is_leader: bool,
 }
 
+/// Something that a [`ScriptedProcess`] can be asked to do. It also serves as the message that is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Action {
     Send,
@@ -289,7 +310,7 @@ enum Action {
     Lead,
 }
 
-impl Process for Puppet {
+impl Process for ScriptedProcess {
     type Message = Action;
     type Record = u8;
     type Timer = ();
@@ -313,6 +334,7 @@ impl Process for Puppet {
         }
     }
 
+    /// Tells the adaptive timers what the timer is for. Until the node leads, each timeout counts as a failed ballot.
     fn wait(&self, (): ()) -> Option<Wait> {
         Some(if self.is_leader { Wait::Contact } else { Wait::Ballot })
     }
@@ -324,7 +346,8 @@ impl Process for Puppet {
     }
 }
 
-impl Observed for Puppet {
+/// The only fact that these processes establish is the opening of a ballot. They never vote or learn.
+impl Observed for ScriptedProcess {
     type Decree = String;
 
     fn said(&self, message: &Action) -> Option<Fact<String>> {

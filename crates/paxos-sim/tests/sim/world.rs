@@ -1,5 +1,5 @@
-//! Tests random runs and scripts in a `World`: determinism, partitions, timers, the errors for scripts that can't be
-//! replayed, traces, diagrams and golden scripts.
+//! Tests random runs and scripts in a simulated cluster (a `World`): determinism, partitions, timers, the errors for
+//! scripts that can't be replayed, traces, diagrams and golden scripts.
 
 use std::collections::BTreeSet;
 
@@ -9,6 +9,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_sim::{Bounds, Choice, Diagram, Invariant, Random, Script, Setting, Trace, World, golden};
 
+/// A run, as the list of choices that were made in it.
 type Path = Vec<Choice<Timer, Request<String>>>;
 
 fn quorums() -> Quorums {
@@ -19,7 +20,8 @@ fn new_world() -> World<Replica<String>> {
     World::new(Setting::new(quorums()), |id| Replica::new(id, quorums()))
 }
 
-fn bounds() -> Bounds<Request<String>> {
+/// Bounds that allow two competing proposals and a learner, along with timeouts and network and crash faults.
+fn faulty_bounds() -> Bounds<Request<String>> {
     let propose = |id: u8, value: &str| (NodeId(id), Request::Propose(value.to_owned()));
     let requests = vec![propose(1, "a"), propose(2, "b"), (NodeId(3), Request::Learn)];
     Bounds {
@@ -33,25 +35,33 @@ fn bounds() -> Bounds<Request<String>> {
     }
 }
 
-/// Performs a random run, and returns its choices, its trace and the final world.
-fn random_run(seed: u64, bounds: &Bounds<Request<String>>) -> (Path, Vec<u8>, World<Replica<String>>) {
+/// The result of a random run.
+#[derive(PartialEq)]
+struct RandomRun {
+    path: Path,
+    trace: Vec<u8>,
+    final_world: World<Replica<String>>,
+}
+
+/// Performs a random run, and asserts that it violates no invariant.
+fn random_run(seed: u64, bounds: &Bounds<Request<String>>) -> RandomRun {
     let mut world = new_world();
     let mut path = Vec::new();
     let mut trace = Trace::new(Vec::new(), NodeSet::first(3));
 
     let tally = Random::new(seed).run(&mut world, bounds, &Invariant::ALL, 300, &mut path, &mut trace);
     assert_eq!((tally.violated, tally.steps), (None, path.len()));
-    (path, trace.finish().expect("writing to memory"), world)
+    RandomRun { path, trace: trace.finish().expect("writing to memory"), final_world: world }
 }
 
 #[test]
 fn same_seed_produces_an_identical_run() {
     for seed in 0..50 {
-        let first = random_run(seed, &bounds());
-        let second = random_run(seed, &bounds());
-        assert!(first == second && first.2.fingerprint() == second.2.fingerprint(), "seed {seed}");
+        let first = random_run(seed, &faulty_bounds());
+        let second = random_run(seed, &faulty_bounds());
+        assert!(first == second && first.final_world.fingerprint() == second.final_world.fingerprint(), "seed {seed}");
     }
-    assert_ne!(random_run(1, &bounds()).0, random_run(2, &bounds()).0, "seeds differ");
+    assert_ne!(random_run(1, &faulty_bounds()).path, random_run(2, &faulty_bounds()).path, "seeds differ");
 }
 
 #[test]
@@ -59,11 +69,11 @@ fn partitions_vary_in_shape_and_heal() {
     let mut cut_link_counts = BTreeSet::new();
     let mut heal_count = 0;
     for seed in 0..200 {
-        let (path, _, world) = random_run(seed, &bounds());
+        let RandomRun { path, final_world, .. } = random_run(seed, &faulty_bounds());
         heal_count += path.iter().filter(|choice| matches!(choice, Choice::Heal(..))).count();
-        cut_link_counts.insert(world.cut_links().len());
+        cut_link_counts.insert(final_world.cut_links().len());
 
-        let (path, ..) = random_run(seed, &Bounds { cuts: 0, ..bounds() });
+        let RandomRun { path, .. } = random_run(seed, &Bounds { cuts: 0, ..faulty_bounds() });
         assert!(path.iter().all(|choice| !matches!(choice, Choice::Cut(..))), "no link is cut beyond the bounds");
     }
 
@@ -74,9 +84,10 @@ fn partitions_vary_in_shape_and_heal() {
     assert!(heal_count > 0, "links work again: {heal_count}");
 }
 
+/// About half of all seeds disable timers, unless `Random::ticking` enables them again.
 #[test]
 fn ticking_makes_timers_fire_in_most_runs() {
-    let bounds = Bounds { fires: 9, ..Bounds::requests(bounds().requests) };
+    let bounds = Bounds { fires: 9, ..Bounds::requests(faulty_bounds().requests) };
     let count_fired =
         |mut random: Random| random.run(&mut new_world(), &bounds, &[], 1_000, &mut Vec::new(), &mut ()).fired;
 
@@ -172,7 +183,8 @@ fn trace_lists_quorums_unless_they_are_majorities() {
 fn diagram_shows_only_delivered_messages() {
     let script = "protocol basic\nnodes 3\nrequest n3 learn\nsync n3\ndeliver 0\ncrash n2\nsync n1\n\
                   deliver n3 n3 Prepare\ncrash n3";
-    let mut diagram = Diagram::new(NodeSet::first(3), false);
+    let coloured = false;
+    let mut diagram = Diagram::new(NodeSet::first(3), coloured);
     Script::parse(script)
         .and_then(|script| script.replay(new_world(), &mut diagram))
         .expect("the script can be replayed");
@@ -190,8 +202,8 @@ fn diagram_shows_only_delivered_messages() {
     assert_eq!(diagram.text(), expected.join("\n") + "\n");
 }
 
-/// Replays the golden scripts, which cover runs with cut links. `UPDATE_GOLDEN=1 cargo test -p paxos-sim` regenerates
-/// their output. Review the diff before you commit it.
+/// Replays the golden scripts, which are stored with their expected output and cover runs with cut links.
+/// `UPDATE_GOLDEN=1 cargo test -p paxos-sim` regenerates that output. Review the diff before you commit it.
 #[test]
 fn golden_scripts_match_their_stored_output() {
     let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scripts");

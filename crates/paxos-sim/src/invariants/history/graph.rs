@@ -1,12 +1,20 @@
-//! The part of a history that only Egalitarian Paxos needs. Its slots are unordered, so the invariants look at the
-//! commands' dependencies and results instead.
+//! The part of a run's history that only Egalitarian Paxos needs. Each of its slots stands for one command, which
+//! belongs to the node that proposed it (its *owner*). The slots are unordered, so the invariants look at the commands'
+//! dependencies and results instead.
 
 use paxos_messages::{CommandId, Slot};
 
 use super::{SortedSet, filter_by_slot};
 
-/// A committed command: its slot, its key (`None` for all keys), whether it writes, and its dependencies.
-pub(crate) type CommittedCommand = (Slot, Option<String>, bool, Vec<CommandId>);
+/// A command, and the dependencies with which a node has committed it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct CommittedCommand {
+    pub(crate) slot: Slot,
+    /// The key that the command accesses, or `None` if it reads all keys.
+    pub(crate) key: Option<String>,
+    pub(crate) is_write: bool,
+    pub(crate) dependencies: Vec<CommandId>,
+}
 
 /// The committed commands with their dependencies, and the results of executing them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -20,34 +28,35 @@ impl DependencyGraph {
     /// Finds two conflicting commands of which neither depends on the other. The first one lies in `range`.
     pub(crate) fn find_unordered_pair(&self, range: (Slot, Slot)) -> Option<[Slot; 2]> {
         // A dependency stands for all of its owner's earlier commands too.
-        let depends_on = |(.., deps): &CommittedCommand, (slot, ..): &CommittedCommand| {
-            let id = CommandId::of(*slot);
-            deps.iter().any(|dependency| dependency.owner == id.owner && dependency.number >= id.number)
+        let depends_on = |command: &CommittedCommand, other: &CommittedCommand| {
+            let id = CommandId::of(other.slot);
+            command.dependencies.iter().any(|dependency| dependency.owner == id.owner && dependency.number >= id.number)
         };
+        // Two commands conflict if their keys overlap and at least one of them writes.
         let conflicts = |command: &CommittedCommand, other: &CommittedCommand| {
-            let (slot, key, writes, _) = command;
-            let (other_slot, other_key, other_writes, _) = other;
-            slot != other_slot
-                && (*writes || *other_writes)
-                && (key.is_none() || other_key.is_none() || key == other_key)
+            command.slot != other.slot
+                && (command.is_write || other.is_write)
+                && (command.key.is_none() || other.key.is_none() || command.key == other.key)
         };
 
-        filter_by_slot(&self.committed, range, |(slot, ..)| *slot).iter().find_map(|command| {
+        filter_by_slot(&self.committed, range, |command| command.slot).iter().find_map(|command| {
             let is_unordered = |other: &&CommittedCommand| {
                 !depends_on(command, other) && !depends_on(other, command) && conflicts(command, other)
             };
-            let (other_slot, ..) = self.committed.iter().find(is_unordered)?;
-            Some([command.0, *other_slot])
+            let unordered_command = self.committed.iter().find(is_unordered)?;
+            Some([command.slot, unordered_command.slot])
         })
     }
 
     /// Whether each command in `range` was committed with only one set of dependencies.
     pub(crate) fn has_unique_commits(&self, range: (Slot, Slot)) -> bool {
-        filter_by_slot(&self.committed, range, |(slot, ..)| *slot).windows(2).all(|pair| pair[0].0 != pair[1].0)
+        let commands = filter_by_slot(&self.committed, range, |command| command.slot);
+        commands.array_windows().all(|[command, next]| command.slot != next.slot)
     }
 
     /// Finds a command in `range` that has produced two different results.
     pub(crate) fn find_divergent_results(&self, range: (Slot, Slot)) -> Option<(Slot, [&str; 2])> {
+        // The results are sorted by slot and contain no duplicates, so it is enough to compare neighbours.
         let mut neighbours = filter_by_slot(&self.results, range, |(slot, _)| *slot).array_windows();
         let [(slot, first), (_, second)] = neighbours.find(|[(slot, _), (next_slot, _)]| slot == next_slot)?;
         Some((*slot, [first.as_str(), second.as_str()]))

@@ -1,5 +1,5 @@
-//! A sorted set that updates its fingerprint incrementally. This makes hashing a history cheap, because each choice
-//! changes only a few items.
+//! A sorted set that updates its fingerprint (a 64-bit hash) incrementally. This makes hashing a run's history cheap,
+//! because each step changes only a few items.
 
 use std::{
     cmp::Ordering,
@@ -13,7 +13,8 @@ use crate::fingerprint::fingerprint;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SortedSet<T> {
     items: Vec<T>,
-    /// The wrapping sum of the items' fingerprints, which is hashed in place of the items.
+    /// The wrapping sum of the items' fingerprints, which is hashed in place of the items. A sum doesn't depend on the
+    /// order of insertion, and an item can be removed from it by subtraction.
     fingerprint_sum: u64,
 }
 
@@ -46,7 +47,8 @@ impl<T: Ord + Hash> SortedSet<T> {
     /// Removes the item that a binary search with `compare` finds, if any.
     pub(crate) fn remove(&mut self, compare: impl Fn(&T) -> Ordering) {
         if let Ok(position) = self.items.binary_search_by(compare) {
-            self.fingerprint_sum = self.fingerprint_sum.wrapping_sub(fingerprint(&self.items.remove(position)));
+            let removed = self.items.remove(position);
+            self.fingerprint_sum = self.fingerprint_sum.wrapping_sub(fingerprint(&removed));
         }
     }
 
