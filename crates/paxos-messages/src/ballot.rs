@@ -28,12 +28,14 @@ impl Ballot {
     /// Paxos casts votes in this ballot.
     pub const FAST: Self = Self { round: 0, node: NodeId(0) };
 
-    /// The lowest ballot of `node` that is higher than `seen`. A proposer calls this function for each new ballot.
+    /// The lowest ballot of `node` that is higher than `seen`, or its ballot in round 1 if `seen` is `None`. A proposer
+    /// calls this function for each new ballot.
     ///
     /// Returns `None` if there is no higher round. A cluster never runs out of rounds in practice, so this happens only
     /// if a node has sent an invalid ballot.
     #[must_use]
     pub fn above(seen: Option<Self>, node: NodeId) -> Option<Self> {
+        // Within a round, the higher node ID wins, so only such a node can stay in the same round.
         let round =
             seen.map_or(Some(1), |seen| if node > seen.node { Some(seen.round) } else { seen.round.checked_add(1) });
         round.map(|round| Self { round, node })
@@ -112,9 +114,9 @@ mod tests {
         for round in 1..4 {
             for seen_node in 0..4 {
                 for node in 0..4 {
-                    let above = Ballot::above(Some(ballot(round, seen_node)), NodeId(node)).unwrap();
-                    assert!(ballot(round, seen_node) < above && above.node == NodeId(node));
-                    assert!(ballot(above.round - 1, node) <= ballot(round, seen_node), "there is a lower ballot");
+                    let next_ballot = Ballot::above(Some(ballot(round, seen_node)), NodeId(node)).unwrap();
+                    assert!(ballot(round, seen_node) < next_ballot && next_ballot.node == NodeId(node));
+                    assert!(ballot(next_ballot.round - 1, node) <= ballot(round, seen_node), "there is a lower ballot");
                 }
             }
         }

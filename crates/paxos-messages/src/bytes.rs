@@ -9,8 +9,8 @@ use core::{
     ops::Range,
 };
 
-/// The application's bytes. Clones share the same memory, so broadcasting them or adding them to the log doesn't copy
-/// them.
+/// An immutable byte string that belongs to the application. Clones share the same memory, so broadcasting them or
+/// adding them to the log doesn't copy them.
 #[derive(Clone)]
 pub struct Bytes(Storage);
 
@@ -46,8 +46,9 @@ impl Bytes {
         let part = &self.as_slice()[range.clone()];
         match &self.0 {
             Storage::Whole(_) => part.into(),
-            Storage::Part { buffer, start, .. } => {
-                let [start, end] = [range.start, range.end].map(|offset| start + offset as u32);
+            Storage::Part { buffer, start: base, .. } => {
+                // `range` is relative to these bytes, but a part stores offsets into the whole buffer.
+                let [start, end] = [range.start, range.end].map(|offset| base + offset as u32);
                 Self(Storage::Part { buffer: buffer.clone(), start, end })
             }
         }
@@ -113,7 +114,7 @@ impl Default for Bytes {
     }
 }
 
-/// Copies the bytes if they are shorter than 1 MiB, and reuses the vector's allocation otherwise.
+/// Reuses the vector's allocation if its length is at least 1 MiB and fits in a `u32`, and copies the bytes otherwise.
 impl From<Vec<u8>> for Bytes {
     fn from(bytes: Vec<u8>) -> Self {
         match u32::try_from(bytes.len()) {
@@ -125,6 +126,7 @@ impl From<Vec<u8>> for Bytes {
     }
 }
 
+/// Copies the bytes.
 impl From<&[u8]> for Bytes {
     fn from(bytes: &[u8]) -> Self {
         if bytes.len() >= MIN_SHARED_BYTES { bytes.to_vec().into() } else { Self(Storage::Whole(bytes.into())) }
@@ -155,7 +157,7 @@ impl fmt::Debug for Bytes {
     }
 }
 
-/// Displays short text as it is, and anything else as its length, such as `<4096 bytes>`.
+/// Displays short text without control characters as it is, and anything else as its length, such as `<4096 bytes>`.
 impl fmt::Display for Bytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match core::str::from_utf8(self.as_slice()) {
@@ -186,11 +188,12 @@ impl serde::Serialize for Bytes {
     }
 }
 
+/// Accepts a byte string, a string or a sequence of numbers.
 #[cfg(feature = "serde")]
 impl<'de> serde::Deserialize<'de> for Bytes {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Visitor;
-        impl<'de> serde::de::Visitor<'de> for Visitor {
+        struct BytesVisitor;
+        impl<'de> serde::de::Visitor<'de> for BytesVisitor {
             type Value = Bytes;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -219,7 +222,7 @@ impl<'de> serde::Deserialize<'de> for Bytes {
             }
         }
 
-        deserializer.deserialize_bytes(Visitor)
+        deserializer.deserialize_bytes(BytesVisitor)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Command IDs for protocols that have no log.
+//! Command IDs for protocols that have no log, such as Egalitarian Paxos, in which each node numbers its own commands.
 
 use alloc::{format, string::String};
 use core::{fmt, ops::RangeInclusive, str::FromStr};
@@ -18,8 +18,8 @@ pub struct CommandId {
 }
 
 impl CommandId {
-    /// Encodes this ID as a slot number. The checkers identify every decision by its slot, including the decision about
-    /// this command.
+    /// Encodes this ID as a slot number, `number * NodeId::LIMIT + owner`. The safety checkers identify every decision
+    /// by its slot, including the decision about this command.
     #[must_use]
     pub const fn slot(self) -> Slot {
         Slot(self.number.wrapping_mul(NodeId::LIMIT as u64).wrapping_add(self.owner.0 as u64))
@@ -28,7 +28,9 @@ impl CommandId {
     /// Decodes a slot number into a command ID. This is the inverse of [`slot`](Self::slot).
     #[must_use]
     pub const fn of(slot: Slot) -> Self {
-        Self { owner: NodeId((slot.0 % NodeId::LIMIT as u64) as u8), number: slot.0 / NodeId::LIMIT as u64 }
+        let owner = NodeId((slot.0 % NodeId::LIMIT as u64) as u8);
+        let number = slot.0 / NodeId::LIMIT as u64;
+        Self { owner, number }
     }
 
     /// The range of `owner`'s command IDs up to and including `number`.
@@ -44,13 +46,15 @@ impl fmt::Display for CommandId {
     }
 }
 
+/// Parsed from the displayed form, such as `c3.1`. The number must be at least 1 and fit in a `u32`.
 impl FromStr for CommandId {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         let parse_fields = |(number, owner): (&str, &str)| {
             let number = number.parse::<u32>().ok().filter(|number| *number > 0)?.into();
-            Some(Self { owner: NodeId::try_from(owner.parse::<u8>().ok()?).ok()?, number })
+            let owner = NodeId::try_from(owner.parse::<u8>().ok()?).ok()?;
+            Some(Self { owner, number })
         };
 
         let id = text.strip_prefix('c').and_then(|rest| rest.split_once('.')).and_then(parse_fields);

@@ -1,7 +1,8 @@
 //! Facts: what the messages and outputs of a run mean for the safety of Paxos.
 //!
-//! Each protocol translates its own messages into [`Fact`]s, which lets all protocols share the same invariants, trace
-//! format and history type.
+//! Each protocol implements [`Observed`] to translate its own messages into [`Fact`]s, which lets all protocols share
+//! the same invariants, trace format and history type. A *checker* is any tool that tests those invariants, such as the
+//! simulator or the model checker. It also inspects each acceptor's durable state, its [`Memory`].
 
 use alloc::{string::String, vec::Vec};
 
@@ -72,10 +73,11 @@ pub enum Fact<V> {
     },
     /// A node reports that a read may be served from the values it has delivered so far.
     Answered {
-        /// The number of the read.
+        /// The application's ID for the read.
         read: u64,
     },
-    /// With [owners](Observed::HAS_OWNERS): a node considers a command committed with these dependencies.
+    /// A node considers a command committed with these dependencies. Used only by protocols whose commands have
+    /// [owners](Observed::HAS_OWNERS), such as Egalitarian Paxos.
     Depends {
         /// The slot of the command.
         slot: Slot,
@@ -86,7 +88,7 @@ pub enum Fact<V> {
         /// The highest dependency for each owner, which also stands for all of that owner's earlier commands.
         deps: Vec<CommandId>,
     },
-    /// With [owners](Observed::HAS_OWNERS): a node has executed a command.
+    /// A node has executed a command. Used only by protocols whose commands have [owners](Observed::HAS_OWNERS).
     Executed {
         /// The slot of the command.
         slot: Slot,
@@ -128,15 +130,17 @@ impl<V> Memory<V> {
 fn find_by_slot<T>(items: &[(Slot, T)], slot: Slot) -> Option<&T> {
     let position = items.binary_search_by_key(&slot, |(item_slot, _)| *item_slot).ok();
     let position = position.or_else(|| items.iter().position(|(item_slot, _)| *item_slot == slot))?;
-    Some(&items[position].1)
+    let (_, item) = &items[position];
+    Some(item)
 }
 
 /// A process that can be checked, because it translates its messages and outputs into [`Fact`]s.
 ///
-/// A fact describes what the process sends or reports. A report such as "this value is chosen" may be wrong, so the
-/// checker verifies it against the votes.
+/// The main methods are [`said`](Self::said) for sent messages, [`told`](Self::told) for outputs and
+/// [`wanted`](Self::wanted) for requests. A fact describes what the process sends or reports. A report such as "this
+/// value is chosen" may be wrong, so the checker verifies it against the votes.
 pub trait Observed: Process {
-    /// The type of a decision.
+    /// The type of the values that the protocol chooses, which Lamport calls *decrees*.
     type Decree: Value;
 
     /// Whether an acceptor may give up a vote when a leader with a higher ballot requires it. In Raft, a leader can
@@ -164,12 +168,13 @@ pub trait Observed: Process {
     /// The value that `request` proposes. `None` for requests that propose nothing, such as reads.
     fn wanted(request: &Self::Request) -> Option<Self::Decree>;
 
-    /// If the nodes attach something to a requested value, such as dependencies, returns `value` without it.
+    /// Returns `value` as the application requested it, without anything that the nodes have attached, such as
+    /// dependencies. Returns `None` by default, for protocols that attach nothing.
     fn as_requested(_value: &Self::Decree) -> Option<Self::Decree> {
         None
     }
 
-    /// The number of the read that `request` starts, if it is a read: see [`Fact::Answered`].
+    /// The ID of the read that `request` starts, if it is a read: see [`Fact::Answered`].
     fn read(_request: &Self::Request) -> Option<u64> {
         None
     }
@@ -222,11 +227,11 @@ pub trait Observed: Process {
     /// The acceptor state that a restart would restore if all of this process's records were durable.
     fn memory(&self) -> Memory<Self::Decree>;
 
-    /// The part of [`memory`](Self::memory) that concerns the slots from `first` to `last`. The result may include
-    /// votes in other slots, and by default it includes all of them. A checker calls this after every vote, so a
-    /// process with a long log should return only the requested part.
-    fn memory_of(&self, first: Slot, last: Slot) -> Memory<Self::Decree> {
-        let _ = (first, last);
+    /// The part of [`memory`](Self::memory) that concerns the slots from `first_slot` to `last_slot`. The result may
+    /// include votes in other slots, and by default it includes all of them. A checker calls this after every vote, so
+    /// a process with a long log should return only the requested part.
+    fn memory_of(&self, first_slot: Slot, last_slot: Slot) -> Memory<Self::Decree> {
+        let _ = (first_slot, last_slot);
         self.memory()
     }
 
@@ -253,6 +258,7 @@ pub trait Wrapper:
     fn inner(&self) -> &Self::Inner;
 }
 
+/// Delegates to the inner process, except for `without_memory` and `ignores`, which keep their defaults.
 impl<W: Wrapper> Observed for W {
     type Decree = <W::Inner as Observed>::Decree;
 
@@ -300,8 +306,8 @@ impl<W: Wrapper> Observed for W {
         self.inner().memory()
     }
 
-    fn memory_of(&self, first: Slot, last: Slot) -> Memory<Self::Decree> {
-        self.inner().memory_of(first, last)
+    fn memory_of(&self, first_slot: Slot, last_slot: Slot) -> Memory<Self::Decree> {
+        self.inner().memory_of(first_slot, last_slot)
     }
 
     fn phase(message: &Self::Message) -> Phase {

@@ -1,4 +1,4 @@
-//! The messages, records and requests of a replicated log.
+//! The messages, records, timers, requests and outputs of a replicated log.
 //!
 //! Many messages have the same names as in [`single`](crate::single). Comparing the two modules shows what a log adds
 //! to single-decree Paxos:
@@ -13,7 +13,8 @@
 //! - `Recall` and `Remind` let a node recover after losing its disk.
 //!
 //! Messages don't grow with the log. Each one contains at most the values that a leader has in progress at one time, or
-//! one part of a snapshot.
+//! one part of a snapshot. A longer reply is split into *pages*. A field named `chosen`, `learned` or `upto` is an
+//! exclusive bound, which refers to all slots below it.
 
 mod display;
 mod heartbeat;
@@ -55,7 +56,8 @@ pub enum Entry<V> {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message<V> {
-    /// To all other nodes: "I am not hearing from a leader. Would you respond if I started an election?"
+    /// A pre-vote, sent to all other nodes: "I am not hearing from a leader. Would you respond if I started an
+    /// election?"
     Probe {
         /// The number of this probe, which keeps late replies to an earlier probe from being counted.
         round: u64,
@@ -68,7 +70,7 @@ pub enum Message<V> {
         /// The highest ballot that this node has promised. The new election should use a higher one.
         promised: Option<Ballot>,
     },
-    /// Leader → one node: "Take over. I have stopped proposing."
+    /// Leadership transfer, leader → one node: "Take over. I have stopped proposing."
     Campaign,
     /// Phase 1a, for every slot from `from` on: "Promise me this ballot, and report your votes."
     Prepare {
@@ -143,8 +145,8 @@ pub enum Message<V> {
         /// The first slot that the sender has not learned.
         learned: Slot,
     },
-    /// "I am missing the chosen values from slot `from` on." The reply is a page of `Learn` messages or, if the
-    /// receiver no longer has that slot in its log, parts of its snapshot.
+    /// A catch-up request: "I am missing the chosen values from slot `from` on." The reply is a page of `Learn`
+    /// messages or, if the receiver no longer has that slot in its log, parts of its snapshot.
     Fetch {
         /// The first slot that the sender requests.
         from: Slot,
@@ -163,7 +165,7 @@ pub enum Message<V> {
     },
     /// A part of a snapshot. The whole snapshot replaces all slots below its `upto`.
     Snapshot(SnapshotPart),
-    /// From a node that has lost its disk, to all other nodes: "Which ballot might I have promised?"
+    /// A recovery request, from a node that has lost its disk to all other nodes: "Which ballot might I have promised?"
     Recall {
         /// The node's incarnation, a number that identifies its current start. It keeps replies meant for an earlier
         /// incarnation from being counted.
@@ -213,10 +215,11 @@ pub enum Until {
 }
 
 impl<V> Message<V> {
-    /// The ID of the data in this message, if it is a reply to a `Fetch`. See
-    /// [`Process::bulk`](paxos_process::Process::bulk).
+    /// The ID of the data in this message, if it is a reply to a `Fetch`. Such *bulk* messages are sent with a lower
+    /// priority: see [`Process::bulk`](paxos_process::Process::bulk).
     pub const fn bulk(&self) -> Option<BulkId> {
         match self {
+            // A snapshot part never has 0 as its second number, so the two kinds of ID can't collide.
             Self::Learn { slot, .. } => Some((slot.0, 0)),
             Self::Snapshot(part) | Self::SnapshotAndMembers(part, _) => Some(part.bulk()),
             _ => None,
@@ -303,8 +306,8 @@ pub enum Timer {
 pub enum Request<V> {
     /// Propose this command. Unless the node refuses it, the command may or may not be chosen.
     Propose(V),
-    /// Confirm that this node is still the leader, in order to serve the read with this number. The response is
-    /// [`Output::Readable`] or [`Output::Unreadable`].
+    /// Confirm that this node is still the leader, in order to serve a read. The application picks the number to
+    /// identify the read. The response is [`Output::Readable`] or [`Output::Unreadable`].
     Read(u64),
     /// Compact the log, given the application's state after applying all slots below `upto`. The node no longer needs
     /// those slots in its log, and the file shrinks at the next checkpoint.
@@ -327,8 +330,8 @@ pub enum Request<V> {
     Campaign,
     /// Transfer leadership to this voter. Only a leader handles this request, and there is no output in response.
     ///
-    /// A `shipped` replica keeps serving until the other node has caught up, and abandons the request within two
-    /// election timeouts, so retry it until you see [`Output::Follows`]. Without
+    /// A replica created with `shipped`, as in a real cluster, keeps serving until the other node has caught up, and
+    /// abandons the request within two election timeouts, so retry it until you see [`Output::Follows`]. Without
     /// [`catch_up_first`](crate::Tuning::catch_up_first), clients have to wait while the other node catches up. In that
     /// case, choose a node that is not far behind and don't retry the request.
     ///

@@ -1,5 +1,7 @@
-//! What ballots and messages prove about the contents of a node's disk. Nodes use this to detect that one of them has
-//! started from an outdated copy of its data: see [`Past`].
+//! What ballots and messages prove about the contents of a node's disk.
+//!
+//! A node's [`Past`] is a summary of what it has stored durably. A message that is sent only after a sync proves part
+//! of its sender's past. Nodes use this to detect that one of them has started from an outdated copy of its data.
 
 use paxos_process::Past;
 
@@ -16,6 +18,7 @@ impl Ballot {
     /// The past of a node that has promised this ballot.
     #[must_use]
     pub const fn as_promised(self) -> Past {
+        // A promise is a vote that covers no slots.
         self.as_voted(Slot(0))
     }
 

@@ -15,11 +15,14 @@ use crate::{Slot, Slots};
 /// Values for consecutive slots can be added as a list. All copies of that list then share the same memory, for example
 /// in a message, a record and the logs of several roles.
 #[derive(Clone, Debug)]
-pub struct SharedSlots<T>(Slots<Chunk<T>>);
+pub struct SharedSlots<T> {
+    chunks: Slots<Chunk<T>>,
+}
 
 /// The values of one or more consecutive slots. The map stores each chunk under its first slot.
 #[derive(Clone, Debug)]
 enum Chunk<T> {
+    /// A single value that isn't shared.
     One(T),
     /// A range of indices into a shared list.
     Many(Arc<Vec<T>>, Range<usize>),
@@ -48,7 +51,7 @@ impl<T> SharedSlots<T> {
     /// Creates an empty map without allocating.
     #[must_use]
     pub const fn new() -> Self {
-        Self(Slots::new())
+        Self { chunks: Slots::new() }
     }
 
     /// The value of `slot`.
@@ -56,20 +59,22 @@ impl<T> SharedSlots<T> {
     pub fn get(&self, slot: Slot) -> Option<&T> {
         // Try the last chunk first, which avoids a search.
         let starts_at_or_before = |(first, _): &(Slot, _)| *first <= slot;
-        let (first, chunk) = self.0.last().filter(starts_at_or_before).or_else(|| self.0.at_or_before(slot))?;
-        chunk.values().get(usize::try_from(slot.0 - first.0).ok()?)
+        let (first, chunk) =
+            self.chunks.last().filter(starts_at_or_before).or_else(|| self.chunks.at_or_before(slot))?;
+        let index = usize::try_from(slot.0 - first.0).ok()?;
+        chunk.values().get(index)
     }
 
     /// The first slot with a value.
     #[must_use]
     pub fn first(&self) -> Option<Slot> {
-        self.0.first().map(|(slot, _)| slot)
+        self.chunks.first().map(|(slot, _)| slot)
     }
 
-    /// The slot after the last one with a value.
+    /// The slot after the last one with a value, or slot 0 if the map is empty.
     #[must_use]
     pub fn end(&self) -> Slot {
-        self.0.last().map_or(Slot(0), |(first, chunk)| first.after(chunk.values().len()))
+        self.chunks.last().map_or(Slot(0), |(first, chunk)| first.after(chunk.values().len()))
     }
 
     /// Sets the value of `slot`, replacing any previous value.
@@ -77,9 +82,9 @@ impl<T> SharedSlots<T> {
     pub fn insert(&mut self, slot: Slot, value: T) {
         if slot < self.end() {
             self.forget(slot..slot.after(1));
-            self.0.insert(slot, Chunk::One(value));
+            self.chunks.insert(slot, Chunk::One(value));
         } else {
-            self.0.push(slot, Chunk::One(value));
+            self.chunks.push(slot, Chunk::One(value));
         }
     }
 
@@ -88,45 +93,47 @@ impl<T> SharedSlots<T> {
         self.insert_part(first..first.after(values.len()), first, values);
     }
 
-    /// Sets the values of `slots` from the list `values`, which starts at slot `first` and may also cover other slots.
-    pub fn insert_part(&mut self, slots: Range<Slot>, first: Slot, values: &Arc<Vec<T>>) {
-        let indices = index_range(&slots, first, values.len());
+    /// Sets the values of `slots` from the list `values`, which starts at `list_start` and may also cover other slots.
+    pub fn insert_part(&mut self, slots: Range<Slot>, list_start: Slot, values: &Arc<Vec<T>>) {
+        let indices = index_range(&slots, list_start, values.len());
         if !indices.is_empty() {
-            let first = slots.start.max(first);
-            self.forget(first..first.after(indices.len()));
-            self.0.insert(first, Chunk::Many(values.clone(), indices));
+            let chunk_start = slots.start.max(list_start);
+            self.forget(chunk_start..chunk_start.after(indices.len()));
+            self.chunks.insert(chunk_start, Chunk::Many(values.clone(), indices));
         }
     }
 
     /// Removes the values of these slots.
     pub fn forget(&mut self, slots: Range<Slot>) {
         if slots.start < self.end() {
+            // Once the chunks are split at both ends of the range, only whole chunks have to be removed.
             self.split_at(slots.start);
             self.split_at(slots.end);
-            self.0.forget(slots);
+            self.chunks.forget(slots);
         }
     }
 
     /// Removes all slots below `slot`.
     pub fn forget_below(&mut self, slot: Slot) {
-        while let Some((first, chunk)) = self.0.first().filter(|(first, _)| *first < slot) {
+        while let Some((first, chunk)) = self.chunks.first().filter(|(first, _)| *first < slot) {
+            // If the chunk extends to `slot` or beyond, keep that part.
             if slot < first.after(chunk.values().len()) {
                 self.split_at(slot);
             }
-            self.0.pop_first();
+            self.chunks.pop_first();
         }
     }
 
     /// Moves all slots below `slot` to `other`, whose existing slots must all be lower. Calls `on_move` with the first
     /// slot and the values of every list that is moved.
     pub fn move_below(&mut self, slot: Slot, other: &mut Self, mut on_move: impl FnMut(Slot, &[T])) {
-        while let Some((first, chunk)) = self.0.first().filter(|(first, _)| *first < slot) {
+        while let Some((first, chunk)) = self.chunks.first().filter(|(first, _)| *first < slot) {
             if slot < first.after(chunk.values().len()) {
                 self.split_at(slot);
             }
-            if let Some((first, chunk)) = self.0.pop_first() {
+            if let Some((first, chunk)) = self.chunks.pop_first() {
                 on_move(first, chunk.values());
-                other.0.push(first, chunk);
+                other.chunks.push(first, chunk);
             }
         }
     }
@@ -138,19 +145,19 @@ impl<T> SharedSlots<T> {
 
     /// Splits a chunk if necessary, so that no chunk contains both `slot` and the slot before it.
     fn split_at(&mut self, slot: Slot) {
-        let Some((first, chunk)) = self.0.at_or_before_mut(slot) else { return };
+        let Some((first, chunk)) = self.chunks.at_or_before_mut(slot) else { return };
         let offset = slot.0 - first.0;
         if offset > 0
             && offset < chunk.values().len() as u64
             && let Some(rest) = chunk.split_off(offset as usize)
         {
-            self.0.insert(slot, rest);
+            self.chunks.insert(slot, rest);
         }
     }
 
     /// The values in this range of slots, as lists for consecutive slots, each paired with its first slot.
     pub fn lists(&self, slots: Range<Slot>) -> impl Iterator<Item = (Slot, &[T])> {
-        let chunks = self.0.from_at_or_before(slots.start).take_while(move |(first, _)| *first < slots.end);
+        let chunks = self.chunks.from_at_or_before(slots.start).take_while(move |(first, _)| *first < slots.end);
         chunks.map(move |(first, chunk)| {
             let values = chunk.values();
             let indices = index_range(&slots, first, values.len());
@@ -169,7 +176,8 @@ impl<T> SharedSlots<T> {
     }
 }
 
-/// Returns the indices that correspond to `slots` in a list of `length` values starting at slot `first`.
+/// Returns the indices that correspond to `slots` in a list of `length` values starting at slot `first`. Slots outside
+/// the list are ignored.
 fn index_range(slots: &Range<Slot>, first: Slot, length: usize) -> Range<usize> {
     let index_of =
         |slot: Slot| usize::try_from(slot.0.saturating_sub(first.0)).map_or(length, |index| index.min(length));
@@ -204,6 +212,7 @@ impl<T: Ord> Ord for SharedSlots<T> {
     }
 }
 
+/// Hashes the values regardless of how they are grouped into chunks, so that equal maps have equal hashes.
 impl<T: Hash> Hash for SharedSlots<T> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         for entry in self.iter() {
@@ -213,6 +222,7 @@ impl<T: Hash> Hash for SharedSlots<T> {
     }
 }
 
+/// Serialises as a sequence of slots and their values.
 #[cfg(feature = "serde")]
 impl<T: serde::Serialize> serde::Serialize for SharedSlots<T> {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -1,4 +1,5 @@
-//! The messages, records and requests of single-decree Paxos, which decides one value.
+//! The messages, records, timers, requests and outputs of single-decree Paxos, which decides one value, and their text
+//! form.
 
 use alloc::{format, string::String};
 use core::{fmt, str::FromStr};
@@ -69,8 +70,9 @@ impl<V> Message<V> {
         }
     }
 
-    /// The fact that becomes true when this message is sent. `quorum` is the set of acceptors that have promised the
-    /// proposer's ballot, whose promises justify a proposal.
+    /// Translates this message for the safety checkers, into the [`Fact`] that becomes true when it is sent. Returns
+    /// `None` for `Refused` and `Learn`. `quorum` is the set of acceptors that have promised the proposer's ballot,
+    /// whose promises justify a proposal.
     pub fn fact(&self, quorum: NodeSet) -> Option<Fact<V>>
     where
         V: Clone,
@@ -209,7 +211,7 @@ pub enum Output<V> {
 }
 
 impl<V> Output<V> {
-    /// The fact that this output reports, if there is one.
+    /// Translates this output for the safety checkers, into the [`Fact`] that it reports, if there is one.
     pub fn fact(&self) -> Option<Fact<V>>
     where
         V: Clone,
@@ -248,8 +250,8 @@ mod tests {
             assert_eq!(request.to_string().parse(), Ok(request));
         }
 
-        for invalid in ["", "propose", "propose ab", "learn a", "buy a"] {
-            assert!(invalid.parse::<Request<char>>().is_err(), "{invalid:?}");
+        for invalid_text in ["", "propose", "propose ab", "learn a", "buy a"] {
+            assert!(invalid_text.parse::<Request<char>>().is_err(), "{invalid_text:?}");
         }
     }
 }

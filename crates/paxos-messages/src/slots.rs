@@ -25,13 +25,16 @@ impl<T> Slots<T> {
     /// The value of `slot`.
     #[must_use]
     pub fn get(&self, slot: Slot) -> Option<&T> {
-        self.find(slot).ok().map(|index| &self.0[index].1)
+        let (_, value) = &self.0[self.find(slot).ok()?];
+        Some(value)
     }
 
     /// A mutable reference to the value of `slot`.
     #[must_use]
     pub fn get_mut(&mut self, slot: Slot) -> Option<&mut T> {
-        self.find(slot).ok().map(|index| &mut self.0[index].1)
+        let index = self.find(slot).ok()?;
+        let (_, value) = &mut self.0[index];
+        Some(value)
     }
 
     /// The value of `slot`, inserting the result of `default` first if there is none.
@@ -40,7 +43,8 @@ impl<T> Slots<T> {
             self.insert_at(index, (slot, default()));
             index
         });
-        &mut self.0[index].1
+        let (_, value) = &mut self.0[index];
+        value
     }
 
     /// Adds a slot that comes after all others. This is faster than [`insert`](Self::insert), because only debug builds
@@ -121,7 +125,8 @@ impl<T> Slots<T> {
         self.0.get(self.index_at_or_before(slot)?).map(|(slot, value)| (*slot, value))
     }
 
-    /// All entries starting with the one for `slot` or, if there is none, with the closest entry before it.
+    /// All entries starting with the one for `slot` or, if there is none, with the closest entry before it. If there is
+    /// no earlier entry either, returns all entries.
     pub fn from_at_or_before(&self, slot: Slot) -> impl Iterator<Item = (Slot, &T)> {
         let index = self.index_at_or_before(slot).unwrap_or(0);
         self.0.range(index..).map(|(slot, value)| (*slot, value))
@@ -156,6 +161,7 @@ impl<T> Slots<T> {
     /// The index of `slot`. If the map does not contain `slot`, the error is the index at which it would be inserted.
     #[inline(always)]
     fn find(&self, slot: Slot) -> Result<usize, usize> {
+        // Most lookups are for the last slot or for a new one after it.
         match self.0.back() {
             None => Err(0),
             Some((last, _)) if *last < slot => Err(self.0.len()),
@@ -211,6 +217,7 @@ mod tests {
             let insertions =
                 (0..4_u32).map(|digit| slot_numbers[sequence / slot_numbers.len().pow(digit) % slot_numbers.len()]);
             for (value, slot) in insertions.enumerate().map(|(value, slot)| (value, Slot(slot))) {
+                // The third insertion exercises the other way of inserting.
                 if value == 2 {
                     assert_eq!(slots.get_or_insert_with(slot, || value), model.entry(slot).or_insert(value));
                 } else {

@@ -1,7 +1,7 @@
 //! The durations of a node's timers.
 //!
-//! A protocol refers to its timers only by name. Every driver looks up their durations here, whether it runs a real
-//! node, a simulation or a benchmark.
+//! A protocol refers to its timers only by name. Its *driver*, the code that runs it, looks up their durations here,
+//! whether in a real node, a simulation or a benchmark.
 
 use core::{ops::RangeInclusive, time::Duration};
 
@@ -20,11 +20,11 @@ pub struct Timeouts {
 }
 
 /// Defaults for a local network. The election timeout spans several heartbeats, which leaves enough time for a slow
-/// sync.
+/// disk sync.
 impl Default for Timeouts {
     fn default() -> Self {
-        let millis = |min, max| Duration::from_millis(min)..=Duration::from_millis(max);
-        Self { heartbeat: Duration::from_millis(40), election: millis(200, 400), retry: millis(50, 150) }
+        let millis_range = |min, max| Duration::from_millis(min)..=Duration::from_millis(max);
+        Self { heartbeat: Duration::from_millis(40), election: millis_range(200, 400), retry: millis_range(50, 150) }
     }
 }
 
@@ -43,14 +43,18 @@ pub trait Timed: Copy + Ord {
 
 impl Timed for multi::Timer {
     fn length(self, Timeouts { heartbeat, election, .. }: &Timeouts) -> RangeInclusive<Duration> {
-        let shortest = *election.start();
+        let min_election_timeout = *election.start();
         match self {
             Self::Heartbeat => *heartbeat..=*heartbeat,
             Self::Election => election.clone(),
-            Self::Suspicion => shortest..=shortest,
+            // A follower suspects its leader as soon as the earliest possible election timeout has passed.
+            Self::Suspicion => min_election_timeout..=min_election_timeout,
             // A lease must expire before another node can be elected. It is a fifth shorter than the shortest election
             // timeout, which is safe as long as no clock runs more than 25% faster than another.
-            Self::Lease(_) => shortest / 5 * 4..=shortest / 5 * 4,
+            Self::Lease(_) => {
+                let lease_duration = min_election_timeout / 5 * 4;
+                lease_duration..=lease_duration
+            }
         }
     }
 

@@ -2,31 +2,34 @@
 
 /// Optional optimisations that change when a process sends its messages. None of them affects what is chosen.
 ///
-/// A recorded run must remain replayable in later versions. Each optimisation is therefore an option that `new` leaves
-/// disabled and that is listed in the header of a run that uses it. A process uses only the options that apply to it,
-/// and the nodes of a cluster don't have to agree on them.
+/// A recorded run must remain replayable in later versions. Each optimisation is therefore an option that a replica's
+/// `new` leaves disabled and that is listed in the header of a recording that uses it. A process uses only the options
+/// that apply to it, and the nodes of a cluster don't have to agree on them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub struct Tuning {
-    /// A leader retransmits values that were lost, but not those that are still queued on a saturated link.
+    /// A leader retransmits values that were lost, but not those that are still queued on a saturated link. To tell
+    /// them apart, it treats the reply to a heartbeat as a *receipt* for the messages that it sent earlier.
     pub receipts: bool,
     /// A Raft follower responds to heartbeats while its disk is syncing.
     pub early_answers: bool,
     /// A read doesn't wait for earlier reads to be confirmed, and Egalitarian Paxos promptly retries its request for a
     /// command that it has missed.
     pub short_waits: bool,
-    /// The caller decides whether a node lags too far behind for a membership change, instead of the process estimating
-    /// this from the number of slots. A real node measures the lag as a time. Without `catch_up_first`, the caller also
-    /// makes this decision for a leadership transfer.
+    /// The caller measures whether a node lags too far behind for a membership change, instead of the process
+    /// estimating this from the number of slots. A real node measures the lag as a time. Without `catch_up_first`, the
+    /// caller also makes this decision for a leadership transfer.
     pub measured: bool,
-    /// A store takes a snapshot when its state has shrunk by a quarter, and completes it even if no more writes arrive.
+    /// A key-value store takes a snapshot when its state has shrunk by a quarter, and completes it even if no more
+    /// writes arrive.
     pub shrinking: bool,
     /// When asked to transfer leadership, a leader keeps serving until its successor has caught up.
     pub catch_up_first: bool,
     /// If a leader steps down for a successor that never takes over, and then becomes leader again, it ignores
     /// transfers to that node for a while. Requires `catch_up_first`.
     pub backs_off: bool,
-    /// A Multi-Paxos candidate requests the lost pages of a long promise again instead of starting a new election.
+    /// If a promise spans many messages and some of them are lost, a Multi-Paxos candidate requests them again instead
+    /// of starting a new election.
     pub asks_again: bool,
     /// A node promptly retries a value, vote or snapshot part that a later one has overtaken, and backs off only while
     /// nothing arrives: see [`Outstanding`](crate::multi::Outstanding). In Raft, this applies only to snapshots.
@@ -34,7 +37,7 @@ pub struct Tuning {
 }
 
 impl Tuning {
-    /// All optimisations disabled, as they are after `new`. This value will never change.
+    /// All optimisations disabled, as they are in a replica created with `new`. This value will never change.
     pub const NONE: Self = Self {
         receipts: false,
         early_answers: false,

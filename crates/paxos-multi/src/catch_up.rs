@@ -30,10 +30,17 @@ impl<V: Value> Replica<V> {
         self.progress.next_of(candidates.without(self.id))
     }
 
-    /// Replies to a `Fetch` with one page, either of the values from slot `first` on or of a snapshot.
-    pub(crate) fn on_fetch(&mut self, from: NodeId, first: Slot, partial: Option<(Slot, u64)>, out: &mut Effects<V>) {
-        if self.may_send_page(from, first, partial) {
-            self.learner.answer_fetch(from, first, partial, |upto| self.members.encode_for_snapshot(upto), out);
+    /// Replies to a `Fetch` with one page (a reply of limited size), either of the values from `first_slot` on or of a
+    /// snapshot. `partial` says what the sender already has. Sends nothing if the same page may still be in flight.
+    pub(crate) fn on_fetch(
+        &mut self,
+        from: NodeId,
+        first_slot: Slot,
+        partial: Option<(Slot, u64)>,
+        out: &mut Effects<V>,
+    ) {
+        if self.may_send_page(from, first_slot, partial) {
+            self.learner.answer_fetch(from, first_slot, partial, |upto| self.members.encode_for_snapshot(upto), out);
         }
     }
 
@@ -53,18 +60,19 @@ impl<V: Value> Replica<V> {
         &mut self,
         from: NodeId,
         part: SnapshotPart,
-        members: Bytes,
+        encoded_members: Bytes,
         out: &mut Effects<V>,
     ) {
-        let Some(configuration) = self.members.parse_from_snapshot(&members) else { return };
+        let Some(configuration) = self.members.parse_from_snapshot(&encoded_members) else { return };
 
-        let first = self.learner.learned();
+        let learned_before = self.learner.learned();
         let upto = part.upto;
-        self.learner.receive_snapshot(from, part, members, out);
-        self.install_members(first, upto, configuration);
+        self.learner.receive_snapshot(from, part, encoded_members, out);
+        self.install_members(learned_before, upto, configuration);
 
-        if self.learner.learned() > first {
-            self.close_slots(first, out);
+        // If this part completed the snapshot, tell the other roles about the slots that it covers.
+        if self.learner.learned() > learned_before {
+            self.close_slots(learned_before, out);
         }
     }
 }

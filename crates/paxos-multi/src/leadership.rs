@@ -1,6 +1,8 @@
 //! Maintaining a single leader: probes before an election, heartbeats, stepping down and leadership transfer.
 //!
-//! *Paxos Made Simple* (§2.4) requires a single leader for progress, but leaves open how the nodes elect one.
+//! *Paxos Made Simple* (§2.4) requires a single leader for progress, but leaves open how the nodes elect one. Here, the
+//! failure detector (`detector`) tracks which node leads and sets the timers, and this file sends and handles the
+//! messages.
 
 use paxos_messages::{
     Ballot, Phase, Slot,
@@ -10,8 +12,8 @@ use paxos_process::{NodeId, NodeSet, Value};
 
 use crate::Replica;
 
-/// Probes: a node checks with the others before it opens a ballot, so that one broken link doesn't depose a working
-/// leader.
+/// Probes (pre-votes): a node checks with the others before it opens a ballot, so that one broken link doesn't depose a
+/// working leader.
 impl<V: Value> Replica<V> {
     /// Stops following the current leader and asks the other nodes whether they have lost contact with it too.
     pub(crate) fn probe(&mut self, out: &mut Effects<V>) {
@@ -19,7 +21,7 @@ impl<V: Value> Replica<V> {
         let is_quorum_alone = self.detector.on_election_timeout(out);
         let others = self.others();
 
-        if !others.is_empty() && self.may_lead() {
+        if !others.is_empty() && self.is_eligible_to_lead() {
             out.send(others, Message::Probe { round: self.detector.round() });
         }
 
@@ -33,7 +35,7 @@ impl<V: Value> Replica<V> {
     /// Replies to a probe with `Willing` if this node has no working leader either. A leader doesn't reply, nor does a
     /// node that is still receiving heartbeats, is recovering from a lost disk or, with leases, has only just started.
     pub(crate) fn on_probe(&self, from: NodeId, round: u64, out: &mut Effects<V>) {
-        if !self.abstains() && self.detector.is_willing() {
+        if !self.is_recovering() && self.detector.is_willing() {
             out.send(NodeSet::only(from), Message::Willing { round, promised: self.acceptor.promised() });
         }
     }
@@ -71,6 +73,7 @@ impl<V: Value> Replica<V> {
         let ballot = self.proposer.leads()?;
         let round = self.reads.round();
         let chosen = self.learner.learned();
+        // An `everywhere` of 0 makes no claim about what all members have learned.
         Some(Message::Heartbeat { ballot, round, chosen, everywhere: Slot(0) })
     }
 
@@ -80,7 +83,7 @@ impl<V: Value> Replica<V> {
         if self.uses_keep_alives() && self.proposer.leads().is_none() {
             return self.keep_long_election_alive(out);
         }
-        if self.abstains() && self.proposer.leads().is_none() {
+        if self.is_recovering() && self.proposer.leads().is_none() {
             return self.keep_recovery_election_alive(out);
         }
 
@@ -88,8 +91,8 @@ impl<V: Value> Replica<V> {
         self.reads.tick(out);
         self.confirm_leadership(out);
 
-        let target = self.next_fetch_target();
-        self.learner.fetch_again(target, out);
+        let fetch_target = self.next_fetch_target();
+        self.learner.fetch_again(fetch_target, out);
 
         out.set_timer(Timer::Heartbeat);
     }
@@ -101,11 +104,11 @@ impl<V: Value> Replica<V> {
 
         let round = self.reads.round();
         let chosen = self.learner.learned();
-        let everywhere = self.progress.learned_by_all(recipients, chosen);
-        self.learner.learned_by_all(everywhere);
+        let learned_by_all = self.progress.learned_by_all(recipients, chosen);
+        self.learner.learned_by_all(learned_by_all);
 
         if !recipients.is_empty() {
-            out.send(recipients, Message::Heartbeat { ballot, round, chosen, everywhere });
+            out.send(recipients, Message::Heartbeat { ballot, round, chosen, everywhere: learned_by_all });
         }
     }
 
@@ -123,14 +126,15 @@ impl<V: Value> Replica<V> {
             return;
         }
 
-        if !self.abstains() {
+        if !self.is_recovering() {
             let learned = self.learner.learned();
             out.send(NodeSet::only(from), Message::Alive { ballot, round, learned });
         }
         self.retransmit_recovery_requests(out);
     }
 
-    /// Follows the sender, unless this node has promised a higher ballot or leads in one. Returns whether it follows.
+    /// Follows the sender of a heartbeat, unless this node has promised a higher ballot or leads in one, in which case
+    /// it replies with `Refused`. Returns whether it follows.
     fn follow_heartbeat(&mut self, from: NodeId, ballot: Ballot, message: Message<V>, out: &mut Effects<V>) -> bool {
         let highest_ballot = self.acceptor.promised().max(self.proposer.leads());
         if let Some(promised) = highest_ballot.filter(|promised| ballot < *promised) {
@@ -140,6 +144,7 @@ impl<V: Value> Replica<V> {
 
         self.notify_heartbeat(ballot);
         self.proposer.heard_of(Some(ballot));
+        // A leader with a higher ballot ends this node's own election or leadership.
         if self.proposer.opened() < Some(ballot) {
             self.step_down(out);
         }
@@ -150,6 +155,7 @@ impl<V: Value> Replica<V> {
             out.emit(Output::Follows { leader: Some(from) });
         }
 
+        // Learn the slots that the heartbeat reports as chosen, and fetch any values that are still missing.
         self.learn(out, |learner, out| learner.receive(from, message, out));
         if is_new_leader {
             self.learner.fetch(NodeSet::only(from), out); // the node we asked before may have stopped
@@ -169,27 +175,37 @@ impl<V: Value> Replica<V> {
         self.check_invariants();
     }
 
-    /// Handles a reply to this leader's heartbeat. The same message tells a recovering node how much it has missed.
-    pub(crate) fn on_alive(&mut self, from: NodeId, ballot: Ballot, round: u64, learned: Slot, out: &mut Effects<V>) {
-        if self.abstains() {
-            self.learner.note_chosen_below(learned);
+    /// Handles a reply to this leader's heartbeat, whose sender has learned all slots below `peer_learned`. The same
+    /// message tells a recovering node how much it has missed.
+    pub(crate) fn on_alive(
+        &mut self,
+        from: NodeId,
+        ballot: Ballot,
+        round: u64,
+        peer_learned: Slot,
+        out: &mut Effects<V>,
+    ) {
+        if self.is_recovering() {
+            self.learner.note_chosen_below(peer_learned);
         }
 
         if self.proposer.leads() == Some(ballot) {
             self.detector.alive(from);
             self.record_receipt(from, round);
-            self.progress.learned(from, learned);
+            self.progress.learned(from, peer_learned);
 
             // A node doesn't vote in slots that it has already learned, so a lagging leader must fetch those values.
             // Otherwise it would wait for votes forever.
-            self.learner.note_chosen_below(learned);
-            if self.learner.learned() < learned && !self.learner.is_fetching() {
+            self.learner.note_chosen_below(peer_learned);
+            if self.learner.learned() < peer_learned && !self.learner.is_fetching() {
                 self.learner.fetch(NodeSet::only(from), out);
             }
 
+            // The reply may also complete a read, a membership change or a leadership transfer.
             self.confirm_reads(from, round, out);
             self.complete_change(out);
-            if self.handover.answer(from, learned, self.learner.learned()) {
+            let is_successor_ready = self.handover.answer(from, peer_learned, self.learner.learned());
+            if is_successor_ready {
                 self.transfer_leadership(from, out);
             }
         }
@@ -203,6 +219,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn step_down_if_stuck(&mut self, out: &mut Effects<V>) {
         self.handover.on_election_timeout(self.learner.learned());
 
+        // A new leader is stalled if it can't serve yet and has learned nothing since the previous timeout.
         let is_stalled = !self.serves && !self.progress.has_progressed(self.learner.progress());
         let is_missing_values = is_stalled && !self.is_only_awaiting_votes();
         if !self.detector.has_quorum(out) || is_missing_values {
@@ -239,6 +256,7 @@ impl<V: Value> Replica<V> {
         } else if self.may_transfer_to(target)
             && self.handover.request(target, self.progress.of(target), self.learner.learned())
         {
+            // The target's reply shows whether it has caught up: see `on_alive`.
             self.send_heartbeat(self.others(), out);
         }
     }
@@ -255,7 +273,8 @@ impl<V: Value> Replica<V> {
 
     /// Whether this node leads and `target` is another voter.
     fn may_transfer_to(&self, target: NodeId) -> bool {
-        self.proposer.leads().is_some() && self.proposer.voters().first.members().without(self.id).contains(target)
+        let current_voters = self.proposer.voters().first.members();
+        self.proposer.leads().is_some() && current_voters.without(self.id).contains(target)
     }
 
     /// Handles a request to take over as leader. Only the current leader may transfer leadership, so the request is

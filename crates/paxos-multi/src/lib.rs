@@ -22,9 +22,9 @@
 //!
 //! # How to use it
 //!
-//! [`Replica::shipped`] creates a node. A replica does no I/O itself, so it needs a *driver*: [`Driver`] runs it on
-//! your own disk and network, while `paxos-node` provides both. If you write your own driver, follow the contract of
-//! [`Process`](paxos_process::Process).
+//! [`Replica::shipped`] creates a node with the settings of a real cluster. A replica does no I/O itself, so it needs a
+//! *driver*: [`Driver`] runs it on your own disk and network, while `paxos-node` provides both. If you write your own
+//! driver, follow the contract of [`Process`](paxos_process::Process).
 //!
 //! A node that has lost its disk must not start as if it were new. Create it with [`Replica::without_memory`], which
 //! follows the procedure described in [`Recovery`], and then call [`tuned`](Tunable::tuned) on it.

@@ -1,5 +1,6 @@
 //! Implements [`Observed`], which translates a replica's messages and outputs into the facts that simulations and the
-//! model checker test against the invariants.
+//! model checker test against the invariants. `said` translates a sent message, `told` an output and `wanted` a
+//! request.
 
 use alloc::{string::String, vec, vec::Vec};
 
@@ -14,17 +15,18 @@ use crate::Replica;
 impl<V: Value> Observed for Replica<V> {
     type Decree = Entry<V>;
 
+    /// The fact that sending `message` establishes, if any.
     fn said(&self, message: &Message<V>) -> Option<Fact<Entry<V>>> {
         match message {
             // A keep-alive in a long election asks for no slots, so it doesn't count as opening a ballot.
             Message::Prepare { from: Slot::END, .. } if self.uses_keep_alives() => None,
             Message::Prepare { ballot, .. } => Some(Fact::Opened { ballot: *ballot }),
-            // A reply with several pages is a single promise, which the checkers see in full when its last page is
-            // sent.
+            // A long promise is split into several messages (pages). The checkers see it in full when the last page of
+            // the reply is sent.
             Message::Promise { until: Until::Next(_), .. } => None,
             Message::Promise { ballot, .. } => {
-                let Memory { from, votes, .. } = self.memory();
-                Some(Fact::Promised { ballot: *ballot, from, votes })
+                let Memory { from: first_slot, votes, .. } = self.memory();
+                Some(Fact::Promised { ballot: *ballot, from: first_slot, votes })
             }
             Message::Accept { ballot, slot, value, .. } => Some(Fact::Proposed {
                 slot: *slot,
@@ -33,11 +35,12 @@ impl<V: Value> Observed for Replica<V> {
                 quorum: self.proposer().promised_by(),
             }),
             Message::Accepted { ballot, slot } => {
+                // The message omits the value. If the acceptor has already dropped its vote, the learner has the value.
                 let vote = self.acceptor().accepted(*slot).filter(|vote| vote.ballot == *ballot);
                 let value = vote.map(|vote| &vote.value).or_else(|| self.learner().chosen(*slot))?.clone();
                 Some(Fact::Voted { slot: *slot, vote: Vote { ballot: *ballot, value } })
             }
-            // Each proposal and each vote in a batch is a separate fact.
+            // Each proposal and each vote in a batch is a separate fact. All other messages have no parts and no fact.
             _ => message.parts().map(|parts| Fact::All(parts.filter_map(|part| self.said(&part)).collect())),
         }
     }
@@ -54,10 +57,12 @@ impl<V: Value> Observed for Replica<V> {
         request.read()
     }
 
+    /// A leader fills gaps with no-ops, so they can be chosen although no application has proposed them.
     fn unasked() -> Vec<Entry<V>> {
         vec![Entry::Noop]
     }
 
+    /// Creates a recovering replica with the same configuration as this one.
     fn without_memory(&self, incarnation: u64) -> Option<Self> {
         let replica = Self::without_memory(self.id, self.quorums, self.options, incarnation)
             .leased(self.detector.is_leased())
@@ -81,9 +86,9 @@ impl<V: Value> Observed for Replica<V> {
     }
 
     fn is_searched(timer: Timer) -> bool {
-        // Searches can skip `Suspicion`: without leases, it only makes a follower reply to a `Probe`, and `Election`
-        // has the same effect. They also omit `Lease`, and leases altogether, because leases depend on clocks and a
-        // search doesn't model time.
+        // The model checker's searches can skip `Suspicion`: without leases, it only makes a follower reply to a
+        // `Probe`, and `Election` has the same effect. They also omit `Lease`, and leases altogether, because leases
+        // depend on clocks and a search doesn't model time.
         matches!(timer, Timer::Heartbeat | Timer::Election)
     }
 
@@ -91,8 +96,8 @@ impl<V: Value> Observed for Replica<V> {
         self.acceptor().memory()
     }
 
-    fn memory_of(&self, first: Slot, last: Slot) -> Memory<Entry<V>> {
-        self.acceptor().memory_of(first, last)
+    fn memory_of(&self, first_slot: Slot, last_slot: Slot) -> Memory<Entry<V>> {
+        self.acceptor().memory_of(first_slot, last_slot)
     }
 
     fn phase(message: &Message<V>) -> Phase {

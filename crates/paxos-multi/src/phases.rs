@@ -14,7 +14,7 @@
 //! that all slots below it are chosen.
 //!
 //! A few calls lead to extensions, and you can skip them. In the protocol from the paper, every `may_…` returns true,
-//! no node `abstains`, and every `notify_…` does nothing.
+//! `is_recovering` returns false, and every `notify_…` does nothing.
 
 use paxos_learner::multi::Learner;
 use paxos_messages::{
@@ -32,7 +32,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn on_election_timeout(&mut self, out: &mut Effects<V>) {
         if self.proposer.leads().is_some() {
             self.step_down_if_stuck(out);
-        } else if self.abstains() {
+        } else if self.is_recovering() {
             self.retry_recovery(out);
         } else {
             self.proposer.stop(); // this node's previous election has taken too long
@@ -58,14 +58,15 @@ impl<V: Value> Replica<V> {
     }
 
     /// Phase 1b (§2.2). The acceptor replies `Refused` if it has promised a higher ballot. Otherwise it records its
-    /// promise and replies with a `Promise` that reports its votes from slot `first` on.
-    pub(crate) fn on_prepare(&mut self, from: NodeId, ballot: Ballot, first: Slot, out: &mut Effects<V>) {
+    /// promise and replies with a `Promise` that reports its votes from `first_slot` on.
+    pub(crate) fn on_prepare(&mut self, from: NodeId, ballot: Ballot, first_slot: Slot, out: &mut Effects<V>) {
         if !self.may_promise(from, ballot) {
-            return self.defer_prepare(from, ballot, first);
+            return self.defer_prepare(from, ballot, first_slot);
         }
 
+        // A long promise is sent in pages. A candidate that asks for more is still active, so give it more time.
         let is_next_page_request = from != self.id && self.acceptor.promised() == Some(ballot);
-        self.acceptor.step(Event::Receive { from, message: Message::Prepare { ballot, from: first } }, out);
+        self.acceptor.step(Event::Receive { from, message: Message::Prepare { ballot, from: first_slot } }, out);
         self.step_down_if_preempted(out);
 
         if is_next_page_request {
@@ -77,7 +78,7 @@ impl<V: Value> Replica<V> {
     /// slot, it sends `Accept` with the value from the highest reported ballot, because that value may already be
     /// chosen. It fills the gaps between these slots with no-ops.
     pub(crate) fn on_promise(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
-        let Message::Promise { ballot, from: slot, until, chosen, .. } = message else { return };
+        let Message::Promise { ballot, from: page_start, until, chosen, .. } = message else { return };
         if self.proposer.opened() == Some(ballot) {
             self.progress.learned(from, chosen);
         }
@@ -90,7 +91,7 @@ impl<V: Value> Replica<V> {
 
         // A long promise spans several pages. A new election would request them all again, so extend this one.
         if self.proposer.is_electing() {
-            self.extend_election(from, ballot, slot, until, out);
+            self.extend_election(from, ballot, page_start, until, out);
         }
     }
 
@@ -179,7 +180,7 @@ impl<V: Value> Replica<V> {
             self.notify_voted_for(from, out);
         }
 
-        if voted || self.abstains() {
+        if voted || self.is_recovering() {
             store_proposal(&mut self.learner);
             // This is where a follower learns: the leader reports that its proposals in all slots below `chosen` are
             // chosen. If no further command arrives, the next heartbeat carries that report.
@@ -204,22 +205,22 @@ impl<V: Value> Replica<V> {
     /// all earlier slots have been delivered (§3).
     #[inline(always)]
     pub(crate) fn learn(&mut self, out: &mut Effects<V>, step: impl FnOnce(&mut Learner<V>, &mut Effects<V>)) {
-        let first = self.learner.learned();
+        let learned_before = self.learner.learned();
         step(&mut self.learner, out);
-        if self.learner.learned() > first {
-            self.close_slots(first, out);
+        if self.learner.learned() > learned_before {
+            self.close_slots(learned_before, out);
         }
     }
 
-    /// Called after the learner has delivered the slots from `first` on. The acceptor drops its votes in those slots,
-    /// because its promises now report them as chosen and so no leader will propose there. The proposer gains room for
-    /// more commands.
-    pub(crate) fn close_slots(&mut self, first: Slot, out: &mut Effects<V>) {
+    /// Called after the learner has delivered the slots from `first_slot` on. The acceptor drops its votes in those
+    /// slots, because its promises now report them as chosen and so no leader will propose there. The proposer gains
+    /// room for more commands.
+    pub(crate) fn close_slots(&mut self, first_slot: Slot, out: &mut Effects<V>) {
         let learned = self.learner.learned();
-        let transition = self.notify_learned(first, out);
+        let transition = self.notify_learned(first_slot, out);
         self.acceptor.forget_below(learned);
 
-        if self.proposer.leads().is_some_and(|ballot| self.learner.is_chosen_in(ballot, first)) {
+        if self.proposer.leads().is_some_and(|ballot| self.learner.is_chosen_in(ballot, first_slot)) {
             self.proposer.learned_own(learned, out); // all these slots hold this leader's values
         } else {
             // If the chosen value differs from this node's proposal, there is a newer leader and the proposer stops.
@@ -232,7 +233,7 @@ impl<V: Value> Replica<V> {
     }
 
     /// The last step of a leader change. A new leader accepts requests only after it has learned every slot that may
-    /// have been decided in a lower ballot. (Mutant M15 in `paxos-mutants` skips this wait.)
+    /// have been decided in a lower ballot. (The injected bug M15 in `paxos-mutants` skips this wait.)
     #[inline(always)]
     fn serve_if_ready(&mut self, out: &mut Effects<V>) {
         if !self.serves

@@ -1,4 +1,5 @@
-//! Tracks, on the leader, how much of the log each of the other nodes has learned.
+//! Tracks, on the leader, how much of the log each of the other nodes has learned. The leader uses this to decide which
+//! slots all nodes have, and which node to ask for values that it is missing.
 
 use alloc::collections::BTreeMap;
 
@@ -25,13 +26,14 @@ impl ProgressTracker {
         Self { learned: BTreeMap::new(), asked: None, progress: None }
     }
 
-    /// Records that `node` has learned all slots below `slot`.
+    /// Records that `node` has learned all slots below `slot`. A late report with a lower slot has no effect.
     pub fn learned(&mut self, node: NodeId, slot: Slot) {
         let highest_reported = self.learned.entry(node).or_insert(slot);
         *highest_reported = slot.max(*highest_reported);
     }
 
-    /// The first slot that `node` has not learned, as far as this leader knows.
+    /// The first slot that `node` has not learned, as far as this leader knows. Returns slot 0 if it hasn't reported
+    /// yet.
     #[must_use]
     pub fn of(&self, node: NodeId) -> Slot {
         self.learned.get(&node).copied().unwrap_or(Slot(0))
@@ -58,13 +60,15 @@ impl ProgressTracker {
     }
 
     /// Whether this node has learned any slots or received part of a snapshot since the last call. If not, a new leader
-    /// that is still waiting for values steps down.
+    /// that is still waiting for values steps down. `progress` is its first unlearned slot and the number of snapshot
+    /// bytes that it has received.
     ///
     /// Such a leader is waiting for values that other nodes reported as chosen. Those nodes may have stopped since
     /// then, or they may have restarted and forgotten which of their latest votes were for chosen values. Stepping down
     /// lets another leader get the same values chosen again.
     pub fn has_progressed(&mut self, progress: (Slot, u64)) -> bool {
-        self.progress.replace(progress) != Some(progress)
+        let previous_progress = self.progress.replace(progress);
+        previous_progress != Some(progress)
     }
 
     /// A deprecated name for [`has_progressed`](Self::has_progressed).
@@ -73,7 +77,8 @@ impl ProgressTracker {
         self.has_progressed(progress)
     }
 
-    /// Selects from `nodes` in round-robin order of ID, starting after the node that was asked last.
+    /// Selects one of `nodes` in round-robin order of ID, starting after the node that was asked last. The result
+    /// contains only that node, or is empty if `nodes` is.
     pub fn next_of(&mut self, nodes: NodeSet) -> NodeSet {
         let next = nodes.iter().find(|node| Some(*node) > self.asked);
         self.asked = next.or_else(|| nodes.iter().next());

@@ -30,16 +30,18 @@ use crate::{Options, ProgressTracker};
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Replica<V> {
     // A field whose type has a module prefix belongs to the extension in that module, and is opaque to all others.
-    // Don't reorder the fields, because saved searches contain replica hashes.
+    // Don't reorder the fields, because the model checker's saved searches contain replica hashes.
     pub(crate) id: NodeId,
     /// The log's initial quorums.
     pub(crate) quorums: Quorums,
+    /// The membership, if it can change.
     pub(crate) members: membership::Members<V>,
     /// The latest ballot in which this node has proposed to settle a membership change.
     pub(crate) settles: membership::SettleBallot,
     /// The highest ballot whose heartbeat this node has replied to.
     pub(crate) followed: leases::FollowedBallot,
     pub(crate) options: Options,
+    /// Whether this node, as the leader, sends its proposals only to a quorum.
     pub(crate) thrifty: thrifty::Thrifty,
     /// Opens ballots and selects the value for each slot.
     pub(crate) proposer: Proposer<V>,
@@ -49,22 +51,26 @@ pub struct Replica<V> {
     pub(crate) learner: Learner<V>,
     /// Tracks which node appears to lead, and sets the timers.
     pub(crate) detector: Detector,
+    /// The reads that are waiting for a quorum to confirm this leader, and its leases.
     pub(crate) reads: Reads,
     /// What this node, as the leader, knows about the other nodes' logs.
     pub(crate) progress: ProgressTracker,
     /// The state of the recovery, if this node has lost its disk.
     pub(crate) recall: recovery::Status,
-    /// Whether this node leads and has reported this to its application.
+    /// Whether this node leads, is ready for requests and has reported this to its application.
     pub(crate) serves: bool,
     /// A `Prepare` that is waiting for a lease to expire.
     pub(crate) unanswered: leases::DeferredPrepare,
+    /// What this leader has sent that may still be queued, and so isn't retransmitted yet.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) in_flight: retransmission::InFlight,
+    /// Who checks that the target of a leadership transfer isn't too far behind.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) lag_check: transfer_lag::LagCheck,
-    /// Tracks leadership transfers.
+    /// The pending leadership transfers, each waiting for its target to catch up.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) handover: Handover,
+    /// This candidate's progress in collecting promises that span several messages.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) long_election: long_election::LongElection,
 }
@@ -75,7 +81,7 @@ impl<V: Value> Replica<V> {
     ///
     /// On a real network, use [`shipped`](Self::shipped) instead, because the replica created here retransmits large
     /// commands and its reads take longer. In return, later versions won't tune its timing, which makes it the right
-    /// choice for scripts, recorded runs and small searches.
+    /// choice for scripts, recorded runs and small model checker searches.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums, options: Options) -> Self {
         Self {
@@ -97,6 +103,7 @@ impl<V: Value> Replica<V> {
             serves: false,
             unanswered: leases::DeferredPrepare::NONE,
             in_flight: retransmission::InFlight::NONE,
+            // `tuned` enables these two extensions.
             handover: Handover::new(false),
             long_election: long_election::LongElection::new(false),
         }
@@ -150,7 +157,7 @@ impl<V: Value> Replica<V> {
     fn handle_message(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         match message {
             // The paper: `phases.rs`
-            Message::Prepare { ballot, from: first } => self.on_prepare(from, ballot, first, out),
+            Message::Prepare { ballot, from: first_slot } => self.on_prepare(from, ballot, first_slot, out),
             Message::Promise { .. } => self.on_promise(from, message, out),
             Message::Accept { ballot, slot, value, chosen } => self.on_accept(from, ballot, slot, value, chosen, out),
             Message::Accepted { ballot, slot } => self.on_accepted(from, ballot, slot, out),
@@ -162,7 +169,7 @@ impl<V: Value> Replica<V> {
             Message::Alive { ballot, round, learned } => self.on_alive(from, ballot, round, learned, out),
             Message::Campaign => self.on_campaign(from, out),
             // `catch_up.rs`
-            Message::Fetch { from: first, partial } => self.on_fetch(from, first, partial, out),
+            Message::Fetch { from: first_slot, partial } => self.on_fetch(from, first_slot, partial, out),
             Message::Learn { slot, value } => self.on_learn(from, slot, value, out),
             Message::Snapshot(part) => self.on_snapshot(from, part, out),
             Message::SnapshotAndMembers(part, members) => self.on_snapshot_and_members(from, part, members, out),
@@ -197,11 +204,19 @@ impl<V: Value> Replica<V> {
     /// Checks the invariants that span several parts of a node, while each part checks its own state. Every public
     /// function that handles an event or a record ends by calling this.
     pub(crate) fn check_invariants(&self) {
-        let last = self.learner.learned().0.checked_sub(1).map(Slot);
+        // The acceptor drops its vote in a slot as soon as that slot is learned.
+        let last_learned = self.learner.learned().0.checked_sub(1).map(Slot);
         let has_no_vote = |slot| self.acceptor.accepted(slot).is_none();
-        debug_assert!(last.is_none_or(has_no_vote), "{last:?} is learned, but its vote is still stored");
+        debug_assert!(
+            last_learned.is_none_or(has_no_vote),
+            "{last_learned:?} is learned, but its vote is still stored"
+        );
 
-        debug_assert_eq!(self.abstains(), self.acceptor.is_recovering(), "a node and its acceptor abstain together");
+        debug_assert_eq!(
+            self.is_recovering(),
+            self.acceptor.is_recovering(),
+            "a node and its acceptor abstain together"
+        );
     }
 }
 
@@ -259,9 +274,11 @@ impl<V: Value> Process for Replica<V> {
     }
 
     fn is_quorum(&self, nodes: NodeSet) -> bool {
-        !self.abstains() && self.detector.is_enough(nodes) // recovery needs all nodes
+        !self.is_recovering() && self.detector.is_enough(nodes) // recovery needs all nodes
     }
 
+    /// What `node` is known to have stored: this node's own ballots, promises and votes, or what they prove about
+    /// another node.
     fn past(&self, node: NodeId) -> Past {
         let opened = self.proposer.opened().map_or(Past::NONE, Ballot::as_opened);
         if node == self.id { self.acceptor.own_past().merge(opened) } else { self.acceptor.past_of(node) }

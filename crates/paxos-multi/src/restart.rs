@@ -1,4 +1,5 @@
-//! Restoring a node's state after a crash. The three roles share one log on disk, and each replays its own records.
+//! Starting a node, restoring its state after a crash, and writing the checkpoints that shorten its log. The three
+//! roles share one log on disk, and each replays its own records.
 
 use alloc::vec::Vec;
 
@@ -21,10 +22,10 @@ impl<V: Value> Replica<V> {
 
     /// Starts or restarts the node. The application receives the stored snapshot and all chosen values after it.
     pub(crate) fn on_start(&mut self, out: &mut Effects<V>) {
-        self.learner.tell(out);
+        self.learner.tell(out); // redelivers the snapshot and the values
         self.detector.start(out);
         self.start_recovery(out);
-        if self.detector.probes_at_start() && !self.abstains() {
+        if self.detector.probes_at_start() && !self.is_recovering() {
             self.probe(out);
         }
     }
@@ -52,9 +53,10 @@ impl<V: Value> Replica<V> {
                 self.install_members(learned_before, upto, configuration);
             }
             Record::Forgotten(incarnation) => self.replay_forgotten(incarnation),
-            Record::Recalled(promised, from) => self.replay_recalled(promised, from),
+            Record::Recalled(promised, first_slot) => self.replay_recalled(promised, first_slot),
         }
 
+        // The record may have completed more slots. Tell the other roles, but discard the effects during a replay.
         self.apply_changes(learned_before);
         self.acceptor.forget_below(self.learner.learned());
         let learned = self.learner.learned();
@@ -70,13 +72,13 @@ impl<V: Value> Replica<V> {
 
         // A recovering acceptor has no promises or votes to save, and its `Forgotten` record would lack the
         // incarnation.
-        if !self.abstains() {
+        if !self.is_recovering() {
             records.extend(self.acceptor.checkpoint());
         }
         records
     }
 
-    /// The learner's records for a checkpoint.
+    /// The learner's records for a checkpoint. If the membership has changed, it is attached to the complete snapshot.
     fn learner_checkpoint(&self) -> impl Iterator<Item = Record<V>> {
         self.learner.checkpoint().into_iter().map(|record| match record {
             Record::Snapshot(part) if part.upto <= self.learner.learned() => {

@@ -1,9 +1,9 @@
 //! Whole-cluster tests, covering every pattern of link failures as well as leader changes.
 //!
 //! The other files test individual components (`tests/components.rs`), invalid messages (`tests/invalid_messages.rs`),
-//! thrifty leaders (`tests/thrifty.rs`), messages that cover several slots (`tests/batching.rs`), membership changes
-//! (`tests/membership.rs`), and lost or delayed messages (`tests/retransmission.rs`). The scripts in `tests/rare` are
-//! runs that random searches don't find. The tests in `paxos-models` measure the cost of a command.
+//! leaders that ask only a quorum (`tests/thrifty.rs`), messages that cover several slots (`tests/batching.rs`),
+//! membership changes (`tests/membership.rs`), and lost or delayed messages (`tests/retransmission.rs`). The scripts in
+//! `tests/rare` are runs that random searches don't find. The tests in `paxos-models` measure the cost of a command.
 
 mod batching;
 mod components;
@@ -24,7 +24,14 @@ use paxos_sim::{Choice, Disk, Invariant, Loopback, Setting, World};
 
 use super::*;
 
+/// The maximum number of slots that a leader has in progress.
 const WINDOW: u64 = 8;
+/// The number of rounds between two election timeouts, which the nodes take in turns.
+const ROUNDS_PER_ELECTION_TIMEOUT: usize = 4;
+/// A follower's election timer may fire only after this many rounds without a heartbeat.
+const MIN_SILENT_ROUNDS: usize = 3;
+/// How long a cluster has to choose a command, in rounds for each of its nodes.
+const MAX_ROUNDS_PER_NODE: usize = 40;
 
 fn members(count: u8) -> NodeSet {
     NodeSet::first(count)
@@ -39,6 +46,7 @@ struct Cluster {
     world: World<Replica<u64>>,
     /// Each output, with the node that reported it.
     outputs: Vec<(NodeId, Output<u64>)>,
+    /// The number of calls to `tick` so far.
     round: usize,
     /// The round in which each node last received a heartbeat from its leader, which restarts the node's election
     /// timer.
@@ -55,6 +63,7 @@ impl Cluster {
         Self { world, outputs: Vec::new(), round: 0, last_heartbeat: BTreeMap::new() }
     }
 
+    /// A cluster in which `leader` has been elected and accepts requests.
     fn led_by(quorums: Quorums, leader: NodeId) -> Self {
         let mut cluster = Self::new(quorums);
         cluster.request(leader, Request::Campaign).deliver_all();
@@ -70,6 +79,7 @@ impl Cluster {
         self.world.setting().quorums.members().iter()
     }
 
+    /// Executes one step of the simulation, which must be possible in the current state.
     fn apply(&mut self, choice: Choice<Timer, Request<u64>>) {
         assert_eq!(self.world.obstacle(&choice), None, "{choice:?}");
         self.world.apply(&choice, &mut self.outputs);
@@ -103,6 +113,7 @@ impl Cluster {
             self.fire(*id, Timer::Heartbeat);
         }
 
+        // Record which followers have received their leader's heartbeat.
         let cut_links = self.world.cut_links();
         for id in &nodes {
             let leader = self.node(*id).leader().filter(|leader| leaders.contains(leader) && leader != id);
@@ -111,9 +122,11 @@ impl Cluster {
             }
         }
 
-        let candidate = nodes[self.round / 4 % nodes.len()];
-        let has_timed_out = self.last_heartbeat.get(&candidate).is_none_or(|round| round + 3 <= self.round);
-        if self.round.is_multiple_of(4) && (has_timed_out || self.node(candidate).leads().is_some()) {
+        let candidate = nodes[self.round / ROUNDS_PER_ELECTION_TIMEOUT % nodes.len()];
+        let has_timed_out =
+            self.last_heartbeat.get(&candidate).is_none_or(|round| round + MIN_SILENT_ROUNDS <= self.round);
+        let is_election_round = self.round.is_multiple_of(ROUNDS_PER_ELECTION_TIMEOUT);
+        if is_election_round && (has_timed_out || self.node(candidate).leads().is_some()) {
             self.fire(candidate, Timer::Election);
         }
     }
@@ -124,7 +137,7 @@ impl Cluster {
         let entry = Entry::Command(command);
         let is_chosen = |output: &Output<u64>| matches!(output, Output::Chosen { value, .. } if *value == entry);
 
-        let has_progressed = (0..40 * self.nodes().count()).any(|_| {
+        let has_progressed = (0..MAX_ROUNDS_PER_NODE * self.nodes().count()).any(|_| {
             self.tick();
             for id in self.nodes() {
                 if self.node(id).serves() {
@@ -157,17 +170,18 @@ fn progress_requires_a_node_that_reaches_a_majority() {
     let quorums = majority(5);
     let mut connected_graphs = 0;
 
+    // Five nodes form ten pairs, each of which is linked or not.
     for graph in 0..1 << 10 {
         let links = linked_pairs(5, graph);
         let link_works = |from, to| links.contains(&(from, to)) || links.contains(&(to, from));
         let reachable_count =
             |id: NodeId| members(5).iter().filter(|other| *other == id || link_works(id, *other)).count();
-        let is_connected = members(5).iter().any(|id| reachable_count(id) >= 3);
-        connected_graphs += u32::from(is_connected);
+        let reaches_majority = members(5).iter().any(|id| reachable_count(id) >= 3);
+        connected_graphs += u32::from(reaches_majority);
 
         let mut cluster = Cluster::led_by(quorums, NodeId(1));
         cluster.world.set_links(link_works);
-        assert_eq!(cluster.makes_progress(7), is_connected, "{links:?}");
+        assert_eq!(cluster.makes_progress(7), reaches_majority, "{links:?}");
     }
 
     assert!(connected_graphs > 0 && connected_graphs < 1 << 10, "{connected_graphs}");
@@ -244,6 +258,7 @@ fn two_nodes_with_links_in_both_directions_make_progress() {
     let pairs = linked_pairs(3, 0b111);
     let directed_links: Vec<_> = pairs.iter().flat_map(|&(low, high)| [(low, high), (high, low)]).collect();
 
+    // Each bit of `graph` says whether one of the six directed links works.
     for graph in 0..1 << 6 {
         let link_works = |from, to| (0..6).any(|bit| graph >> bit & 1 == 1 && directed_links[bit] == (from, to));
         let has_two_way_link = pairs.iter().any(|&(low, high)| link_works(low, high) && link_works(high, low));
@@ -258,7 +273,8 @@ fn two_nodes_with_links_in_both_directions_make_progress() {
 /// nodes and all quorum sizes.
 #[test]
 fn only_a_quorum_makes_progress() {
-    let sizes = (1..=6).flat_map(|n| (1..=n).flat_map(move |p1| (1..=n).map(move |p2| (n, p1, p2))));
+    // Every combination of a cluster size, a phase-1 quorum size and a phase-2 quorum size.
+    let sizes = (1..=6).flat_map(|count| (1..=count).flat_map(move |p1| (1..=count).map(move |p2| (count, p1, p2))));
     for (count, phase1, phase2) in sizes {
         let Ok(quorums) = Quorums::flexible(members(count), phase1, phase2) else { continue };
         for running in 1..=count {
@@ -281,10 +297,10 @@ fn only_a_quorum_makes_progress() {
 fn stale_progress_blocks_a_transfer_unless_the_driver_checks_the_lag() {
     let leader = NodeId(1);
     let target = NodeId(2);
-    for is_measured in [false, true] {
+    for driver_checks_lag in [false, true] {
         let mut cluster = Cluster::with_replicas(majority(2), |id| {
             let replica = Replica::new(id, majority(2), Options::default());
-            if is_measured { replica.measured() } else { replica }
+            if driver_checks_lag { replica.measured() } else { replica }
         });
         cluster.request(leader, Request::Campaign).deliver_all();
         cluster.fire(leader, Timer::Heartbeat);
@@ -295,6 +311,6 @@ fn stale_progress_blocks_a_transfer_unless_the_driver_checks_the_lag() {
         }
 
         cluster.request(leader, Request::Transfer(target)).deliver_all();
-        assert_eq!(cluster.node(target).serves(), is_measured);
+        assert_eq!(cluster.node(target).serves(), driver_checks_lag);
     }
 }

@@ -1,4 +1,5 @@
-//! Applies a [`Tuning`] to a replica and reads it back. A `Tuning` gathers all the tuning options in a single value.
+//! Applies a [`Tuning`], the set of optional optimisations, to a replica and reads it back. Each option belongs to one
+//! of the replica's extensions, and `Tuning` documents what it does.
 
 use paxos_leader::Handover;
 use paxos_messages::{Tunable, Tuning};
@@ -11,6 +12,8 @@ use crate::{
 };
 
 impl<V: Value> Tunable for Replica<V> {
+    /// Passes each option to the extension that implements it. Options for other protocols and for the stores are
+    /// ignored.
     fn tuned(mut self, tuning: Tuning) -> Self {
         self.lag_check = if tuning.measured { LagCheck::ByDriver } else { LagCheck::ByReplica };
         self.handover = Handover::new(tuning.catch_up_first).backing_off(tuning.backs_off);

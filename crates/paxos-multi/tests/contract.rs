@@ -13,14 +13,17 @@ use paxos_multi::{
     quorums::Quorums,
 };
 
-/// The ballot in which n1 leads, after an unsuccessful election in `EARLIER_BALLOT`.
+/// The ballot in which n1 leads.
 const OWN_BALLOT: Ballot = Ballot { round: 2, node: NodeId(1) };
+/// The ballot of n1's first, unsuccessful election.
 const EARLIER_BALLOT: Ballot = Ballot { round: 1, node: NodeId(1) };
+/// A higher ballot that belongs to n2.
 const RIVAL_BALLOT: Ballot = Ballot { round: 3, node: NodeId(2) };
 
 /// The node n1. Nothing is delivered automatically, not even the messages that it sends to itself.
 struct Node {
     replica: Replica<String>,
+    /// All the records that the replica has written.
     disk: Vec<Record<String>>,
 }
 
@@ -75,6 +78,7 @@ impl Node {
         }
     }
 
+    /// Replaces the replica with a new one that replays the records on disk, and returns the effects of its start.
     fn restart(&mut self) -> Effects<String> {
         self.replica = Self::one_of_three().replica;
         for record in &self.disk {
@@ -87,10 +91,11 @@ impl Node {
         self.replica.learner().learned()
     }
 
-    /// The ballot and `chosen` of the next regular heartbeat and of an early heartbeat, if the node sends them.
+    /// The ballot and the reported end of the chosen slots in the next regular heartbeat and in an early (unscheduled)
+    /// one, if the node sends them.
     fn next_heartbeats(&mut self) -> Vec<(Ballot, Slot)> {
         let out = self.step(Event::Timeout(Timer::Heartbeat));
-        let sent_messages = out.sends.into_iter().map(|sent| sent.message);
+        let sent_messages = out.sends.into_iter().map(|outgoing| outgoing.message);
 
         let mut heartbeats = Vec::new();
         for message in sent_messages.chain(self.replica.early_heartbeat()) {
@@ -115,14 +120,17 @@ fn command(value: &str) -> Entry<String> {
     Entry::Command(value.into())
 }
 
+/// A complete promise without votes, from an acceptor that knows that all slots below `chosen` are chosen.
 fn promise(ballot: Ballot, chosen: u64) -> Message<String> {
     Message::Promise { ballot, from: Slot(0), until: Until::End, chosen: Slot(chosen), accepted: None }
 }
 
+/// A proposal of "a" in s0.
 fn accept(ballot: Ballot) -> Message<String> {
     Message::Accept { ballot, slot: Slot(0), value: command("a"), chosen: Slot(0) }
 }
 
+/// A batch that proposes "a" in s0 and "b" in s1.
 fn accept_all(ballot: Ballot) -> Message<String> {
     let proposals = Proposals::new(Slot(0), ballot, ["a", "b"].map(command)).unwrap();
     Message::AcceptAll { proposals, chosen: Slot(0) }
@@ -133,6 +141,7 @@ fn votes(ballot: Ballot) -> [Message<String>; 2] {
     [Message::Accepted { ballot, slot: Slot(0) }, Message::AcceptedAll { ballot, from: Slot(0), until: Slot(1) }]
 }
 
+/// A complete snapshot in a single part, which covers s0.
 fn snapshot() -> SnapshotPart {
     SnapshotPart { upto: Slot(1), total: 1, offset: 0, part: b"x"[..].into() }
 }
@@ -189,7 +198,8 @@ fn proposal_below_the_promised_ballot_is_refused() {
         node.receive(2, Message::Prepare { ballot: RIVAL_BALLOT, from: Slot(0) });
 
         let out = node.receive(1, proposal);
-        let replies: Vec<_> = out.sends.into_iter().chain(out.sends_after_sync).map(|sent| sent.message).collect();
+        let replies: Vec<_> =
+            out.sends.into_iter().chain(out.sends_after_sync).map(|outgoing| outgoing.message).collect();
         assert_eq!(replies, [Message::Refused { ballot: OWN_BALLOT, promised: RIVAL_BALLOT, phase: Phase::Decide }]);
         assert_eq!(out.records, []);
     }

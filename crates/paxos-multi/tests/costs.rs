@@ -16,8 +16,9 @@ use paxos_quorums::Quorums;
 type MessageQueue = Vec<(NodeId, Outgoing<paxos_messages::multi::Message<Command>>)>;
 
 thread_local! {
-    /// How often a command was copied, and how often its content was read.
+    /// The number of times that a command was cloned.
     static COPIES: Cell<u64> = const { Cell::new(0) };
+    /// The number of times that a command's content was read, for a comparison or a hash.
     static READS: Cell<u64> = const { Cell::new(0) };
 }
 
@@ -68,12 +69,14 @@ impl Hash for Command {
 /// A cluster whose messages arrive in order and whose disks sync instantly.
 struct Cluster {
     nodes: Vec<Replica<Command>>,
+    /// The effects of the current step. The buffer is reused, so that it doesn't distort the allocation counts.
     out: Effects<Command>,
     in_flight: MessageQueue,
     /// Swapped with `in_flight` during delivery, so that both buffers are reused and delivery doesn't allocate.
     delivery_buffer: MessageQueue,
-    /// The numbers of messages delivered and records written.
+    /// The number of messages delivered.
     message_count: u64,
+    /// The number of records written.
     record_count: u64,
 }
 
@@ -101,22 +104,24 @@ impl Cluster {
         self.step_all(node, [event]);
     }
 
+    /// Passes `events` to `node`, queues the messages that it sends and counts its records.
     fn step_all(&mut self, node: NodeId, events: impl IntoIterator<Item = Event<Command>>) {
         let Self { nodes, out, in_flight, .. } = self;
         nodes[usize::from(node.0) - 1].step_all(events, out);
 
-        in_flight.extend(out.sends.drain(..).chain(out.sends_after_sync.drain(..)).map(|sent| (node, sent)));
+        in_flight.extend(out.sends.drain(..).chain(out.sends_after_sync.drain(..)).map(|outgoing| (node, outgoing)));
         self.record_count += out.records.len() as u64;
         out.clear();
     }
 
+    /// Delivers messages, including the replies that they cause, until none is in flight.
     fn deliver_all(&mut self) {
         while !self.in_flight.is_empty() {
             std::mem::swap(&mut self.in_flight, &mut self.delivery_buffer);
             let mut arriving = std::mem::take(&mut self.delivery_buffer);
 
-            for (from, Outgoing { to, message }) in arriving.drain(..) {
-                for to in to.iter() {
+            for (from, Outgoing { to: recipients, message }) in arriving.drain(..) {
+                for to in recipients.iter() {
                     self.message_count += 1;
                     self.step(to, Event::Receive { from, message: message.clone() });
                 }
@@ -129,8 +134,10 @@ impl Cluster {
     /// Proposes `command_count` commands, each in its own step, and delivers all messages after every `batch_size`
     /// commands.
     fn propose_individually(&mut self, command_count: u64, batch_size: u64) {
-        for first in (0..command_count).step_by(usize::try_from(batch_size).expect("the size of a batch is small")) {
-            for command in first..first + batch_size {
+        for first_command in
+            (0..command_count).step_by(usize::try_from(batch_size).expect("the size of a batch is small"))
+        {
+            for command in first_command..first_command + batch_size {
                 self.step(NodeId(1), propose(command));
             }
             self.deliver_all();
@@ -139,8 +146,10 @@ impl Cluster {
 
     /// Like `propose_individually`, but passes each batch to the leader in a single call.
     fn propose_in_batches(&mut self, command_count: u64, batch_size: u64) {
-        for first in (0..command_count).step_by(usize::try_from(batch_size).expect("the size of a batch is small")) {
-            self.step_all(NodeId(1), (first..first + batch_size).map(propose));
+        for first_command in
+            (0..command_count).step_by(usize::try_from(batch_size).expect("the size of a batch is small"))
+        {
+            self.step_all(NodeId(1), (first_command..first_command + batch_size).map(propose));
             self.deliver_all();
         }
     }
@@ -176,6 +185,7 @@ fn each_node_copies_a_command_once_for_its_application_and_never_reads_it() {
         COPIES.set(0);
 
         cluster.propose_in_batches(1_024, 64);
+        // The heartbeat tells the followers that the last batch is chosen.
         cluster.step(NodeId(1), Event::Timeout(Timer::Heartbeat));
         cluster.deliver_all();
 
@@ -193,6 +203,7 @@ enum Submission {
     Batched,
 }
 
+/// The number of commands in each workload.
 const COMMAND_COUNT: u64 = 8_192;
 const COUNTER_NAMES: [&str; 6] = ["allocations", "allocated bytes", "copies", "reads", "messages", "records"];
 
@@ -212,8 +223,8 @@ const LIMITS: [(u8, u64, Submission, [u64; 6]); 8] = [
 ];
 
 /// Measures the counters in [`COUNTER_NAMES`], from the first proposal until all nodes have learned all commands.
-fn measure_costs(node_count: u8, in_flight: u64, submission: Submission) -> [u64; 6] {
-    let mut cluster = Cluster::new(node_count, Options { window: in_flight, ..Options::default() });
+fn measure_costs(node_count: u8, commands_in_flight: u64, submission: Submission) -> [u64; 6] {
+    let mut cluster = Cluster::new(node_count, Options { window: commands_in_flight, ..Options::default() });
     cluster.message_count = 0;
     cluster.record_count = 0;
     COPIES.set(0);
@@ -221,8 +232,8 @@ fn measure_costs(node_count: u8, in_flight: u64, submission: Submission) -> [u64
 
     let memory = allocation_counter::measure(|| {
         match submission {
-            Submission::Individual => cluster.propose_individually(COMMAND_COUNT, in_flight),
-            Submission::Batched => cluster.propose_in_batches(COMMAND_COUNT, in_flight),
+            Submission::Individual => cluster.propose_individually(COMMAND_COUNT, commands_in_flight),
+            Submission::Batched => cluster.propose_in_batches(COMMAND_COUNT, commands_in_flight),
         }
         cluster.step(NodeId(1), Event::Timeout(Timer::Heartbeat));
         cluster.deliver_all();

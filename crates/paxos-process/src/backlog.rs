@@ -5,15 +5,16 @@
 //! had failed. Three rules prevent this:
 //!
 //! 1. **Current messages take priority.** *Bulk* messages, which carry data that the peer has missed, are sent when no
-//!    other message is waiting. On a link that is never idle, they get a short turn after each round of other messages.
+//!    other (*current*) message is waiting. On a link that is never idle, they get a short turn after each round of
+//!    current messages.
 //! 2. **The same data is never queued twice.** A process that gets no reply retries its request, but if the requested
 //!    data is still in the queue, it isn't added a second time.
 //! 3. **Only recent messages are kept for a disconnected peer.** Anything older would be out of date by the time the
 //!    peer returns, and the protocols retransmit or fetch whatever is missing. A disconnected peer therefore costs
 //!    little memory.
 //!
-//! The rules are implemented as a pure type with no clock or connection, so the real driver and the simulators can
-//! share them.
+//! The rules are implemented as a pure type with no clock or connection, so real nodes and the simulators can share
+//! them.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
@@ -21,7 +22,7 @@ use core::time::Duration;
 /// A message that is queued for a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Waiting<M> {
-    /// When the message was sent, according to any monotonic clock that the driver uses.
+    /// When the process sent the message and it entered the queue, according to any monotonic clock.
     pub since: Duration,
     /// The size of the message in bytes, which counts towards the limits.
     pub bytes: usize,
@@ -31,8 +32,8 @@ pub struct Waiting<M> {
     pub message: M,
 }
 
-/// Identifies the data in a bulk message. If two messages from one process have the same ID, they start with the same
-/// data.
+/// Identifies the data in a bulk message, for example by a slot and a position within a snapshot. If two messages from
+/// one process have the same ID, they start with the same data.
 pub type BulkId = (u64, u64);
 
 /// The queue of outgoing messages for one peer.
@@ -40,6 +41,7 @@ pub type BulkId = (u64, u64);
 pub struct Backlog<M> {
     /// All messages that aren't bulk messages, such as heartbeats and new proposals.
     current: Lane<M>,
+    /// The bulk messages, such as parts of a snapshot.
     bulk: Lane<M>,
     is_connected: bool,
     /// How many more messages may overtake the queued bulk messages. `None` until the first one does.
@@ -70,22 +72,22 @@ impl<M> Backlog<M> {
 
     /// Queues a message, calling `on_drop` with each message that has to be discarded. If the same data is already
     /// queued, the message is returned instead, because the peer will receive that data anyway.
-    pub fn push(&mut self, waiting: Waiting<M>, mut on_drop: impl FnMut(M)) -> Option<M> {
-        if waiting.bulk.is_some() {
-            if self.bulk.messages.iter().any(|queued| queued.bulk == waiting.bulk) {
-                return Some(waiting.message);
+    pub fn push(&mut self, entry: Waiting<M>, mut on_drop: impl FnMut(M)) -> Option<M> {
+        if entry.bulk.is_some() {
+            if self.bulk.messages.iter().any(|queued| queued.bulk == entry.bulk) {
+                return Some(entry.message);
             }
 
             // A log is learned in order, so the earliest values are the most useful and a full lane keeps those.
-            let has_capacity = self.is_connected && self.bulk.bytes + waiting.bytes <= MAX_BULK_BYTES;
+            let has_capacity = self.is_connected && self.bulk.bytes + entry.bytes <= MAX_BULK_BYTES;
             if has_capacity {
-                self.bulk.push(waiting);
+                self.bulk.push(entry);
             } else {
-                on_drop(waiting.message);
+                on_drop(entry.message);
             }
         } else {
-            let now = waiting.since;
-            self.current.push(waiting);
+            let now = entry.since;
+            self.current.push(entry);
             self.enforce_limits(now, on_drop);
         }
         None
@@ -96,9 +98,9 @@ impl<M> Backlog<M> {
         self.pop_sent_until(Duration::MAX)
     }
 
-    /// Like [`pop`](Self::pop), but ignores messages that were sent after `time`.
-    pub fn pop_sent_until(&mut self, time: Duration) -> Option<Waiting<M>> {
-        let is_ready = |lane: &Lane<M>| lane.oldest_send_time().is_some_and(|sent_at| sent_at <= time);
+    /// Like [`pop`](Self::pop), but ignores messages that were sent after `cutoff`.
+    pub fn pop_sent_until(&mut self, cutoff: Duration) -> Option<Waiting<M>> {
+        let is_ready = |lane: &Lane<M>| lane.oldest_send_time().is_some_and(|sent_at| sent_at <= cutoff);
         let has_current = is_ready(&self.current);
         let has_bulk = is_ready(&self.bulk);
         if !(has_current && has_bulk) {
@@ -123,21 +125,22 @@ impl<M> Backlog<M> {
         }
 
         // The round is over, so the bulk lane gets its turn.
-        let waiting = self.bulk.pop()?;
-        self.bulk_bytes_in_turn += waiting.bytes;
+        let entry = self.bulk.pop()?;
+        self.bulk_bytes_in_turn += entry.bytes;
         if self.bulk_bytes_in_turn >= BULK_BYTES_PER_TURN {
             self.overtakes_left = None;
             self.bulk_bytes_in_turn = 0;
         }
-        Some(waiting)
+        Some(entry)
     }
 
     /// Records that the peer has connected or disconnected, calling `on_drop` with each message that is discarded.
+    /// Either change discards all bulk messages.
     pub fn connected(&mut self, is_connected: bool, now: Duration, mut on_drop: impl FnMut(M)) {
         // Apply the limits for a disconnected peer first, even if the peer has just connected.
         self.is_connected = false;
-        while let Some(waiting) = self.bulk.pop() {
-            on_drop(waiting.message);
+        while let Some(entry) = self.bulk.pop() {
+            on_drop(entry.message);
         }
         self.enforce_limits(now, on_drop);
         self.is_connected = is_connected;
@@ -151,11 +154,11 @@ impl<M> Backlog<M> {
         } else {
             (MAX_DISCONNECTED_BYTES, MAX_DISCONNECTED_AGE)
         };
-        let is_expired = |waiting: &Waiting<M>| now.saturating_sub(waiting.since) > max_age;
+        let is_expired = |entry: &Waiting<M>| now.saturating_sub(entry.since) > max_age;
         while (self.current.bytes > max_bytes || self.current.messages.front().is_some_and(is_expired))
-            && let Some(waiting) = self.current.pop()
+            && let Some(entry) = self.current.pop()
         {
-            on_drop(waiting.message);
+            on_drop(entry.message);
         }
     }
 
@@ -193,15 +196,15 @@ impl<M> Lane<M> {
         self.messages.front().map(|first| first.since)
     }
 
-    fn push(&mut self, waiting: Waiting<M>) {
-        self.bytes += waiting.bytes;
-        self.messages.push_back(waiting);
+    fn push(&mut self, entry: Waiting<M>) {
+        self.bytes += entry.bytes;
+        self.messages.push_back(entry);
     }
 
     fn pop(&mut self) -> Option<Waiting<M>> {
-        let waiting = self.messages.pop_front()?;
-        self.bytes -= waiting.bytes;
-        Some(waiting)
+        let entry = self.messages.pop_front()?;
+        self.bytes -= entry.bytes;
+        Some(entry)
     }
 }
 
@@ -226,6 +229,9 @@ mod tests {
     use super::*;
 
     const MIB: usize = 1 << 20;
+    /// Values for the `is_bulk` argument of `push`.
+    const BULK: bool = true;
+    const CURRENT: bool = false;
 
     /// Queues `message` with the given size and send time, and returns the messages that were dropped.
     fn push(backlog: &mut Backlog<u32>, is_bulk: bool, message: u32, bytes: usize, sent_at_secs: u64) -> Vec<u32> {
@@ -238,7 +244,7 @@ mod tests {
     }
 
     fn drain(backlog: &mut Backlog<u32>) -> Vec<u32> {
-        core::iter::from_fn(|| backlog.pop()).map(|waiting| waiting.message).collect()
+        core::iter::from_fn(|| backlog.pop()).map(|entry| entry.message).collect()
     }
 
     fn connected_backlog() -> Backlog<u32> {
@@ -250,9 +256,9 @@ mod tests {
     #[test]
     fn current_messages_overtake_bulk_messages() {
         let mut backlog = connected_backlog();
-        push(&mut backlog, true, 1, MIB, 0);
-        push(&mut backlog, true, 2, MIB, 0);
-        push(&mut backlog, false, 3, 10, 0);
+        push(&mut backlog, BULK, 1, MIB, 0);
+        push(&mut backlog, BULK, 2, MIB, 0);
+        push(&mut backlog, CURRENT, 3, 10, 0);
 
         assert!(!backlog.is_idle() && backlog.bytes() == 2 * MIB + 10);
         assert_eq!(drain(&mut backlog), [3, 1, 2]);
@@ -262,11 +268,12 @@ mod tests {
     #[test]
     fn current_messages_do_not_starve_bulk_messages() {
         let mut backlog = connected_backlog();
-        push(&mut backlog, true, 1, MIB, 0);
-        push(&mut backlog, true, 2, MIB, 0);
+        push(&mut backlog, BULK, 1, MIB, 0);
+        push(&mut backlog, BULK, 2, MIB, 0);
 
+        // Queue a current message before every `pop`, so that the link is never idle.
         let bulk_positions = (0..30).filter(|_| {
-            push(&mut backlog, false, 0, 10, 0);
+            push(&mut backlog, CURRENT, 0, 10, 0);
             backlog.pop().unwrap().bulk.is_some()
         });
         assert_eq!(bulk_positions.collect::<Vec<_>>(), [9, 20]);
@@ -275,21 +282,21 @@ mod tests {
     #[test]
     fn queued_bulk_data_is_not_queued_twice() {
         let mut backlog = connected_backlog();
-        assert_eq!(push(&mut backlog, true, 1, 5, 0), []);
-        assert_eq!(push(&mut backlog, true, 1, 5, 1), []);
+        assert_eq!(push(&mut backlog, BULK, 1, 5, 0), []);
+        assert_eq!(push(&mut backlog, BULK, 1, 5, 1), []);
         assert_eq!(drain(&mut backlog), [1]);
 
-        assert_eq!(push(&mut backlog, true, 1, 5, 2), []);
+        assert_eq!(push(&mut backlog, BULK, 1, 5, 2), []);
         assert_eq!(drain(&mut backlog), [1], "the first one has left, and its receiver may have lost it");
     }
 
     #[test]
     fn a_full_backlog_keeps_the_oldest_bulk_and_newest_current_messages() {
         let mut backlog = connected_backlog();
-        let dropped: Vec<_> = (0..68).flat_map(|value| push(&mut backlog, true, value, MIB, 0)).collect();
+        let dropped: Vec<_> = (0..68).flat_map(|value| push(&mut backlog, BULK, value, MIB, 0)).collect();
         assert_eq!(dropped, [66, 67]);
 
-        let dropped: Vec<_> = (70..88).flat_map(|value| push(&mut backlog, false, value, MIB, 60)).collect();
+        let dropped: Vec<_> = (70..88).flat_map(|value| push(&mut backlog, CURRENT, value, MIB, 60)).collect();
         assert_eq!(dropped, [70, 71]);
 
         assert_eq!(drain(&mut backlog), (72..88).chain(0..66).collect::<Vec<_>>());
@@ -298,17 +305,17 @@ mod tests {
     #[test]
     fn only_recent_messages_are_kept_for_a_disconnected_peer() {
         let mut backlog = connected_backlog();
-        push(&mut backlog, true, 1, 10, 0);
-        push(&mut backlog, false, 2, 10, 0);
-        push(&mut backlog, false, 3, MIB, 9);
+        push(&mut backlog, BULK, 1, 10, 0);
+        push(&mut backlog, CURRENT, 2, 10, 0);
+        push(&mut backlog, CURRENT, 3, MIB, 9);
 
         let mut dropped = Vec::new();
         backlog.connected(false, Duration::from_secs(9), |message| dropped.push(message));
         assert_eq!(dropped, [1, 2]);
 
-        assert_eq!(push(&mut backlog, true, 4, 10, 9), [4]);
-        assert_eq!(push(&mut backlog, false, 5, MIB + 1, 10), [3], "too much, although it is new");
-        assert_eq!(push(&mut backlog, false, 6, 10, 12), [5]);
+        assert_eq!(push(&mut backlog, BULK, 4, 10, 9), [4]);
+        assert_eq!(push(&mut backlog, CURRENT, 5, MIB + 1, 10), [3], "too much, although it is new");
+        assert_eq!(push(&mut backlog, CURRENT, 6, 10, 12), [5]);
 
         backlog.connected(true, Duration::from_secs(13), |message| panic!("{message} is new"));
         assert_eq!(drain(&mut backlog), [6]);

@@ -1,4 +1,7 @@
 //! The effects of a step: messages, records, timers and outputs.
+//!
+//! A process does no I/O itself. It appends effects to an [`Effects`], and its *driver*, the code that runs it,
+//! executes them. The type parameters `M`, `R`, `T` and `O` are the process's message, record, timer and output types.
 
 use alloc::vec::Vec;
 use core::mem::{self, ManuallyDrop};
@@ -47,7 +50,7 @@ impl<M, R, T, O> Effects<M, R, T, O> {
         push_in_place(&mut self.sends, Outgoing { to, message });
     }
 
-    /// Appends `record` to stable storage.
+    /// Queues `record` to be appended to stable storage. It is durable only after the driver's next sync.
     #[inline]
     pub fn persist(&mut self, record: R) {
         push_in_place(&mut self.records, record);

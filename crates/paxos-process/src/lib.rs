@@ -295,12 +295,12 @@ pub trait Process {
     }
 }
 
-/// How long an idle driver may leave records unsynced if no vote is waiting for them.
+/// The maximum delay before an idle driver syncs records that no vote is waiting for.
 ///
 /// Losing these records in a crash doesn't break any promise to another node, because no message depended on them.
 pub const QUIET: Duration = Duration::from_millis(10);
 
-/// An event that a process handles.
+/// An event that a process handles. `M`, `T` and `Q` are its message, timer and request types.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Event<M, T, Q> {
     /// The process starts. After a restart, its records have already been replayed.

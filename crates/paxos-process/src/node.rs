@@ -46,7 +46,7 @@ impl fmt::Display for NodeIdOutOfRange {
 
 impl core::error::Error for NodeIdOutOfRange {}
 
-/// A set of nodes. It is stored as a bit set, so it is `Copy` and never allocates.
+/// A set of nodes. It is stored as a bit set in which bit `i` stands for node `i`, so it is `Copy` and never allocates.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct NodeSet(u64);
@@ -63,6 +63,7 @@ impl NodeSet {
     #[must_use]
     pub const fn first(count: u8) -> Self {
         assert!(count < NodeId::LIMIT, "a cluster has at most 63 nodes, numbered from 1");
+        // Set the lowest `count` bits, then shift them to leave out node 0.
         Self(((1 << count) - 1) << 1)
     }
 
@@ -107,7 +108,7 @@ impl NodeSet {
     /// Whether `node` is in the set.
     #[must_use]
     pub const fn contains(self, node: NodeId) -> bool {
-        node.0 < NodeId::LIMIT && self.0 >> node.0 & 1 == 1
+        node.0 < NodeId::LIMIT && (self.0 >> node.0) & 1 == 1
     }
 
     /// The number of nodes.
@@ -203,11 +204,14 @@ impl Iterator for NodeSetIter {
     type Item = NodeId;
 
     fn next(&mut self) -> Option<NodeId> {
-        if self.0.is_empty() {
+        let Self(remaining) = self;
+        if remaining.is_empty() {
             return None;
         }
-        let node = NodeId(self.0.0.trailing_zeros() as u8);
-        self.0 = self.0.without(node);
+
+        // The lowest set bit is the lowest remaining ID.
+        let node = NodeId(remaining.0.trailing_zeros() as u8);
+        *remaining = remaining.without(node);
         Some(node)
     }
 }

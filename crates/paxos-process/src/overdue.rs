@@ -1,4 +1,7 @@
-//! How a driver orders events when timers are overdue.
+//! How a driver, the code that runs a process, orders events when timers are overdue.
+//!
+//! A timer is *overdue* if its deadline has passed but it hasn't fired yet, for example after a slow disk sync. The
+//! other events, messages and requests, are called *inputs*.
 
 use crate::Process;
 
@@ -7,8 +10,8 @@ use crate::Process;
 /// 1. **The earliest overdue timer is the first event in the batch, and the only timer.** Otherwise an earlier event
 ///    could cancel or restart a timer that is already in the batch, and that timer would still fire.
 /// 2. **Inputs never overtake an overdue timer.** The timer might mark the expiry of a lease, and any input might ask
-///    for a read. That includes messages as well as requests, because a follower can forward its client's read (see
-///    mutant X2).
+///    for a read. That includes messages as well as requests, because a follower can forward its client's read. The
+///    injected bug X2 (see `laboratory/README.md`) breaks this rule.
 /// 3. **As an exception, messages do overtake timers that are [waiting for them](Process::awaited).** Safety doesn't
 ///    depend on such a timer, and the messages may show that a leader or a quorum is still running.
 ///
@@ -34,6 +37,7 @@ impl<T> Overdue<T> {
         let mut timers = timers.into_iter();
         let first = timers.next();
 
+        // The remaining timers stay overdue during this batch, so they decide which inputs have to wait.
         let mut later_timers = timers.peekable();
         let admits_requests = later_timers.peek().is_none();
         let admits_messages = later_timers.all(|timer| process.awaited(timer).is_some());

@@ -1,4 +1,7 @@
 //! Adaptive timeouts that give an election enough time on slow links and disks.
+//!
+//! [`Pace`] collects the measured round-trip and disk sync times ([`Delay`]) and lengthens each timer according to what
+//! it is waiting for ([`Wait`]).
 
 use alloc::collections::BTreeMap;
 use core::{ops::RangeInclusive, time::Duration};
@@ -40,6 +43,7 @@ pub struct Pace {
     /// The expected duration of a sync on this node, which ignores a single stall: see [`synced`](Self::synced).
     expected_sync: Duration,
     last_sync: Duration,
+    /// The number of recently failed ballots, which determines the backoff.
     failed_ballots: u32,
 }
 
@@ -68,7 +72,9 @@ impl Pace {
     /// ones follow. A single slow sync is treated as a stall, because the election that follows it shouldn't wait for a
     /// disk that is fast again.
     pub fn synced(&mut self, duration: Duration) {
-        self.expected_sync = duration.min(self.last_sync).min(MAX_DELAY).max(self.expected_sync / 4);
+        // Taking the shorter of the last two syncs ignores a single stall.
+        let sustained = duration.min(self.last_sync).min(MAX_DELAY);
+        self.expected_sync = sustained.max(self.expected_sync / SYNC_DECAY_FACTOR);
         self.last_sync = duration;
     }
 
@@ -96,7 +102,8 @@ impl Pace {
         self.peers.iter().filter(|(_, delay)| delay.last_sync < limit).map(|(peer, _)| *peer).collect()
     }
 
-    /// Records that a timer fired while it was waiting for `wait`.
+    /// Records that a timer fired while it was waiting for `wait`. A failed ballot increases the backoff, and any other
+    /// timeout decreases it.
     pub fn fired(&mut self, wait: Wait) {
         self.failed_ballots = match wait {
             Wait::Ballot => MAX_FAILED_BALLOTS.min(self.failed_ballots + 1),
@@ -121,6 +128,7 @@ impl Pace {
     /// slowest peer is used instead.
     #[must_use]
     pub fn of_quorum(&self, id: NodeId, is_quorum: &dyn Fn(NodeSet) -> bool) -> Delay {
+        // Whether this node and the peers that are no slower than `limit` form a quorum.
         let includes_quorum = |limit: &Delay| {
             let fast_peers = self.peer_delays().filter(|(_, delay)| delay.timeout() <= limit.timeout());
             is_quorum(fast_peers.map(|(peer, _)| peer).chain([id]).collect())
@@ -130,7 +138,8 @@ impl Pace {
         delays.filter(includes_quorum).min_by_key(Delay::timeout).unwrap_or_else(|| self.slowest())
     }
 
-    /// The duration of a timer that node `id` is setting now. `base` is its duration on fast links and disks.
+    /// The range of durations for a timer that node `id` is setting now. `base` is its range on fast links and disks.
+    /// Setting a timer for [`Wait::Contact`] or [`Wait::Leader`] also resets the backoff.
     pub fn length(
         &mut self,
         id: NodeId,
@@ -142,26 +151,32 @@ impl Pace {
             self.failed_ballots = 0;
         }
 
-        let (shortest, longest) = base.into_inner();
-        // Most batches set a timer, so skip the search for a quorum if the whole cluster is fast.
-        let delay = if self.slowest().timeout() <= shortest { Delay::default() } else { self.of_quorum(id, is_quorum) };
-        let shortfall = delay.timeout().saturating_sub(shortest);
+        let (base_min, base_max) = base.into_inner();
+        // Timers are set very often, so skip the search for a quorum if the whole cluster is fast.
+        let delay = if self.slowest().timeout() <= base_min { Delay::default() } else { self.of_quorum(id, is_quorum) };
+        let shortfall = delay.timeout().saturating_sub(base_min);
 
         // `extension` shifts the whole range, whereas `extra_jitter` raises only its upper end.
         let (extension, extra_jitter) = match wait {
             Wait::Contact => (shortfall, Duration::ZERO),
             Wait::Leader | Wait::Probe | Wait::Ballot => {
                 let turn_length = shortfall.min(2 * (delay.round_trip + delay.sync));
-                (shortfall + turn_length * self.peers.range(..id).count() as u32, Duration::ZERO)
+                // Each connected peer with a lower ID takes its turn first.
+                let earlier_turns = self.peers.range(..id).count() as u32;
+                (shortfall + turn_length * earlier_turns, Duration::ZERO)
             }
-            // Taking turns would always favour the clients of the same node.
-            Wait::Decision => (delay.timeout().saturating_sub(longest), delay.timeout().saturating_sub(longest)),
+            // Taking turns would always favour the clients of the same node, so add randomness instead.
+            Wait::Decision => {
+                let excess = delay.timeout().saturating_sub(base_max);
+                (excess, excess)
+            }
         };
 
-        // A single failure doesn't indicate slowness, because two candidates may have split the vote.
+        // The factor doubles from the second failure on. A single failure doesn't indicate slowness, because two
+        // candidates may have split the vote.
         let backoff_factor = 1 << self.failed_ballots.saturating_sub(1);
         let lengthen = |duration: Duration| duration.saturating_mul(backoff_factor).saturating_add(extension);
-        lengthen(shortest)..=lengthen(longest).saturating_add(extra_jitter)
+        lengthen(base_min)..=lengthen(base_max).saturating_add(extra_jitter)
     }
 
     /// Returns the range of durations that starts later. Use it to combine the results of [`length`](Self::length) and
@@ -171,6 +186,7 @@ impl Pace {
         if first.start() < second.start() { second } else { first }
     }
 
+    /// This node's own delay, which involves its disk but no network.
     fn local_delay(&self) -> Delay {
         Delay::new(Duration::ZERO, self.expected_sync)
     }
@@ -190,7 +206,8 @@ impl Delay {
     }
 
     /// The shortest election timeout that works with this delay. An election takes two round trips and two syncs, and
-    /// each of those syncs may have to wait for an earlier one.
+    /// each of those syncs may have to wait for an earlier one. The timeout allows for one more round trip and one more
+    /// sync.
     #[must_use]
     pub fn timeout(&self) -> Duration {
         3 * self.round_trip + 5 * self.sync
@@ -199,6 +216,8 @@ impl Delay {
 
 /// The cap on a measured round trip or sync.
 const MAX_DELAY: Duration = Duration::from_secs(2);
+/// Each fast sync reduces the expected sync duration by at most this factor.
+const SYNC_DECAY_FACTOR: u32 = 4;
 /// After this many failed ballots, timers are 16 times as long and stop growing.
 const MAX_FAILED_BALLOTS: u32 = 5;
 

@@ -1,4 +1,5 @@
-//! A summary of what a node has stored on disk, in a few numbers that only ever increase.
+//! A node's *past*: a summary of what it has stored on disk, in a few numbers that only ever increase. Nodes compare
+//! these summaries to detect that one of them has lost data.
 
 use core::{cmp::Reverse, fmt};
 
@@ -86,7 +87,7 @@ impl Past {
         self.entry.map(|(term, Reverse(slot))| (term, slot))
     }
 
-    /// The node has assigned this number to one of its own commands.
+    /// The node has assigned this number to one of its own commands, as in Egalitarian Paxos.
     #[must_use]
     pub const fn proposed(number: u64) -> Self {
         Self { proposed: number, ..Self::NONE }
@@ -104,7 +105,7 @@ impl Past {
         Self { committed: count, ..Self::NONE }
     }
 
-    /// The smallest past that contains both.
+    /// The smallest past that contains both this one and `other`.
     #[must_use]
     #[inline]
     pub fn merge(self, other: Self) -> Self {
@@ -118,27 +119,30 @@ impl Past {
         }
     }
 
-    /// Returns something that is in `known` but missing from this past, or `None` if this past contains all of `known`.
+    /// Returns the first fact in `required` that is missing from this past, or `None` if this past contains all of
+    /// them.
     #[must_use]
-    pub fn lacks(self, known: Self) -> Option<MissingPast> {
+    pub fn lacks(self, required: Self) -> Option<MissingPast> {
         let missing_facts = [
-            known.opened.filter(|_| self.opened < known.opened).map(Fact::Opened),
-            (self.voted < known.voted || self.lacks_entry_of_current_term(known)).then_some(Fact::Voted(known.voted)),
-            (self.proposed < known.proposed).then_some(Fact::Proposed(known.proposed)),
-            (self.answered < known.answered).then_some(Fact::Answered(known.answered)),
-            (self.committed < known.committed).then_some(Fact::Committed(known.committed)),
+            required.opened.filter(|_| self.opened < required.opened).map(Fact::Opened),
+            (self.voted < required.voted || self.lacks_entry_of_current_term(required))
+                .then_some(Fact::Voted(required.voted)),
+            (self.proposed < required.proposed).then_some(Fact::Proposed(required.proposed)),
+            (self.answered < required.answered).then_some(Fact::Answered(required.answered)),
+            (self.committed < required.committed).then_some(Fact::Committed(required.committed)),
         ];
         missing_facts.into_iter().flatten().next().map(MissingPast)
     }
 
-    /// Whether this log lacks an entry from its current term, even though the votes in `known` include one.
-    fn lacks_entry_of_current_term(self, known: Self) -> bool {
-        let (term, _, end) = known.voted;
+    /// Whether this node's log has no entry from its current term, even though `required` shows that it voted for one.
+    fn lacks_entry_of_current_term(self, required: Self) -> bool {
+        let (own_term, ..) = self.voted;
+        let (term, _, votes_end) = required.voted;
+
         let votes_include_entry =
-            known.known_entry().is_some_and(|(entry_term, slot)| entry_term == term && slot < end);
-        votes_include_entry
-            && self.voted.0 == term
-            && self.known_entry().is_some_and(|(entry_term, _)| entry_term < term)
+            required.known_entry().is_some_and(|(entry_term, slot)| entry_term == term && slot < votes_end);
+        let last_entry_is_older = self.known_entry().is_some_and(|(entry_term, _)| entry_term < term);
+        votes_include_entry && own_term == term && last_entry_is_older
     }
 }
 
@@ -160,11 +164,13 @@ impl fmt::Display for MissingPast {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Fact::Opened(round) => write!(f, "its own ballot in round {round}"),
+            // A ballot with an owner. An `end` of 0 means a promise, and `u64::MAX` a protocol without slots.
             Fact::Voted((round, Some(owner), 0)) => write!(f, "its promise of ballot b{round}.{}", owner.0),
             Fact::Voted((round, Some(owner), u64::MAX)) => write!(f, "its vote in ballot b{round}.{}", owner.0),
             Fact::Voted((round, Some(owner), end)) => {
                 write!(f, "its vote for slot {} in ballot b{round}.{}", end - 1, owner.0)
             }
+            // No owner: a Raft term or, in round 0, a protocol whose slots don't share a ballot.
             Fact::Voted((term, None, 0)) => write!(f, "its term {term}"),
             Fact::Voted((0, None, end)) => write!(f, "its promise or vote for slot {}", end - 1),
             Fact::Voted((term, None, end)) => write!(f, "its entry for slot {} in term {term}", end - 1),
@@ -176,7 +182,7 @@ impl fmt::Display for MissingPast {
     }
 }
 
-/// One fact from a [`Past`].
+/// One fact from a [`Past`]. Each variant corresponds to the constructor of the same name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Fact {
     Opened(u64),

@@ -1,4 +1,7 @@
 //! Adaptive failure detection: how long a follower waits for a silent leader, and a leader for silent followers.
+//!
+//! A *sign of life* is a message that shows that the awaited node is running, such as a heartbeat. A *silence* is the
+//! gap between two of them.
 
 use core::{ops::RangeInclusive, time::Duration};
 
@@ -23,7 +26,7 @@ pub enum Awaited {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Silence {
     /// The source of the last sign of life, and the time at which it arrived.
-    last_heard: Option<(Awaited, Duration)>,
+    last_sign_of_life: Option<(Awaited, Duration)>,
     /// The longest recent gap between two signs of life.
     longest_silence: Duration,
 }
@@ -38,8 +41,8 @@ impl Silence {
         Duration::ZERO..=base.end().saturating_sub(*base.start()) / 2
     }
 
-    /// The duration of a timer that is set at time `now`. The `base` range is shifted so that it starts at no less than
-    /// three times the longest recent silence, but its start grows by at most a factor of four.
+    /// The range of durations for a timer that is set at time `now`. The `base` range is shifted so that it starts at
+    /// no less than three times the longest recent silence, but its start grows by at most a factor of four.
     ///
     /// Like TCP's retransmission timeout (RFC 6298), the duration follows the measured delays. It uses the longest
     /// delay rather than the mean, because a busy disk causes delays that are rare but long.
@@ -49,26 +52,30 @@ impl Silence {
         now: Duration,
         base: RangeInclusive<Duration>,
     ) -> RangeInclusive<Duration> {
+        // A timer that waits for one node is restarted at each sign of life, so this call implies one.
         if awaited != Awaited::Others {
             self.hear(awaited, now, &base);
         }
 
-        let (shortest, longest) = base.into_inner();
-        let max_start = shortest.saturating_mul(MAX_GROWTH_FACTOR);
-        let extension = self.longest_silence.saturating_mul(3).clamp(shortest, max_start) - shortest;
-        shortest + extension..=longest.saturating_add(extension)
+        let (base_min, base_max) = base.into_inner();
+        let max_start = base_min.saturating_mul(MAX_GROWTH_FACTOR);
+        let start = self.longest_silence.saturating_mul(SILENCE_MARGIN_FACTOR).clamp(base_min, max_start);
+        let extension = start - base_min;
+        base_min + extension..=base_max.saturating_add(extension)
     }
 
     /// Records a sign of life. Call this when a message from another node arrives while a timer is waiting for
     /// [`Awaited::Others`].
     pub fn hear(&mut self, awaited: Awaited, now: Duration, base: &RangeInclusive<Duration>) {
-        let Some((previous, heard_at)) = self.last_heard.replace((awaited, now)) else { return };
-        if previous != awaited {
-            return;
+        let Some((previous_source, previous_time)) = self.last_sign_of_life.replace((awaited, now)) else { return };
+        if previous_source != awaited {
+            return; // the gap between two different sources isn't a silence of either
         }
 
-        let silence = now.saturating_sub(heard_at);
-        let decayed = self.longest_silence.mul_f64(1.0 - silence.min(DECAY_PERIOD).div_duration_f64(DECAY_PERIOD));
+        let silence = now.saturating_sub(previous_time);
+        let decay = silence.min(DECAY_PERIOD).div_duration_f64(DECAY_PERIOD);
+        let decayed = self.longest_silence.mul_f64(1.0 - decay);
+
         // A silence this long was an outage and says nothing about the normal delays.
         let is_outage = silence > base.start().saturating_mul(MAX_GROWTH_FACTOR);
         self.longest_silence = if is_outage { decayed } else { decayed.max(silence) };
@@ -77,6 +84,8 @@ impl Silence {
 
 /// The maximum factor by which a timer's shortest duration can grow.
 const MAX_GROWTH_FACTOR: u32 = 4;
+/// A timer should outlast the longest recent silence by this factor.
+const SILENCE_MARGIN_FACTOR: u32 = 3;
 /// A measured silence decays to about a third of its value over this period.
 const DECAY_PERIOD: Duration = Duration::from_secs(300);
 
@@ -95,7 +104,8 @@ mod tests {
             now += gap_ms * MS;
             silence.length(Awaited::Node(NodeId(node)), now, 200 * MS..=400 * MS)
         });
-        timeouts.fold((0, 0), |_, timeout| (timeout.start().as_millis(), timeout.end().as_millis()))
+        let last_timeout = timeouts.last().unwrap();
+        (last_timeout.start().as_millis(), last_timeout.end().as_millis())
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! When a driver waits for its disk, and when it keeps working during a sync.
+//! When a driver, the code that runs a process, waits for a disk sync (`fsync`), and when it keeps working during one.
 
 use core::time::Duration;
 
@@ -18,14 +18,15 @@ pub struct Syncs {
 }
 
 impl Syncs {
-    /// A disk is behind once a single sync has lasted this long.
+    /// The sync duration at which a disk counts as [behind](Self::is_behind).
     pub const LONG: Duration = Duration::from_secs(1);
-    /// A disk is also behind once this many bytes of records are unsynced.
+    /// The size of the unsynced records, in bytes, at which a disk counts as [behind](Self::is_behind) (32 MiB).
     pub const MANY: u64 = 32 << 20;
 
     /// Records the duration of a sync. A disk counts as slow after two syncs of 10 ms, or after one of 20 ms.
     pub fn synced(&mut self, duration: Duration) {
-        self.mean = (7 * self.mean + duration.min(10 * FAST_SYNC_THRESHOLD)) / 8;
+        // The new sample has a weight of 1/8, and is capped so that one stall doesn't dominate the average.
+        self.mean = (7 * self.mean + duration.min(STALL_THRESHOLD)) / 8;
     }
 
     /// The timeout for the next sync: how long the process waits for it before continuing. The result is never `None`,
@@ -36,12 +37,13 @@ impl Syncs {
     /// because this node decides alone. A leader's sync is not urgent, because its followers sync in parallel.
     #[must_use]
     pub fn patience(&self, is_urgent: bool) -> Option<Duration> {
-        let fast_disk_timeout = if is_urgent { 10 * FAST_SYNC_THRESHOLD } else { FAST_SYNC_THRESHOLD };
+        let fast_disk_timeout = if is_urgent { STALL_THRESHOLD } else { FAST_SYNC_THRESHOLD };
         Some(if self.mean > FAST_SYNC_THRESHOLD { Duration::ZERO } else { fast_disk_timeout })
     }
 
-    /// How long to delay the next sync if votes are already waiting when a sync ends. That sync starts as soon as
-    /// another vote arrives, or after this time at the latest.
+    /// How long to delay the next sync if votes are already waiting when a sync ends: a quarter of an average sync on a
+    /// slow disk, and no time on a fast one. That sync starts as soon as another vote arrives, or after this time at
+    /// the latest.
     ///
     /// The clients served by the first sync are receiving their responses at this point and sending their next
     /// requests. Without the pause, those requests would narrowly miss the second sync. The clients would remain split
@@ -68,6 +70,8 @@ impl Syncs {
 
 /// The longest sync duration at which a disk still counts as fast.
 const FAST_SYNC_THRESHOLD: Duration = Duration::from_millis(2);
+/// The sync duration from which a fast disk counts as stalled.
+const STALL_THRESHOLD: Duration = FAST_SYNC_THRESHOLD.saturating_mul(10);
 
 #[cfg(test)]
 mod tests {

@@ -9,8 +9,11 @@ use crate::{Effects, NodeId, NodeIdOutOfRange, NodeSet, TimerOp};
 #[test]
 fn a_node_set_behaves_like_a_set() {
     let nodes = [0, 1, 5, 63].map(NodeId);
+    // Each of the 16 bit patterns selects one subset of `nodes`.
     let models: Vec<BTreeSet<NodeId>> = (0..16)
-        .map(|bits| nodes.iter().enumerate().filter(|(i, _)| bits >> i & 1 == 1).map(|(_, node)| *node).collect())
+        .map(|bits| {
+            nodes.iter().enumerate().filter(|(index, _)| bits >> index & 1 == 1).map(|(_, node)| *node).collect()
+        })
         .collect();
     let sets: Vec<NodeSet> = models.iter().map(|model| model.iter().copied().collect()).collect();
     assert!(nodes.into_iter().collect::<NodeSet>().subsets().eq(sets.iter().copied()));

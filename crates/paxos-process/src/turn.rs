@@ -1,11 +1,12 @@
-//! One iteration of a driver's event loop: it handles some events and executes their effects in the right order. The
-//! process is blocked during each sync.
+//! A *turn*: one iteration of the event loop of a driver, the code that runs a process. It handles some events and
+//! executes their effects in the right order. The process is blocked during each disk sync.
 
 use alloc::vec::Vec;
 
 use crate::{EffectsOf, EventOf, Outgoing, Process, TimerOp};
 
-/// The I/O operations that a driver provides to execute a process's effects. Each method drains the list it is given.
+/// The I/O operations that a driver provides to execute a process's effects. Each method must drain the list it is
+/// given.
 pub trait Environment<P: Process> {
     /// The error returned when a record cannot be written. The driver must then terminate the process without retrying.
     type Error;

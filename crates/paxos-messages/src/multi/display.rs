@@ -72,6 +72,7 @@ impl fmt::Display for Until {
     }
 }
 
+/// Displayed as `to s4, bytes 0..3 of 7: abc`.
 impl fmt::Display for SnapshotPart {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { upto, total, offset, part } = self;
@@ -156,24 +157,28 @@ impl<V: FromStr<Err: fmt::Display>> FromStr for Request<V> {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (verb, rest) = text.trim().split_once(' ').unwrap_or((text.trim(), ""));
-        let rest = rest.trim();
+        let (verb, arguments) = text.trim().split_once(' ').unwrap_or((text.trim(), ""));
+        let arguments = arguments.trim();
         let invalid_request = |reason: &str| format!("invalid request {text:?}: {reason}");
 
         match verb {
-            "propose" if !rest.is_empty() => {
-                rest.parse().map(Self::Propose).map_err(|error| invalid_request(&format!("{error}")))
+            "propose" if !arguments.is_empty() => {
+                arguments.parse().map(Self::Propose).map_err(|error| invalid_request(&format!("{error}")))
             }
-            "read" => rest.parse().map(Self::Read).map_err(|_| invalid_request("expected a number, such as `read 7`")),
+            "read" => {
+                arguments.parse().map(Self::Read).map_err(|_| invalid_request("expected a number, such as `read 7`"))
+            }
             "compact" => {
-                let (upto, state) = rest.split_once(' ').unwrap_or((rest, ""));
+                let (upto, state) = arguments.split_once(' ').unwrap_or((arguments, ""));
+                // The `s` before a slot number is optional, as is the `n` before a node ID below.
                 let upto = upto.trim_start_matches('s').parse().map(Slot);
                 let upto = upto.map_err(|_| invalid_request("expected a slot, such as `compact s3 STATE`"))?;
                 Ok(Self::Compact { upto, state: state.trim().as_bytes().into() })
             }
-            "campaign" if rest.is_empty() => Ok(Self::Campaign),
+            "campaign" if arguments.is_empty() => Ok(Self::Campaign),
             "transfer" => {
-                let node = rest.trim_start_matches('n').parse::<u8>().ok().and_then(|id| NodeId::try_from(id).ok());
+                let node =
+                    arguments.trim_start_matches('n').parse::<u8>().ok().and_then(|id| NodeId::try_from(id).ok());
                 node.map(Self::Transfer).ok_or_else(|| invalid_request("expected a node, such as `transfer n2`"))
             }
             _ => Err(invalid_request(

@@ -1,4 +1,4 @@
-//! Splits a snapshot into parts for sending, and reassembles the parts on receipt.
+//! Splits a snapshot into [`SnapshotPart`]s for sending, and reassembles them on receipt in an [`Incoming`].
 
 use alloc::vec::Vec;
 
@@ -6,7 +6,7 @@ use paxos_process::BulkId;
 
 use crate::{Bytes, Slot};
 
-/// The maximum number of bytes in one part of a snapshot.
+/// The maximum size of one part of a snapshot, in bytes (64 KiB).
 pub const PART: usize = 64 << 10;
 /// The maximum number of parts returned for one `Fetch`. The receiver sends another `Fetch` to get more.
 pub const PARTS: usize = 8;
@@ -29,7 +29,8 @@ pub struct SnapshotPart {
 }
 
 impl SnapshotPart {
-    /// The ID of this part. See [`Process::bulk`](paxos_process::Process::bulk).
+    /// The ID with which a send queue recognises duplicates of this part. The offset is increased by one, because 0
+    /// identifies the value of a single slot. See [`Process::bulk`](paxos_process::Process::bulk).
     #[must_use]
     pub const fn bulk(&self) -> BulkId {
         (self.upto.0, self.offset + 1)
@@ -55,14 +56,14 @@ impl SnapshotPart {
     }
 }
 
-/// Reassembles a snapshot from its parts. During a transfer, it holds the snapshot's slot, its total size and the bytes
-/// that have arrived.
+/// A snapshot that is being received, and is reassembled from its parts. During a transfer, the tuple holds the first
+/// slot that is not in the snapshot, the snapshot's total size and the bytes that have arrived.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Incoming(Option<(Slot, u64, Vec<u8>)>);
 
 impl Incoming {
-    /// Creates a value with no transfer in progress.
+    /// Creates an empty receive buffer, with no transfer in progress.
     #[must_use]
     pub const fn new() -> Self {
         Self(None)
@@ -86,17 +87,16 @@ impl Incoming {
         self.0.as_ref().map_or(0, |(_, total, _)| *total)
     }
 
-    /// Discards the snapshot if the node has learned all of its slots by other means. `end` is the first slot that the
-    /// node has not learned.
-    pub fn forget_to(&mut self, end: Slot) {
-        self.0.take_if(|(upto, ..)| *upto <= end);
+    /// Discards the partly received snapshot if the node has learned all of its slots by other means.
+    pub fn forget_to(&mut self, first_unlearned: Slot) {
+        self.0.take_if(|(upto, ..)| *upto <= first_unlearned);
     }
 
     /// Adds `part` if it directly follows the parts received so far, and returns whether it was added.
     ///
     /// The first part of a different snapshot, whether newer or older, replaces those parts and starts a new transfer,
-    /// because that snapshot is the only one its sender has. A part that doesn't fit changes nothing, so the caller
-    /// doesn't write a record for it.
+    /// because that snapshot is the only one its sender has. A part that doesn't fit, or that declares a snapshot of
+    /// more than 1 GiB, changes nothing, so the caller doesn't write a record for it.
     pub fn take(&mut self, part: &SnapshotPart) -> bool {
         if part.total > MAX_SNAPSHOT_BYTES {
             return false;
@@ -104,15 +104,16 @@ impl Incoming {
 
         // Compare the part with the transfer in progress, unless it is the first part of a different snapshot.
         let transfer = self.0.as_ref().filter(|(upto, ..)| part.offset != 0 || *upto == part.upto);
-        let (upto, total, received) =
+        let (upto, total, received_bytes) =
             transfer.map_or((part.upto, part.total, 0), |(upto, total, bytes)| (*upto, *total, bytes.len() as u64));
-        let fits = total.checked_sub(received).is_some_and(|remaining| part.part.len() as u64 <= remaining);
-        let is_next_part = (upto, total, received) == (part.upto, part.total, part.offset);
+        let fits = total.checked_sub(received_bytes).is_some_and(|remaining| part.part.len() as u64 <= remaining);
+        let is_next_part = (upto, total, received_bytes) == (part.upto, part.total, part.offset);
         if !is_next_part || !fits {
             return false;
         }
 
-        if received == 0 {
+        // A first part starts a new transfer, replacing any other.
+        if received_bytes == 0 {
             self.0 = Some((upto, total, Vec::new()));
         }
         let (.., bytes) = self.0.get_or_insert_with(|| (upto, total, Vec::new()));
@@ -130,6 +131,7 @@ impl Incoming {
     pub fn parts(&self) -> impl Iterator<Item = SnapshotPart> {
         self.0.iter().flat_map(|(upto, total, bytes)| {
             let received_parts: Vec<_> = SnapshotPart::cut(*upto, &Bytes::from(bytes.as_slice()), 0, PART).collect();
+            // `cut` sees only the received bytes, so restore the size of the whole snapshot.
             received_parts.into_iter().map(|part| SnapshotPart { total: *total, ..part })
         })
     }

@@ -1,11 +1,11 @@
-//! Translates the requests and outputs of a replicated log into facts for the checkers. All protocols that keep a log
-//! share this code.
+//! Translates the requests and outputs of a replicated log for the safety checkers, such as the simulator and the model
+//! checker. All protocols that keep a log use these methods to implement [`Observed`](crate::Observed).
 
 use super::{Entry, Output, Request};
 use crate::Fact;
 
 impl<V> Request<V> {
-    /// The value that this request proposes, if it proposes one.
+    /// The log entry that this request proposes, or `None` if it proposes nothing.
     pub fn wanted(&self) -> Option<Entry<V>>
     where
         V: Clone,
@@ -16,17 +16,17 @@ impl<V> Request<V> {
         }
     }
 
-    /// The number of the read, if this request is a read.
+    /// The application's ID for the read, if this request is a read.
     pub const fn read(&self) -> Option<u64> {
         match self {
-            Self::Read(read) => Some(*read),
+            Self::Read(read_id) => Some(*read_id),
             Self::Propose(_) | Self::Compact { .. } | Self::Campaign | Self::Transfer(_) => None,
         }
     }
 }
 
 impl<V> Output<V> {
-    /// The fact that this output reports, if there is one.
+    /// The safety-relevant [`Fact`] that this output reports. Returns `None` for leader changes and rejections.
     pub fn fact(&self) -> Option<Fact<Entry<V>>>
     where
         V: Clone,
@@ -34,7 +34,7 @@ impl<V> Output<V> {
         match self {
             Self::Chosen { slot, value } => Some(Fact::Learned { slot: *slot, value: value.clone() }),
             Self::Installed { upto, .. } => Some(Fact::Installed { upto: *upto }),
-            Self::Readable(read) => Some(Fact::Answered { read: *read }),
+            Self::Readable(read_id) => Some(Fact::Answered { read: *read_id }),
             Self::Leads { .. } | Self::Follows { .. } | Self::Refused { .. } | Self::Unreadable { .. } => None,
         }
     }

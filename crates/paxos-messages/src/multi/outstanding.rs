@@ -18,7 +18,7 @@ use super::Patience;
 ///   retries a limited number of items from the front.
 ///
 /// Items must first be sent in the order of their numbers. A protocol has no clock, so the node calls
-/// [`tick`](Self::tick) at regular intervals.
+/// [`tick`](Self::tick) at regular intervals, and all times are measured in these ticks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Outstanding {
     /// The items that have been sent but haven't arrived, by number.
@@ -29,13 +29,16 @@ pub struct Outstanding {
     sent_end: u64,
     /// One more than the highest item number that has arrived.
     arrived_end: u64,
+    /// The value of `arrived_end` at the previous tick.
     arrived_end_at_last_tick: u64,
-    /// The number of intervals that a recent item took to arrive.
+    /// The number of ticks that a recent item took to arrive.
     round_trip_ticks: u32,
     /// Whether anything has arrived since the last tick, even a duplicate.
     has_heard_since_tick: bool,
-    /// The second-lowest outstanding item at the last timeout.
+    /// The second-lowest outstanding item at the last timeout. If it is the lowest at the next timeout, only one item
+    /// at the front has arrived in between.
     second_item_at_timeout: Option<u64>,
+    /// Decides how many silent ticks count as a timeout.
     backoff: Patience,
 }
 
@@ -48,6 +51,7 @@ struct Item {
     /// one, even if they are retried later, because a reply doesn't say which copy of a retried item it belongs to
     /// (Karn's algorithm, RFC 6298).
     successor: u64,
+    /// Whether the item has been sent more than once.
     is_retried: bool,
 }
 
@@ -103,10 +107,10 @@ impl Outstanding {
 
     /// Records that `item` has arrived. Reporting the same item again has no effect.
     pub fn arrived(&mut self, item: u64) {
-        let end = item.saturating_add(1);
-        self.has_heard_since_tick |= self.arrived_end < end;
-        self.arrived_end = self.arrived_end.max(end);
-        self.sent_end = self.sent_end.max(end);
+        let item_end = item.saturating_add(1);
+        self.has_heard_since_tick |= self.arrived_end < item_end;
+        self.arrived_end = self.arrived_end.max(item_end);
+        self.sent_end = self.sent_end.max(item_end);
 
         let Some(Item { age, is_retried, .. }) = self.items.remove(&item) else { return };
         self.due.remove(&item);
@@ -115,9 +119,9 @@ impl Outstanding {
         // The reply to a retried item may belong to an earlier copy, so its age is only a lower bound.
         self.round_trip_ticks = if is_retried { self.round_trip_ticks.max(age) } else { age };
 
-        // Items are being lost, so earlier silences don't show that the link is slow.
+        // An arrival out of order suggests loss rather than a slow link, so reset the backoff to about one round trip.
         let has_overtaken = self.items().next().is_some_and(|first| first < item);
-        if has_overtaken || end < self.arrived_end {
+        if has_overtaken || item_end < self.arrived_end {
             self.backoff.reset_to(self.round_trip_ticks.saturating_add(1));
         }
     }
@@ -142,23 +146,25 @@ impl Outstanding {
             return false;
         }
 
-        let is_timeout = self.backoff.is_over(self.has_heard_since_tick);
-        let first = self.items.keys().next().copied();
-        let last = self.items.keys().next_back().copied();
+        let has_timed_out = self.backoff.is_over(self.has_heard_since_tick);
+        let first_item = self.items.keys().next().copied();
+        let last_item = self.items.keys().next_back().copied();
 
         // The other node may not have the last item, which then can't overtake anything. If the previous timeout
         // recovered only the first item, the next ones probably aren't in flight either.
-        if is_timeout && first == self.second_item_at_timeout {
+        if has_timed_out && first_item == self.second_item_at_timeout {
             self.due.extend(self.items.keys().take(MAX_BLIND_RETRIES));
         }
-        if is_timeout {
+        if has_timed_out {
             self.second_item_at_timeout = self.items.keys().nth(1).copied();
         }
 
         for (number, item) in &mut self.items {
             // An overtaken item gets one more interval, in case the network has only reordered it.
             let is_overtaken = item.successor < self.arrived_end_at_last_tick;
-            let is_probe = is_timeout && ([first, last].contains(&Some(*number)) || *number < self.arrived_end);
+            // A timeout probes the link with the first and the last item, and with any that a later item has passed.
+            let is_probe =
+                has_timed_out && ([first_item, last_item].contains(&Some(*number)) || *number < self.arrived_end);
             if is_overtaken || is_probe {
                 self.due.insert(*number);
             }
@@ -167,7 +173,7 @@ impl Outstanding {
 
         self.arrived_end_at_last_tick = self.arrived_end;
         self.has_heard_since_tick = false;
-        is_timeout
+        has_timed_out
     }
 
     /// Marks all items as due for a retry, for example because the node has switched to a different peer.
@@ -186,7 +192,8 @@ impl Outstanding {
 /// The maximum number of items that a timeout retries without evidence that they are lost.
 const MAX_BLIND_RETRIES: usize = 32;
 
-/// Hashes nothing while no item is outstanding, because saved searches contain hashes of the roles.
+/// Adds nothing to the hash in the initial state, so that the state hashes in the model checker's saved searches stay
+/// valid.
 impl Hash for Outstanding {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if *self != Self::new() {
@@ -202,6 +209,7 @@ mod tests {
 
     use super::*;
 
+    /// A tracker that has sent the items `0..count`.
     fn waiting_for(count: u64) -> Outstanding {
         let mut outstanding = Outstanding::new();
         for item in 0..count {
@@ -216,6 +224,7 @@ mod tests {
         core::iter::from_fn(|| outstanding.pop_due()).collect()
     }
 
+    /// Ticks until any item is retried, and returns the number of ticks.
     fn ticks_until_retry(outstanding: &mut Outstanding) -> usize {
         (1..=200).find(|_| !tick(outstanding).is_empty()).expect("a retry")
     }

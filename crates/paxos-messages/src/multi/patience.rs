@@ -28,8 +28,8 @@ impl Patience {
     pub fn is_over(&mut self, has_progressed: bool) -> bool {
         if has_progressed {
             // Allow twice as long as this reply took, unless the reply follows a retry and can't be measured.
-            let needed_limit = if self.is_repeated { 0 } else { 2 * self.silent };
-            self.limit = self.limit.max(needed_limit).min(MAX_BACKOFF_INTERVALS);
+            let measured_limit = if self.is_repeated { 0 } else { 2 * self.silent };
+            self.limit = self.limit.max(measured_limit).min(MAX_BACKOFF_INTERVALS);
             self.silent = 0;
             self.is_repeated = false;
             return false;
@@ -38,6 +38,7 @@ impl Patience {
         self.silent = self.silent.saturating_add(1);
         let should_retry = self.silent >= self.limit;
         if should_retry {
+            // Double the total wait, but leave at most `MAX_BACKOFF_INTERVALS` between two retries.
             self.limit = self.silent.saturating_add(self.silent.min(MAX_BACKOFF_INTERVALS));
             self.is_repeated = true;
         }
@@ -46,6 +47,7 @@ impl Patience {
 }
 
 impl Patience {
+    /// The initial state, which retries after one interval without progress.
     pub(super) const NEW: Self = Self { silent: 0, limit: 0, is_repeated: false };
 
     /// Resets the backoff, so that the next retry follows `limit` intervals without progress.
@@ -65,17 +67,18 @@ mod tests {
 
     #[test]
     fn retries_back_off_exponentially_up_to_a_limit() {
-        let mut patience = Patience::default();
-        let retry_intervals: Vec<_> = (1..=300).filter(|_| patience.is_over(false)).collect();
+        let mut backoff = Patience::default();
+        let retry_intervals: Vec<_> = (1..=300).filter(|_| backoff.is_over(false)).collect();
         assert_eq!(retry_intervals, [1, 2, 4, 8, 16, 32, 64, 128, 192, 256]);
     }
 
     /// On this link, each value takes five intervals to arrive.
     #[test]
     fn a_slow_link_causes_retries_only_for_the_first_value() {
-        let mut patience = Patience::default();
+        let mut backoff = Patience::default();
+        // Runs five intervals and counts the retries. If a value arrives, it does so in the last interval.
         let mut count_retries =
-            |value_arrives| (1..=5).filter(|interval| patience.is_over(value_arrives && *interval == 5)).count();
+            |value_arrives| (1..=5).filter(|interval| backoff.is_over(value_arrives && *interval == 5)).count();
 
         assert_eq!([1, 2, 3].map(|_| count_retries(true)), [3, 0, 0]);
         assert_eq!([1, 2].map(|_| count_retries(false)), [0, 1], "now a value is lost");

@@ -12,6 +12,7 @@ use crate::{Ballot, Slot, Vote};
 /// Clones share the values, so a single copy serves the message, the record and the logs of all roles.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Proposals<V> {
+    /// The slot of the first proposal.
     first: Slot,
     ballot: Ballot,
     /// The votes for these proposals. Each one repeats the ballot, because acceptors store votes in this form.
@@ -19,12 +20,12 @@ pub struct Proposals<V> {
 }
 
 impl<V> Proposals<V> {
-    /// Creates proposals for these values, starting at slot `first`. Returns `None` if there are no values or if they
+    /// Creates proposals for these values, starting at `first_slot`. Returns `None` if there are no values or if they
     /// would run past the end of the log.
-    pub fn new(first: Slot, ballot: Ballot, values: impl IntoIterator<Item = Entry<V>>) -> Option<Self> {
+    pub fn new(first_slot: Slot, ballot: Ballot, values: impl IntoIterator<Item = Entry<V>>) -> Option<Self> {
         let votes: Vec<_> = values.into_iter().map(|value| Vote { ballot, value }).collect();
-        let is_valid = !votes.is_empty() && first.after(votes.len()) < Slot::END;
-        is_valid.then(|| Self { first, ballot, votes: Arc::new(votes) })
+        let is_valid = !votes.is_empty() && first_slot.after(votes.len()) < Slot::END;
+        is_valid.then(|| Self { first: first_slot, ballot, votes: Arc::new(votes) })
     }
 
     /// The ballot of all proposals.
@@ -51,6 +52,7 @@ impl<V> Proposals<V> {
     }
 }
 
+/// Displayed as the ballot, the slots and the values: `b1.1 s0..s2 a b`.
 impl<V: fmt::Display> fmt::Display for Proposals<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Range { start, end } = self.slots();
@@ -68,17 +70,18 @@ impl<V: serde::Serialize> serde::Serialize for Proposals<V> {
     }
 }
 
+/// Rejects a batch that [`Proposals::new`] would reject.
 #[cfg(feature = "serde")]
 impl<'de, V: serde::Deserialize<'de>> serde::Deserialize<'de> for Proposals<V> {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let (first, ballot, values) = <(Slot, Ballot, Vec<Entry<V>>)>::deserialize(deserializer)?;
-        Self::new(first, ballot, values)
+        let (first_slot, ballot, values) = <(Slot, Ballot, Vec<Entry<V>>)>::deserialize(deserializer)?;
+        Self::new(first_slot, ballot, values)
             .ok_or_else(|| serde::de::Error::custom("the list of proposals is empty or runs past the end of the log"))
     }
 }
 
 impl<V: Clone> Message<V> {
-    /// If this message combines several messages, returns the individual ones, one for each slot.
+    /// Splits a batched message into one `Accept` or `Accepted` for each slot. Returns `None` for any other message.
     pub fn parts(&self) -> Option<Box<dyn Iterator<Item = Self> + '_>> {
         match self {
             Self::AcceptAll { proposals, chosen } => {
@@ -98,7 +101,7 @@ impl<V: Clone> Message<V> {
 }
 
 impl<V: Clone> Record<V> {
-    /// If this record combines several records, returns the individual ones, one for each slot.
+    /// Splits a batched record into one `Accepted` for each slot. Returns `None` for any other record.
     pub fn parts(&self) -> Option<impl Iterator<Item = Self>> {
         let Self::AcceptedAll(proposals) = self else { return None };
         let votes = proposals.first.and_later().zip(&*proposals.votes);

@@ -1,5 +1,8 @@
 //! A log's snapshots: the newest one, and the one that a slow node is still receiving.
 //!
+//! For the sake of slow nodes, the log keeps some slots that the newest snapshot already covers. The *floor* is the
+//! first slot that it keeps:
+//!
 //! ```text
 //! 0          floor            newest             end
 //! ├────────────┼─────────────────┼─────────────────┤
@@ -20,8 +23,9 @@ use crate::{Bytes, Slot};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Snapshots<P> {
+    /// The newest snapshot's position and bytes.
     newest: Option<(P, Bytes)>,
-    /// Whether a node is receiving the newest snapshot.
+    /// Whether a node is receiving the newest snapshot, so that it must be retained when a newer one is added.
     is_read: bool,
     /// The slow node for which older data is retained, if there is one.
     reader: Option<Reader<P>>,
@@ -62,37 +66,42 @@ impl<P: Copy + Into<Slot>> Snapshots<P> {
         self.newest.as_ref().map_or(Slot(0), |(position, _)| (*position).into())
     }
 
-    /// Adds a snapshot that the application has taken.
+    /// Adds a snapshot that the application has taken, which becomes the newest one.
     pub fn add(&mut self, position: P, state: Bytes) {
-        let covered = self.covered();
+        let previous_end = self.covered();
         self.before.rotate_left(1);
-        self.before[RETAINED_GENERATIONS - 1] = covered;
+        self.before[RETAINED_GENERATIONS - 1] = previous_end;
 
         // Retain the previous snapshot only if a node is receiving it, and drop a reader that is idle or too slow.
         let in_transfer = self.newest.replace((position, state)).filter(|_| core::mem::take(&mut self.is_read));
         let reader = self.reader.take().filter(|reader| reader.goes_on && reader.newer < MAX_SNAPSHOTS_DURING_CATCH_UP);
         self.reader = match (reader, in_transfer) {
             (Some(reader), in_transfer) => {
+                // The reader must request more data before the next snapshot in order to stay active.
                 let snapshot = reader.snapshot.or(in_transfer);
                 Some(Reader { snapshot, goes_on: false, newer: reader.newer + 1, ..reader })
             }
-            (None, Some(snapshot)) => Some(Reader { snapshot: Some(snapshot), from: covered, goes_on: true, newer: 1 }),
+            // The node that is receiving the superseded snapshot becomes the reader.
+            (None, Some(snapshot)) => {
+                Some(Reader { snapshot: Some(snapshot), from: previous_end, goes_on: true, newer: 1 })
+            }
             (None, None) => None,
         };
     }
 
-    /// Selects the snapshot to send to a node that needs one, and the byte offset at which to resume the transfer.
-    /// `partial` identifies the snapshot that the node has partly received and how many bytes of it have arrived.
+    /// Selects the snapshot to send to a node that needs one, and returns its position, its bytes and the offset at
+    /// which to resume the transfer. `partial` identifies the snapshot that the node has partly received and how many
+    /// bytes of it have arrived. If that snapshot is no longer stored, the newest one is sent from its start.
     #[must_use]
     pub fn select(&self, partial: Option<(Slot, u64)>) -> Option<(P, &Bytes, u64)> {
-        let snapshots = self.reader.iter().filter_map(|reader| reader.snapshot.as_ref()).chain(&self.newest);
-        let resumable = snapshots.filter_map(|(position, state)| {
+        let stored_snapshots = self.reader.iter().filter_map(|reader| reader.snapshot.as_ref()).chain(&self.newest);
+        let resumable = stored_snapshots.filter_map(|(position, state)| {
             let (_, bytes) = partial.filter(|(upto, bytes)| *bytes > 0 && *upto == (*position).into())?;
             Some((*position, state, bytes))
         });
 
-        let newest = || self.newest.as_ref().map(|(position, state)| (*position, state, 0));
-        resumable.last().or_else(newest)
+        let newest_from_start = || self.newest.as_ref().map(|(position, state)| (*position, state, 0));
+        resumable.last().or_else(newest_from_start)
     }
 
     /// Records that a node is receiving the snapshot up to slot `upto`.
@@ -104,10 +113,11 @@ impl<P: Copy + Into<Slot>> Snapshots<P> {
         }
     }
 
-    /// Records that a node is receiving the slots from `from` on.
-    pub fn read_log(&mut self, from: Slot) {
-        if from < self.covered() {
-            let new_reader = Reader { snapshot: None, from, goes_on: true, newer: 0 };
+    /// Records that a node is receiving the slots from `first_slot` on. If the newest snapshot covers that slot, the
+    /// node becomes the reader or keeps the existing one active.
+    pub fn read_log(&mut self, first_slot: Slot) {
+        if first_slot < self.covered() {
+            let new_reader = Reader { snapshot: None, from: first_slot, goes_on: true, newer: 0 };
             self.reader.get_or_insert(new_reader).goes_on = true;
         }
     }
@@ -120,12 +130,12 @@ impl<P: Copy + Into<Slot>> Snapshots<P> {
         }
     }
 
-    /// The first slot that the log retains for slow members even though the newest snapshot covers it. `recent` is the
-    /// start of the range of recent slots that the log is allowed to retain. If there is a reader, the log retains
-    /// every slot that the reader needs, regardless of that limit.
+    /// The first slot that the log retains for slow members even though the newest snapshot covers it. The result is
+    /// normally no lower than `earliest_allowed`. If there is a reader, however, the log retains every slot that the
+    /// reader needs.
     #[must_use]
-    pub fn floor(&self, recent: Slot) -> Slot {
-        let floor = recent.max(self.before[0]);
+    pub fn floor(&self, earliest_allowed: Slot) -> Slot {
+        let floor = earliest_allowed.max(self.before[0]);
         self.reader.as_ref().map_or(floor, |reader| floor.min(reader.from))
     }
 }
@@ -141,9 +151,9 @@ pub fn next_parts(upto: Slot, state: &Bytes, offset: u64) -> impl Iterator<Item 
     SnapshotPart::cut(upto, state, offset, PART).take(PARTS)
 }
 
-/// For slow members, the log retains the slots that follow this many older snapshots. An application takes a snapshot
-/// when the log since the previous one reaches its memory budget, so these slots use at most this many times that
-/// budget.
+/// The number of older snapshots whose following slots the log retains for slow members. An application takes a
+/// snapshot when the log since the previous one reaches its memory budget, so these slots use at most this many times
+/// that budget.
 const RETAINED_GENERATIONS: usize = 2;
 /// The maximum number of snapshots that may be taken while a reader is catching up. A reader that takes longer must
 /// start over, because the slots retained for it use more and more memory. The store in `paxos-kv` takes a snapshot
@@ -155,6 +165,7 @@ const MAX_SNAPSHOTS_DURING_CATCH_UP: u8 = 12;
 mod tests {
     use super::*;
 
+    /// A three-byte application state that identifies `slot`.
     fn state_at(slot: u64) -> Bytes {
         [slot as u8; 3].as_slice().into()
     }

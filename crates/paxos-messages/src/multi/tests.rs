@@ -24,15 +24,17 @@ fn requests_round_trip_through_text() {
         assert_eq!(request.to_string().parse(), Ok(request));
     }
 
-    for invalid in ["", "propose", "propose ab", "read", "read x", "compact x", "campaign now", "transfer 99", "buy a"]
+    for invalid_text in
+        ["", "propose", "propose ab", "read", "read x", "compact x", "campaign now", "transfer 99", "buy a"]
     {
-        assert!(invalid.parse::<Request<char>>().is_err(), "{invalid:?}");
+        assert!(invalid_text.parse::<Request<char>>().is_err(), "{invalid_text:?}");
     }
 }
 
 #[test]
 fn snapshot_parts_cover_all_bytes_from_the_offset() {
     let state: Bytes = b"abcdefg".as_slice().into();
+    // Each expected part is written as `OFFSET:BYTES`.
     let assert_parts = |offset: u64, part_size: usize, expected: &[&str]| {
         let parts: Vec<_> = SnapshotPart::cut(Slot(4), &state, offset, part_size).collect();
         let texts: Vec<_> = parts.iter().map(|part| format!("{}:{}", part.offset, part.part)).collect();

@@ -1,4 +1,7 @@
-//! Decides when a node in a cluster with leases may help to elect another leader.
+//! Leader leases, and the rules that decide when a node in a cluster with leases may help to elect another leader.
+//!
+//! A *lease* lets a leader serve reads without asking a quorum, because its followers won't elect anyone else until it
+//! has expired.
 //!
 //! A node waits until no leader that it has followed can still hold a lease: see `may_vote` in `paxos-leader`. Since a
 //! membership change requires a new ballot, every change would stall the log for that long. There are two kinds of
@@ -9,9 +12,9 @@
 //!   ballot instead, that ballot's election has already waited for the lease to expire.
 //!
 //! Neither case says anything about a third leader. A heartbeat doesn't prove that the leases of lower ballots have
-//! ended, because its sender may have missed a change and been elected by outdated voters (mutant X1). A node uses a
-//! single timer for all the leaders it has followed, so if it moves from one leader to the next before that timer
-//! fires, it has to wait at the next change.
+//! ended, because its sender may have missed a change and been elected by outdated voters (the injected bug X1 in
+//! `laboratory/README.md`). A node uses a single timer for all the leaders it has followed, so if it moves from one
+//! leader to the next before that timer fires, it has to wait at the next change.
 
 use paxos_messages::{Ballot, Slot, multi::Effects};
 use paxos_process::{NodeId, Value};
@@ -21,19 +24,24 @@ use crate::Replica;
 /// The highest ballot whose heartbeat this node has replied to. Used only with both leases and membership changes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
-pub(crate) struct FollowedBallot(Option<Ballot>);
-
-impl FollowedBallot {
-    pub(crate) const NONE: Self = Self(None);
+pub(crate) struct FollowedBallot {
+    ballot: Option<Ballot>,
 }
 
-/// The ballot, sender and first slot of the highest `Prepare` that is waiting for a lease to expire.
+impl FollowedBallot {
+    pub(crate) const NONE: Self = Self { ballot: None };
+}
+
+/// The highest `Prepare` that is waiting for a lease to expire.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
-pub(crate) struct DeferredPrepare(Option<(Ballot, NodeId, Slot)>);
+pub(crate) struct DeferredPrepare {
+    /// The ballot, the candidate and the first requested slot. The ballot comes first, so it decides comparisons.
+    prepare: Option<(Ballot, NodeId, Slot)>,
+}
 
 impl DeferredPrepare {
-    pub(crate) const NONE: Self = Self(None);
+    pub(crate) const NONE: Self = Self { prepare: None };
 }
 
 impl<V: Value> Replica<V> {
@@ -47,36 +55,38 @@ impl<V: Value> Replica<V> {
     /// `Request::Transfer` takes as long as an election after a crash, and a follower ignores `Request::Campaign` while
     /// it is receiving heartbeats.
     #[must_use]
-    pub fn leased(mut self, leased: bool) -> Self {
-        self.detector.set_leased(leased);
-        self.reads.set_leased(leased);
+    pub fn leased(mut self, is_enabled: bool) -> Self {
+        self.detector.set_leased(is_enabled);
+        self.reads.set_leased(is_enabled);
         self
     }
 
     /// Whether this node may reply to a `Prepare` from `candidate` now.
     pub(crate) fn may_promise(&self, candidate: NodeId, ballot: Ballot) -> bool {
-        // A delayed `Prepare` doesn't end the lease of a later ballot.
-        let candidate_ended_lease = self.followed.0.is_some_and(|followed| followed < ballot);
+        // The candidate has given up its lease only if this ballot is newer than its heartbeats. A delayed `Prepare`
+        // doesn't end the lease of a later ballot.
+        let candidate_ended_lease = self.followed.ballot.is_some_and(|followed| followed < ballot);
         let removed = self.members.removed();
-        let without_lease = if candidate_ended_lease { removed.with(candidate) } else { removed };
+        let nodes_without_lease = if candidate_ended_lease { removed.with(candidate) } else { removed };
 
-        self.detector.may_vote_without(without_lease)
+        self.detector.may_vote_without(nodes_without_lease)
     }
 
-    /// Defers a `Prepare` that this node may not reply to yet.
-    pub(crate) fn defer_prepare(&mut self, candidate: NodeId, ballot: Ballot, first: Slot) {
-        self.unanswered.0 = self.unanswered.0.max(Some((ballot, candidate, first)));
+    /// Defers a `Prepare` that this node may not reply to yet. Only the one with the highest ballot is kept.
+    pub(crate) fn defer_prepare(&mut self, candidate: NodeId, ballot: Ballot, first_slot: Slot) {
+        self.unanswered.prepare = self.unanswered.prepare.max(Some((ballot, candidate, first_slot)));
     }
 
     /// Handles the deferred `Prepare`, now that no leader that this node has followed can still hold a lease.
     pub(crate) fn handle_deferred_prepare(&mut self, out: &mut Effects<V>) {
-        if let Some((ballot, candidate, first)) = self.unanswered.0.take() {
-            self.on_prepare(candidate, ballot, first, out);
+        if let Some((ballot, candidate, first_slot)) = self.unanswered.prepare.take() {
+            self.on_prepare(candidate, ballot, first_slot, out);
         }
     }
 
-    /// Whether this node may open a ballot now. If not, it does so when the wait is over.
-    pub(crate) fn may_open_ballot(&mut self) -> bool {
+    /// Whether this node may open a ballot now, because no other leader can still hold a lease. If not, the election is
+    /// postponed until the `Suspicion` timer fires.
+    pub(crate) fn leases_allow_election(&mut self) -> bool {
         self.detector.may_vote_without(self.members.removed()) || self.detector.may_campaign()
     }
 
@@ -85,12 +95,12 @@ impl<V: Value> Replica<V> {
     pub(crate) fn notify_heartbeat(&mut self, ballot: Ballot) {
         self.unanswered = DeferredPrepare::NONE;
         if self.members.can_change() && self.detector.is_leased() {
-            self.followed.0 = self.followed.0.max(Some(ballot));
+            self.followed.ballot = self.followed.ballot.max(Some(ballot));
         }
     }
 
     /// Called when one of this leader's leases expires.
-    pub(crate) fn on_lease_timeout(&mut self, lease: u64) {
-        self.reads.end_lease(lease);
+    pub(crate) fn on_lease_timeout(&mut self, lease_number: u64) {
+        self.reads.end_lease(lease_number);
     }
 }

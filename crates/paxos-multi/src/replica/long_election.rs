@@ -1,7 +1,8 @@
 //! Keeps an election alive while it collects a long promise: see [`Tuning::asks_again`](paxos_messages::Tuning).
 //!
-//! A long promise takes many round trips, and a new ballot discards all that work. One lost message must therefore not
-//! end the election, and the other nodes must not start their own while the candidate waits for it.
+//! An acceptor with many votes reports them in *pages*, one `Promise` message each. Such a long promise takes many
+//! round trips, and a new ballot discards all that work. One lost message must therefore not end the election, and the
+//! other nodes must not start their own while the candidate waits for it.
 //!
 //! At each heartbeat interval, the candidate sends a `Prepare` that asks for no slots. This restarts the election timer
 //! of each acceptor, which sends an empty reply. If the reply to such a *keep-alive* overtakes the pages that were
@@ -29,7 +30,8 @@ pub(crate) struct LongElection {
     is_enabled: bool,
     /// The sender and slot of each `Promise` since the election turned out to be long. Empty in a short election.
     received_pages: BTreeSet<(NodeId, Slot)>,
-    waits: BTreeMap<NodeId, PageWait>,
+    /// The retransmission state for each acceptor.
+    page_waits: BTreeMap<NodeId, PageWait>,
     /// The number of heartbeat intervals since `received_pages` last grew.
     stalled_intervals: u32,
 }
@@ -70,7 +72,7 @@ impl PageWait {
 
     /// Whether the acceptor's pages have stopped arriving. Keep-alives are small and may overtake them in a queue.
     fn is_silent(&self) -> bool {
-        // Unless the link is fast and the reply has ended, only a whole interval without a page counts.
+        // On a fast link, the end of a reply is enough. Otherwise at least one whole interval must pass without a page.
         (self.is_idle && self.timeout == 0) || self.silence > self.timeout.max(1)
     }
 
@@ -82,6 +84,7 @@ impl PageWait {
             return false;
         }
 
+        // From the first retransmission on, `elapsed` measures the time since that retransmission.
         if self.retransmitted_at.is_none() {
             self.elapsed = 0;
         }
@@ -94,7 +97,7 @@ impl PageWait {
 
 impl LongElection {
     pub(crate) const fn new(is_enabled: bool) -> Self {
-        Self { is_enabled, received_pages: BTreeSet::new(), waits: BTreeMap::new(), stalled_intervals: 0 }
+        Self { is_enabled, received_pages: BTreeSet::new(), page_waits: BTreeMap::new(), stalled_intervals: 0 }
     }
 
     pub(crate) const fn is_enabled(&self) -> bool {
@@ -111,19 +114,21 @@ impl<V: Value> Replica<V> {
     /// Whether the rules in this file apply. With leases, a recovering node follows different rules: see
     /// `keep_recovery_election_alive`.
     pub(crate) fn uses_keep_alives(&self) -> bool {
-        self.long_election.is_enabled && !(self.abstains() && self.detector.is_leased())
+        self.long_election.is_enabled && !(self.is_recovering() && self.detector.is_leased())
     }
 
-    /// Called when this candidate has received a `Promise` that starts at `slot` and hasn't been elected yet.
+    /// Gives this candidate's election more time, and requests lost pages again. Called when it has received a
+    /// `Promise` that starts at `page_start` and hasn't been elected yet.
     pub(crate) fn extend_election(
         &mut self,
         from: NodeId,
         ballot: Ballot,
-        slot: Slot,
+        page_start: Slot,
         until: Until,
         out: &mut Effects<V>,
     ) {
         let has_more_pages = matches!(until, Until::Ask(_));
+        // Without keep-alives, only a request for more pages restarts the election timer.
         if !self.uses_keep_alives() {
             if has_more_pages {
                 out.set_timer(Timer::Election);
@@ -132,7 +137,7 @@ impl<V: Value> Replica<V> {
         }
 
         if self.proposer.opened() != Some(ballot) {
-            return;
+            return; // the reply belongs to another ballot
         }
 
         let detects_loss = self.detects_loss();
@@ -146,13 +151,13 @@ impl<V: Value> Replica<V> {
         }
 
         // A `Promise` that starts at `Slot::END` is the empty reply to a keep-alive. Any other is a page.
-        let wait = election.waits.entry(from).or_default();
-        if slot < Slot::END {
+        let wait = election.page_waits.entry(from).or_default();
+        if page_start < Slot::END {
             if detects_loss {
                 wait.on_page(until);
             }
-            // The proposer doesn't ask for more after a duplicate.
-            if election.received_pages.insert((from, slot)) {
+            // A duplicate page isn't progress, and the proposer doesn't ask for more after it.
+            if election.received_pages.insert((from, page_start)) {
                 if has_more_pages {
                     wait.on_request();
                 }
@@ -162,8 +167,9 @@ impl<V: Value> Replica<V> {
                 election.stalled_intervals = 0;
             }
         } else if self.proposer.promised_by().contains(from) {
-            return;
+            return; // this acceptor's promise is already complete
         } else if (!detects_loss || wait.is_silent()) && wait.on_empty_reply() {
+            // The proposer repeats its request to every unfinished acceptor, but only this one has lost pages.
             let mut requests = Effects::new();
             self.proposer.ask_again(&mut requests);
             requests.sends_after_sync.retain(|request| request.to.contains(from));
@@ -184,7 +190,7 @@ impl<V: Value> Replica<V> {
             let acceptors = self.proposer.voters().members();
             let detects_loss = self.detects_loss();
             for acceptor in acceptors.iter() {
-                let wait = self.long_election.waits.entry(acceptor).or_default();
+                let wait = self.long_election.page_waits.entry(acceptor).or_default();
                 wait.elapsed += 1;
                 wait.silence += u32::from(detects_loss);
             }
@@ -196,11 +202,12 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// Hashes nothing until an election turns out to be long, because saved searches contain replica hashes.
+/// Adds nothing to the hash until an election turns out to be long, so that the replica hashes in the model checker's
+/// saved searches stay valid.
 impl Hash for LongElection {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if !self.received_pages.is_empty() {
-            (&self.received_pages, &self.waits, self.stalled_intervals).hash(state);
+            (&self.received_pages, &self.page_waits, self.stalled_intervals).hash(state);
         }
     }
 }

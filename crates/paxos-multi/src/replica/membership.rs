@@ -1,9 +1,9 @@
 //! Membership changes (reconfiguration) using Lamport's window (*Paxos Made Simple*, §3, last paragraph).
 //!
 //! A membership change is a command. If it is chosen in slot i, it determines the voters from slot i + α on, where α is
-//! the log's window. A leader proposes at most α slots ahead of what it has learned, so it always knows the voters of a
-//! slot in which it proposes. Each slot has a single set of voters and runs ordinary Paxos. The acceptor therefore
-//! stays as it is, and the new voters don't have to overlap with the old ones.
+//! the log's window. That slot is called the *switch*. A leader proposes at most α slots ahead of what it has learned,
+//! so it always knows the voters of a slot in which it proposes. Each slot has a single set of voters and runs ordinary
+//! Paxos. The acceptor therefore stays as it is, and the new voters don't have to overlap with the old ones.
 //!
 //! ```text
 //! slot     s4    s5       s6      s7      s8    s9         α = 3
@@ -39,59 +39,65 @@ use crate::Replica;
 /// The configurations that result from the changes in the log, or `None` if the membership is fixed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
-pub(crate) struct Members<V>(Option<Arc<Membership<V>>>);
+pub(crate) struct Members<V> {
+    membership: Option<Arc<Membership<V>>>,
+}
 
 impl<V: Value> Members<V> {
-    pub(crate) const FIXED: Self = Self(None);
+    pub(crate) const FIXED: Self = Self { membership: None };
 
     /// Whether any of `commands` is a membership change.
     pub(crate) fn contains_change(&self, commands: &[V]) -> bool {
-        self.0.as_ref().is_some_and(|members| commands.iter().any(|command| members.recognise(command).is_some()))
+        self.membership
+            .as_ref()
+            .is_some_and(|members| commands.iter().any(|command| members.recognise(command).is_some()))
     }
 
     /// The configuration after the changes below `upto`, to be stored with a snapshot. `None` if there were no changes.
     pub(crate) fn encode_for_snapshot(&self, upto: Slot) -> Option<Bytes> {
-        self.0.as_ref()?.for_snapshot(upto)
+        self.membership.as_ref()?.for_snapshot(upto)
     }
 
     /// Parses a snapshot's configuration. `None` if the text is invalid or this node's membership is fixed.
     pub(crate) fn parse_from_snapshot(&self, text: &Bytes) -> Option<Configuration> {
-        self.0.as_ref().and_then(|_| Membership::<V>::of_snapshot(text))
+        self.membership.as_ref().and_then(|_| Membership::<V>::of_snapshot(text))
     }
 
-    /// The initial members, as text for the checkers.
+    /// The initial members, as text for the safety checkers.
     pub(crate) fn describe_initial(&self) -> Option<String> {
-        Some(self.0.as_ref()?.first().members.to_string())
+        Some(self.membership.as_ref()?.first().members.to_string())
     }
 
-    /// The change in `value`, as text for the checkers.
+    /// The change in `value`, as text for the safety checkers.
     pub(crate) fn describe_change(&self, value: &Entry<V>) -> Option<String> {
-        Some(self.0.as_ref()?.change(value)?.to_string())
+        Some(self.membership.as_ref()?.change(value)?.to_string())
     }
 
     /// Whether commands can change the membership.
     pub(crate) const fn can_change(&self) -> bool {
-        self.0.is_some()
+        self.membership.is_some()
     }
 
-    /// The argument that was passed to [`Replica::changeable`].
+    /// The conversion between commands and changes that was passed to [`Replica::changeable`].
     pub(crate) fn commands(&self) -> Option<Commands<V>> {
-        Some(self.0.as_ref()?.commands().clone())
+        Some(self.membership.as_ref()?.commands().clone())
     }
 
     /// The nodes that used to be members but no longer are.
     pub(crate) fn removed(&self) -> NodeSet {
-        self.0.as_ref().map_or(NodeSet::EMPTY, |members| members.newest().removed)
+        self.membership.as_ref().map_or(NodeSet::EMPTY, |members| members.newest().removed)
     }
 }
 
 /// The latest ballot in which this node has proposed `Settle`, which lets the old voters stop.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
-pub(crate) struct SettleBallot(Option<Ballot>);
+pub(crate) struct SettleBallot {
+    ballot: Option<Ballot>,
+}
 
 impl SettleBallot {
-    pub(crate) const NONE: Self = Self(None);
+    pub(crate) const NONE: Self = Self { ballot: None };
 }
 
 /// The effect of newly learned slots on the membership. A node acts on it only once all its roles know about those
@@ -101,6 +107,7 @@ pub(crate) struct Transition {
     /// If the set of nodes or of voters has changed, the nodes to notify: every other node from the old and the new
     /// set.
     recipients: Option<NodeSet>,
+    /// Whether the slots contain a change that specifies different voters, which requires a new ballot (rule 2).
     has_new_voters: bool,
 }
 
@@ -119,38 +126,40 @@ impl<V: Value> Replica<V> {
     #[must_use]
     pub fn changeable(mut self, commands: Commands<V>) -> Self {
         let initial = Configuration::first(self.quorums, self.options.window);
-        self.members.0 = Some(Arc::new(Membership::new(initial, commands)));
+        self.members.membership = Some(Arc::new(Membership::new(initial, commands)));
         self.propagate_voters();
         self
     }
 
-    /// Rule 1. A node ignores messages from non-members only if the membership is fixed.
+    /// Whether this node handles messages from `node`. It ignores non-members only if the membership is fixed (rule 1).
     #[inline(always)]
     pub(crate) const fn listens_to(&self, node: NodeId) -> bool {
         self.members.can_change() || self.quorums.members().contains(node)
     }
 
-    /// Called after the learner has delivered the slots from `first` on, while the acceptor still has its votes in them
-    /// and the proposer hasn't advanced its window. Returns `None` if the membership is fixed.
+    /// Applies any membership changes after the learner has delivered the slots from `first_slot` on. At this point,
+    /// the acceptor still has its votes in them and the proposer hasn't advanced its window. Returns `None` if the
+    /// membership is fixed.
     #[inline(always)]
-    pub(crate) fn notify_learned(&mut self, first: Slot, out: &mut Effects<V>) -> Option<Transition> {
-        if self.members.can_change() { Some(self.start_transition(first, out)) } else { None }
+    pub(crate) fn notify_learned(&mut self, first_slot: Slot, out: &mut Effects<V>) -> Option<Transition> {
+        if self.members.can_change() { Some(self.start_transition(first_slot, out)) } else { None }
     }
 
-    /// Applies the changes in the slots from `first` on and returns their effect.
-    fn start_transition(&mut self, first: Slot, out: &mut Effects<V>) -> Transition {
+    /// Applies the changes in the slots from `first_slot` on and returns their effect.
+    fn start_transition(&mut self, first_slot: Slot, out: &mut Effects<V>) -> Transition {
         let old_others = self.others();
         let old_voters = self.proposer.voters();
 
-        let has_new_voters = self.apply_changes(first);
-        self.persist_overwritten_values(first, out);
+        let has_new_voters = self.apply_changes(first_slot);
+        self.persist_overwritten_values(first_slot, out);
 
         let has_changed = (old_others, old_voters) != (self.others(), self.proposer.voters());
         Transition { recipients: has_changed.then(|| old_others.union(self.others())), has_new_voters }
     }
 
-    /// Sends a heartbeat, because a change can't proceed until other nodes know about this step. For removed nodes,
-    /// this is the final heartbeat.
+    /// Acts on a transition. A leader sends a heartbeat, because a change can't proceed until other nodes know about
+    /// this step. For removed nodes, this is the final heartbeat. If the voters have changed, the node also applies
+    /// rule 2.
     pub(crate) fn announce_change(&mut self, transition: Transition, out: &mut Effects<V>) {
         if let Some(recipients) = transition.recipients {
             self.send_heartbeat(recipients, out);
@@ -160,23 +169,27 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Applies the changes in the newly learned slots, starting at `first`. Returns whether they specify different
+    /// Applies the changes in the newly learned slots, starting at `first_slot`. Returns whether they specify different
     /// voters.
-    pub(crate) fn apply_changes(&mut self, first: Slot) -> bool {
-        let Some(members) = &mut self.members.0 else { return false };
+    pub(crate) fn apply_changes(&mut self, first_slot: Slot) -> bool {
+        let Some(members) = &mut self.members.membership else { return false };
 
-        for slot in first.max(self.learner.first()).and_later().take_while(|slot| *slot < self.learner.learned()) {
+        // Slots that a snapshot has replaced are no longer stored.
+        let first_stored = first_slot.max(self.learner.first());
+        for slot in first_stored.and_later().take_while(|slot| *slot < self.learner.learned()) {
             if let Some(change) = self.learner.chosen(slot).and_then(|entry| members.change(entry)) {
                 Arc::make_mut(members).apply(slot, &change);
             }
         }
 
-        let previous = &members.at(first).members;
+        let previous = &members.at(first_slot).members;
         let newest = members.newest();
         let window = newest.members.window;
         assert!(self.options.window <= window, "this log has a window of {window}, but this replica's is larger");
-        let has_new_voters = previous.number != newest.members.number
-            && (newest.old.is_some() || previous.quorums != newest.members.quorums);
+
+        let is_new_configuration = previous.number != newest.members.number;
+        let has_new_voters =
+            is_new_configuration && (newest.old.is_some() || previous.quorums != newest.members.quorums);
 
         self.propagate_voters();
         has_new_voters
@@ -185,7 +198,7 @@ impl<V: Value> Replica<V> {
     /// Tells the roles who votes in the unlearned slots: the old voters up to the switch, and the new ones from then
     /// on.
     fn propagate_voters(&mut self) {
-        let Some(newest) = self.members.0.as_deref().map(Membership::newest) else { return };
+        let Some(newest) = self.members.membership.as_deref().map(Membership::newest) else { return };
         let learned = self.learner.learned();
         let next_voters =
             newest.switch().filter(|switch| *switch > learned).map(|switch| (switch, newest.members.quorums));
@@ -202,8 +215,8 @@ impl<V: Value> Replica<V> {
         if self.members.can_change() { self.proposer.known_voters() } else { Slot::END }
     }
 
-    /// Rule 2. The promises this node collected, its lease and its recovery all depend on the old voters, so it starts
-    /// over.
+    /// Restarts this node's recovery and, if it leads or campaigns, opens a new ballot (rule 2). The promises it
+    /// collected, its lease and its recovery all depend on the old voters.
     fn on_voters_changed(&mut self, out: &mut Effects<V>) {
         self.reset_recovery();
         if self.proposer.leads().is_some() || self.proposer.is_electing() {
@@ -214,14 +227,15 @@ impl<V: Value> Replica<V> {
 
     /// Whether this node may start elections. An old voter may do so until the change is settled, because it could be
     /// the only node that can tell the new voters about the change.
-    pub(crate) fn may_lead(&self) -> bool {
+    pub(crate) fn is_eligible_to_lead(&self) -> bool {
         let old_voters = self.configuration().and_then(|newest| newest.old);
         self.proposer.may_propose() || old_voters.is_some_and(|quorums| quorums.members().contains(self.id))
     }
 
-    /// Rules 3 and 4 on the leader. Call this whenever it learns more slots or hears that another node has.
+    /// Finishes a change on the leader, by transferring leadership if it no longer votes (rule 3), or else by proposing
+    /// `Settle` (rule 4). Call this whenever it learns more slots or hears that another node has.
     pub(crate) fn complete_change(&mut self, out: &mut Effects<V>) {
-        let (Some(members), Some(ballot)) = (&self.members.0, self.proposer.leads()) else { return };
+        let (Some(members), Some(ballot)) = (&self.members.membership, self.proposer.leads()) else { return };
 
         let voters = self.proposer.voters().first;
         let learned = self.learner.learned();
@@ -234,26 +248,27 @@ impl<V: Value> Replica<V> {
                 self.step_down(out);
             }
         } else if let Some(switch) = members.newest().switch()
-            && self.settles.0 != Some(ballot)
+            && self.settles.ballot != Some(ballot)
             && self.proposer.has_room()
             // Later commands queue behind this one, so wait until a quorum can vote for it immediately.
             && voters.is_phase2(voters_caught_up_to(switch).with(self.id))
         {
-            self.settles.0 = Some(ballot);
-            self.proposer.step(Event::Request(Request::Propose(members.command(&Change::Settle(switch)))), out);
+            self.settles.ballot = Some(ballot);
+            let settle_command = members.command(&Change::Settle(switch));
+            self.proposer.step(Event::Request(Request::Propose(settle_command)), out);
         }
     }
 
-    /// Rule 4 on an acceptor. Returns whether it may vote for the values in a message. A vote for `Settle` also waits
-    /// for the record written here to be synced. Without that record, a restarted node would have its votes but
-    /// wouldn't know that their values are chosen.
+    /// Whether this node's acceptor may vote for the values in a message. It votes for `Settle` only once it has
+    /// learned all the old slots (rule 4), and that vote also waits for the record written here to be synced. Without
+    /// that record, a restarted node would have its votes but wouldn't know that their values are chosen.
     #[inline(always)]
     pub(crate) fn may_vote_for<'a>(
         &'a self,
         values: impl IntoIterator<Item = &'a Entry<V>>,
         out: &mut Effects<V>,
     ) -> bool {
-        let Some(members) = &self.members.0 else { return true };
+        let Some(members) = &self.members.membership else { return true };
 
         for value in values {
             if let Some(Change::Settle(switch)) = members.change(value) {
@@ -271,11 +286,11 @@ impl<V: Value> Replica<V> {
     /// [`Record::Settled`] assumes that the latest vote in each slot holds the chosen value. But while a slot waits
     /// behind a gap, the acceptor can vote in a higher ballot for a different value that is never chosen. In that case,
     /// the chosen value needs its own record.
-    fn persist_overwritten_values(&self, first: Slot, out: &mut Effects<V>) {
-        let first_stored = first.max(self.learner.first());
+    fn persist_overwritten_values(&self, first_slot: Slot, out: &mut Effects<V>) {
+        let first_stored = first_slot.max(self.learner.first());
         for slot in first_stored.and_later().take_while(|slot| *slot < self.learner.learned()) {
-            if let (Some(ballot), Some(vote)) = (self.learner.learned_in(slot), self.acceptor.accepted(slot))
-                && vote.ballot > ballot
+            if let (Some(chosen_ballot), Some(vote)) = (self.learner.learned_in(slot), self.acceptor.accepted(slot))
+                && vote.ballot > chosen_ballot
                 && let Some(chosen) = self.learner.chosen(slot).filter(|chosen| **chosen != vote.value)
             {
                 out.persist(Record::Learned(slot, chosen.clone()));
@@ -285,7 +300,7 @@ impl<V: Value> Replica<V> {
 
     /// Whether the application may propose `command`. A change that would have no effect is not allowed.
     pub(crate) fn may_propose(&self, command: &V) -> bool {
-        let Some(members) = &self.members.0 else { return true };
+        let Some(members) = &self.members.membership else { return true };
         members.recognise(command).is_none_or(|change| members.newest().may_propose(&change))
     }
 
@@ -298,7 +313,7 @@ impl<V: Value> Replica<V> {
     /// adopts the snapshot's configuration. `learned_before` is this node's first unlearned slot before the part
     /// arrived.
     pub(crate) fn install_members(&mut self, learned_before: Slot, upto: Slot, configuration: Configuration) {
-        if let Some(members) = &mut self.members.0
+        if let Some(members) = &mut self.members.membership
             && learned_before < upto
             && self.learner.learned() >= upto
         {
@@ -321,6 +336,6 @@ impl<V: Value> Changeable for Replica<V> {
     }
 
     fn configuration(&self) -> Option<&Configuration> {
-        self.members.0.as_deref().map(Membership::newest)
+        self.members.membership.as_deref().map(Membership::newest)
     }
 }

@@ -1,4 +1,6 @@
-//! Recovery of a node that has lost its disk: see [`Recovery`].
+//! Recovery of a node that has lost its disk. [`Recovery`] explains the procedure and holds its state, and the
+//! replica's handlers below execute it. The node sends `Recall` to ask the others for their highest ballots, and they
+//! reply with `Remind`.
 
 use alloc::collections::BTreeMap;
 use core::mem;
@@ -54,7 +56,8 @@ pub struct Recovery {
     life: u64,
     /// The highest ballot that each of the other nodes has promised or opened.
     highest: BTreeMap<NodeId, Option<Ballot>>,
-    /// The ballot that all other nodes have promised, and the first slot after all the slots that they reported.
+    /// Once step 3 is complete, the ballot that all other nodes have promised, and the first slot after all the slots
+    /// that they reported.
     goal: Option<(Ballot, Slot)>,
     /// With leases, the number of election timeouts that this node has spent waiting for promises.
     waited: u32,
@@ -80,17 +83,17 @@ impl Recovery {
     /// Sends `Recall` to the nodes in `others` that haven't replied yet. Does nothing once all other nodes have
     /// promised the new ballot.
     pub fn ask<V>(&self, others: NodeSet, out: &mut Effects<V>) {
-        let unanswered: NodeSet = others.iter().filter(|node| !self.highest.contains_key(node)).collect();
-        if self.goal.is_none() && !unanswered.is_empty() {
+        let pending_nodes: NodeSet = others.iter().filter(|node| !self.highest.contains_key(node)).collect();
+        if self.goal.is_none() && !pending_nodes.is_empty() {
             // The incarnation must be durable before another node sees it.
-            out.send_after_sync(unanswered, Message::Recall { life: self.life });
+            out.send_after_sync(pending_nodes, Message::Recall { life: self.life });
         }
     }
 
     /// Records another node's reply, unless it is addressed to an earlier start.
-    pub fn answer(&mut self, from: NodeId, incarnation: u64, highest: Option<Ballot>) {
+    pub fn answer(&mut self, from: NodeId, incarnation: u64, highest_ballot: Option<Ballot>) {
         if incarnation == self.life {
-            self.highest.insert(from, highest);
+            self.highest.insert(from, highest_ballot);
         }
     }
 
@@ -128,9 +131,9 @@ impl Recovery {
         self.goal.filter(|(_, until)| *until <= learned).map(|(ballot, _)| ballot)
     }
 
-    /// Called when the election timer fires during this node's election. Returns whether to keep waiting for promises
-    /// from `missing`. The node keeps waiting, up to a limit, if all of them have replied to a `Recall` since the last
-    /// call.
+    /// Decides, when the election timer fires during this node's election, whether to keep waiting for promises from
+    /// the nodes in `missing`. The node keeps waiting, up to a limit, if all of them have replied to a `Recall` since
+    /// the last call.
     fn try_extend_wait(&mut self, missing: NodeSet) -> bool {
         let replies = mem::take(&mut self.highest);
         let keeps_waiting =
@@ -143,10 +146,17 @@ impl Recovery {
 /// A replica's recovery state, if it has lost its disk and may not vote yet.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
-pub(crate) struct Status(Option<Recovery>);
+pub(crate) struct Status {
+    /// `None` during normal operation.
+    recovery: Option<Recovery>,
+}
 
 impl Status {
-    pub(crate) const NORMAL: Self = Self(None);
+    pub(crate) const NORMAL: Self = Self { recovery: None };
+
+    const fn recovering(incarnation: u64) -> Self {
+        Self { recovery: Some(Recovery::new(incarnation)) }
+    }
 }
 
 /// A node that has lost its disk follows the four steps of [`Recovery`].
@@ -156,19 +166,20 @@ impl<V: Value> Replica<V> {
     /// node hasn't used before, such as a random number. Each restart during recovery increments it.
     #[must_use]
     pub fn without_memory(id: NodeId, quorums: Quorums, options: Options, incarnation: u64) -> Self {
-        let status = Status(Some(Recovery::new(incarnation.wrapping_sub(1)))); // `start_recovery` adds one
+        let status = Status::recovering(incarnation.wrapping_sub(1)); // `start_recovery` adds one
         Self { acceptor: Acceptor::without_memory(), recall: status, ..Self::new(id, quorums, options) }
     }
 
-    /// Step 1. Whether this node must send nothing that counts towards a quorum. It still learns the chosen values.
-    pub(crate) const fn abstains(&self) -> bool {
-        self.recall.0.is_some()
+    /// Whether this node has lost its disk and is still recovering. If so, it abstains: it sends nothing that counts
+    /// towards a quorum (step 1), but it still learns the chosen values.
+    pub(crate) const fn is_recovering(&self) -> bool {
+        self.recall.recovery.is_some()
     }
 
     /// Starts step 2 if this node has lost its disk.
     pub(crate) fn start_recovery(&mut self, out: &mut Effects<V>) {
         let others = self.others();
-        if let Some(recovery) = &mut self.recall.0 {
+        if let Some(recovery) = &mut self.recall.recovery {
             // Each start needs a new incarnation, because the node may have opened a ballot before crashing and lost
             // the record of it.
             *recovery = Recovery::new(recovery.life().wrapping_add(1));
@@ -180,11 +191,11 @@ impl<V: Value> Replica<V> {
     /// Step 2, as seen by one of the other nodes: replies with the highest ballot that it has promised or opened.
     pub(crate) fn on_recall(&mut self, from: NodeId, incarnation: u64, out: &mut Effects<V>) {
         self.forget_pages_sent_to(from);
-        if self.abstains() {
+        if self.is_recovering() {
             return;
         }
 
-        let to = NodeSet::only(from);
+        let recipient = NodeSet::only(from);
         let learned = self.learner.learned();
         let highest = self.acceptor.promised().max(self.proposer.opened());
 
@@ -192,14 +203,14 @@ impl<V: Value> Replica<V> {
         if let Some(ballot) = highest
             && learned > Slot(0)
         {
-            out.send(to, Message::Alive { ballot, round: 0, learned });
+            out.send(recipient, Message::Alive { ballot, round: 0, learned });
         }
-        out.send(to, Message::Remind { life: incarnation, highest });
+        out.send(recipient, Message::Remind { life: incarnation, highest });
     }
 
-    /// Handles another node's reply to `Recall`.
+    /// Records another node's reply to `Recall`, and starts catching up from that node unless a fetch is in progress.
     pub(crate) fn on_remind(&mut self, from: NodeId, incarnation: u64, highest: Option<Ballot>, out: &mut Effects<V>) {
-        let Some(recovery) = &mut self.recall.0 else { return };
+        let Some(recovery) = &mut self.recall.recovery else { return };
         recovery.answer(from, incarnation, highest);
 
         if !self.learner.is_fetching() {
@@ -213,7 +224,7 @@ impl<V: Value> Replica<V> {
     /// first catches up from the current leader. It also waits while the open slots have two sets of voters, because
     /// the argument in [`Recovery`] assumes a single set.
     fn open_recovery_ballot(&mut self, out: &mut Effects<V>) {
-        let Some(recovery) = &mut self.recall.0 else { return };
+        let Some(recovery) = &mut self.recall.recovery else { return };
         let voters = self.proposer.voters();
 
         if !self.proposer.is_electing()
@@ -228,15 +239,16 @@ impl<V: Value> Replica<V> {
 
     /// Called when this node is elected. If it is recovering, all other nodes have now promised and step 3 is complete.
     pub(crate) fn notify_elected(&mut self, ballot: Ballot) {
-        if let Some(recovery) = &mut self.recall.0 {
+        if let Some(recovery) = &mut self.recall.recovery {
             recovery.promised(ballot, self.proposer.serves_from().unwrap_or(Slot(0)));
         }
     }
 
-    /// Called when this node has learned more slots, which steps 3 and 4 both wait for.
+    /// Resumes voting if step 4 is complete, and otherwise tries to start step 3. Called when this node has learned
+    /// more slots, which both steps wait for.
     pub(crate) fn continue_recovery(&mut self, out: &mut Effects<V>) {
         let learned = self.learner.learned();
-        if let Some(ballot) = self.recall.0.as_ref().and_then(|recovery| recovery.outcome(learned)) {
+        if let Some(ballot) = self.recall.recovery.as_ref().and_then(|recovery| recovery.outcome(learned)) {
             self.acceptor.recall(Some(ballot), learned, out);
             self.recall = Status::NORMAL;
         }
@@ -247,7 +259,7 @@ impl<V: Value> Replica<V> {
     /// and retransmits its requests.
     pub(crate) fn retry_recovery(&mut self, out: &mut Effects<V>) {
         out.set_timer(Timer::Election);
-        if !self.try_prolong_election() {
+        if !self.try_extend_recovery_election() {
             self.proposer.stop();
         }
         self.retransmit_recovery_requests(out);
@@ -257,7 +269,7 @@ impl<V: Value> Replica<V> {
     /// leader's heartbeats keep the election timer from firing, so this is also called after each heartbeat is
     /// received.
     pub(crate) fn retransmit_recovery_requests(&mut self, out: &mut Effects<V>) {
-        let Some(recovery) = &self.recall.0 else { return };
+        let Some(recovery) = &self.recall.recovery else { return };
         if self.proposer.is_electing() {
             self.proposer.ask_again(out);
         } else {
@@ -268,23 +280,23 @@ impl<V: Value> Replica<V> {
 
     /// If this node is recovering, discards all replies and returns to step 2.
     pub(crate) fn reset_recovery(&mut self) {
-        if let Some(recovery) = &mut self.recall.0 {
+        if let Some(recovery) = &mut self.recall.recovery {
             *recovery = Recovery::new(recovery.life());
         }
     }
 
     /// The record that starts a checkpoint during recovery, so that the node still abstains after a restart.
     pub(crate) fn recovery_record(&self) -> Option<Record<V>> {
-        self.recall.0.as_ref().map(|recovery| Record::Forgotten(recovery.life()))
+        self.recall.recovery.as_ref().map(|recovery| Record::Forgotten(recovery.life()))
     }
 
     /// Replays the record that marks the start of a recovery.
     pub(crate) fn replay_forgotten(&mut self, incarnation: u64) {
         self.acceptor.replay(Record::Forgotten(incarnation));
-        self.recall = Status(Some(Recovery::new(incarnation)));
+        self.recall = Status::recovering(incarnation);
     }
 
-    /// Replays the record that allows the acceptor to vote from slot `from` on.
+    /// Replays the record that marks the end of a recovery, which allows the acceptor to vote from slot `from` on.
     pub(crate) fn replay_recalled(&mut self, promised: Option<Ballot>, from: Slot) {
         assert!(from <= self.learner.learned(), "cannot resume voting at {from}: an earlier chosen value is missing");
         self.acceptor.replay(Record::Recalled(promised, from));
@@ -313,7 +325,7 @@ impl<V: Value> Replica<V> {
         {
             out.send_after_sync(self.proposer.promised_by(), Message::Prepare { ballot, from: Slot::END });
             self.proposer.ask_again(out);
-            if let Some(recovery) = &self.recall.0 {
+            if let Some(recovery) = &self.recall.recovery {
                 recovery.ask(self.missing_promises(), out);
             }
             out.set_timer(Timer::Heartbeat);
@@ -321,10 +333,10 @@ impl<V: Value> Replica<V> {
     }
 
     /// Called when a recovering node's election timer fires. Returns whether its election continues.
-    fn try_prolong_election(&mut self) -> bool {
+    fn try_extend_recovery_election(&mut self) -> bool {
         let missing = self.missing_promises();
         let may_wait = self.detector.is_leased() && self.proposer.is_electing();
-        may_wait && self.recall.0.as_mut().is_some_and(|recovery| recovery.try_extend_wait(missing))
+        may_wait && self.recall.recovery.as_mut().is_some_and(|recovery| recovery.try_extend_wait(missing))
     }
 
     /// The other voters that haven't promised this node's ballot yet.

@@ -1,5 +1,8 @@
-//! Retransmission of proposals and of replies to `Fetch`. A leader retransmits values that were lost, but not values
-//! that are still queued on a saturated link. It uses [`Receipts`] to tell them apart.
+//! Retransmission of proposals and of replies to `Fetch`, which are called *pages*.
+//!
+//! A leader retransmits values that were lost, but not values that are still queued on a saturated link. It uses
+//! [`Receipts`] to tell them apart: a node's reply to a heartbeat is a *receipt* for everything that was sent to it
+//! before that heartbeat.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::hash::{Hash, Hasher};
@@ -22,7 +25,7 @@ pub(crate) struct InFlight {
     page_receipts: Receipts,
     /// For each node, the first slot after the last page sent to it.
     page_ends: BTreeMap<NodeId, Slot>,
-    /// See [`Tuning::detects_loss`](paxos_messages::Tuning::detects_loss).
+    /// Whether loss detection is enabled: see [`Tuning::detects_loss`](paxos_messages::Tuning::detects_loss).
     detects_loss: bool,
     /// With loss detection, this replaces `page_ends`: for each node, the replies to `Fetch` that have no receipt yet.
     replies: BTreeMap<NodeId, Vec<FetchReply>>,
@@ -33,7 +36,9 @@ pub(crate) struct InFlight {
 struct FetchReply {
     /// The slot of the snapshot, or `None` for a range of slots.
     snapshot: Option<Slot>,
+    /// The first slot or byte of the range.
     start: u64,
+    /// The slot or byte after the range.
     end: u64,
     /// The round of the last heartbeat before this reply.
     round: u64,
@@ -89,19 +94,24 @@ impl<V: Value> Replica<V> {
         let quorums = self.proposer.voters().first;
         let others = self.others();
         let has_proposals = self.proposer.proposed(self.learner.learned()).is_some();
+
         let InFlight { proposal_receipts, page_receipts, detects_loss, .. } = &mut self.in_flight;
         let is_idle = self.serves && !has_proposals && page_receipts.missing().is_empty();
-        let missing = proposal_receipts.missing();
+        let missing_receipts = proposal_receipts.missing();
         let sends_before = out.sends.len();
 
-        if quorums.is_phase2(quorums.members().difference(missing)) {
-            // If a thrifty leader has selected a node that is slow or down, only the other nodes need the proposals.
-            let skipped = self.proposer.selected().filter(|selected| !selected.intersection(missing).is_empty());
-            let voted = |slot| self.learner.voters(slot, ballot).union(skipped.unwrap_or(NodeSet::EMPTY));
+        // Retransmit only once a quorum's receipts show that the earlier messages have left the queue.
+        if quorums.is_phase2(quorums.members().difference(missing_receipts)) {
+            // A thrifty leader has sent the proposals only to its selected quorum. If one of those nodes is slow or
+            // down, only the other nodes need them.
+            let stalled_selection =
+                self.proposer.selected().filter(|selected| !selected.intersection(missing_receipts).is_empty());
+            let nodes_to_skip =
+                |slot| self.learner.voters(slot, ballot).union(stalled_selection.unwrap_or(NodeSet::EMPTY));
             if *detects_loss {
-                self.proposer.retransmit_lost(voted, out);
+                self.proposer.retransmit_lost(nodes_to_skip, out);
             } else {
-                self.proposer.again(voted, out);
+                self.proposer.again(nodes_to_skip, out);
             }
 
             if !is_idle || out.sends.len() > sends_before {
@@ -109,42 +119,52 @@ impl<V: Value> Replica<V> {
             }
         }
 
+        // Give the next heartbeat a new round, so that its replies count as receipts. An idle leader needs none.
         if proposal_receipts.are_on() && (!is_idle || out.sends.len() > sends_before) {
             self.reads.new_round();
         }
     }
 
-    /// Whether this node replies to a `Fetch`. A follower can't see its leader's send queue and asks again while the
-    /// reply is still waiting there, so the leader resends the same values only after it has a receipt.
-    pub(crate) fn may_send_page(&mut self, to: NodeId, first: Slot, partial: Option<(Slot, u64)>) -> bool {
+    /// Whether this node replies to a `Fetch`, in which case it also starts waiting for a receipt. A follower can't see
+    /// its leader's send queue and asks again while the reply is still waiting there, so the leader resends the same
+    /// values only after it has a receipt.
+    pub(crate) fn may_send_page(&mut self, to: NodeId, first_slot: Slot, partial: Option<(Slot, u64)>) -> bool {
         let receives_heartbeats = self.proposer.leads().is_some() && self.others().contains(to);
         if !self.has_receipts() || !receives_heartbeats {
             return true;
         }
         if self.detects_loss() {
-            return self.may_send_range(to, first, partial);
+            return self.may_send_page_with_loss_detection(to, first_slot, partial);
         }
-        if first < self.learner.first() {
+        if first_slot < self.learner.first() {
             return true; // the node needs a snapshot
         }
 
         let InFlight { page_receipts, page_ends, .. } = &mut self.in_flight;
         // A node that has lost its disk doesn't reply to heartbeats, so its receipt would never arrive.
         let awaits_receipt = self.detector.is_alive(to) && page_receipts.missing().contains(to);
-        if awaits_receipt && page_ends.get(&to).is_some_and(|end| first < *end) {
+        if awaits_receipt && page_ends.get(&to).is_some_and(|end| first_slot < *end) {
             return false;
         }
 
         page_receipts.ask(NodeSet::only(to), self.reads.round());
-        page_ends.insert(to, self.learner.page_end(first, partial));
+        page_ends.insert(to, self.learner.page_end(first_slot, partial));
         true
     }
 
     /// Like `may_send_page`, but tracks each reply separately, including those with parts of a snapshot. A learner that
     /// detects loss retries an early gap while later pages are still in flight, and must not have to wait for them.
-    fn may_send_range(&mut self, to: NodeId, first: Slot, partial: Option<(Slot, u64)>) -> bool {
+    fn may_send_page_with_loss_detection(
+        &mut self,
+        to: NodeId,
+        first_slot: Slot,
+        partial: Option<(Slot, u64)>,
+    ) -> bool {
+        // Work out which slots or snapshot bytes the reply would contain.
         let (snapshot, start, end) = match partial {
-            _ if first >= self.learner.first() => (None, first.0, self.learner.page_end(first, partial).0),
+            _ if first_slot >= self.learner.first() => {
+                (None, first_slot.0, self.learner.page_end(first_slot, partial).0)
+            }
             Some((upto, bytes)) if bytes > 0 => (Some(upto), bytes, bytes.saturating_add((PART * PARTS) as u64)),
             // A request for any slot that the snapshot has replaced gets the snapshot's beginning.
             Some(_) | None => (None, 0, self.learner.first().0),
@@ -166,7 +186,8 @@ impl<V: Value> Replica<V> {
         true
     }
 
-    /// Records that `from` has replied to the heartbeat of this round.
+    /// Records that `from` has replied to the heartbeat of this round, which is a receipt for everything sent before
+    /// it.
     pub(crate) fn record_receipt(&mut self, from: NodeId, round: u64) {
         self.in_flight.proposal_receipts.answer(from, round);
         self.in_flight.page_receipts.answer(from, round);
@@ -175,8 +196,8 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Called when `node` has lost its disk. It won't reply to heartbeats until it has fetched the values, so the
-    /// leader can't wait for its receipts.
+    /// Forgets the pages in flight to `node`, which has lost its disk. It won't reply to heartbeats until it has
+    /// fetched the values, so the leader can't wait for its receipts.
     pub(crate) fn forget_pages_sent_to(&mut self, node: NodeId) {
         self.in_flight.page_ends.remove(&node);
         self.in_flight.replies.remove(&node);
@@ -187,7 +208,8 @@ impl<V: Value> Replica<V> {
 /// disk fetches values but sends no receipts.
 const MAX_TRACKED_REPLIES: usize = 256;
 
-/// Hashes nothing if receipts are disabled, for the same reason as the hash of [`Receipts`].
+/// Adds nothing to the hash if receipts are disabled, so that the replica hashes in the model checker's saved searches
+/// stay valid.
 impl Hash for InFlight {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if self.proposal_receipts.are_on() {

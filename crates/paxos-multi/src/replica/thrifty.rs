@@ -24,17 +24,17 @@ impl<V: Value> Replica<V> {
     /// - A new leader asks all acceptors. Once it has a quorum of votes for a slot, including its own, it asks only
     ///   those acceptors from then on.
     /// - If one of them is silent for longer than a heartbeat interval, the leader goes back to asking all acceptors,
-    ///   including for the proposals in progress, and again selects the first ones to reply. With receipts, an interval
-    ///   lasts until a quorum has replied to its heartbeat.
+    ///   including for the proposals in progress, and again selects the first ones to reply. With
+    ///   [receipts](Self::with_receipts), an interval lasts until a quorum has replied to its heartbeat.
     /// - The other nodes learn from the heartbeats how much of the log is chosen, and fetch the values. This costs one
-    ///   message per command plus one request per page, instead of two messages per command.
+    ///   message per command plus one request per page of values, instead of two messages per command.
     ///
     /// There are drawbacks. Each command waits for the slowest of the selected acceptors, and after a failure, commands
     /// can stall for up to two heartbeat intervals. The other nodes lag by up to one interval, so they have more to
     /// learn before they can lead.
     #[must_use]
-    pub const fn thrifty(mut self, thrifty: bool) -> Self {
-        self.thrifty = Thrifty(thrifty);
+    pub const fn thrifty(mut self, is_enabled: bool) -> Self {
+        self.thrifty = Thrifty(is_enabled);
         self
     }
 

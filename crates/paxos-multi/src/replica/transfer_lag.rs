@@ -1,6 +1,7 @@
 //! Limits how far behind the target of a leadership transfer may be, because clients have to wait while it catches up.
 //!
-//! A replica with the `catch_up_first` option doesn't need this limit.
+//! A replica with the `catch_up_first` option doesn't need this limit, because it keeps serving until the target has
+//! caught up.
 
 use core::hash::{Hash, Hasher};
 
@@ -11,14 +12,15 @@ use crate::Replica;
 /// Who decides whether the target of a transfer is sufficiently up to date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum LagCheck {
-    /// The replica decides. It has no clock and the target's latest report may be stale, so it tolerates a lag of a few
-    /// slots.
+    /// The replica decides. It has no clock and the target's latest report may be stale, so it tolerates a fixed number
+    /// of missing slots.
     ByReplica,
-    /// The driver decides: see [`Replica::measured`].
+    /// The driver (the code that runs the replica) decides: see [`Replica::measured`].
     ByDriver,
 }
 
 impl LagCheck {
+    /// The maximum number of slots by which the target may be behind.
     const fn max_lag_slots(self) -> u64 {
         match self {
             Self::ByReplica => 1_024,
@@ -28,9 +30,9 @@ impl LagCheck {
 }
 
 impl<V: Value> Replica<V> {
-    /// Declares that the driver only requests transfers to nodes that are keeping up. Without this call, the leader
-    /// ignores a transfer to a node whose reported progress is more than 1,024 slots behind, which is always the case
-    /// for a distant node in a busy cluster. This call has no effect with
+    /// Declares that the driver measures each node's lag itself, and only requests transfers to nodes that are keeping
+    /// up. Without this call, the leader ignores a transfer to a node whose reported progress is more than 1,024 slots
+    /// behind, which is always the case for a distant node in a busy cluster. This call has no effect with
     /// [`catch_up_first`](paxos_messages::Tuning::catch_up_first).
     #[must_use]
     pub const fn measured(mut self) -> Self {
@@ -41,12 +43,15 @@ impl<V: Value> Replica<V> {
     /// Whether `node` has replied recently and can fetch its missing slots from the log.
     pub(crate) fn is_nearly_caught_up(&self, node: NodeId) -> bool {
         let lag = self.learner.learned().0.saturating_sub(self.progress.of(node).0);
-        let max_lag = self.options.window.max(self.options.retain.min(self.lag_check.max_lag_slots()));
+
+        // The node can fetch only the slots that the log retains, but a lag of one window is always tolerated.
+        let fetchable_lag = self.options.retain.min(self.lag_check.max_lag_slots());
+        let max_lag = self.options.window.max(fetchable_lag);
         self.detector.is_alive(node) && lag <= max_lag
     }
 }
 
-/// Hashes nothing, because saved searches contain replica hashes.
+/// Adds nothing to the hash, so that the replica hashes in the model checker's saved searches stay valid.
 impl Hash for LagCheck {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }

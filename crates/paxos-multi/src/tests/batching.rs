@@ -22,9 +22,10 @@ fn observable_state(replica: &Replica<u64>, out: &Effects) -> impl PartialEq + c
     let learned = replica.learner().learned();
     let is_relevant = |part: &Message<u64>| !matches!(part, Message::Accepted { slot, .. } if *slot < learned);
     let relevant_parts = |message| split_batch(message).into_iter().filter(is_relevant);
-    let mut sends: Vec<_> = sends.flat_map(|sent| relevant_parts(&sent.message).map(|part| (sent.to, part))).collect();
-    // One refusal of a ballot is enough.
-    sends.dedup_by(|later, earlier| later == earlier && matches!(later.1, Message::Refused { .. }));
+    let mut sends: Vec<_> =
+        sends.flat_map(|outgoing| relevant_parts(&outgoing.message).map(|part| (outgoing.to, part))).collect();
+    // The parts of a batch are each refused separately, so count consecutive identical refusals as one.
+    sends.dedup_by(|later, earlier| later == earlier && matches!(later, (_, Message::Refused { .. })));
 
     // The order in which a message reports chosen values and a new leader does not matter.
     let mut outputs = out.outputs.clone();
@@ -46,23 +47,25 @@ fn batched_message_has_the_same_effect_as_its_parts() {
         let mut random_below = |end: u64| rng.random_range(0..end);
         let mut batched = initial.clone();
         let mut unbatched = initial.clone();
+        // The ballot and the slot range of the latest batch, so that a later message can vote for it.
         let mut last_batch = None;
 
+        // Send a short sequence of random messages. Few ballots and slots make it likely that they interact.
         for _ in 0..12 {
-            let from = NodeId(random_below(3) as u8 + 1);
+            let sender = NodeId(random_below(3) as u8 + 1);
             let ballot = Ballot { round: 1 + random_below(2), node: NodeId(2) };
-            let first = Slot(random_below(6));
-            let until = Slot(random_below(8));
+            let first_slot = Slot(random_below(6));
+            let chosen_end = Slot(random_below(8));
             let value = |slot| Entry::Command(10 * slot + ballot.round);
             let message = match (random_below(5), last_batch) {
-                (0, _) => Message::Accept { ballot, slot: first, value: value(first.0), chosen: Slot(0) },
+                (0, _) => Message::Accept { ballot, slot: first_slot, value: value(first_slot.0), chosen: Slot(0) },
                 (1, Some((ballot, from, until))) => Message::AcceptedAll { ballot, from, until },
-                (2, _) => Message::Heartbeat { ballot, round: 0, chosen: until, everywhere: Slot(0) },
-                (3, _) => Message::Prepare { ballot, from: first },
+                (2, _) => Message::Heartbeat { ballot, round: 0, chosen: chosen_end, everywhere: Slot(0) },
+                (3, _) => Message::Prepare { ballot, from: first_slot },
                 _ => {
-                    let values = (first.0..=first.0 + random_below(4)).map(value);
-                    let proposals = Proposals::new(first, ballot, values).unwrap();
-                    last_batch = Some((ballot, first, proposals.slots().end));
+                    let values = (first_slot.0..=first_slot.0 + random_below(4)).map(value);
+                    let proposals = Proposals::new(first_slot, ballot, values).unwrap();
+                    last_batch = Some((ballot, first_slot, proposals.slots().end));
                     Message::AcceptAll { proposals, chosen: Slot(0) }
                 }
             };
@@ -72,9 +75,9 @@ fn batched_message_has_the_same_effect_as_its_parts() {
 
             let mut batched_out = Effects::new();
             let mut unbatched_out = Effects::new();
-            batched.step(Event::Receive { from, message: message.clone() }, &mut batched_out);
+            batched.step(Event::Receive { from: sender, message: message.clone() }, &mut batched_out);
             for message in parts {
-                unbatched.step(Event::Receive { from, message }, &mut unbatched_out);
+                unbatched.step(Event::Receive { from: sender, message }, &mut unbatched_out);
             }
 
             output_count += batched_out.outputs.len();

@@ -1,4 +1,5 @@
-//! Tests of individual components: replies to a `Probe`, new leaders, recovery from disk loss, and `ProgressTracker`.
+//! Tests of individual components: replies to a `Probe` (pre-vote), new leaders, recovery from disk loss, and
+//! `ProgressTracker`. Most tests pass events directly to one replica in a cluster of three.
 
 use paxos_messages::multi::{Event, Record, Until};
 use paxos_process::Process;
@@ -9,8 +10,10 @@ type Effects = paxos_messages::multi::Effects<u64>;
 
 /// The node under test.
 const THIS_NODE: NodeId = NodeId(1);
-const SECOND: NodeId = NodeId(2);
-const THIRD: NodeId = NodeId(3);
+const NODE_2: NodeId = NodeId(2);
+const NODE_3: NodeId = NodeId(3);
+/// The number that identifies a recovering node's current start.
+const INCARNATION: u64 = 7;
 
 const fn ballot(round: u64, node: u8) -> Ballot {
     Ballot { round, node: NodeId(node) }
@@ -44,15 +47,15 @@ fn node_with_a_leader_ignores_a_probe() {
     let mut node = new_node();
     let mut probe_replies_after = |event| {
         step(&mut node, event);
-        let out = receive(&mut node, SECOND, Message::Probe { round: 7 });
-        out.sends.into_iter().map(|sent| (sent.to, sent.message)).collect::<Vec<_>>()
+        let out = receive(&mut node, NODE_2, Message::Probe { round: 7 });
+        out.sends.into_iter().map(|outgoing| (outgoing.to, outgoing.message)).collect::<Vec<_>>()
     };
-    let willing = [(NodeSet::only(SECOND), Message::Willing { round: 7, promised: None })];
+    let willing = [(NodeSet::only(NODE_2), Message::Willing { round: 7, promised: None })];
 
     assert_eq!(probe_replies_after(Event::Start), willing);
 
     for timer in [Timer::Suspicion, Timer::Election] {
-        assert_eq!(probe_replies_after(Event::Receive { from: THIRD, message: heartbeat(ballot(4, 3)) }), []);
+        assert_eq!(probe_replies_after(Event::Receive { from: NODE_3, message: heartbeat(ballot(4, 3)) }), []);
         assert_eq!(probe_replies_after(Event::Timeout(timer)), willing, "{timer:?}");
     }
 }
@@ -74,9 +77,9 @@ fn leader_steps_down_for_a_higher_ballot() {
         let own_ballot = node.leads().expect("the node leads");
         assert_eq!(own_ballot < other_ballot, steps_down);
 
-        let out = receive(&mut node, SECOND, heartbeat(other_ballot));
+        let out = receive(&mut node, NODE_2, heartbeat(other_ballot));
         assert_eq!((node.leads(), node.serves()), if steps_down { (None, false) } else { (Some(own_ballot), true) });
-        let leader_changes = [Output::Follows { leader: None }, Output::Follows { leader: Some(SECOND) }];
+        let leader_changes = [Output::Follows { leader: None }, Output::Follows { leader: Some(NODE_2) }];
         assert_eq!(out.outputs, if steps_down { &leader_changes[..] } else { &[] });
     }
 }
@@ -94,32 +97,33 @@ fn node_without_its_disk_sends_no_reply_that_counts() {
         Message::Recall { life: 1 },
         Message::Campaign,
     ];
-    let without_memory = Replica::without_memory(THIS_NODE, majority(3), Options::default(), 7);
+    let recovering = Replica::without_memory(THIS_NODE, majority(3), Options::default(), INCARNATION);
 
-    for (initial, has_disk) in [(new_node(), true), (without_memory, false)] {
+    for (initial, has_disk) in [(new_node(), true), (recovering, false)] {
         for request in &requests {
             let mut node = initial.clone();
+            // A node accepts a leadership transfer only from its current leader.
             if *request == Message::Campaign {
-                receive(&mut node, SECOND, heartbeat(leader_ballot));
+                receive(&mut node, NODE_2, heartbeat(leader_ballot));
             }
 
-            let out = receive(&mut node, SECOND, request.clone());
-            let messages = out.sends.iter().chain(&out.sends_after_sync).map(|sent| &sent.message);
+            let out = receive(&mut node, NODE_2, request.clone());
+            let messages = out.sends.iter().chain(&out.sends_after_sync).map(|outgoing| &outgoing.message);
             let counting_replies = messages.filter(|message| !matches!(message, Message::Recall { .. })).count();
             assert_eq!(counting_replies > 0, has_disk, "{request:?}: {out:?}");
         }
     }
 }
 
-/// A reply with many pages can take longer than the election timeout, so the timer restarts at each page after which
-/// the proposer must ask for more.
+/// A promise that spans many messages (pages) can take longer than the election timeout, so the timer restarts at each
+/// page after which the proposer must ask for more.
 #[test]
 fn requesting_more_pages_of_a_promise_restarts_the_election_timer() {
     for (until, restarts_timer) in [(Until::Ask(Slot(8)), true), (Until::Next(Slot(8)), false)] {
         let mut node = new_node();
         step(&mut node, Event::Request(Request::Campaign));
 
-        let out = receive(&mut node, SECOND, promise(ballot(1, 1), until));
+        let out = receive(&mut node, NODE_2, promise(ballot(1, 1), until));
         assert_eq!(!out.timers.is_empty(), restarts_timer, "{until:?}: {:?}", out.timers);
     }
 }
@@ -131,11 +135,12 @@ fn recovering_acceptor_does_not_confirm_a_read() {
         let mut node = new_node();
         let own_ballot = ballot(1, 1);
         step(&mut node, Event::Request(Request::Campaign));
-        for from in [SECOND, THIRD] {
+        for from in [NODE_2, NODE_3] {
             receive(&mut node, from, promise(own_ballot, Until::End));
         }
         assert!(node.serves());
 
+        // Give the leader the acceptor and the recovery state of a node that has lost its disk.
         if is_recovering {
             let recovering = Replica::without_memory(node.id, node.quorums, node.options, 8);
             node.acceptor = recovering.acceptor;
@@ -146,7 +151,7 @@ fn recovering_acceptor_does_not_confirm_a_read() {
         let round = node.reads.round();
 
         let mut outputs = Vec::new();
-        for (from, is_readable) in [(SECOND, !is_recovering), (THIRD, true)] {
+        for (from, is_readable) in [(NODE_2, !is_recovering), (NODE_3, true)] {
             let reply = Message::Alive { ballot: own_ballot, round, learned: Slot(0) };
             outputs.extend(receive(&mut node, from, reply).outputs);
             assert_eq!(outputs.contains(&Output::Readable(1)), is_readable, "mute: {is_recovering}");
@@ -163,17 +168,17 @@ fn recovering_node_needs_a_reply_from_every_other_node() {
     let recall_recipients = |recovery: &Recovery| {
         let mut out = Effects::new();
         recovery.ask(others, &mut out);
-        out.sends_after_sync.first().map_or(NodeSet::EMPTY, |sent| sent.to)
+        out.sends_after_sync.first().map_or(NodeSet::EMPTY, |outgoing| outgoing.to)
     };
 
     // Try every combination of replies. Each peer has an index into `possible_replies`, where 3 means no reply.
     for combination in 0..4_usize.pow(3) {
-        let mut recovery = Recovery::new(7);
+        let mut recovery = Recovery::new(INCARNATION);
         let reply_indices: Vec<_> = (0..3_u32).map(|peer| combination / 4_usize.pow(peer) % 4).collect();
         for (peer, index) in others.iter().zip(&reply_indices) {
-            recovery.answer(peer, 6, Some(ballot(9, 9))); // a reply to an earlier start
+            recovery.answer(peer, INCARNATION - 1, Some(ballot(9, 9))); // a reply to an earlier start
             if let Some(highest) = possible_replies.get(*index) {
-                recovery.answer(peer, 7, *highest);
+                recovery.answer(peer, INCARNATION, *highest);
             }
         }
 
@@ -202,9 +207,9 @@ fn node_recovers_only_if_the_other_nodes_are_a_quorum() {
     let cases = [(3, 3, 1, false), (3, 1, 3, false), (4, 4, 2, false), (4, 3, 2, true), (4, 2, 3, true)];
     for (count, phase1, phase2, recovers) in cases {
         let quorums = Quorums::flexible(members(count), phase1, phase2).unwrap();
-        let mut recovery = Recovery::new(7);
+        let mut recovery = Recovery::new(INCARNATION);
         for peer in members(count).without(THIS_NODE) {
-            recovery.answer(peer, 7, None);
+            recovery.answer(peer, INCARNATION, None);
         }
 
         assert_eq!(recovery.highest(THIS_NODE, &quorums).is_some(), recovers, "{quorums}");
@@ -218,24 +223,24 @@ fn learned_by_all_follows_the_slowest_node() {
     assert_eq!(progress.learned_by_all(others, Slot(9)), Slot(0), "no node has sent a report");
     assert_eq!(progress.learned_by_all(NodeSet::EMPTY, Slot(9)), Slot(9), "a cluster of one node");
 
-    for (node, slot, expected) in [(SECOND, 4, 0), (THIRD, 3, 3), (THIRD, 7, 4), (THIRD, 2, 4), (SECOND, 20, 7)] {
+    for (node, slot, expected) in [(NODE_2, 4, 0), (NODE_3, 3, 3), (NODE_3, 7, 4), (NODE_3, 2, 4), (NODE_2, 20, 7)] {
         progress.learned(node, Slot(slot));
         assert_eq!(progress.learned_by_all(others, Slot(9)), Slot(expected), "a late report changes nothing");
     }
 
-    progress.learned(THIRD, Slot(20));
+    progress.learned(NODE_3, Slot(20));
     assert_eq!(progress.learned_by_all(others, Slot(9)), Slot(9), "this node has learned fewer slots");
 }
 
 #[test]
 fn leader_selects_nodes_in_round_robin_order() {
     let mut progress = ProgressTracker::new();
-    let nodes: NodeSet = [SECOND, NodeId(4), NodeId(7)].into_iter().collect();
+    let nodes: NodeSet = [NODE_2, NodeId(4), NodeId(7)].into_iter().collect();
 
     for expected in [2, 4, 7, 2, 4] {
         assert_eq!(progress.next_of(nodes), NodeSet::only(NodeId(expected)));
     }
 
-    assert_eq!(progress.next_of(NodeSet::only(SECOND)), NodeSet::only(SECOND));
+    assert_eq!(progress.next_of(NodeSet::only(NODE_2)), NodeSet::only(NODE_2));
     assert_eq!(progress.next_of(NodeSet::EMPTY), NodeSet::EMPTY);
 }

@@ -73,6 +73,7 @@ fn node_survives_invalid_messages_from_a_member() {
                 node.step(event, &mut out);
             }
 
+            // The work and the stored state must not grow with the extreme numbers in the messages.
             assert!(out.sends.len() + out.sends_after_sync.len() + out.records.len() < 150, "{first:?} {second:?}");
             assert!(node.checkpoint().len() < 10, "{first:?} {second:?}");
         }

@@ -1,5 +1,8 @@
 //! Edge cases in membership changes that random runs rarely reach. Each test passes messages directly to one replica.
-//! The sweeps in `paxos-models` test whole clusters.
+//! The random simulations in `paxos-models` test whole clusters.
+//!
+//! Commands are text. `members 1: n1 n4` is the first change, which makes n1 and n4 the voters. `settled below s3`
+//! completes a change whose old voters were responsible for the slots below s3, and lets them stop.
 
 use alloc::string::String;
 
@@ -9,6 +12,9 @@ use paxos_process::Process;
 
 use super::*;
 
+const WITH_LEASES: bool = true;
+const WITHOUT_LEASES: bool = false;
+
 /// A node in a log whose initial members are n1, n2 and n3 and whose window is 1. `out` collects all its effects.
 struct Node {
     replica: Replica<String>,
@@ -16,9 +22,9 @@ struct Node {
 }
 
 impl Node {
-    fn new(id: u8, leased: bool) -> Self {
+    fn new(id: u8, has_leases: bool) -> Self {
         let replica = Replica::new(NodeId(id), majority(3), Options { window: 1, ..Options::default() });
-        Self { replica: replica.leased(leased).changeable(Commands::text()), out: Effects::new() }
+        Self { replica: replica.leased(has_leases).changeable(Commands::text()), out: Effects::new() }
     }
 
     fn receive(&mut self, from: u8, message: Message<String>) -> &mut Self {
@@ -26,6 +32,7 @@ impl Node {
         self
     }
 
+    /// Delivers a proposal from the owner of `ballot`.
     fn receive_accept(&mut self, ballot: Ballot, slot: u64, value: &str) -> &mut Self {
         self.receive(
             ballot.node.0,
@@ -33,10 +40,12 @@ impl Node {
         )
     }
 
+    /// Delivers a message from n2 that reports `value` as chosen in `slot`.
     fn receive_learn(&mut self, slot: u64, value: &str) -> &mut Self {
         self.receive(2, Message::Learn { slot: Slot(slot), value: command(value) })
     }
 
+    /// Delivers a heartbeat from the owner of `ballot`, which reports that all slots below `chosen` are chosen.
     fn receive_heartbeat(&mut self, ballot: Ballot, chosen: u64) -> &mut Self {
         self.receive(ballot.node.0, Message::Heartbeat { ballot, round: 0, chosen: Slot(chosen), everywhere: Slot(0) })
     }
@@ -53,7 +62,7 @@ const fn ballot(round: u64, node: u8) -> Ballot {
 /// n1 proposes "a" to the new voters, restarts and forgets the change. Then votes from the old voters arrive.
 #[test]
 fn votes_count_only_in_slots_whose_voters_are_known() {
-    let mut n1 = Node::new(1, false);
+    let mut n1 = Node::new(1, WITHOUT_LEASES);
     let ballot = ballot(2, 1);
     let slot = Slot(1);
     n1.receive_accept(ballot, 1, "a");
@@ -70,7 +79,7 @@ fn votes_count_only_in_slots_whose_voters_are_known() {
 /// nothing.
 #[test]
 fn vote_to_settle_makes_the_old_slots_survive_a_restart() {
-    let mut n3 = Node::new(3, false);
+    let mut n3 = Node::new(3, WITHOUT_LEASES);
     n3.receive_accept(ballot(1, 1), 1, "b");
     n3.receive_accept(ballot(1, 1), 2, "members 1: n3 n4");
     n3.receive_heartbeat(ballot(1, 1), 3);
@@ -81,7 +90,7 @@ fn vote_to_settle_makes_the_old_slots_survive_a_restart() {
     assert_eq!(n3.replica.acceptor().accepted(Slot(3)), None, "it lacks s0");
     n3.receive_learn(0, "a").receive_accept(ballot(4, 4), 3, "settled below s3");
 
-    let mut restarted = Node::new(3, false).replica;
+    let mut restarted = Node::new(3, WITHOUT_LEASES).replica;
     for record in n3.out.records.drain(..) {
         restarted.replay(record);
     }
@@ -89,16 +98,17 @@ fn vote_to_settle_makes_the_old_slots_survive_a_restart() {
     assert_eq!(restarted.configuration(), n3.replica.configuration());
 }
 
+/// n1 asks for a promise. n3 must wait if it has also followed another leader, or may have done so before it started.
 #[test]
 fn with_leases_only_the_sole_followed_leader_gets_an_immediate_promise() {
-    for (has_started, heartbeats, is_promised) in [
+    for (has_just_started, heartbeats, promises_immediately) in [
         (false, &[ballot(1, 1)][..], true),
         (false, &[ballot(2, 2), ballot(1, 1)], false),
         (false, &[ballot(1, 2), ballot(2, 1)], false),
         (true, &[ballot(1, 1)], false),
     ] {
-        let mut n3 = Node::new(3, true);
-        if has_started {
+        let mut n3 = Node::new(3, WITH_LEASES);
+        if has_just_started {
             n3.replica.step(Event::Start, &mut n3.out);
         }
         for heartbeat_ballot in heartbeats {
@@ -106,19 +116,19 @@ fn with_leases_only_the_sole_followed_leader_gets_an_immediate_promise() {
         }
 
         n3.receive(1, Message::Prepare { ballot: ballot(3, 1), from: Slot(0) });
-        assert_eq!(n3.out.records.contains(&Record::Promised(ballot(3, 1))), is_promised, "{heartbeats:?}");
+        assert_eq!(n3.out.records.contains(&Record::Promised(ballot(3, 1))), promises_immediately, "{heartbeats:?}");
     }
 }
 
 #[test]
 fn with_leases_only_a_removed_leader_is_replaced_immediately() {
-    for (change, is_promised) in [("members 1: n2 n3", true), ("members 1: n1 n3 n4", false)] {
-        let mut n3 = Node::new(3, true);
+    for (change, promises_immediately) in [("members 1: n2 n3", true), ("members 1: n1 n3 n4", false)] {
+        let mut n3 = Node::new(3, WITH_LEASES);
         n3.receive_learn(0, change);
         n3.receive_heartbeat(ballot(1, 1), 1);
 
         n3.receive(2, Message::Prepare { ballot: ballot(2, 2), from: Slot(1) });
-        assert_eq!(n3.out.records.contains(&Record::Promised(ballot(2, 2))), is_promised, "{change}");
+        assert_eq!(n3.out.records.contains(&Record::Promised(ballot(2, 2))), promises_immediately, "{change}");
     }
 }
 
@@ -126,7 +136,7 @@ fn with_leases_only_a_removed_leader_is_replaced_immediately() {
 /// its lease.
 #[test]
 fn with_leases_a_removed_leader_does_not_end_the_lease_of_another() {
-    let mut n3 = Node::new(3, true);
+    let mut n3 = Node::new(3, WITH_LEASES);
     n3.receive_learn(0, "members 1: n2 n3 n4");
     n3.receive_heartbeat(ballot(1, 4), 1);
     n3.receive_heartbeat(ballot(2, 1), 0);
@@ -141,7 +151,7 @@ fn with_leases_a_removed_leader_does_not_end_the_lease_of_another() {
 fn batched_proposal_to_settle_also_waits_for_the_old_slots() {
     let proposals = Proposals::new(Slot(1), ballot(1, 1), [command("settled below s1"), command("a")]).unwrap();
     let batch = Message::AcceptAll { proposals, chosen: Slot(0) };
-    let mut n3 = Node::new(3, false);
+    let mut n3 = Node::new(3, WITHOUT_LEASES);
 
     n3.receive(1, batch.clone());
     assert_eq!(n3.replica.acceptor().accepted(Slot(1)), None, "it lacks s0");
@@ -161,7 +171,7 @@ fn old_voter_campaigns_until_the_change_is_settled() {
         !node.out.sends_after_sync.is_empty()
     };
 
-    let mut n1 = Node::new(1, false);
+    let mut n1 = Node::new(1, WITHOUT_LEASES);
     assert!(can_campaign(n1.receive_learn(0, "members 1: n4 n5")));
     assert!(!can_campaign(n1.receive_learn(1, "settled below s1")));
 }

@@ -16,7 +16,7 @@ fn thrifty_cluster(quorums: Quorums) -> Cluster {
     cluster
 }
 
-/// Proposes `command` and returns the other nodes that the leader asks for votes.
+/// Proposes `command`, delivers all messages, and returns the other nodes that the leader asked for votes.
 fn proposal_recipients(cluster: &mut Cluster, command: u64) -> NodeSet {
     cluster.request(LEADER, Request::Propose(command));
     let is_accept = |packet: &&paxos_sim::Packet<Message<u64>>| matches!(packet.message, Message::Accept { .. });
@@ -40,6 +40,7 @@ fn thrifty_leader_asks_only_a_quorum() {
     assert_recipients(Quorums::flexible(members(3), 3, 1).unwrap(), &[]);
     assert_recipients(Quorums::grid(members(6), 3).unwrap(), &[4]);
 
+    // The last two arguments of `weighted` are the total weights needed in phase 1 and in phase 2.
     let weights = Weights::of([2, 1, 1, 1, 3]).unwrap();
     assert_recipients(Quorums::weighted(members(5), weights, 4, 5).unwrap(), &[2, 3, 4]);
     assert_recipients(Quorums::weighted(members(5), weights, 3, 6).unwrap(), &[4, 5]);
