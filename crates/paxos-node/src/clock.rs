@@ -1,8 +1,11 @@
 //! Keeps track of a process's timers: how long each one runs, and when the running ones expire.
 //!
-//! A process refers to its timers only by name. The clock picks each timer's duration at random from a range, so that
-//! competing nodes don't time out at the same moment. The caller passes in the current time, and this module never
-//! reads the system clock.
+//! A process (a protocol state machine) refers to its timers only by name. The clock picks each timer's duration at
+//! random from a range, so that competing nodes don't time out at the same moment. The caller passes in the current
+//! time, and this module never reads the system clock.
+//!
+//! Timers that wait for other nodes also act as failure detectors. They are extended when those nodes are slow, and
+//! shortened when the awaited node disconnects.
 
 use std::{
     collections::BTreeMap,
@@ -26,9 +29,10 @@ pub struct Clock<T> {
     rng: ChaCha8Rng,
     deadlines: BTreeMap<T, Instant>,
     /// Tracks the gaps between peers' messages, in order to extend the timers that wait for slow peers.
-    silence: Silence,
-    /// The instant that the times passed to `silence` are measured from. It is set on first use.
+    silence_tracker: Silence,
+    /// The instant that the times passed to `silence_tracker` are measured from. It is set on first use.
     epoch: Option<Instant>,
+    /// Extends timers to suit the measured network and disk latency. If it is `None`, latency is ignored.
     pacing: Option<Pacing>,
 }
 
@@ -37,7 +41,14 @@ impl<T: Value + Copy> Clock<T> {
     #[must_use]
     pub fn new(seed: u64, durations: Durations<T>) -> Self {
         let rng = ChaCha8Rng::seed_from_u64(seed);
-        Self { durations, rng, deadlines: BTreeMap::new(), silence: Silence::default(), epoch: None, pacing: None }
+        Self {
+            durations,
+            rng,
+            deadlines: BTreeMap::new(),
+            silence_tracker: Silence::default(),
+            epoch: None,
+            pacing: None,
+        }
     }
 
     /// Makes the timers adapt to the node's measured network and disk latency.
@@ -55,12 +66,17 @@ impl<T: Value + Copy> Clock<T> {
         self.apply_awaiting(operation, |_| None, now);
     }
 
-    /// Like [`apply`](Self::apply), but extends the timer if the nodes that it waits for are slow. Pass
-    /// [`Process::awaited`](paxos_process::Process::awaited) as `awaited`.
-    pub fn apply_awaiting(&mut self, operation: TimerOp<T>, awaited: impl Fn(T) -> Option<Awaited>, now: Instant) {
+    /// Like [`apply`](Self::apply), but extends the timer if the nodes that it waits for are slow. `awaited_senders`
+    /// returns whose messages a timer waits for, as [`Process::awaited`](paxos_process::Process::awaited) does.
+    pub fn apply_awaiting(
+        &mut self,
+        operation: TimerOp<T>,
+        awaited_senders: impl Fn(T) -> Option<Awaited>,
+        now: Instant,
+    ) {
         match operation {
             TimerOp::Set(timer) => {
-                let range = self.extend_for_silence(awaited(timer), (self.durations)(timer), now);
+                let range = self.extend_for_silence(awaited_senders(timer), (self.durations)(timer), now);
                 self.deadlines.insert(timer, now + self.rng.random_range(range));
             }
             TimerOp::Cancel(timer) => {
@@ -75,6 +91,7 @@ impl<T: Value + Copy> Clock<T> {
 
         let configured_range = (self.durations)(timer);
         let mut range = self.extend_for_silence(process.awaited(timer), configured_range.clone(), now);
+        // `wait` is what must happen before the timer fires. It is `None` for timers that must not fire late.
         if let Some((pacing, wait)) = self.pacing.as_mut().zip(process.wait(timer)) {
             let paced_range = pacing.timer_range(wait, &|nodes| process.is_quorum(nodes), configured_range, now);
             range = Pace::longer(range, paced_range);
@@ -83,7 +100,8 @@ impl<T: Value + Copy> Clock<T> {
         self.deadlines.insert(timer, now + self.rng.random_range(range));
     }
 
-    /// Records that `timer` has expired and that `process` is about to handle it. The timer is no longer running.
+    /// Stops the expired `timer`, which `process` is about to handle, and reports the timeout to `pacing` for its
+    /// backoff.
     pub(crate) fn mark_fired(&mut self, timer: T, process: &impl Process<Timer = T>) {
         self.deadlines.remove(&timer);
         if let Some((pacing, wait)) = self.pacing.as_ref().zip(process.wait(timer)) {
@@ -99,25 +117,26 @@ impl<T: Value + Copy> Clock<T> {
         now: Instant,
     ) -> RangeInclusive<Duration> {
         let Some(awaited) = awaited else { return configured_range };
-        self.silence.length(awaited, now - *self.epoch.get_or_insert(now), configured_range)
+        let elapsed = now - *self.epoch.get_or_insert(now);
+        self.silence_tracker.length(awaited, elapsed, configured_range)
     }
 
     /// Records that a message has arrived from another node. The gaps between such messages determine how much to
-    /// extend the timers that wait for [`Awaited::Others`].
-    pub fn hear(&mut self, awaited: impl Fn(T) -> Option<Awaited>, now: Instant) {
-        if let Some(timer) = self.deadlines.keys().find(|timer| awaited(**timer) == Some(Awaited::Others)) {
+    /// extend the timers that wait for [`Awaited::Others`]. Has no effect unless such a timer is running.
+    pub fn hear(&mut self, awaited_senders: impl Fn(T) -> Option<Awaited>, now: Instant) {
+        if let Some(timer) = self.deadlines.keys().find(|timer| awaited_senders(**timer) == Some(Awaited::Others)) {
             let elapsed = now - *self.epoch.get_or_insert(now);
-            self.silence.hear(Awaited::Others, elapsed, &(self.durations)(*timer));
+            self.silence_tracker.hear(Awaited::Others, elapsed, &(self.durations)(*timer));
         }
     }
 
     /// Shortens the timers that are waiting for `node`, so that they fire soon. Call this when that node's connection
-    /// has closed.
-    pub fn hurry(&mut self, node: NodeId, awaited: impl Fn(T) -> Option<Awaited>, now: Instant) {
+    /// has closed, because it has then probably crashed. No deadline moves later.
+    pub fn hurry(&mut self, node: NodeId, awaited_senders: impl Fn(T) -> Option<Awaited>, now: Instant) {
         for (timer, deadline) in &mut self.deadlines {
-            if awaited(*timer) == Some(Awaited::Node(node)) {
-                let duration = self.rng.random_range(Silence::hurried(&(self.durations)(*timer)));
-                *deadline = (now + duration).min(*deadline);
+            if awaited_senders(*timer) == Some(Awaited::Node(node)) {
+                let shortened_duration = self.rng.random_range(Silence::hurried(&(self.durations)(*timer)));
+                *deadline = (now + shortened_duration).min(*deadline);
             }
         }
     }
@@ -194,16 +213,18 @@ mod tests {
     fn only_timers_that_await_a_node_react_to_its_silence_or_disconnection() {
         let mut clock = test_clock(0);
         let start = Instant::now();
-        let awaited = |timer| (timer == 'a').then_some(Awaited::Node(NodeId(1)));
+        let awaited_senders = |timer| (timer == 'a').then_some(Awaited::Node(NodeId(1)));
         for (timer, elapsed_ms) in [('a', 0), ('b', 0), ('a', 9), ('b', 9)] {
-            clock.apply_awaiting(TimerOp::Set(timer), awaited, start + elapsed_ms * MS);
+            clock.apply_awaiting(TimerOp::Set(timer), awaited_senders, start + elapsed_ms * MS);
         }
 
-        // Timer `a` has been extended to three times n1's 9 ms silence. Losing the connection to n2 changes nothing.
-        clock.hurry(NodeId(2), awaited, start + 10 * MS);
+        // Timer `a` was restarted after 9 ms of silence from n1, so it now runs for three times as long as that gap, 27
+        // ms. Losing the connection to n2 changes nothing.
+        clock.hurry(NodeId(2), awaited_senders, start + 10 * MS);
         assert_eq!(clock.deadlines, [('a', start + 36 * MS), ('b', start + 29 * MS)].into());
 
-        clock.hurry(NodeId(1), awaited, start + 10 * MS);
+        // Losing the connection to n1 makes timer `a` expire immediately.
+        clock.hurry(NodeId(1), awaited_senders, start + 10 * MS);
         assert_eq!(clock.deadlines, [('a', start + 10 * MS), ('b', start + 29 * MS)].into());
     }
 
@@ -211,13 +232,13 @@ mod tests {
     fn a_timer_that_awaits_replies_adapts_to_the_gaps_between_them() {
         let mut clock = test_clock(0);
         let start = Instant::now();
-        let awaited = |_| Some(Awaited::Others);
+        let awaited_senders = |_| Some(Awaited::Others);
 
-        clock.apply_awaiting(TimerOp::Set('a'), awaited, start);
+        clock.apply_awaiting(TimerOp::Set('a'), awaited_senders, start);
         for elapsed_ms in [1, 9] {
-            clock.hear(awaited, start + elapsed_ms * MS);
+            clock.hear(awaited_senders, start + elapsed_ms * MS);
         }
-        clock.apply_awaiting(TimerOp::Set('a'), awaited, start + 10 * MS);
+        clock.apply_awaiting(TimerOp::Set('a'), awaited_senders, start + 10 * MS);
 
         // The timer runs for 24 ms, which is three times the gap between the replies.
         assert_eq!(clock.next_deadline(), Some(start + 34 * MS));

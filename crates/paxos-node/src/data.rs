@@ -3,6 +3,10 @@
 //!
 //! A node that has lost its data must not start as a new member. It could vote twice in the same ballot, and the
 //! cluster could lose an acknowledged write.
+//!
+//! Two files help to detect such a loss. The *founding marker* shows that an empty log belongs to one of a new
+//! cluster's initial members. `known-nodes` holds the *data IDs*, random numbers by which nodes recognise each other's
+//! data directories.
 
 use std::{
     fs, io,
@@ -67,8 +71,8 @@ pub struct NodeData<R> {
 }
 
 impl<R: Serialize + DeserializeOwned> NodeData<R> {
-    /// Opens the node's data in `directory`, creating it if necessary. `beginning` says whether the cluster is new, has
-    /// run before, or has reported this node's data as lost.
+    /// Opens the node's data in `directory`, creating it if necessary. `beginning` is the startup mode: it says whether
+    /// the cluster is new, has run before, or has reported this node's data as lost.
     ///
     /// # Errors
     ///
@@ -96,12 +100,15 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
         let marker_file = directory.join(FOUNDING_MARKER_FILE);
         let write_error = |error| WalError::Io { action: "write", path: marker_file.clone(), error };
 
-        if change_before_opening_log(marker_file.exists(), directory.join("wal").exists()) == Some(Change::RemoveMarker)
-        {
+        // Remove an outdated marker first, because opening the store creates a missing log.
+        let has_marker = marker_file.exists();
+        let has_log = directory.join("wal").exists();
+        if change_before_opening_log(has_marker, has_log) == Some(Change::RemoveMarker) {
             remove_durably(&directory, FOUNDING_MARKER_FILE).map_err(write_error)?;
         }
         let (mut store, mut records) = Store::open(&directory, identity)?;
 
+        // Determine the data's origin from the files, and apply the changes that it calls for.
         let files = Files {
             records: Records::classify(&records, is_recovery_record),
             has_mark: marker_file.exists(),
@@ -149,7 +156,8 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
     }
 
     /// Starts a node from this data with [`Node::start_among`]. Also returns the [`KnownNodes`], which you can query
-    /// after the node has stopped to find out whether it has lost its data.
+    /// after the node has stopped to find out whether it has lost its data. They are `None` if their file cannot be
+    /// read or written (see [`known_nodes`]).
     ///
     /// # Errors
     ///
@@ -168,10 +176,10 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
         A: Answers<P> + Send + 'static,
         R: Send + 'static,
     {
-        let known = known_nodes(&self.directory, self.node, self.origin)?;
-        let peers = peers.known(known.clone());
+        let known_ids = known_nodes(&self.directory, self.node, self.origin)?;
+        let peers = peers.known(known_ids.clone());
         let node = Node::start_among(peers, config, process, self.records, self.store, observer)?;
-        Ok((node, known))
+        Ok((node, known_ids))
     }
 }
 
@@ -198,8 +206,8 @@ pub fn expect_data(directory: impl AsRef<Path>, node: NodeId) -> Result<(), Stri
     ))
 }
 
-/// Marks `directory` as the data directory of one of a cluster's founding members. Call this only on a directory that
-/// has no data.
+/// Writes the founding marker, which identifies `directory` as the data directory of one of a cluster's initial
+/// members. Call this only on a directory that has no data.
 ///
 /// # Errors
 ///
@@ -220,7 +228,7 @@ pub fn found(directory: impl AsRef<Path>) -> io::Result<()> {
 /// If the file is damaged.
 pub fn known_nodes(directory: impl AsRef<Path>, node: NodeId, origin: Origin) -> io::Result<Option<KnownNodes>> {
     match KnownNodes::open(directory, node, origin) {
-        Ok(known) => Ok(Some(known)),
+        Ok(known_ids) => Ok(Some(known_ids)),
         Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error),
         Err(error) => {
             warn!(
@@ -233,6 +241,7 @@ pub fn known_nodes(directory: impl AsRef<Path>, node: NodeId, origin: Origin) ->
     }
 }
 
+/// Returns whether the `known-nodes` file exists, and if so, whether it records a data loss that no peer has confirmed.
 fn known_nodes_file_status(directory: &Path) -> KnownFile {
     match KnownNodes::exist_in(directory) {
         false => KnownFile::Absent,

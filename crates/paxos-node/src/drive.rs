@@ -1,11 +1,12 @@
-//! The event loop that runs a process on a real machine.
+//! The event loop, or *driver*, that runs a process (a protocol state machine) on a real machine.
 //!
 //! The loop is synchronous and runs on its own thread, so you can read it from top to bottom. Each iteration steps the
 //! process, sends the messages that don't depend on a sync, writes the records, and then sends the votes whose records
 //! are durable. The loop works with any protocol, and processes know nothing about it.
 //!
-//! `drive/writer.rs` holds back each vote until its records are durable. `drive/job.rs` defines the slow disk
-//! operations, and `drive/thread.rs` runs them in the background while the loop continues.
+//! A *vote* is any message that may be sent only after all earlier records are durable. `drive/writer.rs` holds back
+//! each vote until then. `drive/job.rs` defines the slow disk operations, and `drive/thread.rs` runs them in the
+//! background while the loop continues.
 
 mod job;
 mod thread;
@@ -65,7 +66,8 @@ pub(crate) fn run_event_loop<P: Process, D: Disk<P::Record, Error: Into<E>>, E>(
     let mut writer = Writer::new(context.id, disk, disk_thread);
 
     loop {
-        // Step the process. If the events will be replayed one at a time, they must be handled that way now too.
+        // Step the process. If the observer will replay the events one at a time, handle them that way now too, which
+        // leaves nothing for `step_all`.
         let activity = if batch.is_empty() { Activity::Idle } else { Activity::Busy };
         for event in &batch {
             context.observer.stepping(event);
@@ -85,6 +87,7 @@ pub(crate) fn run_event_loop<P: Process, D: Disk<P::Record, Error: Into<E>>, E>(
         writer.enqueue(&mut out.records, &mut out.sends_after_sync);
         writer.advance(activity, process, &mut context)?;
 
+        // Apply the timer operations. After a membership change, also make the log unreadable to older versions.
         for operation in &out.timers {
             context.observer.timing(*operation);
         }
@@ -94,6 +97,7 @@ pub(crate) fn run_event_loop<P: Process, D: Disk<P::Record, Error: Into<E>>, E>(
         }
         context.local.update_timers(&mut out.timers, process);
 
+        // Stop on request, or if the process has found that its log is missing records that it once stored.
         if context.local.is_stopping() || process.missing_past().is_some() {
             return writer.advance(Activity::Stopping, process, &mut context);
         }
@@ -126,7 +130,10 @@ impl<'a, P: Process, N: Outbox<P::Message>, A: Answers<P>, O: Observer<P>> Drive
 
     /// Drains `messages` and sends each one. A message addressed to this node is queued for the next batch.
     fn send_messages(&mut self, messages: &mut Vec<Outgoing<P::Message>>) {
-        if let Some(past) = messages.iter().map(|outgoing| P::past_in(&outgoing.message)).reduce(Past::merge) {
+        // Messages reveal how much their sender has stored, its `Past`. The outbox tracks this so that a node that
+        // restarts from an old copy of its data can be detected.
+        let revealed_past = messages.iter().map(|outgoing| P::past_in(&outgoing.message)).reduce(Past::merge);
+        if let Some(past) = revealed_past {
             self.outbox.proves(past);
         }
 
@@ -143,6 +150,7 @@ impl<'a, P: Process, N: Outbox<P::Message>, A: Answers<P>, O: Observer<P>> Drive
             }
         }
 
+        // Run the connections' I/O only if they have something new to write.
         if has_sent_to_peers {
             self.local.write_to_network(&mut || self.outbox.flush());
         } else {
@@ -150,6 +158,7 @@ impl<'a, P: Process, N: Outbox<P::Message>, A: Answers<P>, O: Observer<P>> Drive
         }
     }
 
+    /// Drains `outputs`, showing them to the observer and responding to the clients that are waiting for them.
     fn deliver_outputs(&mut self, outputs: &mut Vec<P::Output>) {
         for output in outputs.iter() {
             self.observer.telling(output);
@@ -161,10 +170,10 @@ impl<'a, P: Process, N: Outbox<P::Message>, A: Answers<P>, O: Observer<P>> Drive
 /// Passes a message to the outbox. If it is a joined message, which combines several others, then peers that cannot
 /// receive it are sent its parts instead.
 fn send_to_peers<P: Process>(to: NodeSet, message: &P::Message, outbox: &mut impl Outbox<P::Message>) {
-    let mut whole_recipients = to;
+    let mut unsplit_recipients = to;
     if let Some(parts) = P::parts(message) {
-        whole_recipients = outbox.accept_joined(to, message);
-        let part_recipients = to.difference(whole_recipients);
+        unsplit_recipients = outbox.accept_joined(to, message);
+        let part_recipients = to.difference(unsplit_recipients);
         if !part_recipients.is_empty() {
             for part in parts {
                 send_to_peers::<P>(part_recipients, &part, outbox);
@@ -172,10 +181,11 @@ fn send_to_peers<P: Process>(to: NodeSet, message: &P::Message, outbox: &mut imp
         }
     }
 
+    // A bulk message carries catch-up data, such as part of a snapshot, and other messages may overtake it.
     match P::bulk(message) {
-        _ if whole_recipients.is_empty() => {}
-        Some(bulk_id) => outbox.send_bulk(whole_recipients, message, bulk_id),
-        None => outbox.send(whole_recipients, message),
+        _ if unsplit_recipients.is_empty() => {}
+        Some(bulk_id) => outbox.send_bulk(unsplit_recipients, message, bulk_id),
+        None => outbox.send(unsplit_recipients, message),
     }
 }
 

@@ -2,6 +2,10 @@
 //!
 //! Real nodes and tests supply different implementations. A test can, for example, record every call or make the disk
 //! fail.
+//!
+//! The loop runs a *process*, which is a protocol state machine. A *record* is an item that the process writes to its
+//! log, and a *vote* is a message that must wait until all earlier records are durable. A *checkpoint* is a list of
+//! records that captures the process's durable state, and replaces the log in order to compact it.
 
 use paxos_process::{BulkId, EventOf, NodeSet, Past, Process, TimerOp};
 
@@ -43,7 +47,8 @@ pub trait Disk<R> {
     /// USENIX ATC 2020).
     fn sync(&mut self) -> Result<(), Self::Error>;
 
-    /// Returns whether the log has grown long enough to be replaced with a checkpoint.
+    /// Returns whether the log is due for compaction, meaning that it has grown long enough to be replaced with a
+    /// checkpoint.
     fn is_long(&self) -> bool;
 
     /// Returns whether the application should take a snapshot now, to make the next checkpoint smaller. The default is
@@ -99,7 +104,7 @@ pub trait Disk<R> {
     }
 
     /// Writes the next chunk of the checkpoint, if one is in progress. Once everything is written, returns the number
-    /// of records in the new log, including those appended since the checkpoint started.
+    /// of records in the new log, including those appended since the checkpoint started. Until then, returns `None`.
     ///
     /// # Errors
     ///
@@ -133,15 +138,16 @@ pub trait Outbox<M> {
         NodeSet::EMPTY
     }
 
-    /// Like [`send`](Self::send), but for a [bulk](Process::bulk) message, which may be queued behind all other
-    /// messages.
+    /// Like [`send`](Self::send), but for a [bulk](Process::bulk) message, which carries catch-up data such as part of
+    /// a snapshot and may be queued behind all other messages. The default calls `send`.
     fn send_bulk(&mut self, to: NodeSet, message: &M, bulk_id: BulkId) {
         let _ = bulk_id;
         self.send(to, message);
     }
 
-    /// Notifies the outbox that the messages about to be sent, including those to the sender itself, prove that the
-    /// sender has stored `past`. See [`Process::past_in`]. The default does nothing.
+    /// Reports how much durable state the next messages prove the sender to have, including the messages to itself.
+    /// `past` summarises that state (see [`Process::past_in`]), and is used to detect a node that restarts from an old
+    /// copy of its data. The default does nothing.
     fn proves(&mut self, past: Past) {
         let _ = past;
     }

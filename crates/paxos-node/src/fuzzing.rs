@@ -1,4 +1,5 @@
-//! Entry points for fuzzing both ends of a connection without a socket.
+//! Entry points for fuzzing the code that reads from a connection. Each `heard_by_…` function feeds bytes to one
+//! receiver (a node, a client or the HTTP server) and returns what that receiver decoded.
 //!
 //! Arbitrary input bytes go through the same handshake and framing code as on a real connection, and anything sent in
 //! reply is discarded. Because no socket is involved, a fuzzer can try a million inputs a minute.
@@ -20,7 +21,7 @@ use crate::{
     link::{CallerHandshake, Channel, NodeContext, PeerVersions, ReadError, Role, SharedPasts},
 };
 
-/// What one end of a connection made of the input bytes.
+/// The result of feeding input bytes to one end of a connection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Heard {
     /// Whether the handshake succeeded.
@@ -54,15 +55,16 @@ where
         stats: Stats::new([]),
     };
 
-    run_reader(async |heard| {
+    run_reader(async |outcome| {
         let mut channel = Channel::new(join(ChunkedInput { bytes, chunk_size }, sink()));
         let role = channel
             .accept_handshake(&node_context, |hello| hello.check_cluster(&node_context.identity).cloned())
             .await?;
-        heard.admitted = true;
+        outcome.admitted = true;
         match role {
-            Role::Peer { .. } => count_values::<M>(&mut channel, heard).await,
-            Role::Client | Role::Operator => count_values::<(u64, Q)>(&mut channel, heard).await,
+            Role::Peer { .. } => count_values::<M>(&mut channel, outcome).await,
+            // Each request is preceded by its ID.
+            Role::Client | Role::Operator => count_values::<(u64, Q)>(&mut channel, outcome).await,
         }
     })
 }
@@ -75,13 +77,13 @@ where
 /// If the operating system cannot provide random bytes. The contents of `bytes` never cause a panic.
 #[must_use]
 pub fn heard_by_client<R: DeserializeOwned>(key: Option<&Key>, bytes: &[u8], chunk_size: usize) -> Heard {
-    let caller = CallerHandshake::new("ours", key, Role::Client, None).expect("the system provides random bytes");
-    run_reader(async |heard| {
+    let handshake = CallerHandshake::new("ours", key, Role::Client, None).expect("the system provides random bytes");
+    run_reader(async |outcome| {
         let mut channel = Channel::new(join(ChunkedInput { bytes, chunk_size }, sink()));
-        let (node, _) = channel.initiate_handshake(&caller).await?;
-        assert!(node.0 < NodeId::LIMIT, "decoding must reject an invalid node ID");
-        heard.admitted = true;
-        count_values::<Answer<R>>(&mut channel, heard).await
+        let (NodeId(node_number), _fields) = channel.initiate_handshake(&handshake).await?;
+        assert!(node_number < NodeId::LIMIT, "decoding must reject an invalid node ID");
+        outcome.admitted = true;
+        count_values::<Answer<R>>(&mut channel, outcome).await
     })
 }
 
@@ -99,26 +101,28 @@ pub fn heard_by_http_server(
 
 /// Runs `read` and returns what it has received. A single poll is enough, because the input never blocks.
 fn run_reader(read: impl AsyncFnOnce(&mut Heard) -> Result<(), ReadError>) -> Heard {
-    let mut heard = Heard::default();
-    let result = pin!(read(&mut heard)).poll(&mut Context::from_waker(Waker::noop()));
+    let mut outcome = Heard::default();
+    let result = pin!(read(&mut outcome)).poll(&mut Context::from_waker(Waker::noop()));
+    // Only a protocol violation counts as invalid input. Reaching the end of the bytes doesn't.
     if let Poll::Ready(Err(ReadError::Protocol(reason))) = result {
-        heard.wrong = Some(reason);
+        outcome.wrong = Some(reason);
     }
-    heard
+    outcome
 }
 
 /// Decodes and counts values until the input is exhausted or turns out to be invalid.
 async fn count_values<T: DeserializeOwned>(
     channel: &mut Channel<impl AsyncRead + AsyncWrite + Unpin>,
-    heard: &mut Heard,
+    outcome: &mut Heard,
 ) -> Result<(), ReadError> {
     loop {
-        channel.inbound.for_each_value(|_: T, _| heard.values += 1)?;
+        channel.inbound.for_each_value(|_: T, _| outcome.values += 1)?;
         channel.inbound.read_from(&mut channel.stream).await?;
     }
 }
 
-/// A stream that yields `bytes` in chunks of `chunk_size` and then behaves like a closed connection.
+/// A stream that yields `bytes` in chunks of `chunk_size` and then behaves like a closed connection. A chunk size of 0
+/// is treated as 1, because an empty read would signal the end of the stream.
 struct ChunkedInput<'a> {
     bytes: &'a [u8],
     chunk_size: usize,

@@ -1,10 +1,10 @@
 //! Runs any protocol on a real machine, providing its thread, disk, network connections and timers.
 //!
-//! A protocol is written as a [`Process`](paxos_process::Process), a state machine that only returns the effects it
-//! wants: messages, records, timers and outputs. This crate performs those effects and contains no protocol logic
-//! itself. Its event loop, [`drive()`], handles one batch of events at a time. Every durability guarantee rests on this
-//! loop, which sends a vote only after all earlier records are durable. While a slow disk syncs (`fsync`), a [`Node`]
-//! continues with other work, following the rules in [`Syncs`](paxos_process::Syncs).
+//! A protocol is written as a [`Process`](paxos_process::Process), a state machine that does no I/O and only returns
+//! *effects*: messages, records to store, timers and outputs. This crate performs those effects and contains no
+//! protocol logic itself. Its event loop, [`drive()`], handles one batch of events at a time. Every durability
+//! guarantee rests on this loop, which sends a vote only after all earlier records are durable. While a slow disk syncs
+//! (`fsync`), a [`Node`] continues with other work, following the rules in [`Syncs`](paxos_process::Syncs).
 //!
 //! # Which types to use
 //!
@@ -22,14 +22,15 @@
 //! - `node` starts a node, and `drive` is its event loop. `environment` defines the traits that the loop depends on.
 //! - `data` opens a node's data at startup and detects whether it has been lost.
 //! - `local` brings together the process's inputs, its timers ([`Clock`]) and the requests that are awaiting a
-//!   response.
+//!   response. `pacing` extends the timers when the network or disk is slow.
 //! - `clients` implements both ends of a client connection. The node's end passes requests to the process and returns
 //!   the responses.
 //! - `network` runs the connections on the process's thread.
 //! - `listen` accepts connections from peers and clients.
 //! - `link` implements the handshake and framing for all connections, and handles the messages for other nodes.
 //! - `leases` limits a leader's leases according to the settings of all nodes.
-//! - `store` is the on-disk log. It also provides a disk that injects failures.
+//! - `store` is the on-disk log. It also provides a disk that injects failures. `seed` creates a data directory from
+//!   existing records, as in a restore.
 //! - `stats` counts events, and `metrics` publishes the counters through the server in `http`.
 //! - `ports` picks free ports for a cluster that runs on one machine.
 //! - `fuzzing` provides both ends of a connection without a socket.

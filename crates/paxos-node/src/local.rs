@@ -1,7 +1,10 @@
 //! Builds the batches of events for the event loop, and routes the process's outputs back to its clients.
 //!
-//! Events come from two sources: the inbox, which holds peers' messages and clients' requests, and the process's
-//! timers.
+//! The *process* is the protocol's state machine. Its events come from two sources: the inbox, which holds peers'
+//! messages and clients' requests, and its timers. Each pending request is identified by a *token*, which [`Answers`]
+//! hands back along with the response.
+//!
+//! Overdue timers take precedence over inputs, so that a leader never serves a read after its lease has expired.
 
 use std::{
     collections::VecDeque,
@@ -30,8 +33,10 @@ pub struct Local<P: Process, A: Answers<P>> {
     /// The inbox capacity that the current batch's inputs occupy. Holding on to it limits the size of the batch.
     inbox_reservations: Vec<Reservation>,
     clock: Clock<P::Timer>,
+    /// Translates client requests into the process's requests, and its outputs into responses.
     answers: A,
     pending_requests: PendingRequests<A::Reply>,
+    /// The number of events at which a batch stops taking inputs.
     batch_limit: usize,
     is_stopping: bool,
     /// The peers whose connections closed after their last message in the current batch.
@@ -102,7 +107,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         }
 
         let now = Instant::now();
-        let awaited = |timer| process.awaited(timer);
+        let awaited_senders = |timer| process.awaited(timer);
         for operation in operations.drain(..) {
             // A timer that waits for messages must not start running until the quarantine is over.
             let is_postponed = self.quarantine.end().is_some()
@@ -112,10 +117,12 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         }
 
         if std::mem::take(&mut self.has_peer_messages) {
-            self.clock.hear(awaited, now);
+            // Recording the arrival lets the clock extend its timeouts for slow peers.
+            self.clock.hear(awaited_senders, now);
         }
+        // A peer that has disconnected has probably crashed, so shorten the timers that wait for it.
         for peer in std::mem::take(&mut self.disconnected_peers).iter() {
-            self.clock.hurry(peer, awaited, now);
+            self.clock.hurry(peer, awaited_senders, now);
         }
     }
 
@@ -156,7 +163,8 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         self.fill_batch_with_timeout([until_next_timer, timeout].into_iter().flatten().min(), batch, process);
     }
 
-    /// Waits up to `timeout` for an input, and then fills `batch` according to the rules in [`Overdue`].
+    /// Waits up to `timeout` for an input, or indefinitely if it is `None`, and then fills `batch` according to the
+    /// rules in [`Overdue`].
     fn fill_batch_with_timeout(&mut self, timeout: Option<Duration>, batch: &mut Vec<EventOf<P>>, process: &P) {
         if self.is_stopping {
             return;
@@ -166,8 +174,9 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         }
 
         let timeout = self.apply_quarantine(batch, timeout);
+        // Read the clock and collect new inputs, unless earlier inputs are still waiting for overdue timers.
         let now = self.saved_clock_reading.take().unwrap_or_else(|| self.collect_inputs(timeout));
-        let Overdue { first, admits_messages, admits_requests, .. } =
+        let Overdue { first: first_timer, admits_messages, admits_requests, .. } =
             Overdue::of(process, self.clock.overdue_timers(now));
 
         // The earliest overdue timer goes first. The node's own events follow it, unless they must wait for more
@@ -177,7 +186,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         } else {
             self.deferred_events.append(batch);
         }
-        if let Some(timer) = first {
+        if let Some(timer) = first_timer {
             self.clock.mark_fired(timer, process);
             batch.insert(0, Event::Timeout(timer));
         }
@@ -185,18 +194,14 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         // Add the queued inputs. Those that must wait for a timer keep their place at the front of the queue.
         let mut deferred_inputs = VecDeque::new();
         while admits_messages && !self.is_stopping && batch.len() < self.batch_limit {
-            match self.queued_inputs.pop_front() {
-                Some(queued)
-                    if !admits_requests
-                        && !matches!(queued.input, Input::Messages { .. } | Input::PeerDisconnected { .. }) =>
-                {
-                    deferred_inputs.push_back(queued);
-                }
-                Some(QueuedInput { input, reservation }) => {
-                    self.inbox_reservations.push(reservation);
-                    self.handle_input(input, batch, process);
-                }
-                None => break,
+            let Some(queued) = self.queued_inputs.pop_front() else { break };
+            let is_from_peer = matches!(queued.input, Input::Messages { .. } | Input::PeerDisconnected { .. });
+            if admits_requests || is_from_peer {
+                let QueuedInput { input, reservation } = queued;
+                self.inbox_reservations.push(reservation);
+                self.handle_input(input, batch, process);
+            } else {
+                deferred_inputs.push_back(queued);
             }
         }
         deferred_inputs.append(&mut self.queued_inputs);
@@ -204,7 +209,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
 
         // Keep this clock reading while inputs are waiting, so that newly expired timers cannot starve them. Inputs
         // also wait if the timer has taken their place in the batch.
-        let are_inputs_waiting = !admits_requests || (first.is_some() && !self.queued_inputs.is_empty());
+        let are_inputs_waiting = !admits_requests || (first_timer.is_some() && !self.queued_inputs.is_empty());
         self.saved_clock_reading = are_inputs_waiting.then_some(now);
 
         // Forget the requests whose clients have stopped waiting.
@@ -215,10 +220,10 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
     /// Withholds the node's messages to itself during the quarantine, and releases them afterwards. Returns `timeout`,
     /// capped so that the event loop wakes up when the quarantine ends.
     fn apply_quarantine(&mut self, batch: &mut Vec<EventOf<P>>, timeout: Option<Duration>) -> Option<Duration> {
-        let Some(end) = self.quarantine.end() else { return timeout };
+        let Some(quarantine_end) = self.quarantine.end() else { return timeout };
         let now = Instant::now();
         self.quarantine.filter(batch, now);
-        timeout.into_iter().chain([end.saturating_duration_since(now)]).min()
+        timeout.into_iter().chain([quarantine_end.saturating_duration_since(now)]).min()
     }
 
     /// Moves inputs from the inbox to `queued_inputs`, waiting up to `timeout` if there are none. Returns the time
@@ -235,22 +240,24 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         }
 
         let free_capacity = self.batch_limit.saturating_sub(self.queued_inputs.len());
-        self.queued_inputs.extend(self.inbox.0.try_iter().take(free_capacity));
+        let receiver = &self.inbox.0;
+        self.queued_inputs.extend(receiver.try_iter().take(free_capacity));
         Instant::now()
     }
 
     /// Waits up to `timeout` for the next input, running the connections' I/O in the meantime.
     fn receive_input(&self, timeout: Option<Duration>) -> Result<QueuedInput<P, A>, RecvTimeoutError> {
         let inbox = &self.inbox;
+        let receiver = &inbox.0;
         match (&self.network, timeout) {
-            (None, None) => Ok(inbox.0.recv()?),
-            (None, Some(timeout)) => inbox.0.recv_timeout(timeout),
+            (None, None) => Ok(receiver.recv()?),
+            (None, Some(timeout)) => receiver.recv_timeout(timeout),
             (Some(network), Some(Duration::ZERO)) => {
                 network.read_incoming();
-                inbox.0.try_recv().map_err(|_| RecvTimeoutError::Timeout)
+                receiver.try_recv().map_err(|_| RecvTimeoutError::Timeout)
             }
             // Local callers can keep the inbox permanently non-empty, but the connections still have to be read.
-            (Some(network), _) if let Ok(input) = inbox.0.try_recv() => {
+            (Some(network), _) if let Ok(input) = receiver.try_recv() => {
                 network.read_incoming();
                 Ok(input)
             }
@@ -270,6 +277,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
             }
             Input::Requests { connection, requests } => {
                 for ClientRequest { id, request, bytes } in requests {
+                    // An operator is a client that may only query the node itself.
                     if self.pending_requests.is_operator(connection) && !self.answers.concerns_node(&request) {
                         self.pending_requests.reject_operator_request(connection, id);
                     } else if let Some(token) = self.pending_requests.add(connection, id, bytes) {

@@ -1,5 +1,6 @@
-//! Starts and controls a node. One thread runs the process and its connections, and another runs slow disk operations.
-//! Other threads talk to the node through a [`Handle`].
+//! Starts and controls a node. One thread runs the process (the protocol's state machine) and its connections, and
+//! another runs slow disk operations. A third, the *relief thread*, takes over the connections while the process is
+//! busy. Other threads talk to the node through a [`Handle`].
 
 use std::{
     any::Any,
@@ -56,8 +57,10 @@ pub struct Config<P: Process, A: Answers<P>> {
 #[derive(Default)]
 pub struct Peers {
     addresses: BTreeMap<NodeId, Address>,
+    /// The cluster ID and the IDs of the nodes' data directories, which are used to detect lost data.
     known_nodes: Option<KnownNodes>,
     leases: Option<Leases>,
+    /// The current peers, if the membership can change.
     roster: Option<Roster>,
     keeps_file_limit: bool,
 }
@@ -78,12 +81,12 @@ impl Peers {
         Self { roster: Some(roster), ..Self::default() }
     }
 
-    /// Makes the node reject peers whose data belongs to another cluster. `known` stores the cluster ID and each node's
-    /// data ID. If a peer proves that this node has lost its own data, the node stops and [`KnownNodes::lost`] gives
-    /// the reason.
+    /// Makes the node reject peers whose data belongs to another cluster. `known_nodes` stores the cluster ID and each
+    /// node's data ID, a random number that identifies its data directory. If a peer proves that this node has lost its
+    /// own data, the node stops and [`KnownNodes::lost`] gives the reason.
     #[must_use]
-    pub fn known(self, known: impl Into<Option<KnownNodes>>) -> Self {
-        Self { known_nodes: known.into(), ..self }
+    pub fn known(self, known_nodes: impl Into<Option<KnownNodes>>) -> Self {
+        Self { known_nodes: known_nodes.into(), ..self }
     }
 
     /// Allows nodes with different lease and election timeout settings to work together. You must also use `leases` to
@@ -112,6 +115,7 @@ pub struct Node<P: Process, A: Answers<P>> {
 
 /// A handle for sending requests to a running node. It can be used from any thread.
 pub struct Handle<P: Process, A: Answers<P>> {
+    /// The sending end of the process's inbox.
     postbox: Postbox<P, A>,
     stats: Stats,
 }
@@ -162,10 +166,11 @@ where
         let Config { identity, listen, peers: addresses, durations, answers, key, seed, delay } = config;
         let (postbox, inbox) = mailbox(MAX_INBOX_BYTES);
         let id = identity.node;
+        // After a restart, messages are withheld for as long as a lease from the previous run may still be valid.
         let quarantine = peers.leases.clone().unwrap_or_default().quarantine();
 
         let network_config = NetworkConfig { identity, listen, peers: addresses, key, seed, delay };
-        let Connections { address, outbox, recipients, pasts, stats, network, relief_thread } =
+        let Connections { address, outbox, recipients, pasts: past_tracker, stats, network, relief_thread } =
             network_config.start_connections(peers, Arc::new(postbox.clone()))?;
 
         stats.lock().log_bytes = disk.len_bytes();
@@ -179,12 +184,13 @@ where
             // The closure owns `local`, so the connections are closed even if it panics.
             let mut local = local;
             let mut disk = measured_disk;
-            let mut outbox = outbox.with_pasts(pasts.clone());
+            let mut outbox = outbox.with_pasts(past_tracker.clone());
 
             for record in recovered {
                 process.replay(record);
             }
-            pasts.finish_replay(&|node| process.past(node), recipients);
+            // A "past" summarises what a node has stored. Peers compare these to detect an old copy of the data.
+            past_tracker.finish_replay(&|node| process.past(node), recipients);
 
             let shared_disk = SharedDisk::new(&mut disk);
             let run_job = || shared_disk.run_pending_job();
@@ -195,10 +201,10 @@ where
             })?;
 
             // The loop also stops if the node turns out to be running on an old copy of its data.
-            if let Some(missing) = process.missing_past() {
-                pasts.report_missing(missing);
+            if let Some(missing_past) = process.missing_past() {
+                past_tracker.report_missing(missing_past);
             }
-            match pasts.old_copy() {
+            match past_tracker.old_copy() {
                 Some(old_copy) => Err(old_copy.into()),
                 None => Ok(()),
             }
@@ -264,14 +270,15 @@ impl<P: Process, A: Answers<P>> Handle<P, A> {
         self.postbox.ask(request, bytes)
     }
 
-    /// Inspects the process by calling `visit` on its thread, between two steps. The node does nothing else during the
-    /// call, and stops if `visit` panics. If the node stops first, `visit` is dropped without being called.
+    /// Calls `inspect` with a reference to the process, on the process's thread and between two steps. The node does
+    /// nothing else during the call, and stops if `inspect` panics. If the node stops first, `inspect` is dropped
+    /// without being called.
     ///
     /// # Errors
     ///
     /// Returns [`AskError::Busy`] if the process's inbox is full.
-    pub fn visit(&self, visit: impl FnOnce(&P) + Send + 'static) -> Result<(), AskError> {
-        if self.postbox.inspect(Box::new(visit)) { Ok(()) } else { Err(AskError::Busy) }
+    pub fn visit(&self, inspect: impl FnOnce(&P) + Send + 'static) -> Result<(), AskError> {
+        if self.postbox.inspect(Box::new(inspect)) { Ok(()) } else { Err(AskError::Busy) }
     }
 
     /// Asks the node to stop once it has handled all earlier requests. The node syncs its records and closes its
@@ -359,7 +366,7 @@ fn panic_message(panic: &(dyn Any + Send)) -> String {
     text.unwrap_or("a panic without a message").to_owned()
 }
 
-/// The maximum total size of the inputs that are queued for the process.
+/// The maximum total size of the inputs that are queued for the process (64 MiB).
 const MAX_INBOX_BYTES: usize = 64 << 20;
 /// A batch takes no more inputs once it holds this many events. It can still exceed the limit, because the events from
 /// one input are never split across batches.

@@ -1,5 +1,8 @@
 //! Extends a node's timers to suit its measured network and disk latency, and warns the operator when this is
 //! necessary.
+//!
+//! [`Pace`](paxos_process::Pace) computes the durations. A timer's [`Wait`] says what must happen before it fires, such
+//! as the end of an election.
 
 use std::{
     ops::RangeInclusive,
@@ -15,10 +18,17 @@ use crate::Stats;
 pub(crate) struct Pacing {
     node: NodeId,
     stats: Stats,
-    /// When the last warning was logged, and the timeout that was needed then.
-    last_warning: Option<(Instant, Duration)>,
+    last_warning: Option<Warning>,
     /// Whether the most recent log message said that the timeouts are too short.
     is_warning_active: bool,
+}
+
+/// A logged warning that the configured timeouts are too short.
+#[derive(Clone, Copy)]
+struct Warning {
+    logged_at: Instant,
+    /// The timeout that was needed at the time.
+    needed_timeout: Duration,
 }
 
 impl Pacing {
@@ -26,12 +36,13 @@ impl Pacing {
         Self { node, stats, last_warning: None, is_warning_active: false }
     }
 
-    /// Records that a timer expired while waiting for `wait`.
+    /// Records that a timer expired before `wait` was satisfied, which lets repeatedly failing elections back off.
     pub(crate) fn record_timeout(&self, wait: Wait) {
         self.stats.pace().fired(wait);
     }
 
-    /// Returns the range of durations for a timer that is set at `now`, extending `configured_range` if necessary.
+    /// Returns the range of durations for a timer that is set at `now`, extending `configured_range` if necessary. Logs
+    /// when the node starts or stops needing longer timeouts.
     pub(crate) fn timer_range(
         &mut self,
         wait: Wait,
@@ -41,13 +52,14 @@ impl Pacing {
     ) -> RangeInclusive<Duration> {
         let mut pace = self.stats.pace();
         let range = pace.length(self.node, wait, is_quorum, configured_range.clone());
-        let slowdown =
-            (range != configured_range).then(|| (pace.of_quorum(self.node, is_quorum), pace.failed_ballots()));
+        let is_extended = range != configured_range;
+        let slowdown = is_extended.then(|| (pace.of_quorum(self.node, is_quorum), pace.failed_ballots()));
         drop(pace);
 
-        if let Some((delay, failed_ballots)) = slowdown {
-            let needed_timeout = if failed_ballots > 1 { *range.start() } else { delay.timeout() };
-            self.warn_about_short_timeouts(wait, delay, failed_ballots, needed_timeout, now);
+        if let Some((quorum_delay, failed_ballots)) = slowdown {
+            // From the second failed ballot on, the range includes a backoff that the measured delay doesn't reflect.
+            let needed_timeout = if failed_ballots > 1 { *range.start() } else { quorum_delay.timeout() };
+            self.warn_about_short_timeouts(wait, quorum_delay, failed_ballots, needed_timeout, now);
         } else if std::mem::take(&mut self.is_warning_active) {
             info!(target: "paxos::timer", node = %self.node, "this node no longer needs to increase its timeouts");
         }
@@ -59,37 +71,39 @@ impl Pacing {
     fn warn_about_short_timeouts(
         &mut self,
         wait: Wait,
-        delay: Delay,
+        quorum_delay: Delay,
         failed_ballots: u32,
         needed_timeout: Duration,
         now: Instant,
     ) {
-        if let Some((warned_at, reported_timeout)) = self.last_warning
-            && needed_timeout < 2 * reported_timeout
-            && (self.is_warning_active || now < warned_at + MIN_WARNING_INTERVAL)
+        if let Some(last_warning) = self.last_warning
+            && needed_timeout < 2 * last_warning.needed_timeout
+            && (self.is_warning_active || now < last_warning.logged_at + MIN_WARNING_INTERVAL)
         {
             return;
         }
-        self.last_warning = Some((now, needed_timeout));
+        self.last_warning = Some(Warning { logged_at: now, needed_timeout });
         self.is_warning_active = true;
 
         // Suggest 25% more than is needed, rounded up to a multiple of 100 ms.
-        let millis = (needed_timeout.as_millis() * 5 / 4).next_multiple_of(100);
-        let (timeout, suggested_flags) = match wait {
-            Wait::Decision => {
-                ("request timeout", format!("--heartbeat {millis}ms --election {}ms..{}ms", 5 * millis, 10 * millis))
-            }
-            _ => ("election timeout", format!("--election {millis}ms..{}ms", 2 * millis)),
+        let suggested_ms = (needed_timeout.as_millis() * 5 / 4).next_multiple_of(100);
+        let (timer, suggested_flags) = match wait {
+            Wait::Decision => (
+                "request timeout",
+                format!("--heartbeat {suggested_ms}ms --election {}ms..{}ms", 5 * suggested_ms, 10 * suggested_ms),
+            ),
+            _ => ("election timeout", format!("--election {suggested_ms}ms..{}ms", 2 * suggested_ms)),
         };
 
-        let round_trip_ms = delay.round_trip.as_millis() as u64;
-        let sync_ms = delay.sync.as_millis() as u64;
+        let round_trip_ms = quorum_delay.round_trip.as_millis() as u64;
+        let sync_ms = quorum_delay.sync.as_millis() as u64;
         warn!(
             target: "paxos::timer", node = %self.node, round_trip_ms, sync_ms, failed_ballots,
-            "the {timeout} is too short for the current network and disk latency, so this node has increased it for \
+            "the {timer} is too short for the current network and disk latency, so this node has increased it for \
              now. If this keeps happening, use {suggested_flags} on all nodes"
         );
     }
 }
 
+/// The minimum time between two warnings, unless the needed timeout has doubled.
 const MIN_WARNING_INTERVAL: Duration = Duration::from_secs(60);

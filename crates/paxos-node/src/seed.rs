@@ -1,4 +1,5 @@
-//! Creates the data directory for a founding member that starts with a non-empty log, for example after a restore.
+//! Creates the data directory for a founding member (one of a new cluster's initial nodes) that starts with a non-empty
+//! log, for example after a restore.
 //!
 //! The directory may be the root of a disk, so it cannot be prepared elsewhere and renamed into place. Instead, the
 //! files are written to a staging subdirectory and then moved up one at a time. The log is moved last, which ensures
@@ -47,6 +48,7 @@ impl Seed {
         let write_error = |error| WalError::Io { action: "write to", path: directory.to_owned(), error };
         create_directory(directory).and_then(|()| check_unused(directory)).map_err(write_error)?;
 
+        // Take the same lock as a running node, to keep other programs out of the directory.
         let lock = private_file()
             .write(true)
             .create(true)
@@ -59,19 +61,21 @@ impl Seed {
         })?;
         check_unused(directory).map_err(write_error)?; // another process may have held the lock since the first check
 
+        // Write the log and its metadata files to the staging directory.
         let staging = directory.join(STAGING_DIRECTORY);
         let node = identity.node;
         remove_leftovers(directory).map_err(write_error)?;
-        let result = Store::open(&staging, identity).and_then(|(mut store, _)| {
+        let staging_result = Store::open(&staging, identity).and_then(|(mut store, _)| {
             store.checkpoint(records)?;
             // Register the node as a new member, so that its peers will tell it if it had other data in this cluster
             // before.
             KnownNodes::open(&staging, node, Origin::NewCluster).map_err(write_error)?;
             cluster_file::write(&ClusterId::with_shared_mark(members, self.0), &staging).map_err(write_error)?;
+            // Write the `founding-member` marker.
             Ok(found(&staging).map_err(write_error)?)
         });
 
-        result.inspect_err(|_| drop(remove_leftovers(directory)))?; // frees the space again if the disk is full
+        staging_result.inspect_err(|_| drop(remove_leftovers(directory)))?; // frees the space again if the disk is full
         Ok(install_staged_files(directory, &lock).map_err(write_error)?)
     }
 
@@ -79,11 +83,13 @@ impl Seed {
     #[must_use]
     pub fn contradicts(self, directory: &Path) -> bool {
         let stored_id = cluster_file::read(directory).ok().flatten();
+        // Compare it with the ID that the same members would have derived from this seed.
         stored_id.is_some_and(|id| id.contradicts(&ClusterId::with_shared_mark(id.nodes(), self.0)))
     }
 }
 
-/// Checks that `directory` is empty, apart from anything that an interrupted [`Seed::create`] has left behind.
+/// Checks that `directory` is empty, apart from `lost+found`, an empty lock file and anything that an interrupted
+/// [`Seed::create`] has left behind.
 fn check_unused(directory: &Path) -> io::Result<()> {
     let was_interrupted = directory.join(STAGING_DIRECTORY).exists();
     for entry in fs::read_dir(directory)? {
@@ -123,6 +129,7 @@ fn install_staged_files(directory: &Path, mut lock: &File) -> io::Result<()> {
     lock.unlock()
 }
 
+/// The subdirectory in which the files are prepared. If it exists, an earlier call to [`Seed::create`] didn't finish.
 const STAGING_DIRECTORY: &str = "unfinished-restore";
 /// The files that accompany the log in a data directory.
 const METADATA_FILES: [&str; 3] = ["known-nodes", "cluster-id", "founding-member"];

@@ -2,7 +2,8 @@
 //! recorded in one list, so that the tests can check their order.
 //!
 //! The inbox is filled before the loop starts, so the contents of each batch depend only on the batch limit and not on
-//! timing.
+//! timing. Messages, records, timers and outputs are all plain numbers. A *vote* is a message that must wait until the
+//! earlier records are durable, and a *joined* message or record combines several others.
 
 use std::{
     cell::RefCell,
@@ -21,14 +22,25 @@ const THIS_NODE: NodeId = NodeId(1);
 const PEER: NodeSet = NodeSet::only(NodeId(2));
 /// The only timer that waits for messages.
 const AWAITING_TIMER: u8 = 9;
-/// Timers with this number or a higher one restart themselves when they fire, until the process has recorded 20 events.
+/// Timers with this number or a higher one restart themselves when they fire, up to [`MAX_PERIODIC_EVENTS`].
 const FIRST_PERIODIC_TIMER: u8 = 20;
+/// Periodic timers stop once the process has recorded this many events.
+const MAX_PERIODIC_EVENTS: usize = 20;
+/// A batch limit that puts all of a test's requests in one batch.
+const BATCHED: usize = 10;
+/// A batch limit that gives each request its own batch.
+const UNBATCHED: usize = 1;
+/// The size that a request counts for in the mailbox. No test needs the mailbox to fill up.
+const REQUEST_BYTES: usize = 0;
 
 /// An instruction for the scripted process. A request is a list of these.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 enum Instruction {
+    /// Sends a message immediately.
     Send(NodeSet, u8),
+    /// Writes a record to the log.
     Record(u8),
+    /// Sends a message once all earlier records are durable.
     Vote(NodeSet, u8),
     SetTimer(u8),
     CancelTimer(u8),
@@ -57,7 +69,7 @@ impl Process for ScriptedProcess {
             Event::Timeout(timer) => {
                 self.events.push(format!("timeout {timer}"));
                 out.cancel_timer(timer + 1);
-                if timer >= FIRST_PERIODIC_TIMER && self.events.len() < 20 {
+                if timer >= FIRST_PERIODIC_TIMER && self.events.len() < MAX_PERIODIC_EVENTS {
                     out.set_timer(timer);
                 }
             }
@@ -165,8 +177,8 @@ impl Answers<ScriptedProcess> for MatchingWithSnapshots {
     type Ask = Vec<Instruction>;
     type Reply = u8;
 
-    fn ask(&mut self, token: u64, ask: Vec<Instruction>) -> Vec<Instruction> {
-        self.0.ask(token, ask)
+    fn ask(&mut self, token: u64, request: Vec<Instruction>) -> Vec<Instruction> {
+        self.0.ask(token, request)
     }
 
     fn snapshot(&self) -> Option<Vec<Instruction>> {
@@ -183,7 +195,7 @@ impl Answers<ScriptedProcess> for MatchingWithSnapshots {
 struct DiskConfig {
     recovered: &'static [u8],
     sync_fails: bool,
-    /// The number of appends left before the log counts as long.
+    /// The number of appends left before the log counts as long, which means that it is due for compaction.
     appends_until_long: usize,
     wants_snapshot: bool,
 }
@@ -206,7 +218,8 @@ impl DiskConfig {
     /// odd number of instructions, and even outputs are responses to the other requests.
     fn run(self, batch_limit: usize, requests: &[&[Instruction]]) -> Run {
         let (postbox, inbox) = mailbox(MAILBOX_BYTES);
-        let receivers: Vec<_> = requests.iter().map(|request| postbox.ask(request.to_vec(), 0).unwrap()).collect();
+        let receivers: Vec<_> =
+            requests.iter().map(|request| postbox.ask(request.to_vec(), REQUEST_BYTES).unwrap()).collect();
         postbox.stop();
 
         let clock = Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO));
@@ -228,7 +241,7 @@ impl DiskConfig {
 #[test]
 fn proposals_are_sent_before_the_write_and_votes_after_the_sync() {
     let run =
-        HEALTHY_DISK.run(10, &[&[Instruction::Vote(PEER, 7), Instruction::Record(1), Instruction::Send(PEER, 8)]]);
+        HEALTHY_DISK.run(BATCHED, &[&[Instruction::Vote(PEER, 7), Instruction::Record(1), Instruction::Send(PEER, 8)]]);
     assert_eq!(run.result, Ok(()));
     assert_eq!(run.calls, ["send 8 to {n2}", "append 1", "sync", "send 7 to {n2}"]);
 }
@@ -237,7 +250,7 @@ fn proposals_are_sent_before_the_write_and_votes_after_the_sync() {
 fn joined_messages_and_records_are_split_only_when_necessary() {
     let peers = PEER.with(NodeId(3));
     let run = HEALTHY_DISK.run(
-        10,
+        BATCHED,
         &[&[
             Instruction::Vote(peers, 134),
             Instruction::Send(peers, 7),
@@ -245,8 +258,9 @@ fn joined_messages_and_records_are_split_only_when_necessary() {
             Instruction::Record(212),
         ]],
     );
-    let until_sync = ["send 7 to {n2,n3}", "append 112", "append 1", "append 2", "sync"];
-    assert_eq!(run.calls, [&until_sync[..], &["send 3 to {n3}", "send 4 to {n3}", "send 134 to {n2}"]].concat());
+    // n3 needs the parts of message 134, and the disk needs the parts of record 212.
+    let calls_until_sync = ["send 7 to {n2,n3}", "append 112", "append 1", "append 2", "sync"];
+    assert_eq!(run.calls, [&calls_until_sync[..], &["send 3 to {n3}", "send 4 to {n3}", "send 134 to {n2}"]].concat());
 }
 
 #[test]
@@ -255,23 +269,23 @@ fn one_sync_covers_a_whole_batch() {
     let requests = requests.each_ref().map(|request| &request[..]);
 
     assert_eq!(
-        HEALTHY_DISK.run(10, &requests).calls,
+        HEALTHY_DISK.run(BATCHED, &requests).calls,
         ["append 1", "append 2", "sync", "send 1 to {n2}", "send 2 to {n2}"]
     );
 
     let one_by_one = ["append 1", "sync", "send 1 to {n2}", "append 2", "sync", "send 2 to {n2}"];
-    assert_eq!(HEALTHY_DISK.run(1, &requests).calls, one_by_one);
+    assert_eq!(HEALTHY_DISK.run(UNBATCHED, &requests).calls, one_by_one);
 }
 
 #[test]
 fn a_vote_waits_for_the_records_of_earlier_batches() {
     // The vote has no record of its own, but a record from an earlier batch is still unsynced.
-    let run = HEALTHY_DISK.run(1, &[&[Instruction::Record(1)], &[Instruction::Vote(PEER, 7)]]);
+    let run = HEALTHY_DISK.run(UNBATCHED, &[&[Instruction::Record(1)], &[Instruction::Vote(PEER, 7)]]);
     assert_eq!(run.calls, ["append 1", "sync", "send 7 to {n2}"]);
 
     // Once all records are durable, another vote doesn't need a sync.
-    let run =
-        HEALTHY_DISK.run(1, &[&[Instruction::Record(1), Instruction::Vote(PEER, 7)], &[Instruction::Vote(PEER, 7)]]);
+    let run = HEALTHY_DISK
+        .run(UNBATCHED, &[&[Instruction::Record(1), Instruction::Vote(PEER, 7)], &[Instruction::Vote(PEER, 7)]]);
     assert_eq!(run.calls, ["append 1", "sync", "send 7 to {n2}", "send 7 to {n2}"]);
 }
 
@@ -279,7 +293,7 @@ fn a_vote_waits_for_the_records_of_earlier_batches() {
 fn a_failed_sync_stops_the_loop_without_sending_the_vote() {
     let requests: [&[Instruction]; 2] =
         [&[Instruction::Record(1), Instruction::Vote(PEER, 7)], &[Instruction::Record(2), Instruction::Vote(PEER, 8)]];
-    let run = FAILING_DISK.run(1, &requests);
+    let run = FAILING_DISK.run(UNBATCHED, &requests);
 
     assert_eq!(run.result, Err("input/output error"));
     assert_eq!(run.calls, ["append 1", "sync"], "no vote, no retry, no further step");
@@ -287,16 +301,16 @@ fn a_failed_sync_stops_the_loop_without_sending_the_vote() {
 
 #[test]
 fn records_without_votes_are_synced_at_shutdown() {
-    let run = HEALTHY_DISK.run(10, &[&[Instruction::Record(1)]]);
+    let run = HEALTHY_DISK.run(BATCHED, &[&[Instruction::Record(1)]]);
     assert_eq!((run.result, run.calls), (Ok(()), vec!["append 1".into(), "sync".into()]));
 
-    let run = FAILING_DISK.run(10, &[&[Instruction::Record(1)]]);
+    let run = FAILING_DISK.run(BATCHED, &[&[Instruction::Record(1)]]);
     assert_eq!(run.result, Err("input/output error"), "also the last sync may fail");
 }
 
 #[test]
 fn records_are_replayed_in_order_before_the_start_event() {
-    let run = DiskConfig { recovered: &[3, 1, 2], ..HEALTHY_DISK }.run(10, &[]);
+    let run = DiskConfig { recovered: &[3, 1, 2], ..HEALTHY_DISK }.run(BATCHED, &[]);
     assert_eq!(run.events, ["replay 3", "replay 1", "replay 2", "start"]);
     assert!(run.calls.is_empty(), "replaying writes nothing");
 }
@@ -310,11 +324,11 @@ fn messages_to_self_follow_the_same_durability_rules() {
     ];
     let requests: [&[Instruction]; 3] = [&request, &[], &[]];
 
-    let run = HEALTHY_DISK.run(1, &requests);
+    let run = HEALTHY_DISK.run(UNBATCHED, &requests);
     assert_eq!(run.events, ["start", "8 from n1", "7 from n1"]);
     assert_eq!(run.calls, ["append 1", "sync", "send 7 to {n2}"], "no message to itself uses the network");
 
-    let run = FAILING_DISK.run(1, &requests);
+    let run = FAILING_DISK.run(UNBATCHED, &requests);
     assert_eq!(run.events, ["start"], "no message comes back when the disk has failed");
 }
 
@@ -323,17 +337,17 @@ fn a_long_log_is_replaced_once_it_is_fully_synced() {
     let requests: [&[Instruction]; 2] =
         [&[Instruction::Record(1), Instruction::Send(PEER, 5)], &[Instruction::Record(2), Instruction::Vote(PEER, 7)]];
 
-    let run = DiskConfig { appends_until_long: 2, ..HEALTHY_DISK }.run(1, &requests);
+    let run = DiskConfig { appends_until_long: 2, ..HEALTHY_DISK }.run(UNBATCHED, &requests);
     let expected = ["send 5 to {n2}", "append 1", "append 2", "sync", "send 7 to {n2}", "checkpoint [1, 2]"];
     assert_eq!(run.calls, expected);
 
-    let run = DiskConfig { appends_until_long: 1, ..HEALTHY_DISK }.run(1, &requests);
+    let run = DiskConfig { appends_until_long: 1, ..HEALTHY_DISK }.run(UNBATCHED, &requests);
     assert_eq!(run.calls[..4], ["send 5 to {n2}", "append 1", "sync", "checkpoint [1]"], "also without a vote");
 }
 
 #[test]
 fn a_nearly_full_disk_requests_a_snapshot_once() {
-    let run = DiskConfig { wants_snapshot: true, ..HEALTHY_DISK }.run(1, &[&[], &[Instruction::Record(1)]]);
+    let run = DiskConfig { wants_snapshot: true, ..HEALTHY_DISK }.run(UNBATCHED, &[&[], &[Instruction::Record(1)]]);
     assert_eq!(run.calls, ["send 99 to {n2}", "append 1", "sync"]);
 }
 
@@ -343,7 +357,7 @@ fn a_nearly_full_disk_requests_a_snapshot_once() {
 fn a_timer_fires_once_unless_it_is_cancelled() {
     let set_twice =
         [Instruction::SetTimer(1), Instruction::SetTimer(2), Instruction::CancelTimer(1), Instruction::SetTimer(2)];
-    assert_eq!(HEALTHY_DISK.run(1, &[&set_twice, &[], &[]]).events, ["start", "timeout 2"]);
+    assert_eq!(HEALTHY_DISK.run(UNBATCHED, &[&set_twice, &[], &[]]).events, ["start", "timeout 2"]);
 
     for batch_limit in [1, 2] {
         let run =
@@ -355,8 +369,11 @@ fn a_timer_fires_once_unless_it_is_cancelled() {
 /// A leader must not serve a read after its lease has expired, so requests wait until all overdue timers have fired.
 #[test]
 fn requests_wait_for_all_overdue_timers() {
-    let run = HEALTHY_DISK
-        .run(2, &[&[Instruction::SetTimer(1), Instruction::SetTimer(3)], &[], &[Instruction::CancelTimer(3)]]);
+    let batch_limit = 2;
+    let run = HEALTHY_DISK.run(
+        batch_limit,
+        &[&[Instruction::SetTimer(1), Instruction::SetTimer(3)], &[], &[Instruction::CancelTimer(3)]],
+    );
     assert_eq!(run.events, ["start", "timeout 1", "timeout 3"], "the last request comes too late to cancel the timer");
 }
 
@@ -371,13 +388,13 @@ fn messages_wait_for_overdue_timers_except_those_awaiting_messages() {
         let (postbox, inbox) = mailbox(MAILBOX_BYTES);
         let instructions =
             timers.map(Instruction::SetTimer).into_iter().chain([Instruction::Send(NodeSet::only(THIS_NODE), 7)]);
-        let _response = postbox.ask(instructions.collect(), 0).unwrap();
+        let _response = postbox.ask(instructions.collect(), REQUEST_BYTES).unwrap();
 
         let mut local = Local::new(
             inbox,
             Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO)),
             Matching::new(|_, _| true),
-            10,
+            BATCHED,
         );
         let calls = CallLog::default();
         let mut process = ScriptedProcess::default();
@@ -390,7 +407,7 @@ fn messages_wait_for_overdue_timers_except_those_awaiting_messages() {
             &mut disk,
             &mut &calls,
             &mut local,
-            &mut PostMessageAndStop(Some(postbox)),
+            &mut PostMessageAndStop { postbox: Some(postbox) },
         )
         .unwrap();
         assert_eq!(process.events, expected);
@@ -402,21 +419,23 @@ fn messages_wait_for_overdue_timers_except_those_awaiting_messages() {
 #[test]
 fn periodic_timers_do_not_starve_queued_inputs() {
     let run = HEALTHY_DISK.run(
-        1,
+        UNBATCHED,
         &[
             &[Instruction::SetTimer(FIRST_PERIODIC_TIMER), Instruction::SetTimer(FIRST_PERIODIC_TIMER + 2)],
             &[Instruction::Output(1)],
         ],
     );
-    assert!(run.responses[1].is_some() && run.events.len() < 20, "{:?}", run.events);
+    assert!(run.responses[1].is_some() && run.events.len() < MAX_PERIODIC_EVENTS, "{:?}", run.events);
 }
 
 /// An observer that posts message 8 from n2, followed by a stop request, while the process is handling its request.
-struct PostMessageAndStop(Option<Postbox<ScriptedProcess, Matching<ScriptedProcess>>>);
+struct PostMessageAndStop {
+    postbox: Option<Postbox<ScriptedProcess, Matching<ScriptedProcess>>>,
+}
 
 impl Observer<ScriptedProcess> for PostMessageAndStop {
     fn stepping(&mut self, event: &EventOf<ScriptedProcess>) {
-        if let Some(postbox) = &self.0
+        if let Some(postbox) = &self.postbox
             && matches!(event, Event::Request(_))
         {
             postbox.messages(NodeId(2), vec![8], 0);
@@ -427,25 +446,27 @@ impl Observer<ScriptedProcess> for PostMessageAndStop {
 
 #[test]
 fn outputs_reach_their_callers_without_waiting_for_the_disk() {
-    let run =
-        HEALTHY_DISK.run(10, &[&[Instruction::Output(1)], &[Instruction::Output(2), Instruction::Send(PEER, 1)], &[]]);
+    let run = HEALTHY_DISK
+        .run(BATCHED, &[&[Instruction::Output(1)], &[Instruction::Output(2), Instruction::Send(PEER, 1)], &[]]);
     assert_eq!(run.responses, [Some(1), Some(2), Some(2)]);
 
     let request = [Instruction::Output(5), Instruction::Record(1), Instruction::Vote(PEER, 1)];
-    let run = FAILING_DISK.run(10, &[&request]);
+    let run = FAILING_DISK.run(BATCHED, &[&request]);
     assert_eq!((run.result, run.responses), (Err("input/output error"), vec![Some(5)]));
 }
 
 /// An observer that stops the loop by dropping the only postbox, either when timer 1 fires or after the first sync.
-struct StopOnTimeoutOrSync(Option<Postbox<ScriptedProcess, Matching<ScriptedProcess>>>);
+struct StopOnTimeoutOrSync {
+    postbox: Option<Postbox<ScriptedProcess, Matching<ScriptedProcess>>>,
+}
 
 impl Observer<ScriptedProcess> for StopOnTimeoutOrSync {
     fn stepping(&mut self, event: &EventOf<ScriptedProcess>) {
-        self.0.take_if(|_| matches!(event, Event::Timeout(1)));
+        self.postbox.take_if(|_| matches!(event, Event::Timeout(1)));
     }
 
     fn synced(&mut self) {
-        self.0 = None;
+        self.postbox = None;
     }
 }
 
@@ -458,10 +479,10 @@ fn an_idle_loop_fires_its_timer_and_syncs_its_records() {
     ] {
         let (postbox, inbox) = mailbox(MAILBOX_BYTES);
         let request = record.into_iter().chain([Instruction::SetTimer(1), Instruction::Output(5)]).collect();
-        let response = postbox.ask(request, 0).unwrap();
+        let response = postbox.ask(request, REQUEST_BYTES).unwrap();
 
         let clock = Clock::new(0, Box::new(move |_| timeout..=timeout));
-        let mut local = Local::new(inbox, clock, Matching::new(|_, _| true), 10);
+        let mut local = Local::new(inbox, clock, Matching::new(|_, _| true), BATCHED);
         let calls = CallLog::default();
         let mut process = ScriptedProcess::default();
         let mut disk = TestDisk { calls: &calls, config: HEALTHY_DISK };
@@ -473,7 +494,7 @@ fn an_idle_loop_fires_its_timer_and_syncs_its_records() {
             &mut disk,
             &mut &calls,
             &mut local,
-            &mut StopOnTimeoutOrSync(Some(postbox)),
+            &mut StopOnTimeoutOrSync { postbox: Some(postbox) },
         )
         .unwrap();
         assert!(calls.take() == expected_calls && process.events == expected_events, "{:?}", process.events);

@@ -1,4 +1,7 @@
 //! A node's disk thread, which blocks on slow disk operations so that the event loop doesn't have to.
+//!
+//! The thread runs one *job*, such as a sync, at a time. This file only signals when a job should start and when it has
+//! finished. The job itself and its result are passed through [`SharedDisk`](super::SharedDisk).
 
 use std::{
     io, mem,
@@ -11,12 +14,15 @@ use std::{
 use paxos_process::NodeId;
 
 /// A handle to a thread that runs a disk job on request. Dropping the handle stops the thread.
-pub(crate) struct DiskThread(Arc<Shared>);
+pub(crate) struct DiskThread {
+    shared: Arc<Shared>,
+}
 
 /// The state that the event loop shares with the disk thread.
 #[derive(Default)]
 struct Shared {
     state: Mutex<State>,
+    /// Signalled when a job is requested, when an awaited job finishes, and when the thread should stop.
     state_changed: Condvar,
 }
 
@@ -45,6 +51,7 @@ impl DiskThread {
 
         thread::Builder::new().name(format!("{id} disk")).spawn_scoped(scope, move || {
             while thread_shared.wait_for_request() {
+                // Catch a panic so that `wait_for_job` can resume it on the event loop's thread.
                 let outcome = catch_unwind(AssertUnwindSafe(run_job));
 
                 let mut state = thread_shared.lock();
@@ -55,27 +62,29 @@ impl DiskThread {
                 if is_loop_waiting { thread_shared.state_changed.notify_one() } else { wake_loop() }
             }
         })?;
-        Ok(Self(shared))
+        Ok(Self { shared })
     }
 
     /// Asks the thread to run a job, without waiting for it to finish.
     pub(super) fn start_job(&self) {
-        self.0.lock().is_job_requested = true;
-        self.0.state_changed.notify_one();
+        self.shared.lock().is_job_requested = true;
+        self.shared.state_changed.notify_one();
     }
 
     /// Waits up to `timeout` for the job to finish, or indefinitely if it is `None`, and returns whether the job has
     /// finished. If the job panicked, the panic resumes on the calling thread.
     pub(super) fn wait_for_job(&self, timeout: Option<Duration>) -> bool {
-        let mut state = self.0.lock();
-        let state_changed = &self.0.state_changed;
+        let mut state = self.shared.lock();
+        let state_changed = &self.shared.state_changed;
         let is_running = |state: &mut State| state.outcome.is_none();
 
         state.is_loop_waiting = true;
         state = match timeout {
             Some(Duration::ZERO) => state,
             Some(timeout) => {
-                state_changed.wait_timeout_while(state, timeout, is_running).expect(NOT_POISONED_MESSAGE).0
+                let (state, _timed_out) =
+                    state_changed.wait_timeout_while(state, timeout, is_running).expect(NOT_POISONED_MESSAGE);
+                state
             }
             None => state_changed.wait_while(state, is_running).expect(NOT_POISONED_MESSAGE),
         };
@@ -94,13 +103,13 @@ impl DiskThread {
 
 impl Drop for DiskThread {
     fn drop(&mut self) {
-        self.0.lock().should_stop = true;
-        self.0.state_changed.notify_one();
+        self.shared.lock().should_stop = true;
+        self.shared.state_changed.notify_one();
     }
 }
 
 impl Shared {
-    /// Blocks until a job is requested. Returns false if the thread should stop instead.
+    /// Blocks until a job is requested, and clears that request. Returns false if the thread should stop instead.
     fn wait_for_request(&self) -> bool {
         let is_idle = |state: &mut State| !state.is_job_requested && !state.should_stop;
         let mut state = self.state_changed.wait_while(self.lock(), is_idle).expect(NOT_POISONED_MESSAGE);

@@ -1,7 +1,8 @@
 //! Writes a process's records to disk and sends its votes once the records are durable.
 //!
-//! The state machine in [`paxos_host::writer`] decides when to append, sync and send. This file executes the
-//! actions that it returns.
+//! The state machine in [`paxos_host::writer`], called the *scheduler* here, decides when to append, sync and send.
+//! This file executes the actions that it returns. When the log has grown too long, these include writing a
+//! *checkpoint* of the process's state to a new log, in chunks, and replacing the old log with it.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +13,7 @@ use tracing::warn;
 
 use super::{
     DiskThread, DriverContext, SharedDisk,
-    job::{Job, JobOutcome},
+    job::{CompletedLog, Job, JobOutcome},
 };
 use crate::{Answers, Disk, Local, Observer, Outbox};
 
@@ -31,10 +32,11 @@ pub(super) struct Writer<'a, 'd, P: Process, D, E> {
     pending_votes: Vec<Outgoing<P::Message>>,
     /// The records that a new log will start with. They are held here until the job for its first chunk starts.
     checkpoint: Option<Vec<P::Record>>,
-    /// The arguments for the next [`Job::ReplaceLog`], once the new log is complete.
-    completed_log: Option<(usize, Option<Vec<P::Record>>)>,
-    /// The value of [`Process::times_shrunk`] when the disk was last told to expect a shorter checkpoint.
-    times_shrunk: u64,
+    /// The new log, from its last chunk until the [`Job::ReplaceLog`] starts.
+    completed_log: Option<CompletedLog<P::Record>>,
+    /// How many times the process's checkpoint has shrunk ([`Process::reported_shrink_count`]), as last reported to the
+    /// disk.
+    reported_shrink_count: u64,
 }
 
 impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P, D, E> {
@@ -53,7 +55,7 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
             pending_votes: Vec::new(),
             checkpoint: None,
             completed_log: None,
-            times_shrunk: 0,
+            reported_shrink_count: 0,
         }
     }
 
@@ -81,6 +83,7 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
     ) -> Result<(), E> {
         self.scheduler.end_batch(activity);
 
+        // Collect the result of a background job. Block for it only if the scheduler says so, and otherwise just poll.
         if let Some(disk_thread) = self.disk_thread
             && self.scheduler.has_job()
         {
@@ -93,8 +96,8 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
         self.execute_actions(process, context)
     }
 
-    /// Raises the log's format version (see [`Disk::raise_version`]). If a round of disk jobs is in progress, the
-    /// version is raised after that round.
+    /// Raises the log's format version (see [`Disk::raise_version`]). If a sync or another disk job is in progress, the
+    /// version is raised after the current round of jobs.
     pub(super) fn raise_version(
         &mut self,
         process: &P,
@@ -113,9 +116,9 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
         while let Some(action) = self.scheduler.next_action(self.now()) {
             match action {
                 Action::SendVotes(count) => {
-                    let mut still_waiting = self.pending_votes.split_off(count);
+                    let mut remaining_votes = self.pending_votes.split_off(count);
                     context.send_messages(&mut self.pending_votes);
-                    self.pending_votes.append(&mut still_waiting);
+                    self.pending_votes.append(&mut remaining_votes);
                 }
                 Action::RaiseFormat => self.shared_disk.lock().disk.raise_version().map_err(Into::into)?,
                 Action::Append => self.append_pending_records(process, context.observer).map_err(Into::into)?,
@@ -134,8 +137,8 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
             append_record(&record, disk, observer)?;
         }
 
-        if self.times_shrunk != process.times_shrunk() {
-            self.times_shrunk = process.times_shrunk();
+        if self.reported_shrink_count != process.times_shrunk() {
+            self.reported_shrink_count = process.times_shrunk();
             disk.expect_shorter_checkpoint();
         }
 
@@ -159,10 +162,7 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
         self.shared_disk.lock().pending_job = Some(match job {
             writer::Job::Sync => Job::Sync,
             writer::Job::WriteChunk => Job::WriteChunk(self.checkpoint.take()),
-            writer::Job::ReplaceLog => {
-                let (count, records) = self.completed_log.take().expect("the new log is complete");
-                Job::ReplaceLog(count, records)
-            }
+            writer::Job::ReplaceLog => Job::ReplaceLog(self.completed_log.take().expect("the new log is complete")),
         });
 
         if let Some(disk_thread) = self.disk_thread
@@ -170,6 +170,7 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
         {
             disk_thread.start_job();
             if !disk_thread.wait_for_job(timeout) {
+                // The job continues in the background, and a later call to `advance` collects its result.
                 if job == writer::Job::Sync {
                     observer.syncing();
                 }
@@ -183,24 +184,24 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
 
     /// Collects the result of a finished job and reports it to the observer and the scheduler.
     fn finish_job(&mut self, observer: &mut impl Observer<P>) -> Result<(), E> {
-        let outcome = self.shared_disk.lock().result.take().expect("a job has ended")?;
-        let report = match outcome {
+        let outcome = self.shared_disk.lock().job_result.take().expect("a job has ended")?;
+        let scheduler_outcome = match outcome {
             JobOutcome::Synced(duration) => {
                 observer.synced();
                 writer::JobOutcome::Synced(duration)
             }
             JobOutcome::ChunkWritten(completed_log) => {
-                self.completed_log = completed_log.inspect(|(count, _)| observer.checkpointing(*count));
+                self.completed_log = completed_log.inspect(|log| observer.checkpointing(log.record_count));
                 let wants_snapshot = self.shared_disk.lock().disk.wants_snapshot();
                 writer::JobOutcome::ChunkWritten { is_complete: self.completed_log.is_some(), wants_snapshot }
             }
-            JobOutcome::LogReplaced(count) => {
-                observer.checkpointed(count);
+            JobOutcome::LogReplaced(record_count) => {
+                observer.checkpointed(record_count);
                 writer::JobOutcome::LogReplaced
             }
         };
 
-        self.scheduler.on_job_finished(self.now(), report);
+        self.scheduler.on_job_finished(self.now(), scheduler_outcome);
         Ok(())
     }
 
@@ -208,6 +209,7 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
     /// transfer to `batch`, and log a warning.
     pub(super) fn apply_disk_advice(&mut self, local: &mut Local<P, impl Answers<P>>, batch: &mut Vec<EventOf<P>>) {
         let advice = self.scheduler.advice(self.now());
+        // A running job holds the disk's lock, so query the disk only between jobs.
         if advice.take_snapshot || (!self.scheduler.has_job() && self.shared_disk.lock().disk.wants_snapshot()) {
             local.request_snapshot(batch);
         }
@@ -233,6 +235,7 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
         self.scheduler.next_wakeup(now).map(|deadline| deadline.saturating_sub(now))
     }
 
+    /// Returns the current time as the scheduler measures it, relative to `epoch`.
     fn now(&self) -> Duration {
         self.epoch.elapsed()
     }

@@ -1,4 +1,5 @@
-//! Starts a node's networking: its listener and a link to each peer.
+//! Starts a node's networking: its listener, a *link* (an outgoing connection) to each peer, and a task that stops the
+//! node if its data turns out to be lost or outdated, or if it is removed from the cluster.
 //!
 //! Nothing here is generic over the process type, so a program with many protocols compiles this code only once.
 
@@ -30,16 +31,19 @@ pub(super) struct NetworkConfig {
     pub(super) peers: BTreeMap<NodeId, SocketAddr>,
     pub(super) key: Option<Key>,
     pub(super) seed: u64,
+    /// An artificial delay for messages to peers, which simulates a slow network.
     pub(super) delay: Duration,
 }
 
 /// A node's running connections, and the state that they share with the event loop.
 pub(super) struct Connections {
+    /// The address that the listener is bound to.
     pub(super) address: SocketAddr,
     pub(super) outbox: PeerQueues,
     /// The nodes for which `outbox` has a queue.
     pub(super) recipients: NodeSet,
-    /// Tracks what each node has proved to have stored, in order to detect an old copy of a node's data.
+    /// Tracks each node's *past*, a summary of what it is known to have stored, in order to detect an old copy of a
+    /// node's data.
     pub(super) pasts: SharedPasts,
     pub(super) stats: Stats,
     pub(super) network: Network,
@@ -50,14 +54,21 @@ pub(super) struct Connections {
 impl NetworkConfig {
     /// Binds the listener and starts the network tasks. Handshakes don't start until the process has
     /// [replayed](SharedPasts::finish_replay) its records.
-    pub(super) fn start_connections(self, peer_options: Peers, process: Arc<dyn Recipient>) -> io::Result<Connections> {
+    pub(super) fn start_connections(
+        self,
+        peer_options: Peers,
+        process_inbox: Arc<dyn Recipient>,
+    ) -> io::Result<Connections> {
         let listener = TcpListener::bind(self.listen)?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
 
-        let Peers { addresses, known_nodes, leases, roster: dynamic_roster, keeps_file_limit } = peer_options;
+        // The roster lists the peers and their addresses. A cluster with fixed members gets one built from the
+        // configuration.
+        let Peers { addresses: address_overrides, known_nodes, leases, roster: dynamic_roster, keeps_file_limit } =
+            peer_options;
         let id = self.identity.node;
-        let addresses = self.peers.into_iter().map(|(peer, address)| (peer, address.into())).chain(addresses);
+        let addresses = self.peers.into_iter().map(|(peer, address)| (peer, address.into())).chain(address_overrides);
         let roster = dynamic_roster.clone().unwrap_or_else(|| Roster::new(id, addresses.collect()));
         let peers = roster.peers();
         let stats = Stats::new(roster.peers());
@@ -68,10 +79,12 @@ impl NetworkConfig {
         let (outbox, queues) = PeerQueues::new(recipients, stats.clone());
         let pasts = SharedPasts::new(id, known_nodes.clone());
 
+        // With TLS, a background task watches the node's certificate.
         warn_if_unauthenticated(id, address, self.key.as_ref());
         let tls = self.key.as_ref().and_then(Key::tls);
         let certificate_watcher = tls.map(|tls| tls.clone().watch(id, host_lookup(id, roster.clone()), stats.clone()));
 
+        // Prepare the listener and the links, which share the state that their handshakes need.
         let leases = leases.unwrap_or_default();
         let node_context = NodeContext {
             identity: leases.append_duration_to(self.identity),
@@ -84,7 +97,7 @@ impl NetworkConfig {
             stats: stats.clone(),
         };
         let connection_acceptor = Arc::new(
-            Listener::new(node_context.clone(), peers, Arc::clone(&process), keeps_file_limit)
+            Listener::new(node_context.clone(), peers, Arc::clone(&process_inbox), keeps_file_limit)
                 .with_message_delay(self.delay),
         );
         let delay = self.delay;
@@ -102,7 +115,7 @@ impl NetworkConfig {
         let task_pasts = pasts.clone();
         let (network, relief_thread) = Network::start(format!("{id} relief"), async move {
             let listener = tokio::net::TcpListener::from_std(listener).expect("the runtime supports sockets");
-            tokio::spawn(stop_if_stale_or_removed(id, known_nodes, task_pasts.clone(), roster, process));
+            tokio::spawn(stop_if_stale_or_removed(id, known_nodes, task_pasts.clone(), roster, process_inbox));
             if let Some(watcher) = certificate_watcher {
                 tokio::spawn(watcher);
             }
@@ -144,7 +157,7 @@ async fn stop_if_stale_or_removed(
     known_nodes: Option<KnownNodes>,
     pasts: SharedPasts,
     roster: Roster,
-    process: Arc<dyn Recipient>,
+    process_inbox: Arc<dyn Recipient>,
 ) {
     let data_lost = async {
         match known_nodes {
@@ -158,5 +171,5 @@ async fn stop_if_stale_or_removed(
         () = pasts.wait_for_old_copy() => {}
         () = roster.wait_for_removal(id) => {}
     }
-    process.stop();
+    process_inbox.stop();
 }

@@ -1,14 +1,16 @@
-//! Reads and writes the file that holds the cluster ID.
+//! Reads and writes the `cluster-id` file in a node's data directory. Nodes compare their cluster IDs in order to
+//! reject peers whose data belongs to another cluster.
 
 use std::{fs, io, path::Path};
 
 use paxos_host::cluster_id::{CLUSTER_ID_FILE, ClusterId};
 use paxos_wal::replace_file;
 
-/// Reads the cluster ID from a data directory. Returns `None` if the file doesn't exist.
+/// Reads the cluster ID from a data directory. Returns `None` if the file doesn't exist, and an
+/// [`InvalidData`](io::ErrorKind::InvalidData) error if it cannot be parsed.
 pub(crate) fn read(directory: &Path) -> io::Result<Option<ClusterId>> {
-    let file = directory.join(CLUSTER_ID_FILE);
-    let bytes = match fs::read(&file) {
+    let path = directory.join(CLUSTER_ID_FILE);
+    let bytes = match fs::read(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         bytes => bytes?,
     };
@@ -16,7 +18,7 @@ pub(crate) fn read(directory: &Path) -> io::Result<Option<ClusterId>> {
     match str::from_utf8(&bytes).ok().and_then(ClusterId::parse) {
         Some(id) => Ok(Some(id)),
         None => {
-            let message = format!("{} is damaged. Remove it and start the node again", file.display());
+            let message = format!("{} is damaged. Remove it and start the node again", path.display());
             Err(io::Error::new(io::ErrorKind::InvalidData, message))
         }
     }

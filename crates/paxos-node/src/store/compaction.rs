@@ -4,6 +4,10 @@
 //! Writing a new log means copying the whole state, so a log is normally replaced only if that at least halves its
 //! length. When the disk is filling up, a node has to act sooner, because it stops if it cannot append a vote. The new
 //! log needs space alongside the old one, and other nodes may keep their logs on the same disk.
+//!
+//! The store polls [`CompactionPolicy::is_due`], and then makes an *attempt* by calling [`CompactionPolicy::decide`].
+//! The *gain* of a replacement is the number of bytes that it saves. [`LEFT_FREE`] is the disk space that a new log
+//! must leave for the logs in use.
 
 use paxos_wal::LEFT_FREE;
 
@@ -21,14 +25,22 @@ pub(super) struct CompactionPolicy {
     estimated_new_len: Option<u64>,
     /// The log's length at the last attempt to replace it, or `None` if it has been replaced since then.
     len_at_last_attempt: Option<u64>,
-    /// The free disk space, and the log's length when that space was measured.
-    free_space_sample: (Option<u64>, u64),
+    free_space_sample: FreeSpaceSample,
     /// Whether a snapshot was requested on a nearly full disk, to make the new log as short as possible.
     requested_urgent_snapshot: bool,
     /// Whether the last attempt requested a snapshot even though the disk had plenty of space.
     is_awaiting_snapshot: bool,
     /// Whether the state has shrunk since the last replacement.
     has_shrunk: bool,
+}
+
+/// A measurement of the free disk space.
+#[derive(Clone, Copy, Debug, Default)]
+struct FreeSpaceSample {
+    /// The free space, or `None` if it is unknown.
+    free_bytes: Option<u64>,
+    /// The log's length at the time of the measurement.
+    log_len: u64,
 }
 
 /// What to do with a log that may be too long.
@@ -51,28 +63,31 @@ impl CompactionPolicy {
     }
 
     /// Measures the free space again if the log has grown noticeably, or has shrunk, since the last measurement.
-    pub(super) fn refresh_free_space(&mut self, length: u64, measure_free_space: impl FnOnce() -> Option<u64>) {
-        let (_, sampled_len) = self.free_space_sample;
-        if length >= sampled_len + MIN_GAIN_BYTES / 4 || length < sampled_len {
-            self.free_space_sample = (measure_free_space(), length);
+    pub(super) fn refresh_free_space(&mut self, log_len: u64, measure_free_space: impl FnOnce() -> Option<u64>) {
+        let sampled_len = self.free_space_sample.log_len;
+        if log_len >= sampled_len + MIN_GAIN_BYTES / 4 || log_len < sampled_len {
+            self.free_space_sample = FreeSpaceSample { free_bytes: measure_free_space(), log_len };
         }
     }
 
     /// Returns whether it is time to compute the length of a new log and call [`decide`](Self::decide).
-    pub(super) fn is_due(&self, length: u64) -> bool {
-        let (free_space, _) = self.free_space_sample;
-        if is_nearly_full(free_space, self.estimated_new_len.unwrap_or(length)) {
-            return length >= self.compacted_len + required_gain(self.compacted_len)
-                && self.has_grown_since_last_attempt(length, 64, MIN_GAIN_BYTES / 4);
+    pub(super) fn is_due(&self, log_len: u64) -> bool {
+        // On a nearly full disk, ignore the threshold and retry after only a little growth.
+        if is_nearly_full(self.free_space_sample.free_bytes, self.estimated_new_len.unwrap_or(log_len)) {
+            return log_len >= self.compacted_len + required_gain(self.compacted_len)
+                && self.has_grown_since_last_attempt(log_len, FAST_RETRY_DIVISOR, MIN_GAIN_BYTES / 4);
         }
 
-        // Retry more often while waiting for a snapshot, so that an attempt succeeds soon after it is taken. The new
-        // log is then short and is finished before the process drops that snapshot, which would otherwise stay in
-        // memory alongside the next two.
-        let (divisor, min_growth) =
-            if self.is_awaiting_snapshot { (64, MIN_GAIN_BYTES / 2) } else { (16, MIN_GAIN_BYTES) };
-        length > self.effective_threshold().max(2 * self.checkpoint_len)
-            && self.has_grown_since_last_attempt(length, divisor, min_growth)
+        // Retry more often while waiting for a snapshot, so that the log is replaced soon after the snapshot is taken.
+        // The new log is then short and quick to write. A slow write would keep that snapshot in memory after the
+        // process has dropped it, alongside the next two.
+        let (divisor, min_growth) = if self.is_awaiting_snapshot {
+            (FAST_RETRY_DIVISOR, MIN_GAIN_BYTES / 2)
+        } else {
+            (RETRY_DIVISOR, MIN_GAIN_BYTES)
+        };
+        log_len > self.effective_threshold().max(2 * self.checkpoint_len)
+            && self.has_grown_since_last_attempt(log_len, divisor, min_growth)
     }
 
     /// Returns the length up to which a log is kept, unless the disk is nearly full. It is lower after the state has
@@ -83,25 +98,28 @@ impl CompactionPolicy {
 
     /// Returns whether the log has grown since the last attempt by at least `1 / divisor` of its length and by at least
     /// `min_growth` bytes.
-    fn has_grown_since_last_attempt(&self, length: u64, divisor: u64, min_growth: u64) -> bool {
-        self.len_at_last_attempt.is_none_or(|last_len| length >= last_len + (last_len / divisor).max(min_growth))
+    fn has_grown_since_last_attempt(&self, log_len: u64, divisor: u64, min_growth: u64) -> bool {
+        self.len_at_last_attempt.is_none_or(|last_len| log_len >= last_len + (last_len / divisor).max(min_growth))
     }
 
-    /// Decides what to do with a log of `length` bytes, given that its replacement would take `new_len` bytes.
-    pub(super) fn decide(&mut self, length: u64, new_len: u64, free_space: Option<u64>) -> Decision {
+    /// Decides what to do with a log of `log_len` bytes, given that its replacement would take `new_len` bytes.
+    pub(super) fn decide(&mut self, log_len: u64, new_len: u64, free_space: Option<u64>) -> Decision {
         self.estimated_new_len = Some(new_len);
-        self.len_at_last_attempt = Some(length);
+        self.len_at_last_attempt = Some(log_len);
 
         if !is_nearly_full(free_space, new_len) {
+            // The replacement must halve the log, or save a fifth of it after the state has shrunk. A tiny new log is
+            // always cheap enough to write.
             let min_gain = if self.has_shrunk { new_len / 4 } else { new_len };
             let is_worthwhile =
-                length > self.effective_threshold() && (new_len <= MIN_GAIN_BYTES || new_len + min_gain <= length);
+                log_len > self.effective_threshold() && (new_len <= MIN_GAIN_BYTES || new_len + min_gain <= log_len);
 
             // A new log that is much shorter than the current one often consists mostly of commands that a snapshot
             // would replace. If there is plenty of space, ask for a snapshot once before writing it.
-            let can_wait = free_space.is_none_or(|free_space| free_space > 8 * length);
-            let snapshot_may_help = new_len > MIN_GAIN_BYTES && 4 * new_len <= length;
-            self.is_awaiting_snapshot = is_worthwhile && can_wait && !self.is_awaiting_snapshot && snapshot_may_help;
+            let has_ample_space = free_space.is_none_or(|free_space| free_space > 8 * log_len);
+            let snapshot_may_help = new_len > MIN_GAIN_BYTES && 4 * new_len <= log_len;
+            self.is_awaiting_snapshot =
+                is_worthwhile && has_ample_space && !self.is_awaiting_snapshot && snapshot_may_help;
             return match (is_worthwhile, self.is_awaiting_snapshot) {
                 (false, _) => Decision::Wait,
                 (true, true) => Decision::RequestSnapshot,
@@ -111,7 +129,7 @@ impl CompactionPolicy {
 
         // The disk is nearly full. Keep asking for snapshots until the new log both fits and saves enough space.
         let has_space = free_space.is_none_or(|free_space| free_space >= new_len + LEFT_FREE);
-        let should_write = has_space && self.requested_urgent_snapshot && new_len + required_gain(new_len) <= length;
+        let should_write = has_space && self.requested_urgent_snapshot && new_len + required_gain(new_len) <= log_len;
         self.requested_urgent_snapshot = !should_write;
         match (should_write, has_space) {
             (true, _) => Decision::Write(16 * CHUNK_BYTES), // other nodes may be waiting for the space
@@ -120,8 +138,8 @@ impl CompactionPolicy {
         }
     }
 
-    /// Records that the state has shrunk, which makes the earlier lengths irrelevant for the next log. The state's
-    /// snapshot is fresh, so the next attempt doesn't request another one.
+    /// Records that the state has shrunk, and forgets the earlier lengths. The application has just taken a snapshot,
+    /// so this also marks one as already requested, which keeps the next attempt from requesting another.
     pub(super) fn on_state_shrunk(&mut self) {
         *self = Self {
             free_space_sample: self.free_space_sample,
@@ -132,13 +150,13 @@ impl CompactionPolicy {
         };
     }
 
-    /// Records that the log has been replaced with one of `length` bytes.
-    pub(super) fn on_log_replaced(&mut self, length: u64) {
-        let checkpoint_len = self.estimated_new_len.map_or(length, |estimate| estimate.min(length));
+    /// Records that the log has been replaced with one of `log_len` bytes.
+    pub(super) fn on_log_replaced(&mut self, log_len: u64) {
+        let checkpoint_len = self.estimated_new_len.map_or(log_len, |estimate| estimate.min(log_len));
         *self = Self {
-            compacted_len: length,
+            compacted_len: log_len,
             checkpoint_len,
-            estimated_new_len: Some(length),
+            estimated_new_len: Some(log_len),
             ..Self::new(self.threshold)
         };
     }
@@ -151,12 +169,16 @@ fn is_nearly_full(free_space: Option<u64>, new_len: u64) -> bool {
 }
 
 /// Returns how many bytes a replacement must save to be worthwhile on a nearly full disk.
-fn required_gain(length: u64) -> u64 {
-    (length / 8).max(MIN_GAIN_BYTES)
+fn required_gain(log_len: u64) -> u64 {
+    (log_len / 8).max(MIN_GAIN_BYTES)
 }
 
 /// The smallest difference between two log lengths that is worth acting on.
 const MIN_GAIN_BYTES: u64 = 1 << 20;
+/// Between two attempts, the log must grow by at least its length divided by this number.
+const RETRY_DIVISOR: u64 = 16;
+/// Like [`RETRY_DIVISOR`], but for a nearly full disk or while waiting for a snapshot.
+const FAST_RETRY_DIVISOR: u64 = 64;
 /// The size of a chunk of a new log, if no records have been appended since the previous chunk. Votes have to wait
 /// while a chunk is being written.
 pub(super) const CHUNK_BYTES: u64 = 256 << 10;
@@ -168,19 +190,25 @@ mod tests {
     const MIB: u64 = 1 << 20;
 
     /// A simulated node. All nodes share one disk.
-    struct Node {
+    struct SimulatedNode {
         policy: CompactionPolicy,
         log_len: u64,
-        /// While a new log is being written, the number of bytes written and the number remaining.
-        new_log: Option<(u64, u64)>,
+        /// The new log, while it is being written.
+        new_log: Option<NewLogProgress>,
         /// The number of bytes appended since the application's last snapshot.
         bytes_since_snapshot: u64,
         wants_snapshot: bool,
     }
 
+    #[derive(Clone, Copy)]
+    struct NewLogProgress {
+        written_bytes: u64,
+        remaining_bytes: u64,
+    }
+
     /// Simulates `node_count` nodes that each append 600 MiB, and returns their peak combined disk usage in bytes.
     fn peak_disk_usage(disk_size: u64, node_count: usize, state_size: u64, threshold: u64) -> u64 {
-        let new_node = |_| Node {
+        let new_node = |_| SimulatedNode {
             policy: CompactionPolicy::new(threshold),
             log_len: 0,
             new_log: None,
@@ -189,12 +217,13 @@ mod tests {
         };
         let mut nodes: Vec<_> = (0..node_count).map(new_node).collect();
         let node_usage =
-            |node: &Node| node.log_len + node.new_log.map_or(0, |(written, remaining)| written + remaining);
-        let total_usage = |nodes: &[Node]| nodes.iter().map(node_usage).sum();
+            |node: &SimulatedNode| node.log_len + node.new_log.map_or(0, |log| log.written_bytes + log.remaining_bytes);
+        let total_usage = |nodes: &[SimulatedNode]| nodes.iter().map(node_usage).sum();
 
         let mut peak = 0;
         let batch_size = MIB / 4;
-        for turn in 0..node_count * 600 * 4 {
+        let batches_per_node = 600 * 4;
+        for turn in 0..node_count * batches_per_node {
             let free_space = disk_size.saturating_sub(total_usage(&nodes));
             let node = &mut nodes[turn % node_count];
 
@@ -208,18 +237,22 @@ mod tests {
             // Finish, continue or start a replacement.
             node.policy.refresh_free_space(node.log_len, || Some(free_space));
             match &mut node.new_log {
-                Some((_, 0)) => {
-                    node.log_len = node.new_log.take().unwrap().0;
+                Some(NewLogProgress { remaining_bytes: 0, .. }) => {
+                    node.log_len = node.new_log.take().unwrap().written_bytes;
                     node.policy.on_log_replaced(node.log_len);
                 }
-                Some((written, remaining)) => {
-                    let chunk_size = (*remaining + batch_size).min(16 * CHUNK_BYTES + 2 * batch_size);
-                    *written += chunk_size;
-                    *remaining = *remaining + batch_size - chunk_size;
+                Some(NewLogProgress { written_bytes, remaining_bytes }) => {
+                    // The batch that was just appended has to be copied to the new log too.
+                    let chunk_size = (*remaining_bytes + batch_size).min(16 * CHUNK_BYTES + 2 * batch_size);
+                    *written_bytes += chunk_size;
+                    *remaining_bytes = *remaining_bytes + batch_size - chunk_size;
                 }
                 None if node.policy.is_due(node.log_len) => {
-                    match node.policy.decide(node.log_len, state_size + node.bytes_since_snapshot, Some(free_space)) {
-                        Decision::Write(_) => node.new_log = Some((0, state_size + node.bytes_since_snapshot)),
+                    let new_len = state_size + node.bytes_since_snapshot;
+                    match node.policy.decide(node.log_len, new_len, Some(free_space)) {
+                        Decision::Write(_) => {
+                            node.new_log = Some(NewLogProgress { written_bytes: 0, remaining_bytes: new_len })
+                        }
                         Decision::RequestSnapshot | Decision::NoSpace => node.wants_snapshot = true,
                         Decision::Wait => {}
                     }

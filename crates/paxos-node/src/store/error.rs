@@ -63,10 +63,11 @@ impl fmt::Display for StoreError {
     }
 }
 
-/// Builds an error message that says which part of the identity differs and how to fix it.
-fn describe_identity_mismatch(file: &Path, found: &Identity, expected: &Identity) -> String {
+/// Builds an error message that says how the identity `found` in the log differs from the `expected` one, and how to
+/// fix the mismatch.
+fn describe_identity_mismatch(file: &Path, stored: &Identity, expected: &Identity) -> String {
     let file = file.display();
-    let Identity { node, cluster, protocol, .. } = found;
+    let Identity { node, cluster, protocol, .. } = stored;
     let own_directory_advice =
         "give this node its own directory with --data. It must never start with another node's data";
 
@@ -78,8 +79,10 @@ fn describe_identity_mismatch(file: &Path, found: &Identity, expected: &Identity
         );
     }
 
-    match (*node == expected.node, *cluster == expected.cluster) {
-        (true, true) => format!("{file} belongs to a cluster {}", describe_membership_mismatch(found, expected)),
+    let is_same_node = *node == expected.node;
+    let is_same_cluster = *cluster == expected.cluster;
+    match (is_same_node, is_same_cluster) {
+        (true, true) => format!("{file} belongs to a cluster {}", describe_membership_mismatch(stored, expected)),
         (true, false) => format!(
             "{file} belongs to the cluster named {cluster:?}, but this node was started with the name {0:?}\n\
              help: if this is the right directory, set --name to {cluster:?}, because a cluster can't be renamed\n\
@@ -102,29 +105,37 @@ fn describe_identity_mismatch(file: &Path, found: &Identity, expected: &Identity
 
 /// Describes how two identities differ in their members or quorums. The text completes a sentence that ends in "belongs
 /// to a cluster".
-fn describe_membership_mismatch(found: &Identity, expected: &Identity) -> String {
-    let (difference, option) = match (split_membership(&found.membership), split_membership(&expected.membership)) {
-        (Some((stored, _)), Some((given, _))) if stored != given => (
-            format!(
-                "the members {}, but this node was started with {}",
-                format_member_list(stored),
-                format_member_list(given)
+fn describe_membership_mismatch(stored_identity: &Identity, expected: &Identity) -> String {
+    let (difference, setting_to_restore) =
+        match (split_membership(&stored_identity.membership), split_membership(&expected.membership)) {
+            (Some((stored_members, _)), Some((given_members, _))) if stored_members != given_members => (
+                format!(
+                    "the members {}, but this node was started with {}",
+                    format_member_list(stored_members),
+                    format_member_list(given_members)
+                ),
+                "nodes in --peers",
             ),
-            "nodes in --peers",
-        ),
-        (Some((_, stored)), Some((_, given))) => (
-            format!("{}, but this node was started with {}", describe_quorums(stored), describe_quorums(given)),
-            "--quorums setting (the default is a majority)",
-        ),
-        _ => (
-            format!("the members {:?}, but this node was started with {:?}", found.membership, expected.membership),
-            "members and quorums",
-        ),
-    };
+            (Some((_, stored_quorums)), Some((_, given_quorums))) => (
+                format!(
+                    "{}, but this node was started with {}",
+                    describe_quorums(stored_quorums),
+                    describe_quorums(given_quorums)
+                ),
+                "--quorums setting (the default is a majority)",
+            ),
+            _ => (
+                format!(
+                    "the members {:?}, but this node was started with {:?}",
+                    stored_identity.membership, expected.membership
+                ),
+                "members and quorums",
+            ),
+        };
 
     format!(
         "that was created with {difference}\n\
-         help: start the node with the original {option}\n\
+         help: start the node with the original {setting_to_restore}\n\
          note: restarting a node can never change the members or quorums. To reconfigure a running Multi-Paxos or Raft \
          cluster, see `paxos members --help`"
     )
@@ -144,10 +155,11 @@ fn format_member_list(members: &str) -> String {
     }
 }
 
-/// Describes stored majority or flexible quorums in plain English. Any other format is quoted as it is.
-fn describe_quorums(stored: &str) -> String {
-    let counts = stored.split_once(" of ").filter(|(_, total)| total.parse::<u8>().is_ok());
-    let Some((sizes, total)) = counts else { return format!("the quorums {stored:?}") };
+/// Describes majority quorums (`2 of 3`) or flexible ones (`phase 1: 2, phase 2: 1 of 2`) in plain English. Any other
+/// format is quoted as it is.
+fn describe_quorums(quorums: &str) -> String {
+    let sizes_and_total = quorums.split_once(" of ").filter(|(_, total)| total.parse::<u8>().is_ok());
+    let Some((sizes, total)) = sizes_and_total else { return format!("the quorums {quorums:?}") };
     match sizes.strip_prefix("phase 1: ").and_then(|sizes| sizes.split_once(", phase 2: ")) {
         Some((phase_1, phase_2)) => format!("quorums of {phase_1} in phase 1 and {phase_2} in phase 2"),
         None => format!("quorums of {sizes} out of {total}"),

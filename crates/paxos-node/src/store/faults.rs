@@ -95,9 +95,12 @@ impl<R: Serialize + DeserializeOwned> Faulty<R> {
         Self { store, faults, rng, durable_len }
     }
 
-    /// Writes only a prefix of the unsynced records, like a disk that fails in the middle of a write. `pick_len` is
-    /// given the number of unsynced bytes and returns how many of them reach the disk.
-    fn write_partially(&mut self, pick_len: impl FnOnce(u64, &mut ChaCha8Rng) -> u64) -> Result<(), StoreError> {
+    /// Writes only a prefix of the unsynced records, like a disk that fails in the middle of a write.
+    /// `pick_surviving_len` is given the number of unsynced bytes and returns how many of them reach the disk.
+    fn write_partially(
+        &mut self,
+        pick_surviving_len: impl FnOnce(u64, &mut ChaCha8Rng) -> u64,
+    ) -> Result<(), StoreError> {
         // A successful sync may record the log's new length in the lock file. A failed sync never does, so restore the
         // file's contents afterwards.
         let lock_file = self.store.path().with_file_name("lock");
@@ -112,14 +115,16 @@ impl<R: Serialize + DeserializeOwned> Faulty<R> {
                 .map_err(|error| io_error("write", &lock_file, error))?;
         }
 
+        // Everything is now in the file, so cut off the part that is meant to be lost.
         let unsynced_bytes = self.store.len_bytes() - self.durable_len;
-        let surviving_bytes = pick_len(unsynced_bytes, &mut self.rng);
+        let surviving_bytes = pick_surviving_len(unsynced_bytes, &mut self.rng);
         let file = self.store.path();
-        let truncated =
+        let truncation =
             File::options().write(true).open(file).and_then(|log| log.set_len(self.durable_len + surviving_bytes));
-        truncated.map_err(|error| io_error("truncate", file, error))
+        truncation.map_err(|error| io_error("truncate", file, error))
     }
 
+    /// Returns an I/O error for the log file, with a message that marks it as injected.
     fn injected_error(&self, action: &'static str, kind: ErrorKind, description: &str) -> StoreError {
         io_error(action, self.store.path(), io::Error::new(kind, format!("{description} (injected by --disk-faults)")))
     }
@@ -146,23 +151,25 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Faulty<R> {
         Store::bytes_of(record)
     }
 
+    /// Syncs the store, or injects a fault instead. A slow sync can be combined with any of the other faults.
     fn sync(&mut self) -> Result<(), StoreError> {
         if self.rng.random_bool(self.faults.slow) {
             thread::sleep(MAX_SYNC_DELAY.mul_f64(self.rng.random()));
         }
 
         if self.rng.random_bool(self.faults.fsync) {
-            self.write_partially(|unsynced, rng| if rng.random() { unsynced } else { 0 })?;
+            self.write_partially(|unsynced_bytes, rng| if rng.random() { unsynced_bytes } else { 0 })?;
             return Err(self.injected_error("sync", ErrorKind::Other, "input/output error"));
         }
         if self.rng.random_bool(self.faults.full) {
             return Err(self.injected_error("append to", ErrorKind::StorageFull, DISK_FULL_MESSAGE));
         }
         if self.rng.random_bool(self.faults.short) {
-            self.write_partially(|unsynced, rng| rng.random_range(0..=unsynced))?;
+            self.write_partially(|unsynced_bytes, rng| rng.random_range(0..=unsynced_bytes))?;
             return Err(self.injected_error("append to", ErrorKind::StorageFull, DISK_FULL_MESSAGE));
         }
 
+        // Report success but skip the sync.
         if self.rng.random_bool(self.faults.lie) {
             return Ok(());
         }
@@ -210,6 +217,7 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Faulty<R> {
         self.store.continue_checkpoint()
     }
 
+    /// Replaces the log, unless a full disk or a failed sync is injected. A short write counts as a full disk here.
     fn end_checkpoint(&mut self) -> Result<(), StoreError> {
         if self.rng.random_bool((self.faults.full + self.faults.short).min(1.0)) {
             self.truncate_new_log().map_err(|error| io_error("write", self.store.path(), error))?;
@@ -234,6 +242,7 @@ fn io_error(action: &'static str, path: &Path, error: io::Error) -> StoreError {
     WalError::Io { action, path: path.to_owned(), error }.into()
 }
 
+/// The longest delay that the `slow` fault adds to a sync.
 const MAX_SYNC_DELAY: Duration = Duration::from_millis(500);
 const DISK_FULL_MESSAGE: &str = "no space left on device";
 
@@ -273,7 +282,8 @@ mod tests {
         assert!(error.iter().all(|error| error.contains("injected") && error.contains("wal")), "{error:?}");
 
         drop(disk);
-        (error.is_none(), open_store(directory.path()).1)
+        let (_, recovered) = open_store(directory.path());
+        (error.is_none(), recovered)
     }
 
     #[test]
@@ -291,6 +301,7 @@ mod tests {
             }
         }
 
+        // A full disk keeps only the first record, and a failed fsync keeps either one record or all three.
         let short_write_outcomes = outcomes.iter().filter(|(fault, _)| *fault == "short").count();
         assert!(
             outcomes.contains(&("full", 1)) && outcomes.contains(&("fsync", 1)) && outcomes.contains(&("fsync", 3))
@@ -312,7 +323,8 @@ mod tests {
 
         assert!(disk.sync().is_err());
         drop(disk);
-        assert!((1..4).contains(&open_store(directory.path()).1.len()));
+        let (_, recovered) = open_store(directory.path());
+        assert!((1..4).contains(&recovered.len()));
     }
 
     #[test]
@@ -333,7 +345,7 @@ mod tests {
             assert!(disk.end_checkpoint().is_err());
 
             drop(disk);
-            let recovered = open_store(directory.path()).1;
+            let (_, recovered) = open_store(directory.path());
             assert!(
                 recovered == ["stable"] || (fault == "fsync" && recovered == ["new"]),
                 "{fault} {seed}: {recovered:?}"

@@ -1,4 +1,8 @@
-//! Reads and writes the files that identify the data in a directory: `known-nodes`, `cluster-id` and `old-copy`.
+//! Reads and writes the files that identify the data in a directory:
+//!
+//! - `known-nodes` holds the *data IDs*, random numbers that identify this node's and its peers' data directories.
+//! - `cluster-id` identifies the cluster that the data belongs to.
+//! - `old-copy` exists if a peer has proved that the directory is an outdated copy.
 //!
 //! The warnings keep the log targets that earlier releases used, because operators may have them in `RUST_LOG`.
 
@@ -41,6 +45,7 @@ impl DataDirectory for IdFiles {
         replace_file(&known_nodes_path(&self.directory), &ids.to_text())
     }
 
+    /// Writes the data IDs and returns whether that succeeded. A failure is logged as a warning.
     fn store_data_ids(&mut self, ids: &DataIds) -> bool {
         let Err(error) = self.create_data_ids(ids) else { return true };
         let file = known_nodes_path(&self.directory);
@@ -59,6 +64,7 @@ impl DataDirectory for IdFiles {
         cluster_file::remove(&self.directory)
     }
 
+    /// Writes the cluster ID. A failure is only logged.
     fn store_cluster_id(&mut self, id: &ClusterId) {
         if let Err(error) = cluster_file::write(id, &self.directory) {
             warn!(
@@ -76,6 +82,7 @@ impl DataDirectory for IdFiles {
         OldCopy::remove_marker(&self.directory)
     }
 
+    /// Writes the `old-copy` file with `reason` as its contents. A failure is only logged.
     fn mark_old_copy(&mut self, reason: &str) {
         if let Err(error) = OldCopy::new(reason).write_marker(&self.directory) {
             warn!(
@@ -98,6 +105,7 @@ fn read_if_exists(file: &Path) -> io::Result<Option<Vec<u8>>> {
     }
 }
 
+/// Returns the error for a `known-nodes` file that cannot be parsed, with advice on how to recover.
 fn damaged_file_error(file: &Path) -> io::Error {
     let message = format!(
         "{} is damaged. Restore it from a copy of the directory. If you have no copy, stop all nodes, remove this file \

@@ -1,4 +1,6 @@
 //! Defines the identity of a log's owner and the kinds of entries in a log.
+//!
+//! Every log starts with its owner's identity, which keeps a node from starting with another node's promises and votes.
 
 use std::{fmt, fs::File, io::Read as _, path::Path};
 
@@ -40,10 +42,11 @@ impl Identity {
     /// identity cannot be read. Open the log to find out why.
     #[must_use]
     pub fn of_log(directory: impl AsRef<Path>) -> Option<Self> {
-        let mut prefix = Vec::new();
-        File::open(directory.as_ref().join("wal")).ok()?.take(IDENTITY_PREFIX_BYTES).read_to_end(&mut prefix).ok()?;
+        let mut log_prefix = Vec::new();
+        let log_file = File::open(directory.as_ref().join("wal")).ok()?;
+        log_file.take(IDENTITY_PREFIX_BYTES).read_to_end(&mut log_prefix).ok()?;
 
-        let first_entry = Image::recover(prefix).ok()?.records.into_iter().next()?;
+        let first_entry = Image::recover(log_prefix).ok()?.records.into_iter().next()?;
         match decode(&first_entry) {
             Ok(Entry::<Self, ()>::Identity(owner)) => Some(owner),
             _ => None,
@@ -62,7 +65,7 @@ impl Identity {
 pub(super) enum Entry<I, R> {
     /// The owner's identity. It is the first entry of every log and appears nowhere else.
     Identity(I),
-    /// A record that the process has persisted.
+    /// A record that the protocol has persisted, such as a promise or a vote.
     Record(R),
     /// Marks a log in which the membership has changed. Earlier versions, which would still count the initial members'
     /// votes, cannot decode this entry and therefore reject the log.

@@ -26,9 +26,11 @@ use super::id_files::{self, IdFiles};
 #[derive(Clone)]
 pub struct KnownNodes {
     shared: Arc<Shared>,
+    /// When the ID files were opened.
     pub(crate) opened_at: Instant,
 }
 
+/// The state that all clones of a [`KnownNodes`] share.
 struct Shared {
     ids: Mutex<KnownIds<IdFiles>>,
     /// Set once a peer has proved that this node has lost its data.
@@ -76,14 +78,18 @@ impl KnownNodes {
         sync_directory(directory.as_ref()).map(|()| true)
     }
 
-    /// Returns whether [`remove_without_proof`](Self::remove_without_proof) would remove the file.
+    /// Returns whether the data ID file in `directory` records a data loss that no peer has confirmed. Returns false if
+    /// the file is missing or unreadable. See [`remove_without_proof`](Self::remove_without_proof).
     pub(crate) fn is_loss_unproved_in(directory: &Path) -> bool {
-        let ids = fs::read_to_string(id_files::known_nodes_path(directory)).ok().and_then(|text| DataIds::parse(&text));
+        let text = fs::read_to_string(id_files::known_nodes_path(directory)).ok();
+        let ids = text.as_deref().and_then(DataIds::parse);
         ids.is_some_and(|ids| ids.is_loss_unproved())
     }
 
-    /// Returns an explanation if this node was started as a member of a new cluster, but a peer has proved that it had
-    /// data before. The node stops when this happens, and must be restarted only as a node that has lost its data.
+    /// Returns the reason if this node is known to have lost its data, and `None` otherwise.
+    ///
+    /// The loss is detected when the node was started as a member of a new cluster, but a peer proves that it had data
+    /// before. The node then stops, and must be restarted only as a node that has lost its data.
     #[must_use]
     pub fn lost(&self) -> Option<String> {
         self.lock().data_loss_reason().map(String::from)
@@ -96,8 +102,8 @@ impl KnownNodes {
         self.lock().data_ids().known_peers()
     }
 
-    /// Records that the node's log contains a membership change. A cluster's sole founder then stops waiting for a peer
-    /// to confirm that it is new, because nodes that join later cannot know that.
+    /// Records that the node's log contains a membership change. A node that created its cluster alone then stops
+    /// waiting for a peer to confirm that it is new, because nodes that join later cannot know that.
     pub fn members_have_changed(&self) {
         self.lock().on_membership_change();
     }
@@ -124,6 +130,7 @@ impl KnownNodes {
         }
     }
 
+    /// Locks the IDs for reading or updating.
     pub(crate) fn lock(&self) -> MutexGuard<'_, KnownIds<IdFiles>> {
         self.shared.ids.lock().expect("the lock is never poisoned")
     }

@@ -1,4 +1,5 @@
-//! A node's on-disk log, and the checkpoints that replace it when it grows too long.
+//! A node's on-disk log, which is built on a write-ahead log (WAL). When the log grows too long, it is replaced with a
+//! *checkpoint*: a shorter list of records that captures the same state.
 //!
 //! A node that started with another node's log would inherit promises that it never made and forget its own. To prevent
 //! this, the log's first entry is its owner's identity, and no other node can open it.
@@ -28,8 +29,10 @@ pub struct Store<R> {
     len_at_last_warning: u64,
     /// A reusable buffer for encoding one entry.
     buffer: Vec<u8>,
+    /// The checkpoint that is being written, if any.
     checkpoint: Option<Checkpoint<R>>,
-    /// Whether the log contains [`Entry::Changed`].
+    /// Whether the log contains [`Entry::Changed`], which marks a membership change and makes older versions reject the
+    /// log.
     has_membership_changed: bool,
 }
 
@@ -62,8 +65,9 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
     /// - The log was written by an old version that didn't store the protocol's name, or one of its records cannot be
     ///   decoded.
     pub fn open(directory: impl AsRef<Path>, identity: Identity) -> Result<(Self, Vec<R>), StoreError> {
-        let misplaced_error = || DecodeError::Malformed("misplaced record".into());
+        let misplaced_entry_error = || DecodeError::Malformed("misplaced record".into());
 
+        // Decode the entries as they are read. The first one is set aside, because it should be the owner's identity.
         let mut first_entry = None;
         let mut records = Vec::new();
         let mut decode_error = None;
@@ -75,7 +79,7 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
                 match decode(bytes) {
                     Ok(Entry::<Identity, R>::Record(record)) => records.push(record),
                     Ok(Entry::Changed) => has_membership_changed = true,
-                    Ok(Entry::Identity(_)) => decode_error = Some(misplaced_error()),
+                    Ok(Entry::Identity(_)) => decode_error = Some(misplaced_entry_error()),
                     Err(error) => decode_error = Some(error),
                 }
             }
@@ -108,10 +112,11 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
             }
             (Ok(Entry::Identity(_)), None) => Ok((store, records)),
             (Ok(Entry::Identity(_)), Some(error)) => {
+                // The identity is at position 0, so the records start at position 1.
                 Err(StoreError::Unreadable { file, position: 1 + records.len(), error })
             }
             (Ok(Entry::Record(_) | Entry::Changed), _) => {
-                Err(StoreError::Unreadable { file, position: 0, error: misplaced_error() })
+                Err(StoreError::Unreadable { file, position: 0, error: misplaced_entry_error() })
             }
             (Err(_), _) if matches!(decode(&first_entry), Ok(Entry::<LegacyIdentity, R>::Identity(_))) => {
                 Err(StoreError::Nameless { file })
@@ -155,7 +160,8 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
         self.compaction.refresh_free_space(self.wal.len_bytes(), || self.wal.free_space());
     }
 
-    /// Starts a checkpoint if it would make the log much shorter and the disk has enough space for it.
+    /// Starts a checkpoint if it would make the log much shorter and the disk has enough space for it. Returns `None`
+    /// if it isn't worthwhile yet, and an error if it cannot be written. May also request a snapshot.
     fn try_start_checkpoint(&mut self, records: Vec<R>) -> Result<Option<Checkpoint<R>>, Box<dyn Error>> {
         let record_size =
             |record| Ok::<_, EncodeError>(Image::RECORD_HEADER + encoded_len(&Entry::<Identity, _>::Record(record))?);
@@ -167,8 +173,8 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
         match decision {
             Decision::Wait | Decision::RequestSnapshot => Ok(None),
             Decision::NoSpace => {
-                let free_mib = free_bytes.unwrap_or(0) >> 20;
-                let needed_mib = (needed_bytes + LEFT_FREE).div_ceil(1 << 20);
+                let free_mib = free_bytes.unwrap_or(0) / MIB;
+                let needed_mib = (needed_bytes + LEFT_FREE).div_ceil(MIB);
                 Err(format!("the disk has {free_mib} MiB of free space, but a checkpoint needs {needed_mib} MiB")
                     .into())
             }
@@ -263,6 +269,7 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
         }
     }
 
+    /// Appends [`Entry::Changed`] and syncs it, unless the log already contains that entry.
     fn raise_version(&mut self) -> Result<(), StoreError> {
         if mem::replace(&mut self.has_membership_changed, true) {
             return Ok(());
@@ -282,6 +289,7 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
         self.end_checkpoint()
     }
 
+    /// Starts a checkpoint if possible. A failure is only logged, because the old log is still usable.
     fn begin_checkpoint(&mut self, records: Vec<R>) -> Result<Option<Vec<R>>, StoreError> {
         match self.try_start_checkpoint(records) {
             Ok(checkpoint) => self.checkpoint = checkpoint,
@@ -294,6 +302,7 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
         self.checkpoint.is_some()
     }
 
+    /// Writes the next chunk. A failure abandons the checkpoint and is only logged.
     fn continue_checkpoint(&mut self) -> Result<Option<usize>, StoreError> {
         let Some(checkpoint) = &mut self.checkpoint else { return Ok(None) };
         match checkpoint.write_next_chunk(&mut self.buffer) {
@@ -328,9 +337,11 @@ impl<R: Serialize> Checkpoint<R> {
         let appended_bytes = mem::take(&mut self.appended_bytes);
         // An unfinished checkpoint keeps its snapshot and the later records in memory, so write extra data to finish
         // sooner. The extra amount is capped because votes have to wait for each chunk.
-        let extra_bytes = (6 * appended_bytes).min(16 * CHUNK_BYTES);
-        let target_len = self.new_log.len_bytes() + self.chunk_bytes + 2 * appended_bytes + extra_bytes;
+        let extra_bytes = (EXTRA_CHUNK_FACTOR * appended_bytes).min(MAX_EXTRA_CHUNK_BYTES);
+        let catch_up_bytes = 2 * appended_bytes;
+        let target_len = self.new_log.len_bytes() + self.chunk_bytes + catch_up_bytes + extra_bytes;
 
+        // Write the checkpoint's own records first, and then those that were appended in the meantime.
         while self.new_log.len_bytes() < target_len {
             if let Some(record) = self.remaining_records.next() {
                 buffer.clear();
@@ -348,8 +359,13 @@ impl<R: Serialize> Checkpoint<R> {
     }
 }
 
+const MIB: u64 = 1 << 20;
 /// The default compaction threshold, above which a log should be replaced with a checkpoint.
-const DEFAULT_THRESHOLD_BYTES: u64 = 1 << 20;
+const DEFAULT_THRESHOLD_BYTES: u64 = MIB;
+/// How many extra bytes a chunk gets for each byte appended since the previous chunk.
+const EXTRA_CHUNK_FACTOR: u64 = 6;
+/// The limit on a chunk's extra bytes.
+const MAX_EXTRA_CHUNK_BYTES: u64 = 16 * CHUNK_BYTES;
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,5 @@
-//! Marks a data directory that has turned out to be an old copy of the node's data.
+//! Marks a data directory that has turned out to be an *old copy*, one that is missing records that the node had
+//! already synced. A node that ran on it could deny votes that it has cast.
 //!
 //! The node cannot count on detecting this again after a restart. The peer that supplied the proof may be down, or the
 //! node may have written new records in place of the missing ones. It therefore saves the explanation in
@@ -19,6 +20,7 @@ use paxos_wal::{replace_file, sync_directory};
 pub struct OldCopy(String);
 
 impl OldCopy {
+    /// Creates the error with `reason` as its message.
     pub(crate) fn new(reason: &str) -> Self {
         Self(reason.into())
     }
@@ -27,7 +29,7 @@ impl OldCopy {
     ///
     /// # Errors
     ///
-    /// If the marker file exists or cannot be read.
+    /// If the marker file exists or cannot be read. In both cases, the error kind is [`io::ErrorKind::InvalidData`].
     pub fn check(directory: &Path) -> io::Result<()> {
         match fs::read(directory.join(MARKER_FILE)) {
             Ok(bytes) => {

@@ -1,4 +1,4 @@
-//! Reads a stopped node's log without modifying its data directory.
+//! Reads a stopped node's log without modifying its data directory, for example to make a backup.
 
 use std::path::Path;
 
@@ -18,8 +18,10 @@ impl Identity {
     ///
     /// # Errors
     ///
-    /// If the log cannot be read or doesn't start with an identity.
+    /// If the log cannot be read, or [`StoreError::Nameless`] if it doesn't start with an identity in the current
+    /// format.
     pub fn read(directory: &Path) -> Result<Self, StoreError> {
+        // If there is no identity, read the whole log to find out whether it is missing or damaged.
         Self::of_log(directory).ok_or_else(|| match Wal::read(directory, |_| {}) {
             Ok(()) => StoreError::Nameless { file: directory.join("wal") },
             Err(error) => error.into(),
@@ -40,7 +42,10 @@ impl<R: DeserializeOwned> Store<R> {
         Wal::read(directory, |bytes| match decode(bytes) {
             Ok(Entry::<Identity, R>::Record(record)) => records.push(record),
             Ok(Entry::Identity(_) | Entry::Changed) => {}
-            Err(error) => _ = first_error.get_or_insert((1 + records.len(), error)),
+            Err(error) => {
+                let position = 1 + records.len(); // the identity is at position 0
+                first_error.get_or_insert((position, error));
+            }
         })?;
 
         match first_error {

@@ -1,4 +1,4 @@
-//! Tests how Basic Paxos nodes handle invalid connections, oversized requests and failing disks.
+//! Tests how Basic Paxos nodes handle invalid connections, cluster keys, oversized requests and failing disks.
 
 use std::{
     collections::BTreeMap,
@@ -8,7 +8,7 @@ use std::{
 };
 
 use paxos_basic::Replica;
-use paxos_codec::MAX_PAYLOAD;
+use paxos_codec::{FRAME_HEADER, MAX_PAYLOAD};
 use paxos_messages::single::{Output, Record, Request, Timer};
 use paxos_node::{AskError, Client, ClientError, Config, Faulty, Key, MAX_REQUEST, Matching, Node, NodeError, Store};
 use paxos_process::{NodeId, NodeSet};
@@ -22,6 +22,7 @@ type BasicReplica = Replica<Value>;
 type Answers = Matching<BasicReplica>;
 type BasicClient = Client<Request<Value>, Output<Value>>;
 
+/// Returns the deadline for a client call that starts now.
 fn deadline() -> Instant {
     Instant::now() + WAIT_LIMIT
 }
@@ -44,6 +45,7 @@ impl Cluster {
         cluster
     }
 
+    /// Returns node `id`'s configuration, in which any output counts as the response to any request.
     fn config(&self, id: NodeId) -> Config<BasicReplica, Answers> {
         // Some retry timeouts must be long, or a node with a slow disk would never finish a ballot.
         let durations = Box::new(|Timer::Retry| Duration::from_millis(50)..=Duration::from_secs(2));
@@ -114,11 +116,18 @@ fn assert_rejected(address: SocketAddr, bytes: &[u8], reason: &str) {
     assert!(reply.contains(reason), "{reason:?} in {reply:?}");
 }
 
+/// An arbitrary value for the handshake's random nonce.
 const NONCE: [u8; 32] = [7; 32];
+const HANDSHAKE_VERSION: u16 = 7;
+/// The encoding of the role of a caller that is another node.
+const PEER_ROLE: u32 = 0;
+/// Values for the `has_key` field of a `Hello`.
+const WITH_KEY: bool = true;
+const WITHOUT_KEY: bool = false;
 
-/// Builds a peer's `Hello` frame in version 7 of the handshake. The 0 encodes the caller's role, which is peer.
+/// Builds the `Hello` frame with which node `from` starts its handshake with node `to`.
 fn hello_frame(cluster: &str, has_key: bool, from: u8, to: u8, membership: &str) -> Vec<u8> {
-    frame(&(7_u16, cluster, has_key, NONCE, 0_u32, from, to, membership, PROTOCOL))
+    frame(&(HANDSHAKE_VERSION, cluster, has_key, NONCE, PEER_ROLE, from, to, membership, PROTOCOL))
 }
 
 #[test]
@@ -132,34 +141,35 @@ fn a_node_rejects_invalid_connections_and_gives_the_reason() {
     let rejection_count = || cluster.nodes[&NodeId(1)].handle().stats().counts().strangers_refused;
     let initial_rejections = rejection_count();
 
-    let hello_from = |id| hello_frame("test", false, id, 1, MEMBERSHIP);
+    let hello_from = |id| hello_frame("test", WITHOUT_KEY, id, 1, MEMBERSHIP);
     assert_rejected(address, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", "the data received has an unknown format");
-    assert_rejected(address, &frame(&(2_u16, "test", 0_u32, 2_u8, 1_u8, MEMBERSHIP)), "version 2 of the protocol");
-    assert_rejected(address, &hello_frame("other", false, 2, 1, MEMBERSHIP), "cluster \"other\"");
+    assert_rejected(address, &frame(&(2_u16, "test", PEER_ROLE, 2_u8, 1_u8, MEMBERSHIP)), "version 2 of the protocol");
+    assert_rejected(address, &hello_frame("other", WITHOUT_KEY, 2, 1, MEMBERSHIP), "cluster \"other\"");
     assert_rejected(
         address,
-        &hello_frame("test", true, 2, 1, MEMBERSHIP),
+        &hello_frame("test", WITH_KEY, 2, 1, MEMBERSHIP),
         "the caller has a cluster key, but this node has none",
     );
     assert_rejected(address, &hello_from(1), "n1 is not a peer of n1"); // the node itself
     assert_rejected(address, &hello_from(4), "n4 is not a peer of n1");
     assert_rejected(address, &hello_from(64), "out of range");
-    assert_rejected(address, &hello_frame("test", false, 2, 3, MEMBERSHIP), "n2 expects n3, but this is n1");
+    assert_rejected(address, &hello_frame("test", WITHOUT_KEY, 2, 3, MEMBERSHIP), "n2 expects n3, but this is n1");
     assert_rejected(
         address,
-        &hello_frame("test", false, 2, 1, "{n2} 1 of 1"),
+        &hello_frame("test", WITHOUT_KEY, 2, 1, "{n2} 1 of 1"),
         "n2 has the members and quorums \"{n2} 1 of 1\"",
     );
     assert_rejected(address, &frame(&"x".repeat(1024)), "the limit is 1024"); // too long for a handshake
     assert_rejected(address, &[hello_from(2), frame(&u32::MAX)].concat(), ""); // not a valid message
-    let other_protocol = (7_u16, "test", false, NONCE, 0_u32, 2_u8, 1_u8, MEMBERSHIP, "words/1");
+    let other_protocol = (HANDSHAKE_VERSION, "test", WITHOUT_KEY, NONCE, PEER_ROLE, 2_u8, 1_u8, MEMBERSHIP, "words/1");
     assert_rejected(
         address,
         &frame(&other_protocol),
         "n2 uses the protocol \"words/1\", but this node uses \"paxos/1\"",
     );
 
-    let mut oversized_header = frame(&0_u8)[..16].to_vec();
+    // Overwrite the length field of a valid header, without updating its checksum.
+    let mut oversized_header = frame(&0_u8)[..FRAME_HEADER].to_vec();
     oversized_header[4..8].copy_from_slice(&u32::MAX.to_le_bytes());
     assert_rejected(address, &oversized_header, "does not match its checksum");
 
@@ -187,14 +197,15 @@ fn a_cluster_with_a_key_rejects_clients_and_peers_without_it() {
     assert_eq!(rejection_reason(Some(&Key::generate().unwrap())), "the node has a different cluster key");
 
     // This caller sends an arbitrary frame instead of proving that it holds the key.
-    assert_rejected(address, &[hello_frame("test", true, 2, 1, MEMBERSHIP), frame(&0_u32)].concat(), "");
+    assert_rejected(address, &[hello_frame("test", WITH_KEY, 2, 1, MEMBERSHIP), frame(&0_u32)].concat(), "");
     assert_eq!(cluster.send_request(NodeId(2), Request::Learn), chosen);
 }
 
 /// Returns a value whose proposal exceeds the request size limit by `excess_bytes`. The encoding adds 12 bytes: 4 for
 /// the request type and 8 for the string's length.
 fn value_over_limit_by(excess_bytes: usize) -> Value {
-    "x".repeat(MAX_REQUEST - 12 + excess_bytes)
+    const ENCODING_OVERHEAD_BYTES: usize = 12;
+    "x".repeat(MAX_REQUEST - ENCODING_OVERHEAD_BYTES + excess_bytes)
 }
 
 /// Two of the three nodes can choose a value, and every node can learn it after a restart. This must work even for the
@@ -222,8 +233,8 @@ fn the_longest_value_can_be_chosen_learned_and_promised() {
 fn an_oversized_request_is_rejected_without_stopping_any_node() {
     let cluster = Cluster::start();
 
-    // The first request is the longest that fits in a frame along with its ID and authentication tag. The second is one
-    // byte over the limit.
+    // The first request is the longest that fits in a frame along with its ID and authentication tag, which take 24
+    // bytes. The second is one byte over the limit.
     for excess_bytes in [MAX_PAYLOAD - MAX_REQUEST - 24, 1] {
         for id in [1, 2, 3] {
             let remote_result =
@@ -265,6 +276,7 @@ fn a_failed_sync_stops_the_node_and_closes_its_connections() {
 #[test]
 fn a_violated_invariant_stops_the_node_and_reports_the_reason() {
     let mut cluster = Cluster::start();
+    // The log claims that n1 opened one of n2's ballots, which makes the replay panic.
     let node =
         cluster.restart_n1_with_failing_disk(vec![Record::Round(paxos_messages::Ballot { round: 1, node: NodeId(2) })]);
 

@@ -25,6 +25,7 @@ use paxos_testbed::{WAIT_LIMIT, eventually};
 use crate::{ClusterLayout, frame, identity};
 
 type MultiReplica = Replica<String>;
+/// A node and its record of the data directories' IDs, which reports whether it has lost its data.
 type RunningNode = (Node<MultiReplica, Matching<MultiReplica>>, Option<KnownNodes>);
 
 /// Starts a node in the way that the [`NodeData`] documentation recommends.
@@ -35,11 +36,13 @@ fn start_node(layout: &ClusterLayout, timeouts: &Timeouts, id: u8, beginning: Be
     let options = Options { window: CONCURRENT_COMMANDS as u64, ..Options::default() };
     let replica = match data.is_lost() {
         false => Replica::new(id, quorums, options),
+        // A replica "without memory" doesn't vote until it has recovered from its peers.
         true => Replica::without_memory(id, quorums, options, 1),
     };
 
     let timeouts = timeouts.clone();
     let durations = Box::new(move |timer| Timed::length(timer, &timeouts));
+    // Match each request with the output that responds to it.
     let answers = Matching::<MultiReplica>::new(|request, output| match (request, output) {
         (Request::Campaign, Output::Leads { .. }) => true,
         (Request::Propose(proposed), Output::Chosen { value: Entry::Command(chosen), .. }) => proposed == chosen,
@@ -58,7 +61,8 @@ fn start_node(layout: &ClusterLayout, timeouts: &Timeouts, id: u8, beginning: Be
 fn propose_until_chosen(nodes: &[&RunningNode], value: &str, timeout: Duration) -> Option<u64> {
     let deadline = Instant::now() + timeout;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-    let await_response = |response| runtime.block_on(async { tokio::time::timeout(WAIT_LIMIT / 20, response).await });
+    let attempt_timeout = WAIT_LIMIT / 20;
+    let await_response = |response| runtime.block_on(async { tokio::time::timeout(attempt_timeout, response).await });
 
     for (node, _) in nodes.iter().cycle().take_while(|_| Instant::now() < deadline) {
         if let Ok(response) = node.handle().ask(Request::Propose(value.into()))
@@ -71,6 +75,7 @@ fn propose_until_chosen(nodes: &[&RunningNode], value: &str, timeout: Duration) 
     None
 }
 
+/// Waits until the node is connected to all of its peers.
 fn wait_for_peers((node, _): &RunningNode) {
     eventually("the nodes connect", || node.handle().stats().counts().peers.values().all(|peer| peer.connected));
 }
@@ -97,11 +102,12 @@ fn losing_a_disk_does_not_lose_acknowledged_writes() {
     stop_node(n1);
     fs::remove_dir_all(layout.data_directory(NodeId(1))).unwrap();
     let n3 = start(3, Beginning::NewCluster);
-    let (node, known_nodes) = start(1, Beginning::NewCluster); // as if the flag were still on the command line
+    let (node, known_nodes) = start(1, Beginning::NewCluster); // as if `--new-cluster` were still set
 
-    let shutdown = thread::spawn(|| node.join().unwrap());
-    eventually("n1 ends by itself", || shutdown.is_finished());
-    shutdown.join().unwrap();
+    // n3 remembers n1's earlier data, so n1 must stop on its own.
+    let join_thread = thread::spawn(|| node.join().unwrap());
+    eventually("n1 ends by itself", || join_thread.is_finished());
+    join_thread.join().unwrap();
     let reason = known_nodes.unwrap().lost().expect("n3 knows that n1 had data before");
     assert!(reason.contains("n1 has lost its data"), "{reason}");
 
@@ -143,8 +149,8 @@ async fn elect_and_propose_concurrently(node @ (leader, _): &RunningNode) -> BTr
     peer_counts().map(|(peer, counts)| (peer, counts.sent - initial_counts[&peer].sent)).collect()
 }
 
-/// Acts as a node from the release before joined messages were introduced. It accepts connections and collects the
-/// messages that arrive.
+/// Acts as a node from the release before *joined* messages, which combine several messages into one. It accepts
+/// connections and collects the messages that arrive.
 fn run_legacy_peer(listener: &TcpListener, messages: &Mutex<Vec<Message<String>>>) {
     for stream in listener.incoming() {
         let mut stream = stream.unwrap();
@@ -162,8 +168,11 @@ fn run_legacy_peer(listener: &TcpListener, messages: &Mutex<Vec<Message<String>>
                     }
                 } else {
                     is_handshake_done = true;
-                    // Accept the caller, with a reply whose map of extra fields is empty.
-                    stream.write_all(&frame(&(0_u32, NodeId(2), false, BTreeMap::<u8, Vec<u8>>::new()))).unwrap();
+                    // Accept the caller by replying `Ok` as n2.
+                    let ok_variant = 0_u32;
+                    let has_key = false;
+                    let extension_fields = BTreeMap::<u8, Vec<u8>>::new();
+                    stream.write_all(&frame(&(ok_variant, NodeId(2), has_key, extension_fields))).unwrap();
                 }
             }
         }
@@ -190,6 +199,7 @@ async fn commands_are_batched_into_messages_except_for_a_legacy_peer() {
         stop_node(node);
     }
 
+    // The legacy peer must have received proposals, but no joined messages.
     let messages = messages.lock().unwrap();
     assert!(messages.iter().all(|message| message.parts().is_none()), "{messages:?}");
     assert!(messages.iter().any(|message| matches!(message, Message::Accept { .. })), "{messages:?}");
@@ -199,9 +209,9 @@ async fn commands_are_batched_into_messages_except_for_a_legacy_peer() {
 /// election.
 #[tokio::test]
 async fn followers_notice_immediately_that_the_leader_has_stopped() {
-    let election = 10 * WAIT_LIMIT..=10 * WAIT_LIMIT + Duration::from_millis(400);
+    let election_timeout = 10 * WAIT_LIMIT..=10 * WAIT_LIMIT + Duration::from_millis(400);
     let layout = ClusterLayout::new();
-    let timeouts = Timeouts { election, ..Timeouts::default() };
+    let timeouts = Timeouts { election: election_timeout, ..Timeouts::default() };
     let [leader, n2, n3] = [1, 2, 3].map(|id| start_node(&layout, &timeouts, id, Beginning::NewCluster));
     elect_and_propose_concurrently(&leader).await;
 

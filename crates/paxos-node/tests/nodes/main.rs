@@ -1,4 +1,5 @@
-//! Integration tests that run real nodes, with real sockets and disks, inside one operating system process.
+//! Integration tests that run real nodes, with real sockets and disks, inside one operating system process. This file
+//! holds their shared fixtures.
 
 mod basic;
 mod logs;
@@ -11,6 +12,7 @@ use paxos_process::{NodeId, NodeSet, Process};
 use paxos_testbed::reserve_addresses;
 use tempfile::TempDir;
 
+/// The members and quorums that are part of every test node's identity.
 const MEMBERSHIP: &str = "{n1,n2,n3} 2 of 3";
 const PROTOCOL: &str = "paxos/1";
 
@@ -21,6 +23,7 @@ struct ClusterLayout {
 }
 
 impl ClusterLayout {
+    /// Reserves three local addresses and creates a temporary directory.
     fn new() -> Self {
         Self {
             addresses: NodeSet::first(3).iter().zip(reserve_addresses(3)).collect(),
@@ -46,6 +49,7 @@ impl ClusterLayout {
     }
 }
 
+/// Returns the identity of node `id` in the cluster named "test".
 fn identity(id: NodeId) -> Identity {
     Identity { node: id, cluster: "test".into(), membership: MEMBERSHIP.into(), protocol: PROTOCOL.into() }
 }

@@ -25,8 +25,8 @@ type MultiReplica = Replica<String>;
 /// A slow disk that stores only the slots of its node's votes. It also acts as the node's observer.
 #[derive(Clone, Default)]
 struct SlowDisk {
-    /// Enables a mutant between the real event loop and its disk, in which each finished sync releases votes that only
-    /// the next sync makes durable. This is the typical bug in a driver that keeps running during a sync.
+    /// Enables a deliberate bug, in which each finished sync releases votes that only the next sync makes durable. This
+    /// is the typical bug in an event loop that keeps running during a sync, and the tests must be able to detect it.
     releases_votes_early: bool,
     state: Arc<Mutex<DiskState>>,
 }
@@ -34,10 +34,11 @@ struct SlowDisk {
 /// The contents of a [`SlowDisk`], and counts of what its node has done.
 #[derive(Default)]
 struct DiskState {
-    appended: Vec<Slot>,
-    /// Slots that the mutant has reported as synced, although they aren't durable yet.
-    falsely_synced: Vec<Slot>,
-    durable: BTreeSet<Slot>,
+    /// Slots whose votes have been appended since the last sync.
+    appended_slots: Vec<Slot>,
+    /// Slots that the deliberate bug has reported as synced, although they aren't durable yet.
+    falsely_synced_slots: Vec<Slot>,
+    durable_slots: BTreeSet<Slot>,
     is_syncing: bool,
     /// The number of proposals that the node handled during a sync.
     proposals_during_sync: usize,
@@ -52,7 +53,7 @@ impl Disk<Record<String>> for SlowDisk {
 
     fn append(&mut self, record: &Record<String>) -> Result<(), Infallible> {
         if let Record::Accepted(slot, _) = record {
-            self.state.lock().unwrap().appended.push(*slot);
+            self.state.lock().unwrap().appended_slots.push(*slot);
         }
         Ok(())
     }
@@ -62,11 +63,12 @@ impl Disk<Record<String>> for SlowDisk {
         thread::sleep(Duration::from_millis(20));
 
         let state = &mut *self.state.lock().unwrap();
-        let mut synced_slots = std::mem::take(&mut state.appended);
+        let mut synced_slots = std::mem::take(&mut state.appended_slots);
         if self.releases_votes_early {
-            std::mem::swap(&mut synced_slots, &mut state.falsely_synced);
+            // Hold these slots back until the next sync, and make only the previous sync's slots durable.
+            std::mem::swap(&mut synced_slots, &mut state.falsely_synced_slots);
         }
-        state.durable.extend(synced_slots);
+        state.durable_slots.extend(synced_slots);
         state.is_syncing = false;
         Ok(())
     }
@@ -81,25 +83,30 @@ impl Disk<Record<String>> for SlowDisk {
 }
 
 impl Observer<MultiReplica> for SlowDisk {
+    /// Counts the proposals that the node handles during a sync.
     fn stepping(&mut self, event: &EventOf<MultiReplica>) {
         let state = &mut *self.state.lock().unwrap();
         let is_proposal = matches!(event, Event::Receive { message: Message::Accept { .. }, .. });
         state.proposals_during_sync += usize::from(is_proposal && state.is_syncing);
     }
 
+    /// Counts the votes that are sent before they are durable.
     fn sending(&mut self, _: NodeSet, message: &Message<String>) {
         let state = &mut *self.state.lock().unwrap();
-        for message in message.parts().map_or_else(|| vec![message.clone()], Iterator::collect) {
-            if let Message::Accepted { slot, .. } = message {
-                state.early_votes += usize::from(!state.durable.contains(&slot));
+        // A message may combine several others, so check each of its parts.
+        let parts = message.parts().map_or_else(|| vec![message.clone()], Iterator::collect);
+        for part in parts {
+            if let Message::Accepted { slot, .. } = part {
+                state.early_votes += usize::from(!state.durable_slots.contains(&slot));
             }
         }
     }
 
+    /// Counts the commands that are delivered during a sync, before they are durable on this disk.
     fn telling(&mut self, output: &Output<String>) {
         let state = &mut *self.state.lock().unwrap();
         if let Output::Chosen { slot, .. } = output {
-            state.unsynced_deliveries += usize::from(state.is_syncing && !state.durable.contains(slot));
+            state.unsynced_deliveries += usize::from(state.is_syncing && !state.durable_slots.contains(slot));
         }
     }
 }
@@ -117,7 +124,7 @@ fn count_early_votes(releases_votes_early: bool) -> usize {
         (Node::start(config, replica, Vec::new(), disk.clone(), disk.clone()).unwrap(), disk.state)
     };
     let (nodes, disk_states): (Vec<_>, Vec<_>) = members.iter().map(start_node).unzip();
-    let total =
+    let sum_over_disks =
         |count: fn(&DiskState) -> usize| disk_states.iter().map(|state| count(&state.lock().unwrap())).sum::<usize>();
 
     eventually("nodes deliver commands that their disks lack", || {
@@ -125,7 +132,8 @@ fn count_early_votes(releases_votes_early: bool) -> usize {
             drop(node.handle().ask(Request::Propose("blue".into())));
             thread::sleep(Duration::from_millis(1)); // spreads the commands over the duration of a sync
         }
-        total(|state| state.proposals_during_sync) > 30 && total(|state| state.unsynced_deliveries) > 0
+        sum_over_disks(|state| state.proposals_during_sync) > 30
+            && sum_over_disks(|state| state.unsynced_deliveries) > 0
     });
 
     for node in &nodes {
@@ -134,15 +142,17 @@ fn count_early_votes(releases_votes_early: bool) -> usize {
     for node in nodes {
         node.join().unwrap();
     }
-    total(|state| state.early_votes)
+    sum_over_disks(|state| state.early_votes)
 }
 
 #[test]
 fn nodes_keep_working_during_syncs_without_sending_votes_early() {
-    assert_eq!(count_early_votes(false), 0);
+    let releases_votes_early = false;
+    assert_eq!(count_early_votes(releases_votes_early), 0);
 }
 
 #[test]
 fn sending_votes_one_sync_early_is_detected() {
-    assert!(count_early_votes(true) > 0);
+    let releases_votes_early = true;
+    assert!(count_early_votes(releases_votes_early) > 0);
 }

@@ -1,4 +1,4 @@
-//! Tests what happens to a request whose caller stops waiting while the request is still in the mailbox.
+//! Tests what happens to a request whose caller stops waiting while the request is still queued for the process.
 
 use super::*;
 
@@ -10,6 +10,7 @@ impl Answers<ScriptedProcess> for CancellableAnswers {
     type Ask = Vec<Instruction>;
     type Reply = u8;
 
+    /// Returns whether the request is cancellable, meaning that it may be dropped if its caller has gone.
     fn ends_with_caller(&self, request: &Vec<Instruction>) -> bool {
         request.len() == 1
     }
@@ -26,13 +27,13 @@ fn only_cancellable_requests_are_dropped_when_their_caller_leaves() {
     let (postbox, inbox) = mailbox(MAILBOX_BYTES);
 
     // Requests 1 and 2 are abandoned, but only request 1 is cancellable. The caller of request 3 keeps waiting.
-    drop(postbox.ask(vec![Instruction::Send(PEER, 1)], 0));
-    drop(postbox.ask(vec![Instruction::Send(PEER, 2), Instruction::Output(0)], 0));
-    let _awaited_response = postbox.ask(vec![Instruction::Send(PEER, 3)], 0);
+    drop(postbox.ask(vec![Instruction::Send(PEER, 1)], REQUEST_BYTES));
+    drop(postbox.ask(vec![Instruction::Send(PEER, 2), Instruction::Output(0)], REQUEST_BYTES));
+    let _awaited_response = postbox.ask(vec![Instruction::Send(PEER, 3)], REQUEST_BYTES);
     postbox.stop();
 
-    let mut local =
-        Local::new(inbox, Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO)), CancellableAnswers, 1);
+    let clock = Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO));
+    let mut local = Local::new(inbox, clock, CancellableAnswers, UNBATCHED);
     let calls = CallLog::default();
     let mut disk = TestDisk { calls: &calls, config: HEALTHY_DISK };
     drive(THIS_NODE, &mut ScriptedProcess::default(), Vec::new(), &mut disk, &mut &calls, &mut local, &mut ()).unwrap();

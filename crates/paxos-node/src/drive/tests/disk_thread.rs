@@ -1,5 +1,8 @@
-//! Tests the event loop with a separate disk thread. The first sync blocks until the process has sent message 8, which
-//! lets each test decide what happens while that sync is running.
+//! Tests the event loop with a separate disk thread. The first sync blocks until the process has sent message 8
+//! ([`FINISH_SYNC`]), which lets each test decide what happens while that sync is running.
+//!
+//! In the recorded calls, "piece" is a chunk of a new log, "replace" installs that log, and "raise" raises the log's
+//! format version.
 
 use std::{
     sync::{Condvar, Mutex},
@@ -15,7 +18,8 @@ use crate::clients::Input;
 const START_SYNC: &[Instruction] = &[Instruction::Record(1), Instruction::Vote(NodeSet::only(THIS_NODE), 1)];
 /// Allows the running sync to finish.
 const FINISH_SYNC: Instruction = Instruction::Send(PEER, 8);
-/// A record whose size is half of [`Syncs::MANY`].
+/// A record whose size is half of [`Syncs::MANY`], the amount of unsynced data at which a disk counts as falling
+/// behind.
 const LARGE_RECORD: u8 = 50;
 /// A record that makes the observer request a newer log format.
 const NEW_FORMAT_RECORD: u8 = 60;
@@ -27,6 +31,7 @@ struct MockIo {
     call_recorded: Condvar,
     sync_fails: bool,
     sync_panics: bool,
+    /// Whether the log is due for compaction. This takes effect after the first recorded call.
     is_long: Mutex<bool>,
     /// The number of chunks of the new log that are still to be written, or `None` if the disk writes the log all at
     /// once.
@@ -43,7 +48,8 @@ impl MockIo {
         self.call_recorded.notify_all();
     }
 
-    /// Blocks until `call` has been recorded, or for at most twice [`Syncs::LONG`].
+    /// Blocks until `call` has been recorded, or for at most twice [`Syncs::LONG`], the duration at which a sync counts
+    /// as slow.
     fn wait_for(&self, call: &str) {
         let is_missing = |calls: &mut Vec<String>| calls.iter().all(|recorded| recorded != call);
         drop(self.call_recorded.wait_timeout_while(self.calls.lock().unwrap(), 2 * Syncs::LONG, is_missing));
@@ -57,13 +63,14 @@ impl MockIo {
             let mock = new_mock();
             let start = Instant::now();
 
-            let _responses: Vec<_> = requests.iter().map(|request| postbox.ask(request.to_vec(), 0).unwrap()).collect();
+            let _responses: Vec<_> =
+                requests.iter().map(|request| postbox.ask(request.to_vec(), REQUEST_BYTES).unwrap()).collect();
             if !mock.stops_after_vote {
                 postbox.stop();
             }
 
             let clock = Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO));
-            let mut local = Local::new(inbox, clock, PassThroughAnswers, 1);
+            let mut local = Local::new(inbox, clock, PassThroughAnswers, UNBATCHED);
             let mut disk = &mock;
             let shared_disk = SharedDisk::new(&mut disk);
             let run_job = || shared_disk.run_pending_job();
@@ -126,6 +133,7 @@ impl Disk<u8> for &MockIo {
         if self.remaining_chunks.is_some() { self.checkpoint(records).map(|()| None) } else { Ok(Some(records)) }
     }
 
+    /// Records one chunk. After the last one, reports a complete new log with a dummy record count of 0.
     fn continue_checkpoint(&mut self) -> Result<Option<usize>, &'static str> {
         let mut remaining_chunks = self.remaining_chunks.as_ref().expect("the checkpoint has pieces").lock().unwrap();
         *remaining_chunks -= 1;
@@ -133,6 +141,7 @@ impl Disk<u8> for &MockIo {
         Ok((*remaining_chunks == 0).then_some(0))
     }
 
+    /// A full disk has always abandoned its new log.
     fn has_checkpoint(&self) -> bool {
         !self.is_full
     }
@@ -242,8 +251,8 @@ fn a_new_log_replaces_the_old_one_only_when_both_have_all_appended_records() {
 fn abandoning_a_new_log_triggers_a_snapshot_and_no_more_chunks() {
     let new_mock =
         || MockIo { is_long: true.into(), remaining_chunks: Some(9.into()), is_full: true, ..MockIo::default() };
-    // These records force the process to wait for the first round of disk jobs, and then start the second round
-    // immediately.
+    // Four large records reach the limit on unsynced data. The process then has to wait for the first sync and chunk,
+    // and the next sync starts immediately.
     let large_records = [vec![Instruction::Record(LARGE_RECORD); 4], vec![FINISH_SYNC]].concat();
     let (_, calls) = MockIo::run(new_mock, &[START_SYNC, &large_records, &[], &[]]);
 

@@ -1,4 +1,7 @@
 //! Tests [`KnownNodes`] with real files. The rules themselves are tested in `paxos-host`.
+//!
+//! A *data ID* is a random number that identifies a node's data directory. A peer that remembers a different ID for a
+//! node has proof that the node has lost its data.
 
 use std::time::Duration;
 
@@ -50,8 +53,10 @@ fn a_new_data_id_is_rejected_until_it_can_be_stored() {
         assert_eq!(connect(&wiped_n2, &n1), Err(HandshakeError::Rejected(reason.into())));
     }
 
+    // A node that n1 has never met can still connect.
     assert_eq!(connect(&new_node(3, Origin::NewCluster).0, &n1), Ok(()));
 
+    // Once n1 can write its file again, it accepts n2 and stores the new ID.
     fs::remove_dir(obstacle).unwrap();
     assert_eq!(connect(&wiped_n2, &n1), Ok(()));
 
@@ -63,19 +68,21 @@ fn a_new_data_id_is_rejected_until_it_can_be_stored() {
 #[test]
 fn data_ids_survive_a_restart() {
     let (n1, directory) = new_node(1, Origin::Lost);
-    let reopen =
-        |origin| KnownNodes::open(&directory, NodeId(1), origin).map(|known| known.lock().data_ids().to_text());
+    let reopen = |origin| {
+        KnownNodes::open(&directory, NodeId(1), origin).map(|known_nodes| known_nodes.lock().data_ids().to_text())
+    };
 
     connect(&n1, &new_node(2, Origin::Earlier).0).unwrap();
     let stored_text = n1.lock().data_ids().to_text();
     assert!(stored_text.contains("introduced"), "{stored_text}");
     assert_eq!(reopen(Origin::Earlier).unwrap(), stored_text);
 
-    for damaged in [&b"paxos-known-nodes/1\nown 12 new\n"[..], b"\xff\xfe"] {
-        fs::write(directory.path().join("known-nodes"), damaged).unwrap();
+    for damaged_contents in [&b"paxos-known-nodes/1\nown 12 new\n"[..], b"\xff\xfe"] {
+        fs::write(directory.path().join("known-nodes"), damaged_contents).unwrap();
         assert!(reopen(Origin::Earlier).unwrap_err().to_string().contains("known-nodes is damaged"));
     }
 
+    // The second line of the file holds the node's own data ID.
     assert_ne!(
         reopen(Origin::Lost).unwrap().lines().nth(1),
         stored_text.lines().nth(1),
@@ -98,23 +105,25 @@ fn a_damaged_cluster_id_is_reported_and_can_be_removed() {
     assert_eq!(reopen().unwrap().lock().cluster_id(), n1.lock().cluster_id());
 }
 
-/// Opens the IDs for node `id` in a new temporary directory.
+/// Opens the IDs for node `id` in a new temporary directory, which is deleted when the returned [`TempDir`] is dropped.
 fn new_node(id: u8, origin: Origin) -> (KnownNodes, TempDir) {
     let directory = tempdir().unwrap();
     (KnownNodes::open(&directory, NodeId(id), origin).unwrap(), directory)
 }
 
-/// Runs the handshake for a connection from `caller` to `receiver`.
+/// Runs the handshake for a connection from `caller` to `receiver`, in memory and without sockets.
 fn connect(caller: &KnownNodes, receiver: &KnownNodes) -> Result<(), HandshakeError> {
-    let mut nodes =
+    // A handshake borrows each node's locked IDs and its `PastTracker`, which detects old copies of the data.
+    let mut node_states =
         [caller, receiver].map(KnownNodes::lock).map(|ids| (PastTracker::new(ids.directory().node, 0), ids));
-    let [mut caller, mut receiver] = nodes.each_mut().map(|(pasts, ids)| Handshake::<String, _> {
-        identity: Identity { node: ids.directory().node, cluster: "", membership: "", protocol: "" },
-        known_ids: Some(ids),
-        roster: None,
-        pasts,
-        uptime: Duration::ZERO,
-        notices: Vec::new(),
-    });
-    caller.connect_in_memory(receiver.identity.node, &mut receiver, NodeSet::first(3))
+    let [mut caller_handshake, mut receiver_handshake] =
+        node_states.each_mut().map(|(pasts, ids)| Handshake::<String, _> {
+            identity: Identity { node: ids.directory().node, cluster: "", membership: "", protocol: "" },
+            known_ids: Some(ids),
+            roster: None,
+            pasts,
+            uptime: Duration::ZERO,
+            notices: Vec::new(),
+        });
+    caller_handshake.connect_in_memory(receiver_handshake.identity.node, &mut receiver_handshake, NodeSet::first(3))
 }

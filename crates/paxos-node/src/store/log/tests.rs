@@ -1,4 +1,6 @@
 //! Tests for opening a log, as its owner or as another node, and for replacing it with a checkpoint.
+//!
+//! A log is *long* when it is due for compaction. `Store::long_past` sets the length at which that happens.
 
 use paxos_process::NodeId;
 
@@ -19,6 +21,18 @@ fn open_store(directory: &tempfile::TempDir) -> (Store<String>, Vec<String>) {
     Store::open(directory, identity(1)).unwrap()
 }
 
+/// Opens n1's log and discards its records.
+fn store_in(directory: &tempfile::TempDir) -> Store<String> {
+    let (store, _) = open_store(directory);
+    store
+}
+
+/// Returns the records that n1 would recover after a restart.
+fn recovered_records(directory: &tempfile::TempDir) -> Vec<String> {
+    let (_, records) = open_store(directory);
+    records
+}
+
 #[test]
 fn records_are_read_in_order_and_a_checkpoint_replaces_them() {
     let directory = tempfile::tempdir().unwrap();
@@ -36,18 +50,19 @@ fn records_are_read_in_order_and_a_checkpoint_replaces_them() {
 
     store.checkpoint(vec!["c".into()]).unwrap();
     drop(store);
-    assert_eq!(open_store(&directory).1, ["c"]);
+    assert_eq!(recovered_records(&directory), ["c"]);
 }
 
-/// Earlier versions reject a log if, and only if, it contains the `Changed` entry.
+/// Raising the version appends the `Changed` entry, which marks a membership change. Earlier versions reject a log if,
+/// and only if, it contains that entry.
 #[test]
 fn a_raised_version_survives_restarts_and_checkpoints() {
     let directory = tempfile::tempdir().unwrap();
-    open_store(&directory).0.checkpoint(vec!["a".into()]).unwrap();
-    assert!(!open_store(&directory).0.has_membership_changed);
+    store_in(&directory).checkpoint(vec!["a".into()]).unwrap();
+    assert!(!store_in(&directory).has_membership_changed);
 
-    open_store(&directory).0.raise_version().unwrap();
-    open_store(&directory).0.checkpoint(vec!["b".into()]).unwrap();
+    store_in(&directory).raise_version().unwrap();
+    store_in(&directory).checkpoint(vec!["b".into()]).unwrap();
 
     let (store, records) = open_store(&directory);
     assert!(store.has_membership_changed && records == ["b"]);
@@ -62,39 +77,40 @@ fn a_chunked_checkpoint_keeps_concurrently_appended_records() {
     // Make the old log long enough that replacing it is worthwhile.
     let old_records = vec!["old".repeat(CHUNK_BYTES as usize / 6); 8];
 
-    for crash_after in 0..9 {
+    for chunks_before_crash in 0..9 {
         let checkpoint_records: Vec<String> = ["a", "b", "c", "d", "e", "f", "g"].map(large_record).to_vec();
         store.checkpoint(old_records.clone()).unwrap();
         assert!(store.begin_checkpoint(checkpoint_records.clone()).unwrap().is_none());
 
         // Alternate between appending a record and writing a chunk, until the crash or the end of the checkpoint.
         let mut chunks_written = 0;
-        let mut appended = Vec::new();
-        let final_count = loop {
-            if chunks_written == crash_after {
+        let mut appended_records = Vec::new();
+        let final_record_count = loop {
+            if chunks_written == chunks_before_crash {
                 break None;
             }
             let record = format!("turn {chunks_written}");
             store.append(&record).unwrap();
             store.sync().unwrap();
-            appended.push(record);
+            appended_records.push(record);
             chunks_written += 1;
             if let Some(count) = store.continue_checkpoint().unwrap() {
                 break Some(count);
             }
         };
 
-        let base_records = if final_count.is_some() { checkpoint_records } else { old_records.clone() };
-        let expected = [base_records, appended].concat();
-        if let Some(count) = final_count {
+        let base_records = if final_record_count.is_some() { checkpoint_records } else { old_records.clone() };
+        let expected = [base_records, appended_records].concat();
+        if let Some(count) = final_record_count {
             store.end_checkpoint().unwrap();
-            assert_eq!((count, crash_after), (expected.len(), crash_after.max(chunks_written)));
+            assert_eq!((count, chunks_before_crash), (expected.len(), chunks_before_crash.max(chunks_written)));
         }
 
+        // Restart. An unfinished new log must be discarded.
         drop(store);
         let records;
         (store, records) = open_store(&directory);
-        assert!(records == expected, "after {crash_after} turns");
+        assert!(records == expected, "after {chunks_before_crash} turns");
         assert!(!directory.path().join("wal.new").exists());
     }
 }
@@ -119,7 +135,7 @@ fn a_log_that_cannot_be_replaced_can_still_be_used() {
     store.sync().unwrap();
     drop(store);
     std::fs::remove_dir(directory.path().join("wal.new")).unwrap();
-    assert_eq!(open_store(&directory).1, ["a", "c"]);
+    assert_eq!(recovered_records(&directory), ["a", "c"]);
 }
 
 /// Appends records, each a quarter of the default compaction threshold, until the log counts as long. Returns how many
@@ -138,7 +154,7 @@ fn a_log_is_replaced_without_growing_when_the_state_has_shrunk() {
     let record = "x".repeat(DEFAULT_THRESHOLD_BYTES as usize / 2);
     for shrinks_during_checkpoint in [false, true] {
         let directory = tempfile::tempdir().unwrap();
-        let mut store = open_store(&directory).0;
+        let mut store = store_in(&directory);
         for _ in 0..48 {
             store.append(&record).unwrap();
         }
@@ -154,14 +170,17 @@ fn a_log_is_replaced_without_growing_when_the_state_has_shrunk() {
             store.end_checkpoint().unwrap();
         };
 
+        // The state shrinks either during the first replacement or right after it.
         replace_log(&mut store, 16, shrinks_during_checkpoint);
         if !shrinks_during_checkpoint {
             assert!(!store.is_long());
             store.expect_shorter_checkpoint();
         }
 
+        // The log is now below the threshold, but is replaced again because the state has shrunk.
         store = store.long_past(16 * DEFAULT_THRESHOLD_BYTES);
-        replace_log(&mut store, 3, false);
+        let shrinks_again = false;
+        replace_log(&mut store, 3, shrinks_again);
         assert!(store.len_bytes() < 2 * DEFAULT_THRESHOLD_BYTES && !store.is_long());
     }
 }
@@ -169,7 +188,7 @@ fn a_log_is_replaced_without_growing_when_the_state_has_shrunk() {
 #[test]
 fn a_log_is_long_once_it_exceeds_the_threshold_and_twice_its_compacted_length() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = open_store(&directory).0;
+    let mut store = store_in(&directory);
     assert_eq!(append_until_long(&mut store), 4);
     store.sync().unwrap();
 
@@ -190,12 +209,12 @@ fn a_log_is_long_once_it_exceeds_the_threshold_and_twice_its_compacted_length() 
 #[test]
 fn a_checkpoint_is_postponed_until_it_would_shorten_the_log() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = open_store(&directory).0;
+    let mut store = store_in(&directory);
     let records = vec!["x".repeat(DEFAULT_THRESHOLD_BYTES as usize / 4); 12];
     store.checkpoint(records.clone()).unwrap();
     drop(store);
 
-    let mut store = open_store(&directory).0;
+    let mut store = store_in(&directory);
     assert!(store.is_long());
     assert!(store.begin_checkpoint(records).unwrap().is_none());
     assert_eq!(store.continue_checkpoint().unwrap(), None, "nothing is written");
@@ -208,11 +227,11 @@ fn a_checkpoint_is_postponed_until_it_would_shorten_the_log() {
 #[test]
 fn only_the_owner_can_open_a_log() {
     let directory = tempfile::tempdir().unwrap();
-    let open_log = open_store(&directory);
+    let lock_holder = open_store(&directory);
     let try_open =
         |identity| Store::<String>::open(&directory, identity).map(|_| ()).map_err(|error| error.to_string());
     assert!(try_open(identity(1)).unwrap_err().contains("in use"));
-    drop(open_log);
+    drop(lock_holder);
 
     let with_membership = |membership: &str| Identity { membership: membership.into(), ..identity(1) };
     for (other_identity, mismatch, advice) in [
@@ -255,6 +274,7 @@ fn open_error(record: &[u8]) -> StoreError {
 
 #[test]
 fn logs_from_older_versions_or_other_programs_are_rejected_and_left_unchanged() {
+    // Older versions wrote an identity without a protocol.
     let mut bytes = Vec::new();
     encode(&Entry::<_, String>::Identity((NodeId(1), "test", "{n1,n2} 2 of 2")), &mut bytes).unwrap();
     let error = open_error(&bytes);
