@@ -1,5 +1,6 @@
-//! A complete node, which combines a protocol, the store, the driver and the disk. This crate implements the
-//! `paxos node` command. Its code is generic over the protocol and is compiled once for each protocol.
+//! A complete node, which combines a protocol, the store, the disk and the *driver* (the event loop that performs the
+//! protocol's I/O). This crate implements the `paxos node` command. Its code is generic over the protocol and is
+//! compiled once for each protocol.
 //!
 //! - **To replicate state inside your own program**, implement [`StateMachine`] and start with [`Replicated`]. The
 //!   `simulation` feature adds `Simulation`, which tests your state machine under injected faults.
@@ -128,6 +129,7 @@ enum NodeSubcommand {
     Basic(basic::BasicCommand),
 }
 
+/// The text that `--help` prints after the options.
 const AFTER_HELP: &str = "Examples:
   To start a new three-node cluster on one machine, set this in each of three terminals:
     PEERS=1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003
@@ -197,9 +199,9 @@ impl Node {
         self.dispatch(Some(M::NAME), Host::run_custom::<M, P>)
     }
 
-    /// Runs the `basic` subcommand if it was given, and otherwise starts a store node with `run`. `machine` is the
+    /// Runs the `basic` subcommand if it was given, and otherwise starts a store node with `run_node`. `machine` is the
     /// state machine's name, or `None` for the key-value store.
-    fn dispatch(self, machine: Option<&str>, run: fn(Host) -> Result<(), NodeError>) -> anyhow::Result<ExitCode> {
+    fn dispatch(self, machine: Option<&str>, run_node: fn(Host) -> Result<(), NodeError>) -> anyhow::Result<ExitCode> {
         match self.subcommand {
             // Options before `basic` configure the store. A single-decree node would ignore them and accept connections
             // from anyone.
@@ -207,7 +209,10 @@ impl Node {
                 "the key and certificate options must come after `basic`\nhelp: put all options after `basic`",
             )),
             Some(NodeSubcommand::Basic(basic)) => basic.run(),
-            None => self.flags.run(machine, |_, _| Ok(None), |host, _| run(host)),
+            None => {
+                let no_client_server = |_: &_, _: &_| Ok(None); // only the coordination service has one
+                self.flags.run(machine, no_client_server, |host, _| run_node(host))
+            }
         }
     }
 }

@@ -24,9 +24,16 @@ use paxos_raft::{Position, Term};
 /// doesn't block the process.
 pub(crate) struct BookmarkFile {
     path: PathBuf,
+    /// The most recent bookmark, which may not have been written yet.
     latest: Position,
     /// The writer thread and its channel. The first new bookmark starts the thread, so only Raft nodes have one.
-    writer: Option<(Sender<Position>, JoinHandle<()>)>,
+    writer: Option<WriterThread>,
+}
+
+/// The background thread that writes the file, and the channel that sends it new bookmarks.
+struct WriterThread {
+    sender: Sender<Position>,
+    thread: JoinHandle<()>,
 }
 
 impl BookmarkFile {
@@ -42,7 +49,8 @@ impl BookmarkFile {
         Ok((Self { path, latest: saved_bookmark.unwrap_or(Position::ORIGIN), writer: None }, saved_bookmark))
     }
 
-    /// Queues `bookmark` for writing if it has changed. Call this after each batch of events that the process handles.
+    /// Queues `bookmark` for writing if it has changed. Call this after each batch of events that the Raft process
+    /// handles.
     pub(crate) fn update(&mut self, bookmark: Position) {
         if mem::replace(&mut self.latest, bookmark) == bookmark {
             return;
@@ -52,10 +60,11 @@ impl BookmarkFile {
             let (sender, receiver) = channel();
             let path = self.path.clone();
             let thread = thread::Builder::new().name("bookmark".into()).spawn(move || run_writer(&path, &receiver));
-            self.writer = thread.ok().map(|thread| (sender, thread));
+            // If the thread can't be started, this bookmark is skipped and the next one tries again.
+            self.writer = thread.ok().map(|thread| WriterThread { sender, thread });
         }
 
-        if let Some((sender, _)) = &self.writer {
+        if let Some(WriterThread { sender, .. }) = &self.writer {
             _ = sender.send(bookmark);
         }
     }
@@ -64,7 +73,8 @@ impl BookmarkFile {
 impl Drop for BookmarkFile {
     /// Waits until the last bookmark is written.
     fn drop(&mut self) {
-        if let Some((sender, thread)) = self.writer.take() {
+        if let Some(WriterThread { sender, thread }) = self.writer.take() {
+            // Closing the channel ends the thread's loop, and unparking it cuts its delay short.
             drop(sender);
             thread.thread().unpark();
             let _ = thread.join();
@@ -85,14 +95,17 @@ fn run_writer(path: &Path, bookmarks: &Receiver<Position>) {
 
 /// Encodes a bookmark as three little-endian words: the term, the end slot and a checksum.
 fn encode(Position { term, end }: Position) -> Vec<u8> {
-    [term.0, end.0, Fold::new().word(term.0).word(end.0).finish()].map(u64::to_le_bytes).concat()
+    let checksum = Fold::new().word(term.0).word(end.0).finish();
+    [term.0, end.0, checksum].map(u64::to_le_bytes).concat()
 }
 
 /// Decodes a bookmark. Returns `None` if the length or the checksum is invalid.
 fn decode(bytes: &[u8]) -> Option<Position> {
-    let [term, end, _] = *bytes.as_chunks().0 else { return None };
+    let [term, end, _checksum] = *bytes.as_chunks().0 else { return None };
     let position = Position { term: Term(u64::from_le_bytes(term)), end: Slot(u64::from_le_bytes(end)) };
+    // Encoding the position again verifies both the length and the checksum.
     (encode(position) == bytes).then_some(position)
 }
 
+/// The minimum time between two writes of the file.
 const WRITE_INTERVAL: Duration = Duration::from_millis(50);

@@ -19,11 +19,13 @@ use crate::{
 /// Marks a node's data directory after a disagreement, and explains how to save the data in it.
 pub(crate) struct DisagreementGuard {
     data_dir: PathBuf,
+    /// The operator's instructions for saving the writes in `data_dir`.
     advice: String,
 }
 
 impl DisagreementGuard {
-    /// Creates the guard for a node's data directory. `protocol` is `None` for a single-decree node.
+    /// Creates the guard for a node's data directory. `protocol` is `None` for a single-decree node, and `machine` is
+    /// the state machine's name, or `None` for the key-value store.
     pub(crate) fn new(node: NodeId, data_dir: &Path, protocol: Option<Protocol>, machine: Option<&str>) -> Self {
         Self { data_dir: data_dir.to_owned(), advice: rescue_advice(node, data_dir, protocol, machine) }
     }
@@ -71,7 +73,8 @@ pub fn has_disagreed(final_output: &str) -> bool {
     final_output.contains(ONLY_COPY_MESSAGE)
 }
 
-/// Returns whether a panic message reports that the nodes contradict each other.
+/// Returns whether a panic message reports that the nodes contradict each other. The message of an invariant violation
+/// has the form `INVARIANT: details`.
 pub(crate) fn is_disagreement(message: &str) -> bool {
     message.split_once(": ").is_some_and(|(invariant, _)| AGREEMENT_INVARIANTS.contains(&invariant))
 }
@@ -115,7 +118,8 @@ fn rescue_advice(node: NodeId, data_dir: &Path, protocol: Option<Protocol>, mach
 /// The invariant names that start the panic message of a disagreement. They can't change, because the markers written
 /// by released versions also start with them.
 const AGREEMENT_INVARIANTS: [&str; 2] = ["Agreement", "Election Safety"];
-/// Released tools and callers of [`has_disagreed`] search for this text, so it can't change.
+/// A phrase that appears in the advice for every disagreement. Released tools and callers of [`has_disagreed`] search
+/// for it, so it can't change.
 const ONLY_COPY_MESSAGE: &str = "may have the only copy of acknowledged writes";
 
 #[cfg(test)]

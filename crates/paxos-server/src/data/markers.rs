@@ -1,5 +1,5 @@
-//! Marker files that a node writes to prevent itself from starting again. Without one, a service manager would restart
-//! the node immediately.
+//! Reads and writes *marker files*, which a node leaves in its data directory to prevent itself from starting again
+//! after a fatal error. Without one, a service manager would restart the node immediately.
 
 use std::{
     fs,
@@ -34,6 +34,7 @@ pub(crate) fn read(data_dir: &Path, name: &str) -> Result<Option<String>, NodeEr
     }
 }
 
+/// Whether this error from looking up a marker's path means that the marker is absent or its directory is unusable.
 const fn indicates_no_marker(kind: io::ErrorKind) -> bool {
     matches!(kind, io::ErrorKind::NotFound | io::ErrorKind::NotADirectory | io::ErrorKind::PermissionDenied)
 }

@@ -32,18 +32,23 @@ use crate::options::args::{Member, node_id};
 pub(crate) struct MembersFile {
     /// The cluster's initial members and quorums.
     pub(crate) initial_quorums: Quorums,
+    /// The former members, whose IDs are never reused.
     pub(crate) removed: NodeSet,
     /// The number of the membership change that the addresses come from, or 0 if the file doesn't specify it.
     pub(crate) change_number: u64,
+    /// The members' addresses.
     pub(crate) peers: BTreeMap<NodeId, Address>,
 }
 
-/// The keys as they are written in the file, before validation.
+/// The raw contents of a members file, before validation. See [`MembersFile`] for the meaning of the keys.
 #[derive(Deserialize, PartialEq)]
 #[serde(rename_all = "kebab-case")]
 struct Written {
+    /// The cluster's initial members. This key is absent until the first membership change.
     first_members: Option<Vec<NodeId>>,
+    /// The quorum rule of the initial members, which defaults to a majority.
     quorums: Option<String>,
+    /// The number of the membership change that the addresses come from.
     #[serde(default)]
     changes: u64,
     #[serde(default)]
@@ -101,7 +106,9 @@ impl MembersFile {
 /// Fails if the file cannot be read or written, or if its `[peers]` table doesn't have one line per node.
 pub fn update_members(file: &Path, initial: &Quorums, current: &Configuration) -> anyhow::Result<()> {
     edit_atomically(file, |text| {
-        if !file.ends_with(MEMBERS_FILE) || current.members.number <= toml::from_str::<Written>(text)?.changes {
+        let is_newer_change =
+            file.ends_with(MEMBERS_FILE) && current.members.number > toml::from_str::<Written>(text)?.changes;
+        if !is_newer_change {
             return updated_text(text, initial, current);
         }
 
@@ -135,7 +142,8 @@ pub fn update_addresses(file: &Path, addresses: &BTreeMap<NodeId, String>) -> an
 
 /// Returns the node ID if `line` has the form `ID = ADDRESS`.
 fn parse_peer_id(line: &str) -> Option<NodeId> {
-    node_id(line.split_once('=')?.0.trim().trim_matches('"')).ok()
+    let (key, _address) = line.split_once('=')?;
+    node_id(key.trim().trim_matches('"')).ok()
 }
 
 /// Passes the file's text to `transform`, and atomically replaces the file if that returns a new text.
@@ -171,7 +179,8 @@ fn updated_text(text: &str, initial: &Quorums, current: &Configuration) -> anyho
     let removed = current.may_stop().union(old_contents.removed.iter().copied().collect());
     let is_removed = |key: &str| node_id(key.trim().trim_matches('"')).is_ok_and(|node| removed.contains(node));
 
-    // Copy the text without the removed nodes, and insert the membership keys above the table.
+    // Copy the text without the removed nodes, and insert the membership keys above the `[peers]` table. A file that
+    // lists no peers gets that table's header appended.
     let mut new_text = String::new();
     let mut has_table = false;
     for line in text.lines().chain(old_contents.peers.is_empty().then_some("[peers]")) {
@@ -207,7 +216,8 @@ fn updated_text(text: &str, initial: &Quorums, current: &Configuration) -> anyho
         }
     }
 
-    // Parse the result to check that the edit worked.
+    // Parse the result to check that the edit worked. Before the first membership change (number 0), the file is left
+    // alone, so its layout doesn't matter.
     let new_contents = toml::from_str::<Written>(&new_text)
         .ok()
         .filter(|contents| has_table && !contents.peers.keys().any(|id| is_removed(id)));
@@ -216,7 +226,8 @@ fn updated_text(text: &str, initial: &Quorums, current: &Configuration) -> anyho
         "the file must have a [peers] table with one line for each node"
     );
 
-    Ok((current.members.number > 0 && new_contents != Some(old_contents)).then_some(new_text))
+    let has_changed = current.members.number > 0 && new_contents != Some(old_contents);
+    Ok(has_changed.then_some(new_text))
 }
 
 /// Quotes `text` as a TOML string. A JSON string is valid TOML except for the DEL character, whereas `{:?}` uses
@@ -239,6 +250,7 @@ fn read_or_empty(file: &Path) -> std::io::Result<String> {
 
 /// The name of the members file in a node's data directory.
 pub(crate) const MEMBERS_FILE: &str = "members.toml";
+/// The comment that is written above the `first-members` key.
 const FIRST_MEMBERS_COMMENT: &str = "# The membership has changed: `paxos members` shows the current members. \
     `first-members` and\n\
     # `quorums` describe the cluster's initial membership and must not be edited.";

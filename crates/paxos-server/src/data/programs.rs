@@ -1,5 +1,6 @@
-//! Reads and writes the file `programs`, which records the last known [`Program`] of each member. Only nodes with a
-//! custom state machine use this file.
+//! Reads and writes the file `programs`, which records the last known [`Program`] of each member. A *program* describes
+//! the versions of a custom state machine that a node's executable supports, so only nodes with a custom state machine
+//! use this file.
 
 use std::{
     collections::BTreeMap,
@@ -12,6 +13,7 @@ use paxos_codec::{decode_long, encode_long};
 use paxos_kv::Program;
 use paxos_process::NodeId;
 
+/// The last known program of each node.
 pub(crate) type Programs = BTreeMap<NodeId, Program>;
 
 /// Loads the stored programs. A missing or invalid file counts as empty, which only means that the node knows less
@@ -30,13 +32,13 @@ pub(crate) fn save_programs(file: &Path, programs: &Programs) -> io::Result<()> 
 }
 
 /// Returns the program that `node` last ran with this data directory.
-pub(crate) fn last_program(directory: &Path, node: NodeId) -> Option<Program> {
-    load_programs(&directory.join(PROGRAMS_FILE)).remove(&node)
+pub(crate) fn last_program(data_dir: &Path, node: NodeId) -> Option<Program> {
+    load_programs(&data_dir.join(PROGRAMS_FILE)).remove(&node)
 }
 
 /// Records that the restored data of `node` was written by `program`.
-pub(crate) fn record_program(directory: &Path, node: NodeId, program: &Program) -> io::Result<()> {
-    save_programs(&directory.join(PROGRAMS_FILE), &[(node, program.clone())].into())
+pub(crate) fn record_program(data_dir: &Path, node: NodeId, program: &Program) -> io::Result<()> {
+    save_programs(&data_dir.join(PROGRAMS_FILE), &[(node, program.clone())].into())
 }
 
 /// The name of the file in the data directory.

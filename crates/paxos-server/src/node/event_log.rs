@@ -35,6 +35,8 @@ impl EventLog {
         Self { node, last_full_warning: None }
     }
 
+    /// Logs a warning if `output` rejects a write because the store is full, at most once per
+    /// [`FULL_WARNING_INTERVAL`].
     fn warn_if_full(&mut self, output: &Output) {
         if let Output::Answer { reply: Reply::Done(Outcome::Failed(failure @ Failure::StoreFull)), .. } = output
             && self.last_full_warning.is_none_or(|last_warning| last_warning.elapsed() >= FULL_WARNING_INTERVAL)
@@ -44,6 +46,7 @@ impl EventLog {
         }
     }
 
+    /// Logs an output of the store, in a span that holds its phase and ballot or slot where they apply.
     fn log_output(&self, output: &Output) {
         let node = self.node;
         let leadership_span = |ballot: Option<Ballot>| {
@@ -77,6 +80,7 @@ impl EventLog {
 }
 
 impl<R: StoreNode> Observer<R> for EventLog {
+    /// Logs an event that the protocol is about to handle.
     fn stepping(&mut self, event: &Event<R::Message, R::Timer, Request>) {
         match event {
             Event::Receive { from, message } if enabled!(target: "paxos::received", Level::DEBUG) => {
@@ -101,7 +105,8 @@ impl<R: StoreNode> Observer<R> for EventLog {
     }
 
     fn appended(&mut self, record: &R::Record) {
-        if R::recovers(record) == Some(false) {
+        let ends_recovery = R::recovers(record) == Some(false);
+        if ends_recovery {
             info!(
                 target: "paxos::output",
                 node = %self.node,
@@ -115,6 +120,7 @@ impl<R: StoreNode> Observer<R> for EventLog {
         trace!(target: "paxos::record", node = %self.node, "all records are on disk");
     }
 
+    /// Logs an output as it is delivered.
     fn telling(&mut self, output: &Output) {
         self.log_output(output);
         self.warn_if_full(output);

@@ -22,42 +22,44 @@ use crate::{
 
 /// Stops a node. A graceful stop first [transfers its leadership](transfer_leadership). The transfer is limited to two
 /// election timeouts, using the longer of `election_timeout` and the timeout that the node's links and disks need.
-pub(crate) fn stop_node(monitor: &Monitor, handle: Arc<dyn StoreHandle>, election_timeout: Duration, mode: StopMode) {
+pub(crate) fn stop_node(monitor: &Monitor, store: Arc<dyn StoreHandle>, election_timeout: Duration, mode: StopMode) {
     if mode == StopMode::Graceful {
         let monitor = monitor.clone();
-        let handle = Arc::clone(&handle);
-        let election_timeout = election_timeout.max(handle.stats().delay().timeout());
+        let store = Arc::clone(&store);
+        let election_timeout = election_timeout.max(store.stats().delay().timeout());
 
         // The transfer runs on its own thread, so that the user can still stop the node immediately.
         let transfer_then_stop = move || {
             if let Ok(runtime) = Builder::new_current_thread().enable_time().build() {
                 let _ = runtime.block_on(async {
-                    timeout(2 * election_timeout, transfer_leadership(&monitor, &*handle, election_timeout)).await
+                    timeout(2 * election_timeout, transfer_leadership(&monitor, &*store, election_timeout)).await
                 });
             }
-            handle.stop();
+            store.stop();
         };
         if spawn("stop", transfer_then_stop).is_ok() {
             return;
         }
     }
 
-    handle.stop();
+    store.stop();
 }
 
 /// Makes another node the leader, if this node currently leads. Returns once this node knows the new leader and has
 /// responded to the clients whose commands it proposed, or when no other node can lead.
-async fn transfer_leadership(monitor: &Monitor, handle: &dyn StoreHandle, election_timeout: Duration) {
+async fn transfer_leadership(monitor: &Monitor, store: &dyn StoreHandle, election_timeout: Duration) {
     let mut tried_successors = NodeSet::EMPTY;
     let start_time = Instant::now();
     let mut next_attempt = Instant::now();
 
     loop {
-        let status = fetch_status(handle).await;
+        let status = fetch_status(store).await;
         let readiness = monitor.readiness();
         let node = readiness.node;
         let is_leader = status.is_some_and(|status| status.leads);
 
+        // Return if no other voter is connected. A node that isn't the leader is also finished if it never attempted a
+        // transfer, or once it knows the new leader and has no batches in flight.
         let connected_voters = readiness.members.as_ref().map_or(readiness.connected, |configuration| {
             configuration.members.voters().intersection(readiness.connected)
         });
@@ -67,13 +69,11 @@ async fn transfer_leadership(monitor: &Monitor, handle: &dyn StoreHandle, electi
             return;
         }
 
-        let mut followers = readiness.possible_successors(|peer| handle.stats().last_sync_of(peer));
+        let mut followers = readiness.possible_successors(|peer| store.stats().last_sync_of(peer));
         let is_unmeasured = |peer| readiness.followers.get(&peer) == Some(&Err(Obstacle::Unmeasured));
-        if is_leader
-            && followers.is_empty()
-            && !connected_voters.iter().any(is_unmeasured)
-            && tried_successors.is_empty()
-        {
+        // Give up if no follower can lead, unless one is still being measured or a transfer has already started.
+        let has_no_successor = followers.is_empty() && !connected_voters.iter().any(is_unmeasured);
+        if is_leader && has_no_successor && tried_successors.is_empty() {
             return;
         }
 
@@ -84,6 +84,7 @@ async fn transfer_leadership(monitor: &Monitor, handle: &dyn StoreHandle, electi
             followers.retain(has_caught_up);
         }
 
+        // Request the transfer. If this node still leads half an election timeout later, it makes another attempt.
         let best_follower =
             choose_successor(TransferReason::Stopping(tried_successors), &followers).filter(has_caught_up);
         if let Some(Follower { node: to, .. }) = best_follower
@@ -91,7 +92,7 @@ async fn transfer_leadership(monitor: &Monitor, handle: &dyn StoreHandle, electi
             && Instant::now() >= next_attempt
         {
             info!(target: "paxos::node", %node, %to, "transferring leadership before stopping");
-            let _ = handle.submit(Ask::Transfer(to).into()); // this request has no response
+            let _ = store.submit(Ask::Transfer(to).into()); // this request has no response
             tried_successors.insert(to);
             next_attempt = Instant::now() + election_timeout / 2;
         }

@@ -1,5 +1,5 @@
 //! Applies membership changes to a running node, which connects to the new members, stores them on disk and reports
-//! them. The decision logic is in `paxos_host::membership`.
+//! them to its [`Owner`], the code that started it. The decision logic is in `paxos_host::membership`.
 
 use std::{
     path::PathBuf,
@@ -57,12 +57,15 @@ fn describe_configuration(configuration: &Configuration) -> String {
 /// A running node's view of the cluster's membership. Clones share the same state.
 #[derive(Clone)]
 pub(crate) struct Membership {
+    /// The peers that the node connects to, and their addresses.
     pub(crate) roster: Roster,
+    /// The stored IDs with which the node detects that a peer has lost its data.
     pub(crate) known_nodes: Option<KnownNodes>,
+    /// Tests whether the members can be reached at their addresses.
     pub(crate) reachability: Arc<Reachability>,
-    state: Arc<Mutex<membership::MembershipTracker>>,
+    tracker: Arc<Mutex<membership::MembershipTracker>>,
     node: NodeId,
-    protocol: String,
+    protocol_id: String,
     members_file: PathBuf,
     owner: Arc<dyn Owner>,
 }
@@ -80,15 +83,16 @@ impl Membership {
             );
         }
 
+        // A node without data initially connects only to the members that the leader reported as alive.
         roster.call_first(settings.alive_members);
         let stored_change_number = settings.members_file.as_ref().map_or(0, |file| file.change_number);
         Self {
             reachability: Reachability::new(settings, roster.clone()),
             roster,
             known_nodes: None,
-            state: Arc::new(Mutex::new(membership::MembershipTracker::new(initial, stored_change_number))),
+            tracker: Arc::new(Mutex::new(membership::MembershipTracker::new(initial, stored_change_number))),
             node,
-            protocol: protocol_id(settings.protocol, settings.machine.as_deref()),
+            protocol_id: protocol_id(settings.protocol, settings.machine.as_deref()),
             members_file: settings.data_dir.join(MEMBERS_FILE),
             owner,
         }
@@ -98,18 +102,19 @@ impl Membership {
     /// after each batch of events.
     pub(crate) fn update(&self, process: &impl StoreNode) -> bool {
         let Some(active) = process.configuration() else { return false };
-        if !self.state().is_up_to_date(active) {
+        if !self.lock_tracker().is_up_to_date(active) {
             self.apply(active, process.report().map(|report| report.configuration));
         }
         active.members.number > 0
     }
 
-    /// Updates the roster from the process's `active` configuration. If `chosen` is new, also logs it, writes it to the
-    /// members file and reports it to the node's owner.
+    /// Updates the roster from the process's `active` configuration, which is the latest one that it uses. `chosen` is
+    /// the latest one that is known to be chosen. If that one is new, this also logs it, writes it to the members file
+    /// and reports it to the node's owner.
     fn apply(&self, active: &Configuration, chosen: Option<Configuration>) {
         let Tasks { has_changed, to_store } = {
-            let mut state = self.state(); // always locked before the roster
-            self.roster.modify(|roster| state.update(active, chosen, roster))
+            let mut tracker = self.lock_tracker(); // always locked before the roster
+            self.roster.modify(|roster| tracker.update(active, chosen, roster))
         };
         if has_changed && let Some(known_nodes) = &self.known_nodes {
             known_nodes.members_have_changed();
@@ -117,7 +122,7 @@ impl Membership {
 
         let Some(mut configuration) = to_store else { return };
         info!(target: "paxos::node", node = %self.node, "{}", describe_configuration(&configuration));
-        let initial_quorums = self.state().founding_members().quorums;
+        let initial_quorums = self.lock_tracker().founding_members().quorums;
         if let Err(error) = update_members(&self.members_file, &initial_quorums, &configuration) {
             warn!(target: "paxos::node", node = %self.node, "{error:#}"); // not fatal: the log also has the members
         }
@@ -128,7 +133,7 @@ impl Membership {
 
     /// Updates `report` with what this node's connections show: the members' addresses, and which members are alive.
     pub(crate) fn adjust_report(&self, report: &mut Report, counts: &Counts) {
-        self.state().adjust_report(
+        self.lock_tracker().adjust_report(
             report,
             connected_peers(counts),
             &self.roster.snapshot(),
@@ -138,26 +143,34 @@ impl Membership {
 
     /// Sets each member's address in `configuration` to the one that clients should use.
     pub(crate) fn resolve_addresses(&self, configuration: &mut Configuration) {
-        self.state().publish_addresses(configuration, &self.roster.snapshot(), &self.reachability.misaddressed_nodes());
+        self.lock_tracker().publish_addresses(
+            configuration,
+            &self.roster.snapshot(),
+            &self.reachability.misaddressed_nodes(),
+        );
     }
 
     /// Returns the response to `Ask::Founding`, which holds the cluster's initial members and its protocol.
     pub(crate) fn founding_reply(&self) -> Reply {
-        Reply::Founding { members: Box::new(self.state().founding_members().clone()), protocol: self.protocol.clone() }
+        Reply::Founding {
+            members: Box::new(self.lock_tracker().founding_members().clone()),
+            protocol: self.protocol_id.clone(),
+        }
     }
 
     /// Returns the reason to reject a change to `next_members`, if there is one. This checks the nodes' addresses and
     /// versions, which the protocol knows nothing about.
     pub(crate) fn check_change(&self, next_members: &Members, counts: &Counts) -> Option<Objection> {
-        let result = self.state().check_change(next_members, connected_peers(counts), &self.roster.snapshot());
+        let result = self.lock_tracker().check_change(next_members, connected_peers(counts), &self.roster.snapshot());
         match result {
-            Ok(check) => self.reachability.poll_check(check?),
+            Ok(None) => None, // the change needs no test connections
+            Ok(Some(check)) => self.reachability.poll_check(check),
             Err(objection) => Some(objection),
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, membership::MembershipTracker> {
-        self.state.lock().expect("the lock is never poisoned")
+    fn lock_tracker(&self) -> MutexGuard<'_, membership::MembershipTracker> {
+        self.tracker.lock().expect("the lock is never poisoned")
     }
 }
 

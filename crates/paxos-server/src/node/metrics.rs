@@ -1,9 +1,9 @@
-//! Serves a node's metrics over HTTP: the driver's counters, and the store's counters that `paxos kv status` also
-//! shows. The same server reports whether the node is ready.
+//! Serves a node's metrics over HTTP: the counters of its *driver* (the event loop that performs its I/O), and the
+//! store's counters that `paxos kv status` also shows. The same server reports whether the node is ready.
 //!
-//! The driver's counters are always available, but only the protocol's process can report those of the store. The
-//! process stops responding if its disk hangs, which is when metrics are needed most. The server therefore waits only
-//! briefly for the process, and omits the store's counters if it gets no response.
+//! The driver's counters are always available, but only the *process* (the protocol's state machine) can report those
+//! of the store. The process stops responding if its disk hangs, which is when metrics are needed most. The server
+//! therefore waits only briefly for the process, and omits the store's counters if it gets no response.
 
 use std::{
     cell::RefCell,
@@ -39,7 +39,7 @@ use crate::{
 pub(crate) fn serve_at(
     address: SocketAddr,
     settings: &Settings,
-    handle: Arc<dyn StoreHandle>,
+    store: Arc<dyn StoreHandle>,
     responder: &Responder,
     comparisons: Arc<ComparisonResults>,
     owner: Arc<dyn Owner>,
@@ -49,36 +49,36 @@ pub(crate) fn serve_at(
     let listener = listener.with_context(|| format!("cannot serve metrics at {address}"))?;
 
     let roster = responder.membership.as_ref().map(|membership| membership.roster.clone());
-    let probe = ReadinessProbe::new(
-        settings.for_bound_client().1,
-        roster.unwrap_or_else(|| Roster::new(settings.id, settings.peers.clone())),
-    );
-    serve(listener, handle, responder.monitor.clone(), comparisons, Some(probe), move || owner.extra_metrics())
+    let (_, client_config) = settings.for_bound_client();
+    let probe =
+        ReadinessProbe::new(client_config, roster.unwrap_or_else(|| Roster::new(settings.id, settings.peers.clone())));
+    serve(listener, store, responder.monitor.clone(), comparisons, Some(probe), move || owner.extra_metrics())
 }
 
 /// Serves a node's metrics on `listener`, along with its readiness, which is whether it can currently vote.
 fn serve(
     listener: TcpListener,
-    handle: Arc<dyn StoreHandle>,
+    store: Arc<dyn StoreHandle>,
     monitor: Monitor,
     comparisons: Arc<ComparisonResults>,
     probe: Option<ReadinessProbe>,
     extra_metrics: impl Fn() -> Option<String> + Send + 'static,
 ) -> anyhow::Result<MetricsServer> {
+    // Each of the two endpoints below needs its own references to the runtime, the store and the monitor.
     let metrics_runtime =
         Arc::new(Builder::new_current_thread().enable_time().build().context("cannot serve metrics")?);
-    let readiness_handle = Arc::clone(&handle);
+    let readiness_store = Arc::clone(&store);
     let readiness_runtime = Arc::clone(&metrics_runtime);
     let metrics_monitor = monitor.clone();
     let probe = probe.map(RefCell::new);
 
     let write_metrics = move |text: &mut String| {
-        handle.stats().counts().write_text(text);
+        store.stats().counts().write_text(text);
         write_gauge(
             text,
             "inputs_waiting",
             "Messages and requests waiting for the protocol thread.",
-            handle.queued_inputs() as u64,
+            store.queued_inputs() as u64,
         );
 
         let diverged_peers = comparisons.diverged_peers.load(Relaxed);
@@ -96,7 +96,7 @@ fn serve(
             compared_slot,
         );
 
-        let status = metrics_runtime.block_on(fetch_status(&*handle));
+        let status = metrics_runtime.block_on(fetch_status(&*store));
         let help = "Whether the protocol thread responds promptly. It doesn't while the disk is hanging or the \
                     node is stopping.";
         write_gauge(text, "process_answers", help, status.is_some().into());
@@ -108,8 +108,10 @@ fn serve(
     };
 
     let check_readiness = move || {
-        let readiness =
-            monitor.reported_readiness(readiness_runtime.block_on(fetch_status(&*readiness_handle)).is_some());
+        let has_responded = readiness_runtime.block_on(fetch_status(&*readiness_store)).is_some();
+        let readiness = monitor.reported_readiness(has_responded);
+
+        // If the node itself sees nothing that keeps it from voting, ask the leader too.
         match readiness.obstacle.or_else(|| probe.as_ref()?.borrow_mut().check(&readiness)) {
             None => Ok(()),
             Some(Obstacle::NoLeader) => Err("no leader is known".into()),
@@ -139,6 +141,7 @@ fn bind_listener(
     let mut port = previous_port.unwrap_or(0);
     let mut rejected_listeners = Vec::new();
 
+    // Try the previous port first, and then let the operating system pick ports until one isn't reserved.
     loop {
         match TcpListener::bind((address.ip(), port)) {
             Ok(listener) => {
@@ -160,12 +163,13 @@ fn bind_listener(
 }
 
 /// Returns the store's status without its digest, or `None` if the process doesn't respond in time.
-pub(crate) async fn fetch_status(handle: &dyn StoreHandle) -> Option<Status> {
-    let pending_reply = handle.submit(Question::Counters.into()).ok()?;
+pub(crate) async fn fetch_status(store: &dyn StoreHandle) -> Option<Status> {
+    let pending_reply = store.submit(Question::Counters.into()).ok()?;
     let reply = timeout(STATUS_TIMEOUT, pending_reply).await.ok()?.ok()?;
     unpack(&reply).ok()?
 }
 
+/// Appends the gauges that show whether this node can vote and, on the leader, whether its followers can.
 fn write_readiness(readiness: &Readiness, text: &mut String) {
     write_gauge(
         text,
@@ -198,6 +202,7 @@ fn write_readiness(readiness: &Readiness, text: &mut String) {
     }
 }
 
+/// Appends the store's gauges.
 fn write_status(status: &Status, text: &mut String) {
     let leader = status.leader.map_or(0, |leader| leader.0.into());
     write_gauge(text, "leads", "Whether this node is the leader and is serving clients.", status.leads.into());
@@ -274,13 +279,16 @@ mod tests {
         fn append(&mut self, _: &Record<Batch>) -> Result<(), &'static str> {
             Ok(())
         }
+
         fn sync(&mut self) -> Result<(), &'static str> {
             let _ = self.0.recv();
             Ok(())
         }
+
         fn is_long(&self) -> bool {
             false
         }
+
         fn checkpoint(&mut self, _: Vec<Record<Batch>>) -> Result<(), &'static str> {
             Ok(())
         }

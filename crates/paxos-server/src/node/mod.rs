@@ -1,4 +1,5 @@
-//! The components that surround a running node's process, such as request handling, membership, metrics and logging.
+//! The components that surround a running node's *process* (the protocol's state machine), such as request handling,
+//! membership, metrics and logging.
 
 pub(crate) mod comparison;
 pub(crate) mod event_log;

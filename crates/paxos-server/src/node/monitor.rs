@@ -2,7 +2,8 @@
 //!
 //! The monitor passes the node's events to the [`ReadinessMeter`] from `paxos-host`, along with the current time and
 //! the state of the connections. It also runs the [`ChangeGate`], which checks membership changes against these
-//! measurements. Other threads can read the results even while the process is waiting for its disk.
+//! measurements. Other threads can read the results even while the *process* (the protocol's state machine) is waiting
+//! for its disk.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -26,6 +27,7 @@ use paxos_quorums::Quorums;
 #[derive(Clone)]
 pub(crate) struct Monitor {
     state: Arc<Mutex<MonitorState>>,
+    /// When the log was last written to before the node started.
     last_write: Option<SystemTime>,
     /// Whether this clone is in the middle of observing a batch of events.
     is_in_batch: bool,
@@ -34,34 +36,36 @@ pub(crate) struct Monitor {
 struct MonitorState {
     meter: ReadinessMeter,
     gate: ChangeGate,
+    /// The counters of the node's event loop, or `None` until they are attached.
     stats: Option<Stats>,
     /// The origin of the monitor's clock. Keeping it behind the lock ensures that timestamps from different threads
     /// reach the meter in order.
-    started: Instant,
+    clock_origin: Instant,
 }
 
 impl Monitor {
-    /// Creates a monitor. `leaderless_quorums` is set only if the protocol has no leader. `last_write` is the time of
-    /// the last write to the log before this start.
+    /// Creates a monitor. `leaderless_quorums` is set only if the protocol has no leader. `report_interval` is the time
+    /// between a node's progress reports, and `last_write` is the time of the last write to the log before this start.
     pub(crate) fn new(
         node: NodeId,
         leaderless_quorums: Option<Quorums>,
-        heartbeat: Option<Duration>,
+        report_interval: Option<Duration>,
         last_write: Option<SystemTime>,
     ) -> Self {
-        let meter = ReadinessMeter::new(node, leaderless_quorums, heartbeat, Duration::ZERO);
-        let state = MonitorState { meter, gate: ChangeGate::default(), stats: None, started: Instant::now() };
+        let meter = ReadinessMeter::new(node, leaderless_quorums, report_interval, Duration::ZERO);
+        let state = MonitorState { meter, gate: ChangeGate::default(), stats: None, clock_origin: Instant::now() };
         Self { state: Arc::new(Mutex::new(state)), last_write, is_in_batch: false }
     }
 
-    /// Gives the monitor access to the driver's counters, which show the state of the node's connections.
+    /// Gives the monitor access to the event loop's counters, which show the state of the node's connections.
     pub(crate) fn attach_stats(&self, stats: &Stats) {
         self.lock().stats = Some(stats.clone());
     }
 
-    /// Returns the node's current readiness. `unconfirmed` is always 0, because only the process knows that number.
+    /// Returns the node's current readiness. [`Readiness::unconfirmed`] is always 0, because only the process knows how
+    /// many of its entries aren't known to be chosen.
     pub(crate) fn readiness(&self) -> Readiness {
-        let MonitorState { meter, stats, started, .. } = &mut *self.lock();
+        let MonitorState { meter, stats, clock_origin: started, .. } = &mut *self.lock();
         let mut readiness = meter.readiness(started.elapsed(), &current_links(stats.as_ref()));
         readiness.last_write = self.last_write.and_then(|time| time.elapsed().ok());
         readiness
@@ -72,7 +76,7 @@ impl Monitor {
     /// sync.
     pub(crate) fn reported_readiness(&self, has_responded: bool) -> Readiness {
         let mut readiness = self.readiness();
-        let MonitorState { meter, started, .. } = &*self.lock();
+        let MonitorState { meter, clock_origin: started, .. } = &*self.lock();
         if !has_responded && meter.is_stuck(started.elapsed()) {
             readiness.obstacle = Some(Obstacle::Stuck);
         }
@@ -82,7 +86,7 @@ impl Monitor {
     /// Checks whether this node may propose a change to `next_members` now. If it may not, returns the response for the
     /// client.
     pub(crate) fn check_change(&self, report: Report, next_members: &Members) -> Option<Reply> {
-        let MonitorState { meter, gate, stats, started } = &mut *self.lock();
+        let MonitorState { meter, gate, stats, clock_origin: started } = &mut *self.lock();
         let rejection =
             gate.check(next_members, report, meter, &current_links(stats.as_ref()), started.elapsed()).err()?;
         Some(match rejection {
@@ -98,15 +102,18 @@ impl Monitor {
 }
 
 impl Default for Monitor {
+    /// Creates a placeholder that belongs to no real node.
     fn default() -> Self {
         Self::new(NodeId(0), None, None, None)
     }
 }
 
 impl<R: StoreNode> Observer<R> for Monitor {
+    /// Notes the start of a batch of events, and any progress that an incoming message reports about its sender.
     fn stepping(&mut self, event: &EventOf<R>) {
-        if !std::mem::replace(&mut self.is_in_batch, true) {
-            let MonitorState { meter, started, .. } = &mut *self.lock();
+        if !self.is_in_batch {
+            self.is_in_batch = true;
+            let MonitorState { meter, clock_origin: started, .. } = &mut *self.lock();
             meter.start_batch(started.elapsed());
         }
 
@@ -118,12 +125,14 @@ impl<R: StoreNode> Observer<R> for Monitor {
         }
     }
 
+    /// Notes the progress that this node reports to its peers.
     fn sending(&mut self, _: NodeSet, message: &R::Message) {
         if let Some(chosen) = R::chosen_in(message) {
             self.lock().meter.on_own_report(chosen);
         }
     }
 
+    /// Tracks the applied slots and the current leader from the store's outputs.
     fn telling(&mut self, output: &Output) {
         match output {
             Output::Applied { slot, .. } => self.lock().meter.on_applied(slot.next()),
@@ -134,15 +143,18 @@ impl<R: StoreNode> Observer<R> for Monitor {
         }
     }
 
+    /// Notes when a recovery from data loss starts or finishes.
     fn appended(&mut self, record: &R::Record) {
         if let Some(is_recovering) = R::recovers(record) {
             self.lock().meter.on_recovery(is_recovering);
         }
     }
 
+    /// Notes the end of a batch of events. The result is always false, because the monitor doesn't report membership
+    /// changes.
     fn stepped(&mut self, process: &R) -> bool {
         self.is_in_batch = false;
-        let MonitorState { meter, stats, started, .. } = &mut *self.lock();
+        let MonitorState { meter, stats, clock_origin: started, .. } = &mut *self.lock();
         meter.end_batch(started.elapsed(), process.configuration(), &|| current_links(stats.as_ref()));
         false
     }

@@ -1,8 +1,8 @@
-//! Keeps the rest of a node up to date with its process: the membership, bookmark, disk format, recovery status and
-//! readiness.
+//! Keeps the rest of a node up to date with its *process* (the protocol's state machine): the membership, bookmark,
+//! disk format, recovery status and readiness.
 //!
-//! The driver calls this code through [`Observer`] at each step. It updates files and connections, but never modifies
-//! the process.
+//! The *driver* (the node's event loop) calls this code through [`Observer`] at each step. It updates files and
+//! connections, but never modifies the process.
 
 use std::sync::Arc;
 
@@ -22,17 +22,22 @@ pub(crate) struct NodeObserver {
     pub(crate) recovery: RecoveryTracker,
     /// The cluster's membership, or `None` if the protocol doesn't support membership changes.
     pub(crate) membership: Option<Membership>,
+    /// The code that started the node, which is notified of each output.
     pub(crate) owner: Arc<dyn Owner>,
     pub(crate) monitor: Monitor,
+    /// Stores the position up to which a Raft node's log is known to be chosen.
     pub(crate) bookmark: BookmarkFile,
 }
 
 impl<R: StoreNode> Observer<R> for NodeObserver {
+    /// Called just before the process handles `event`.
     fn stepping(&mut self, event: &Event<R::Message, R::Timer, Request>) {
         Observer::<R>::stepping(&mut self.monitor, event);
         Observer::<R>::stepping(&mut self.event_log, event);
     }
 
+    /// Called after each batch of events, to update the monitor, the bookmark and the membership.
+    ///
     /// Returns whether the membership has ever changed. If so, the driver raises the log's format version, so that
     /// releases without membership changes cannot open the log.
     fn stepped(&mut self, process: &R) -> bool {
@@ -58,6 +63,7 @@ impl<R: StoreNode> Observer<R> for NodeObserver {
         Observer::<R>::synced(&mut self.event_log);
     }
 
+    /// Called when the process delivers an output.
     fn telling(&mut self, output: &Output) {
         Observer::<R>::telling(&mut self.monitor, output);
         self.owner.on_output(output);

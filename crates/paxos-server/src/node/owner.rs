@@ -24,17 +24,18 @@ pub(crate) trait Owner: Send + Sync {
     /// Called when the node can't start until a leader or a name server responds.
     fn on_waiting(&self) {}
 
-    /// Called just before the store starts. Returns a witness if the owner needs to see the store's commands.
+    /// Called just before the store starts. If the owner needs to see the commands that the store executes, it returns
+    /// a [`Witness`], which is notified of each one.
     fn before_start(&self, _recovery: &RecoveryTracker) -> Option<Arc<dyn Witness>> {
         None
     }
 
-    /// Called once the store is running. The returned value is dropped when the store has stopped. A node that
-    /// discovers that it has lost its data restarts, and calls this a second time.
+    /// Connects the owner to the store, once the store is running. The returned value is dropped when the store has
+    /// stopped. A node that discovers that it has lost its data restarts, and calls this a second time.
     fn attach(
         &self,
         settings: &Settings,
-        node: Arc<dyn StoreHandle>,
+        store: Arc<dyn StoreHandle>,
         monitor: &Monitor,
     ) -> Result<Box<dyn Any>, NodeError>;
 
@@ -67,19 +68,19 @@ pub(crate) trait StoreHandle: Send + Sync {
     /// Submits a request as if it came from a client.
     fn submit(&self, request: WireRequest) -> Result<oneshot::Receiver<Reply>, AskError>;
 
-    /// Submits a request whose size is `bytes`, which may be larger than a frame.
+    /// Submits a request whose size is `bytes`, which may be larger than a network frame.
     fn submit_sized(&self, request: WireRequest, bytes: usize) -> Result<oneshot::Receiver<Reply>, AskError>;
 
-    /// Calls `visit` with the store's state on the node's thread.
-    fn visit(&self, visit: StateVisitor) -> Result<(), AskError>;
+    /// Calls `visitor` with the store's state on the node's thread.
+    fn visit(&self, visitor: StateVisitor) -> Result<(), AskError>;
 
     /// Stops the node after it has handled all earlier requests.
     fn stop(&self);
 
-    /// Returns the driver's counters.
+    /// Returns the counters of the node's event loop.
     fn stats(&self) -> &Stats;
 
-    /// Returns the number of messages and requests that are waiting for the process.
+    /// Returns the number of messages and requests that are waiting for the protocol to handle them.
     fn queued_inputs(&self) -> usize;
 }
 
@@ -88,7 +89,9 @@ pub(crate) type StateVisitor = Box<dyn FnOnce(&dyn Any) + Send>;
 
 /// Describes a node that has finished starting.
 pub(crate) struct ReadyInfo<'a> {
+    /// The address that the node listens on.
     pub(crate) address: SocketAddr,
+    /// The address of the metrics server, if there is one.
     pub(crate) metrics: Option<SocketAddr>,
     /// The path of the node's log on disk.
     pub(crate) log: &'a Path,

@@ -1,8 +1,8 @@
 //! Asks the leader about this node's readiness, for the `/ready` endpoint.
 //!
 //! A follower cannot see the messages that are still queued at its leader. On a slow link, it promptly applies messages
-//! that are already old, and so believes that it is up to date. To detect this, it connects to the leader as an
-//! operator and requests the leader's view. In a leaderless protocol, it queries a peer instead.
+//! that are already old, and so believes that it is up to date. To detect this, it connects to the leader in the same
+//! way as an operator's tool, and requests the leader's view. In a leaderless protocol, it queries a peer instead.
 
 use std::{
     sync::mpsc::{Receiver, RecvTimeoutError, channel},
@@ -26,10 +26,12 @@ use crate::{
 pub(crate) struct ReadinessProbe {
     /// The client configuration, which holds the cluster's name and key.
     client_config: Config,
+    /// The peers' current addresses.
     roster: Roster,
     /// Receives the reply to the query that is in flight, if there is one.
     pending_reply: Option<Receiver<Result<Readiness, ClientError>>>,
-    /// The obstacle from the leader's last reply. It remains valid while a distant leader's next reply is in flight.
+    /// The reason why this node can't vote, according to the leader's last reply. It remains valid while a distant
+    /// leader's next reply is in flight.
     last_obstacle: Option<Obstacle>,
     /// A leader that is too old to understand the query, and when it was last queried. Such a leader may log every
     /// unknown request.
@@ -50,11 +52,12 @@ impl ReadinessProbe {
     /// Returns the reason why the leader considers this node unable to vote. Returns `None` if there is no such reason,
     /// or if the leader can't be queried.
     pub(crate) fn check(&mut self, readiness: &Readiness) -> Option<Obstacle> {
+        // Without a known leader, query any connected peer. The leader itself has nobody to ask.
         let leader = readiness.leader.or(readiness.connected.iter().next()).filter(|_| !readiness.leads())?;
-        if self
+        let is_backing_off = self
             .outdated_leader
-            .is_some_and(|(node, queried_at)| node == leader && queried_at.elapsed() < OUTDATED_LEADER_BACKOFF)
-        {
+            .is_some_and(|(node, queried_at)| node == leader && queried_at.elapsed() < OUTDATED_LEADER_BACKOFF);
+        if is_backing_off {
             return None;
         }
 
@@ -87,14 +90,15 @@ impl ReadinessProbe {
     fn wait_for_reply(
         &mut self,
         pending_reply: Receiver<Result<Readiness, ClientError>>,
-        node: NodeId,
+        own_id: NodeId,
         leader: NodeId,
         timeout: Duration,
     ) {
         match pending_reply.recv_timeout(timeout) {
             Ok(Ok(leader_view)) => {
-                self.last_obstacle = leader_view.followers.get(&node).and_then(|verdict| verdict.err());
+                self.last_obstacle = leader_view.followers.get(&own_id).and_then(|verdict| verdict.err());
             }
+            // An old version dismisses a request that it doesn't recognise.
             Ok(Err(ClientError::Dismissed(_))) => {
                 self.last_obstacle = None;
                 self.outdated_leader = Some((leader, Instant::now()));

@@ -1,4 +1,5 @@
-//! Finds out which version of a custom state machine each member runs, and reports the result to this node's service. A
+//! Finds out which version of a custom state machine each member runs. The result is a [`Survey`], which this node's
+//! *service* (the layer that applies commands to the state machine) needs before it can switch to a newer version. A
 //! [`Program`] describes the versions that one node supports.
 //!
 //! A peer can change its program only by restarting, so it is queried once per connection. The last known programs are
@@ -38,7 +39,8 @@ pub(crate) struct ProgramSurvey {
     peers: BTreeMap<NodeId, Address>,
     /// The members listed in the data directory. After a restart, the log may take a moment to catch up with this list.
     stored_members: NodeSet,
-    file: PathBuf,
+    /// The path of the programs file.
+    programs_file: PathBuf,
     /// The last known program of each node.
     programs: Programs,
     /// For each peer, the number of the connection on which it last reported its program.
@@ -48,7 +50,7 @@ pub(crate) struct ProgramSurvey {
 /// Stops the survey when dropped. The survey's thread won't write the file after that.
 pub(crate) struct SurveyThread {
     _stop_sender: Sender<()>,
-    file: SharedPath,
+    shared_path: SharedPath,
 }
 
 /// The path of the programs file, or `None` once the survey has been stopped.
@@ -56,7 +58,7 @@ type SharedPath = Arc<Mutex<Option<PathBuf>>>;
 
 impl Drop for SurveyThread {
     fn drop(&mut self) {
-        *self.file.lock().expect("the lock is never poisoned") = None;
+        *self.shared_path.lock().expect("the lock is never poisoned") = None;
     }
 }
 
@@ -70,16 +72,16 @@ impl ProgramSurvey {
     pub(crate) fn new(settings: &Settings, has_records: bool) -> Result<Option<Self>, NodeError> {
         let Some(program) = &settings.program else { return Ok(None) };
         let node = settings.id;
-        let file = settings.data_dir.join(PROGRAMS_FILE);
+        let programs_file = settings.data_dir.join(PROGRAMS_FILE);
         let peers = settings.peers.clone();
 
-        let mut programs = load_programs(&file);
+        let mut programs = load_programs(&programs_file);
         if let Some(conflict) = programs.get(&node).and_then(|previous| program.conflict(previous)) {
             return Err(NodeError::ForeignData(format!(
                 "this program is incompatible with the data of {node}: {conflict}\n\
                  help: if it fixes a program that couldn't run or couldn't save its state, or a version that never \
                  took effect, delete {} and start the node again",
-                file.display()
+                programs_file.display()
             )));
         }
 
@@ -90,42 +92,41 @@ impl ProgramSurvey {
 
         let stored_members = settings.members_file.iter().flat_map(|file| file.peers.keys().copied()).collect();
         let cluster = settings.cluster.clone();
-        let key = settings.for_bound_client().1.key;
+        let (_, client_config) = settings.for_bound_client();
         Ok(Some(Self {
             node,
             cluster,
-            key,
+            key: client_config.key,
             peers,
             stored_members,
-            file,
+            programs_file,
             programs,
             surveyed_connections: BTreeMap::new(),
         }))
     }
 
     /// Starts the survey on a new thread. `roster` is `None` if the protocol doesn't support membership changes.
-    pub(crate) fn start(mut self, roster: Option<Roster>, handle: Arc<dyn StoreHandle>) -> io::Result<SurveyThread> {
-        let stats = handle.stats().clone();
-        let submit = move |request| handle.submit(request).ok();
+    pub(crate) fn start(mut self, roster: Option<Roster>, store: Arc<dyn StoreHandle>) -> io::Result<SurveyThread> {
+        let stats = store.stats().clone();
+        let submit = move |request| store.submit(request).ok();
         let initial_members: NodeSet = self.peers.keys().copied().chain([self.node]).collect();
 
         // Until the first survey, the service assumes that all members run its own program. The members known here may
         // be incomplete, so this survey lists no replies and doesn't allow a version switch.
-        submit(WireRequest::Survey(Box::new(
-            self.build_survey(initial_members.union(self.stored_members), NodeSet::EMPTY),
-        )));
+        let first_survey = self.build_survey(initial_members.union(self.stored_members), NodeSet::EMPTY);
+        submit(WireRequest::Survey(Box::new(first_survey)));
 
         let (stop_sender, stop_receiver) = mpsc::channel();
-        let shared_path = SharedPath::new(Some(self.file.clone()).into());
-        let thread = SurveyThread { _stop_sender: stop_sender, file: shared_path.clone() };
+        let shared_path = SharedPath::new(Some(self.programs_file.clone()).into());
+        let thread = SurveyThread { _stop_sender: stop_sender, shared_path: shared_path.clone() };
         let wait_for_versions = |pending_reply: Option<oneshot::Receiver<Reply>>| {
             unpack::<Option<Versions>>(&pending_reply?.blocking_recv().ok()?).ok()?
         };
 
         let mut last_survey = None;
-        let mut saved_programs = load_programs(&self.file);
-        let mut logged_version = 1;
-        let mut delay = Duration::ZERO;
+        let mut saved_programs = load_programs(&self.programs_file);
+        let mut logged_version = 1; // the first version isn't logged
+        let mut delay = Duration::ZERO; // the first round starts immediately
         spawn("survey", move || {
             while stop_receiver.recv_timeout(delay) == Err(RecvTimeoutError::Timeout) {
                 delay = POLL_INTERVAL;
@@ -142,14 +143,17 @@ impl ProgramSurvey {
                     info!(target: "paxos::node", node = %self.node, "version {in_effect} is in effect");
                 }
 
+                // Survey the log's members, and also the stored members that are still this node's peers.
                 let remaining_members = self.stored_members.intersection(stats.counts().peers.into_keys().collect());
-                let survey = self
-                    .build_survey(members.unwrap_or(initial_members).union(remaining_members), self.responders(&stats));
+                let surveyed_members = members.unwrap_or(initial_members).union(remaining_members);
+                let survey = self.build_survey(surveyed_members, self.responders(&stats));
+
                 // A proposal to switch to the next version may be lost, so resend the survey to retry it.
                 if last_survey.as_ref() != Some(&survey) || in_effect < survey.oldest() {
                     last_survey = submit(WireRequest::Survey(Box::new(survey.clone()))).map(|_| survey);
                 }
 
+                // Save any changes to the programs, unless the survey has been stopped in the meantime.
                 if saved_programs != self.programs {
                     saved_programs.clone_from(&self.programs);
                     if let Some(path) = &*shared_path.lock().expect("the lock is never poisoned") {
@@ -198,14 +202,15 @@ impl ProgramSurvey {
         let address = roster.map_or_else(|| self.peers.get(&peer).cloned(), |roster| roster.address(peer))?;
         let deadline = Instant::now() + REPLY_TIMEOUT;
         let connect = |address, deadline| Client::operate(address, &self.cluster, self.key.as_ref(), deadline);
-        let mut operator = address.reach(deadline, connect).ok().filter(|operator| operator.node() == peer)?;
+        let mut client = address.reach(deadline, connect).ok().filter(|client| client.node() == peer)?;
 
-        match operator.ask(&WireRequest::from(Question::Program), deadline) {
+        match client.ask(&WireRequest::from(Question::Program), deadline) {
             Err(ClientError::Dismissed(_)) => Some(Program::default()),
             reply => unpack(&reply.ok()?).ok()?,
         }
     }
 
+    /// Writes the known programs to `file`. A failure is only logged.
     fn save(&self, file: &Path) {
         if let Err(error) = save_programs(file, &self.programs) {
             warn!(target: "paxos::node", node = %self.node, "cannot write {}: {error}", file.display());
@@ -218,6 +223,7 @@ fn connections(stats: &Stats) -> impl Iterator<Item = (NodeId, u64)> {
     stats.counts().peers.into_iter().filter(|(_, peer)| peer.connected).map(|(node, peer)| (node, peer.connections))
 }
 
+/// The time between two rounds of the survey.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long to wait for a peer's reply. This allows for the handshake on a slow network.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(6);

@@ -37,7 +37,9 @@ pub(crate) struct Reachability {
     /// The command-line options that select this cluster, for use in suggested commands.
     target_options: String,
     key: Option<Key>,
+    /// The peers' current addresses.
     roster: Roster,
+    /// The node's connection counters, which are set by [`Self::start`].
     stats: OnceLock<Stats>,
     /// On the leader, the running and recent checks of membership changes. Each yields the reason to reject its change,
     /// if any.
@@ -54,12 +56,13 @@ impl Reachability {
         let node = settings.id;
         let own_address = roster.claimed(node).unwrap_or_else(|| settings.own_address.clone());
         let target_options = target_options_for(settings, &own_address.to_string());
+        let (_, client_config) = settings.for_client();
 
         Arc::new(Self {
             node,
             cluster: settings.cluster.clone(),
             target_options,
-            key: settings.for_client().1.key,
+            key: client_config.key,
             roster,
             stats: OnceLock::new(),
             checks: Jobs::new(),
@@ -74,6 +77,7 @@ impl Reachability {
         self.stats.get_or_init(|| stats.clone());
         let weak_self = Arc::downgrade(self);
         let check_periodically = move || {
+            // Drop the strong reference before sleeping, so that this thread doesn't keep the value alive.
             while weak_self.upgrade().map(|this| this.check_addresses()).is_some() {
                 thread::sleep(ADDRESS_CHECK_INTERVAL);
             }
@@ -92,10 +96,12 @@ impl Reachability {
         let previously_misaddressed = self.misaddressed_nodes();
         let roster = self.roster.snapshot();
         let peers = self.peers().map(|(node, _)| node).collect();
-        let misaddressed =
+        let misaddressed_nodes =
             find_misaddressed_nodes(peers, self.connected_peers(), &roster, |address| self.call(address));
 
-        for (node, claimed) in misaddressed.iter().filter(|(node, _)| !previously_misaddressed.contains_key(node)) {
+        // `claimed` is the address that the member advertises itself, and `published` is its registered one.
+        for (node, claimed) in misaddressed_nodes.iter().filter(|(node, _)| !previously_misaddressed.contains_key(node))
+        {
             let published = roster.published_address(*node).expect("a stray has an address");
             warn!(
                 target: "paxos::node", node = %self.node,
@@ -105,7 +111,7 @@ impl Reachability {
             );
         }
 
-        *self.misaddressed.lock().expect("the lock is never poisoned") = misaddressed;
+        *self.misaddressed.lock().expect("the lock is never poisoned") = misaddressed_nodes;
     }
 
     /// Checks the addresses in a membership change, and returns the reason to reject it, if any. Returns `InProgress`
@@ -132,7 +138,9 @@ impl Reachability {
 
     /// Has the voters make their test calls, and evaluates the results. Blocks until all the calls have finished.
     fn run_check(&self, check: &ReachabilityCheck) -> Option<Objection> {
-        let calls = check.calls(RandomState::new().hash_one(self.node), &self.roster.snapshot());
+        // A random ID keeps the voters from reusing the results of earlier calls.
+        let request_id = RandomState::new().hash_one(self.node);
+        let calls = check.calls(request_id, &self.roster.snapshot());
         let results = map_in_parallel(check.callers(self.node, self.connected_peers()), |node| {
             if node == self.node {
                 Ok(self.call_all(&calls))
@@ -146,18 +154,20 @@ impl Reachability {
     /// Asks `peer` to make the calls and waits for the results. An older version can only report its connections.
     fn request_calls(&self, peer: NodeId, calls: &Calls) -> Result<CallResults, ClientError> {
         let address = self.roster.address(peer).ok_or_else(|| ClientError::Unsent("its address is unknown".into()))?;
-        let mut operator = self.connect(&address)?;
+        let mut client = self.connect(&address)?;
         let deadline = Instant::now() + 2 * HANDSHAKE_TIMEOUT;
 
-        if operator.fingerprint().run().is_none()
-            && let Reply::Inspected(inspection) = operator.ask(&Ask::Inspect.into(), deadline)?
+        // A peer whose handshake has no incarnation number runs an older version.
+        if client.fingerprint().run().is_none()
+            && let Reply::Inspected(inspection) = client.ask(&Ask::Inspect.into(), deadline)?
         {
             let connected_peers = inspection.peers.iter().filter(|peer| peer.connected).map(|peer| peer.node).collect();
             return Ok(CallResults::without_calls(connected_peers));
         }
 
+        // The peer makes the calls in the background, so poll until it has the results.
         loop {
-            match unpack(&operator.ask(&Question::Reach(calls.clone()).into(), deadline)?)? {
+            match unpack(&client.ask(&Question::Reach(calls.clone()).into(), deadline)?)? {
                 Some(results) => return Ok(results),
                 None => thread::sleep(CALL_POLL_INTERVAL),
             }
@@ -170,6 +180,7 @@ impl Reachability {
         self.calls.poll(calls.clone(), move |calls| this.call_all(&calls))
     }
 
+    /// Makes all the requested calls in parallel, and waits for their results.
     fn call_all(&self, calls: &Calls) -> CallResults {
         let connected_before = self.connected_peers();
         let addresses = calls.addresses(connected_before);
@@ -186,6 +197,7 @@ impl Reachability {
         }
     }
 
+    /// Connects to `address` in the same way as an operator's tool.
     fn connect(&self, address: &Address) -> Result<Client<WireRequest, Reply>, ClientError> {
         let key = self.key.as_ref();
         address.reach(Instant::now() + HANDSHAKE_TIMEOUT, |address, deadline| {

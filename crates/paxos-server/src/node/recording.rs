@@ -1,4 +1,5 @@
-//! Records a node's run to a file in the `paxos-run/1` format.
+//! Records a node's run to a file in the `paxos-run/1` format, so that it can be replayed. A recording holds the events
+//! that the protocol handles, its outputs and its disk operations.
 
 use std::{
     collections::BTreeMap,
@@ -20,6 +21,7 @@ use tracing::error;
 /// An observer that records a node's events and then forwards them to an inner observer.
 pub(crate) struct RecordingObserver<O> {
     node: NodeId,
+    /// `None` if recording is disabled or a write has failed.
     recorder: Option<Recorder<File>>,
     inner: O,
 }
@@ -30,12 +32,12 @@ impl<O> RecordingObserver<O> {
         Self { node, recorder: None, inner }
     }
 
-    /// Creates an observer that appends this run to `file`. `record_count` is the number of records that the node
-    /// recovered from its earlier runs.
+    /// Creates an observer that appends this run to `file`. `protocol`, `quorums` and `options` go into the recording's
+    /// header. `record_count` is the number of log records that the node recovered from its earlier runs.
     ///
     /// # Errors
     ///
-    /// Fails if the file cannot be written.
+    /// Fails if the file cannot be written or the header is invalid.
     pub(crate) fn appending_to(
         file: &Path,
         (protocol, quorums, options): (&str, Quorums, BTreeMap<String, u64>),
@@ -107,6 +109,7 @@ where
     P: Observed<Message: Display + Serialize, Record: Display, Timer: Display, Request: Display, Output: Display>,
     O: Observer<P>,
 {
+    /// A recorded run may be replayed, so the event loop has to handle its events one at a time, as a replay does.
     fn is_replayed(&self) -> bool {
         self.recorder.is_some()
     }
@@ -139,14 +142,14 @@ where
         self.inner.synced();
     }
 
-    fn checkpointing(&mut self, records: usize) {
-        self.record(|recorder, node| recorder.checkpointing(node, records));
-        self.inner.checkpointing(records);
+    fn checkpointing(&mut self, record_count: usize) {
+        self.record(|recorder, node| recorder.checkpointing(node, record_count));
+        self.inner.checkpointing(record_count);
     }
 
-    fn checkpointed(&mut self, records: usize) {
-        self.record(|recorder, node| recorder.checkpoint(node, records));
-        self.inner.checkpointed(records);
+    fn checkpointed(&mut self, record_count: usize) {
+        self.record(|recorder, node| recorder.checkpoint(node, record_count));
+        self.inner.checkpointed(record_count);
     }
 
     fn timing(&mut self, operation: TimerOp<P::Timer>) {

@@ -29,15 +29,17 @@ impl RecoveryTracker {
         recovery
     }
 
-    /// Updates the state from one of the node's records.
+    /// Updates the state from one of the node's log records. Only two kinds matter: those that start or finish a
+    /// recovery, and those that hold a chunk of a snapshot.
     pub(crate) fn observe<R: StoreNode>(&self, record: &R::Record) {
         if let Some(is_recovering) = R::recovers(record) {
             self.0.is_recovering.store(is_recovering, Relaxed);
         }
 
         if let Some(chunk) = R::part(record) {
-            let received = chunk.offset + chunk.part.len() as u64;
-            let (received, total) = if received < chunk.total { (received, chunk.total) } else { (0, 0) };
+            let chunk_end = chunk.offset + chunk.part.len() as u64;
+            // After the last chunk, no snapshot is in progress any more.
+            let (received, total) = if chunk_end < chunk.total { (chunk_end, chunk.total) } else { (0, 0) };
             self.0.snapshot_bytes_received.store(received, Relaxed);
             self.0.snapshot_bytes_total.store(total, Relaxed);
         }

@@ -1,4 +1,9 @@
-//! Handles client requests. Most of them are passed on to the store, but a few ask about the node itself.
+//! Handles client requests. Most of them are passed on to the store's *process* (the protocol's state machine), but a
+//! few are about the node itself.
+//!
+//! The *driver* (the node's event loop) calls the [`Answers`] methods below, and identifies each pending request by a
+//! *token*. A request is either an [`Ask`], which clients send, a [`Question`], which operator tools and peers send to
+//! query the node, or a survey of the members' versions, which the node sends to itself.
 
 use std::{
     collections::BTreeMap,
@@ -30,6 +35,7 @@ use crate::{
 /// Translates client requests into requests for the store's process, and that process's outputs into responses.
 #[derive(Clone, Default)]
 pub(crate) struct Responder {
+    /// The driver's counters, which are available once the node has started.
     stats: Arc<OnceLock<Stats>>,
     /// Whether the protocol is leaderless. In such a protocol, every node reports itself as the leader, which
     /// `status_for_clients` hides from clients.
@@ -37,7 +43,8 @@ pub(crate) struct Responder {
     recovery: RecoveryTracker,
     pub(crate) monitor: Monitor,
     /// The removed nodes that were already allowed to stop before this node started.
-    pub(crate) removed: NodeSet,
+    pub(crate) removed_nodes: NodeSet,
+    /// Takes digests of the state, so that nodes can compare their states.
     pub(crate) sampler: Sampler,
     /// The program that this node runs, or `None` if it has no custom state machine.
     pub(crate) program: Option<Program>,
@@ -49,9 +56,10 @@ pub(crate) struct Responder {
     /// Pending membership changes that this node will reject if it is the leader, by token. They are also sent to the
     /// store as status requests.
     pending_rejections: BTreeMap<u64, Objection>,
+    /// The backups that are being downloaded from this node.
     downloads: Downloads,
     /// When this node last requested a leadership transfer because its disk was slow.
-    last_transfer: Option<Instant>,
+    last_transfer_at: Option<Instant>,
 }
 
 impl Responder {
@@ -66,13 +74,14 @@ impl Responder {
     }
 
     /// Returns the monitor's readiness report, completed with the members' addresses and the values that only the
-    /// process knows.
+    /// process knows: its `status`, and the number of `unconfirmed` entries, which it stores but doesn't know to be
+    /// chosen.
     fn readiness(&self, status: Option<Status>, unconfirmed: u64) -> Readiness {
         let mut readiness = self.monitor.readiness();
         if let Some((membership, configuration)) = self.membership.as_ref().zip(readiness.members.as_mut()) {
             membership.resolve_addresses(configuration);
             // A restarted node may have forgotten that the last change is complete, but its members file shows it.
-            configuration.old.take_if(|old_voters| !old_voters.members().intersection(self.removed).is_empty());
+            configuration.old.take_if(|old_voters| !old_voters.members().intersection(self.removed_nodes).is_empty());
         }
 
         readiness.applied = status.map_or(readiness.applied, |status| status.applied);
@@ -80,6 +89,7 @@ impl Responder {
         readiness
     }
 
+    /// Returns `status` as clients should see it, which means without a leader if the protocol is leaderless.
     const fn status_for_clients(&self, status: Status) -> Status {
         if self.is_leaderless {
             Status { leaderless: true, leader: None, leads: false, ballot: None, ..status }
@@ -97,6 +107,7 @@ impl<P: StoreNode> Answers<P> for Responder {
     type Ask = WireRequest;
     type Reply = Reply;
 
+    /// Whether `request` is about the node itself, which means that an operator connection may send it.
     fn concerns_node(&self, request: &WireRequest) -> bool {
         let WireRequest::Ask(request) = request else { return true };
         match request {
@@ -111,11 +122,14 @@ impl<P: StoreNode> Answers<P> for Responder {
         }
     }
 
-    /// `ReadStale` is included because the coordination service sends all its calls that way, even writes.
+    /// Whether a local request is dropped if its caller stops waiting before the process receives it. `ReadStale` is
+    /// included because the coordination service sends all its calls that way, even writes.
     fn ends_with_caller(&self, request: &WireRequest) -> bool {
         matches!(request, WireRequest::Ask(Ask::Execute(_) | Ask::Read(_) | Ask::ReadStale(_)))
     }
 
+    /// Responds immediately if the request doesn't have to be passed to the process. This covers every [`Question`], as
+    /// well as a membership change or leadership transfer that the monitor's measurements rule out.
     fn at_once(&mut self, request: &WireRequest, process: &P) -> Option<Reply> {
         let question = match request {
             WireRequest::Question(question) => question,
@@ -146,12 +160,14 @@ impl<P: StoreNode> Answers<P> for Responder {
                 let members = process.configuration().map(Configuration::nodes);
                 Versions { program: program.version(), in_effect: state.version(), members }
             })),
-            Question::Samples { wanted } => {
-                pack(&process.comparable().map(|state| self.sampler.handle_query(state, *wanted)))
+            Question::Samples { wanted: requested_slot } => {
+                // If the state is still at `requested_slot`, this also starts a new sample.
+                pack(&process.comparable().map(|state| self.sampler.handle_query(state, *requested_slot)))
             }
         })
     }
 
+    /// Translates a client's request into a request for the process.
     fn ask(&mut self, token: u64, request: WireRequest) -> Request {
         let request = match request {
             WireRequest::Ask(request) => request,
@@ -159,6 +175,7 @@ impl<P: StoreNode> Answers<P> for Responder {
             WireRequest::Question(_) => unreachable!("`at_once` answers all questions"),
         };
 
+        // Only the leader may reject a change, so request the status first to find out whether this node leads.
         if let Ask::Change(next_members) = &request
             && let Some(objection) =
                 self.membership.as_ref().and_then(|membership| membership.check_change(next_members, &self.counts()))
@@ -181,6 +198,8 @@ impl<P: StoreNode> Answers<P> for Responder {
         Some(Request::Snapshot)
     }
 
+    /// Returns a request to transfer leadership away from this node, whose disk is too slow. Returns `None` if there is
+    /// no suitable successor.
     fn hand_over(&mut self) -> Option<Request> {
         let readiness = self.monitor.readiness();
         let stats = self.stats.get()?;
@@ -191,7 +210,7 @@ impl<P: StoreNode> Answers<P> for Responder {
 
         // A Raft leader keeps leading for a moment, so the driver may call this several times in a row. Warn only the
         // first time.
-        if self.last_transfer.replace(Instant::now()).is_none_or(|previous| previous.elapsed() > Syncs::LONG) {
+        if self.last_transfer_at.replace(Instant::now()).is_none_or(|previous| previous.elapsed() > Syncs::LONG) {
             warn!(
                 target: "paxos::node", node = %readiness.node, %to,
                 "transferring leadership, because this node's disk is too slow or hanging"
@@ -201,6 +220,8 @@ impl<P: StoreNode> Answers<P> for Responder {
         Some(Request::Transfer(to))
     }
 
+    /// Passes a response from the process on to its client, after adding what only the node knows. Other outputs are
+    /// ignored.
     fn answered(&mut self, output: Output, respond: &mut dyn FnMut(u64, Reply)) {
         self.downloads.drop_idle();
         let Output::Answer { token, mut reply } = output else { return };
@@ -226,6 +247,7 @@ impl<P: StoreNode> Answers<P> for Responder {
                     reply =
                         self.membership.as_ref().map_or(Reply::Objection(Objection::Fixed), Membership::founding_reply);
                 }
+                // The only other kind of pending request is `Ask::Inspect`.
                 Some(_) => reply = Reply::Inspected(Box::new(build_inspection(*status, &self.counts()))),
                 None => {}
             }
@@ -234,6 +256,7 @@ impl<P: StoreNode> Answers<P> for Responder {
         respond(token, reply);
     }
 
+    /// Discards the state of a request whose client has stopped waiting.
     fn forget(&mut self, token: u64) {
         self.pending_node_requests.remove(&token);
         self.pending_rejections.remove(&token);
@@ -356,11 +379,12 @@ pub(crate) mod tests {
 
     #[test]
     fn an_unreachable_leader_is_not_reported_as_no_leader() {
-        let response = |status| Ok(build_inspection(status, &Counts::default()));
-        let mut inspections = BTreeMap::from([(NodeId(2), response(Status { leads: false, ..LEADER_STATUS }))]);
+        let successful_inspection = |status| Ok(build_inspection(status, &Counts::default()));
+        let mut inspections =
+            BTreeMap::from([(NodeId(2), successful_inspection(Status { leads: false, ..LEADER_STATUS }))]);
         assert!(silent_leader(&inspections).unwrap().starts_with("n2 follows the leader n1, which did not respond"));
 
-        inspections.insert(NodeId(1), response(LEADER_STATUS));
+        inspections.insert(NodeId(1), successful_inspection(LEADER_STATUS));
         assert_eq!(silent_leader(&inspections), None);
     }
 

@@ -1,4 +1,5 @@
-//! A node's validated options, combined with the membership information from its files.
+//! Validates a node's options, and combines them with the membership information from its files. The resulting
+//! [`Settings`] also provide the values derived from them, such as the node's identity and its client configuration.
 
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
@@ -27,6 +28,7 @@ use crate::{
 /// value for that run.
 #[derive(Clone)]
 pub(crate) struct Settings {
+    /// The options as the user specified them.
     pub(crate) config: Config,
     pub(crate) protocol: Protocol,
     /// The name of the state machine, if it is not the key-value store.
@@ -42,7 +44,7 @@ pub(crate) struct Settings {
     pub(crate) peers: BTreeMap<NodeId, Address>,
     /// The cluster's initial members and quorums. A joining node gets them from the leader.
     pub(crate) quorums: Quorums,
-    /// The later members, if there has been a membership change.
+    /// The current and removed members, or `None` if there has been no membership change.
     pub(crate) members_file: Option<MembersFile>,
     /// The members that the leader reported as alive. This is set only for a node that starts without data.
     pub(crate) alive_members: NodeSet,
@@ -103,10 +105,12 @@ impl Settings {
         Ok(Self { peers, ..self.clone() })
     }
 
+    /// Returns the identity that the node stores with its data and presents to its peers.
     pub(crate) fn identity(&self) -> Identity {
         identity(&protocol_id(self.protocol, self.machine.as_deref()), self.id, &self.cluster, &self.quorums)
     }
 
+    /// Returns the guard that protects the node's data if the nodes disagree about what is chosen.
     pub(crate) fn disagreement_guard(&self) -> DisagreementGuard {
         DisagreementGuard::new(self.id, &self.data_dir, self.config.store_protocol(), self.machine.as_deref())
     }
@@ -118,7 +122,7 @@ impl Settings {
         options
     }
 
-    /// Returns the addresses that the node knows before it reads its log.
+    /// Returns the roster (the members and their addresses) that the node starts with, before it has read its log.
     pub(crate) fn roster(&self) -> Roster {
         let addresses = self.peers.clone().into_iter().chain([(self.id, self.own_address.clone())]).collect();
         let roster = Roster::new(self.id, addresses);
@@ -149,11 +153,12 @@ impl Settings {
 
     /// Returns whether `--peers` or a members file lists any other node.
     pub(crate) fn knows_peers(&self) -> bool {
-        self.for_client().0.keys().any(|node| *node != self.id)
+        let (nodes, _) = self.for_client();
+        nodes.keys().any(|node| *node != self.id)
     }
 
     /// Fails if `--expect-data` is set but the node has no data.
-    pub(crate) fn expect_data(&self) -> Result<(), NodeError> {
+    pub(crate) fn check_expected_data(&self) -> Result<(), NodeError> {
         // Replace the error from `paxos-node`, whose advice applies only to a node that can recover.
         if self.config.expect_data && paxos_node::expect_data(&self.data_dir, self.id).is_err() {
             let protocol = self.config.store_protocol();
@@ -174,6 +179,7 @@ impl Config {
         if self.is_single_decree { None } else { Some(self.protocol) }
     }
 
+    /// Converts the start mode to the form that the startup logic in `paxos-host` uses.
     pub(crate) const fn intent(&self) -> Intent {
         match self.start {
             Start::Member => Intent::Member,
@@ -208,7 +214,7 @@ impl Config {
                 "cannot combine --new-cluster with --expect-data{EXPECT_DATA_SOURCES_HELP}\n\
                  note: --new-cluster is for a node without data, but --expect-data makes missing data an error"
             ))
-        } else if max_election < min_election || max_election > Duration::from_secs(3600) {
+        } else if max_election < min_election || max_election > Duration::from_hours(1) {
             Err("--election requires two times of at most one hour, with the shorter time first".into())
         } else if heartbeat.is_zero() {
             Err("--heartbeat must be greater than zero".into())

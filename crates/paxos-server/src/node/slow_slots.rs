@@ -14,28 +14,30 @@ use tracing::warn;
 use crate::node::settings::Settings;
 
 /// Measures how long it takes to apply each slot. Whole slots are timed because many commands in one slot block the
-/// node just as a single slow command does.
+/// node just as a single slow command does. The store calls it through the [`Witness`] trait.
 pub(crate) struct SlowSlotDetector {
     node: NodeId,
+    /// The name of the state machine.
     machine: String,
     /// The minimum election timeout.
     election_timeout: Duration,
     timing: Mutex<SlotTiming>,
 }
 
+/// The measurements for the slot that is being applied.
 struct SlotTiming {
     /// When the node started applying the current slot.
     slot_start: Instant,
     /// The number of commands executed in the current slot.
     commands: u64,
-    last_warning: Option<Instant>,
+    last_warning_at: Option<Instant>,
 }
 
 impl SlowSlotDetector {
     /// Creates the detector, or returns `None` if the node has no custom state machine.
     pub(crate) fn from_settings(settings: &Settings) -> Option<Arc<dyn Witness>> {
         let machine = settings.program.as_ref().and(settings.machine.clone())?;
-        let timing = Mutex::new(SlotTiming { slot_start: Instant::now(), commands: 0, last_warning: None });
+        let timing = Mutex::new(SlotTiming { slot_start: Instant::now(), commands: 0, last_warning_at: None });
         Some(Arc::new(Self { node: settings.id, machine, election_timeout: *settings.config.election.start(), timing }))
     }
 
@@ -71,16 +73,17 @@ impl Witness for SlowSlotDetector {
 }
 
 impl SlotTiming {
-    /// Finishes timing the current slot at `now`. Returns the time that the slot took if a warning is due.
+    /// Finishes timing the current slot at `now`. Returns the time that the slot took if a warning is due: the slot
+    /// held commands and took at least half of `election_timeout`, and there has been no recent warning.
     fn finish_slot(&mut self, now: Instant, election_timeout: Duration) -> Option<Duration> {
         let elapsed = now - self.slot_start;
         let is_slow = self.commands > 0 && elapsed >= election_timeout / 2;
-        let is_warning_due = is_slow && self.last_warning.is_none_or(|previous| now >= previous + WARNING_INTERVAL);
+        let is_warning_due = is_slow && self.last_warning_at.is_none_or(|previous| now >= previous + WARNING_INTERVAL);
         if !is_warning_due {
             return None;
         }
 
-        self.last_warning = Some(now);
+        self.last_warning_at = Some(now);
         Some(elapsed)
     }
 }
@@ -96,7 +99,8 @@ mod tests {
     fn warns_at_half_an_election_timeout_at_most_once_a_minute() {
         let origin = Instant::now();
         let ms = Duration::from_millis;
-        let mut timing = SlotTiming { slot_start: origin, commands: 1, last_warning: None };
+        let mut timing = SlotTiming { slot_start: origin, commands: 1, last_warning_at: None };
+        // The start and end of each slot. The first is fast, and the third and fourth end within a minute of a warning.
         let slot_times_ms = [(0, 99), (100, 200), (300, 900), (59_000, 60_199), (60_200, 60_500)];
 
         let warnings = slot_times_ms.map(|(start, end)| {

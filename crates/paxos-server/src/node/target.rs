@@ -17,16 +17,19 @@ pub(crate) fn advice_for<'a>(settings: &'a Settings, configuration: Option<&Conf
     Advice {
         protocol: settings.protocol,
         node: settings.id,
-        directory: &settings.data_dir,
+        data_dir: &settings.data_dir,
         target_flags: target_options(settings, configuration),
         knows_peers: configuration.is_some() || settings.knows_peers(),
     }
 }
 
-/// Returns the options for reaching the other members of `configuration`, or else the other nodes in `settings`.
+/// Returns the options for reaching the other members of `configuration`, or else the other nodes in `settings`. If
+/// there are none, the options contain a placeholder for the user to fill in.
 pub(crate) fn target_options(settings: &Settings, configuration: Option<&Configuration>) -> String {
-    let configured_nodes =
-        || settings.for_client().0.into_iter().map(|(node, address)| (node, address.to_string())).collect();
+    let configured_nodes = || {
+        let (nodes, _) = settings.for_client();
+        nodes.into_iter().map(|(node, address)| (node, address.to_string())).collect()
+    };
     let mut nodes =
         configuration.map_or_else(configured_nodes, |configuration| configuration.members.addresses.clone());
     nodes.retain(|node, _| {
@@ -43,6 +46,7 @@ pub(crate) fn target_options_for(settings: &Settings, addresses: &str) -> String
     let file_flag = |name: &str, file: Option<&PathBuf>| {
         file.map(|file| format!(" --{name} {}", quoted(&file.display().to_string()))).unwrap_or_default()
     };
+    // For each TLS file, fall back to the one that the node uses for its peers.
     let tls_options = settings.config.key.as_ref().and_then(Key::tls).map(Tls::options);
     let tls_flags = tls_options.map_or_else(String::new, |tls| {
         file_flag("cert-file", tls.cert_file.as_ref().or(tls.peer_cert_file.as_ref()))
@@ -57,8 +61,9 @@ pub(crate) fn target_options_for(settings: &Settings, addresses: &str) -> String
             file_config.cluster == settings.cluster && (file_config.key.is_some() || settings.config.key_file.is_none())
         })
     };
-    if let Some(file) =
-        settings.config.file.as_ref().filter(|file| file.ends_with(DESCRIPTION_FILE) && has_name_and_key(file))
+    let cluster_file = settings.config.file.as_ref().filter(|file| file.ends_with(DESCRIPTION_FILE));
+    if let Some(file) = cluster_file
+        && has_name_and_key(file)
     {
         let directory = file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         return format!("--cluster {}{tls_flags}", quoted(&directory.display().to_string()));

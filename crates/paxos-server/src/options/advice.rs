@@ -1,8 +1,8 @@
 //! Advice for the operator of a node that can't start because its data is missing, damaged or belongs elsewhere.
 //!
-//! The advice must be something that this particular node can do. Only Multi-Paxos can recover lost votes, only
-//! leader-based protocols support backups and membership changes, and a single-node cluster has no peers to recover
-//! from.
+//! The advice must be something that this particular node can do. Only Multi-Paxos can recover lost votes (see
+//! [`Protocol::recalls`]), only leader-based protocols support backups and membership changes, and a single-node
+//! cluster has no peers to recover from.
 
 use std::path::Path;
 
@@ -19,7 +19,7 @@ use crate::{
 pub(crate) struct Advice<'a> {
     pub(crate) protocol: Protocol,
     pub(crate) node: NodeId,
-    pub(crate) directory: &'a Path,
+    pub(crate) data_dir: &'a Path,
     /// The command-line flags that point a suggested command at this cluster.
     pub(crate) target_flags: String,
     /// Whether the node knows any other node. If it doesn't, either it is the only member, or the cluster has grown and
@@ -36,7 +36,8 @@ impl Advice<'_> {
             StoreError::Wal(WalError::Corrupt { .. } | WalError::Missing { .. }) => {
                 NodeError::DamagedData(with_damaged_log_advice(&error.to_string(), &self.data_loss_advice()))
             }
-            // Only the membership differs, and it lists different nodes rather than just different quorums.
+            // Only the membership differs, and it lists different nodes rather than just different quorums. A
+            // membership has the form `{n1,n2,n3} 2 of 3`, so its first word is the set of nodes.
             StoreError::Foreign { found, expected, .. }
                 if self.protocol.has_leader()
                     && found.membership.split(' ').next() != expected.membership.split(' ').next()
@@ -48,16 +49,21 @@ impl Advice<'_> {
                      start that member first"
                 ))
             }
-            StoreError::Foreign { found, expected, .. } if is_coordination(found) != is_coordination(expected) => {
+            // Either the data or this node belongs to the coordination service, but not both.
+            StoreError::Foreign { found, expected, .. }
+                if is_coordination_service(found) != is_coordination_service(expected) =>
+            {
                 let machine = found.protocol.split_once(' ').map(|(_, machine)| machine);
-                let owner = if is_coordination(found) { "the coordination service" } else { "another state machine" };
-                let directory = self.directory.display();
+                let owner =
+                    if is_coordination_service(found) { "the coordination service" } else { "another state machine" };
+                let directory = self.data_dir.display();
                 let program = program_of(machine);
                 NodeError::ForeignData(format!(
                     "the data in {directory} belongs to {owner}\n\
                      help: run `{program} node` instead, or use another directory"
                 ))
             }
+            // Any other mismatch gets advice only if the data was written with another `--protocol`.
             StoreError::Foreign { found, .. } => {
                 let mut other_protocols = Protocol::ALL.into_iter().filter(|other| *other != self.protocol);
                 match other_protocols.find(|other| other.words() == found.protocol) {
@@ -65,7 +71,7 @@ impl Advice<'_> {
                         "the data in {directory} was written with --protocol {old}, but this node was started with \
                          --protocol {new}\n\
                          help: each protocol has its own data format, so start the node with --protocol {old}",
-                        directory = self.directory.display(),
+                        directory = self.data_dir.display(),
                         old = other.name(),
                         new = self.protocol.name()
                     )),
@@ -79,8 +85,9 @@ impl Advice<'_> {
     /// Explains what to do with a node whose data is unusable. The text completes a line that starts with
     /// `help: if …,`.
     pub(crate) fn data_loss_advice(&self) -> String {
-        let directory = self.directory.display();
-        match (self.protocol.recalls(), self.knows_peers) {
+        let directory = self.data_dir.display();
+        let can_recover = self.protocol.recalls();
+        match (can_recover, self.knows_peers) {
             (true, true) => format!(
                 "move the whole directory {directory} away and start the node without --new-cluster\n\
                  note: with an empty directory, the node knows that it has lost its data. It votes again once it has \
@@ -130,7 +137,7 @@ impl Advice<'_> {
              note: if the data is lost, this node {MUST_STAY_DOWN_ERROR}, because {} can't recover its votes. If the \
              node ran without them, it could vote twice and {risk}{}",
             self.node,
-            self.directory.display(),
+            self.data_dir.display(),
             self.protocol.title(),
             self.replacement_advice()
         )
@@ -156,7 +163,8 @@ impl Advice<'_> {
     }
 }
 
-fn is_coordination(identity: &Identity) -> bool {
+/// Whether `identity` belongs to the coordination service. Its `protocol` field ends with the state machine's name.
+fn is_coordination_service(identity: &Identity) -> bool {
     identity.protocol.split_once(' ').is_some_and(|(_, machine)| machine == COORDINATION_MACHINE)
 }
 
@@ -185,12 +193,12 @@ pub(crate) fn with_old_copy_advice(error: NodeError, fallback: &str) -> NodeErro
 /// a single-decree node.
 pub(crate) fn expected_data_message(
     node: NodeId,
-    directory: &Path,
+    data_dir: &Path,
     protocol: Option<Protocol>,
     knows_peers: bool,
 ) -> String {
     let mount_advice =
-        dangling_link(directory).unwrap_or_else(|| "if the data is on another disk, mount that disk".into());
+        dangling_link(data_dir).unwrap_or_else(|| "if the data is on another disk, mount that disk".into());
     let title = protocol.map_or("single-decree Paxos", Protocol::title);
     let recovery_advice = match protocol {
         Some(protocol) if protocol.recalls() && knows_peers => {
@@ -214,12 +222,12 @@ pub(crate) fn expected_data_message(
          help: {mount_advice}\n\
          help: if the node is new, start it once without --expect-data\n\
          help: if the data is lost, {recovery_advice}",
-        directory.display()
+        data_dir.display()
     )
 }
 
 /// Returns the log text that explains why a recovering Multi-Paxos node isn't voting.
-pub(crate) const fn recovery_notice(knows_peers: bool) -> &'static str {
+pub(crate) const fn recovery_explanation(knows_peers: bool) -> &'static str {
     if knows_peers {
         "it won't vote until all other nodes have replied. If this is the first start of a new cluster, stop all \
          nodes and start them with --new-cluster"
@@ -233,6 +241,7 @@ pub(crate) const fn recovery_notice(knows_peers: bool) -> &'static str {
 pub(crate) const STALE_PEERS_ADVICE: &str =
     "If the other nodes have moved or been replaced, add a current member to --peers and restart this node";
 
+/// Advice for a node that has lost its data and may have been the cluster's only member.
 const ONLY_MEMBER_ADVICE: &str =
     "help: if it was the only member, restore a backup as a new cluster (see `paxos restore --help`)";
 
@@ -246,24 +255,24 @@ mod tests {
     use super::*;
     use crate::{Decree, cluster::must_stay_down, identity, program::basic};
 
-    fn advice(protocol: Protocol, directory: &Path, knows_peers: bool) -> Advice<'_> {
-        Advice { protocol, node: NodeId(1), directory, target_flags: String::new(), knows_peers }
+    fn advice(protocol: Protocol, data_dir: &Path, knows_peers: bool) -> Advice<'_> {
+        Advice { protocol, node: NodeId(1), data_dir, target_flags: String::new(), knows_peers }
     }
 
     #[test]
     fn advice_after_data_loss_suggests_only_what_the_protocol_supports() {
-        let directory = Path::new("n1");
+        let data_dir = Path::new("n1");
         for (protocol, knows_peers) in
             Protocol::ALL.into_iter().flat_map(|protocol| [(protocol, true), (protocol, false)])
         {
-            let advice = advice(protocol, directory, knows_peers);
+            let advice = advice(protocol, data_dir, knows_peers);
             let mut texts = vec![advice.data_loss_advice()];
             if !protocol.recalls() {
                 texts.extend([advice.no_data_message(true), advice.no_data_message(false), advice.not_new_message("")]);
             }
             assert!(texts.iter().all(|text| must_stay_down(text) != protocol.recalls()), "{texts:#?}");
 
-            texts.push(expected_data_message(NodeId(1), directory, Some(protocol), knows_peers));
+            texts.push(expected_data_message(NodeId(1), data_dir, Some(protocol), knows_peers));
             let is_raft = protocol == Protocol::Raft;
             for text in texts {
                 let promises_recovery = text.contains("votes again") || text.contains("it recovers");
@@ -273,7 +282,7 @@ mod tests {
                 assert!(knows_peers || !text.contains("remains available"), "{text}");
             }
         }
-        assert!(recovery_notice(false).contains("backup") && !recovery_notice(false).contains("until"));
+        assert!(recovery_explanation(false).contains("backup") && !recovery_explanation(false).contains("until"));
     }
 
     #[test]
@@ -302,6 +311,7 @@ mod tests {
             }
         };
 
+        // The directory now holds a Multi-Paxos log. Open it as a single-decree node, and then as a Raft node.
         let opened = Store::<single::Record<Decree>>::open(&directory, identity_for(basic::BASIC_PROTOCOL_ID));
         let expected = ["protocol \"paxos-log/1\", but this", "protocol \"basic-paxos/1\"", "another directory"];
         assert_advice(opened.map(drop).unwrap_err(), Protocol::Multi, &expected);
@@ -310,6 +320,7 @@ mod tests {
         let expected = ["started with --protocol raft", "was written with --protocol multi"];
         assert_advice(opened.map(drop).unwrap_err(), Protocol::Raft, &expected);
 
+        // Open the coordination service's data as a key-value store.
         let open = |protocol_id| Store::<()>::open(directory.path().join("etcd"), identity_for(protocol_id)).map(drop);
         open("paxos-log/1 etcd/1").unwrap();
         assert_advice(open("paxos-log/1").unwrap_err(), Protocol::Multi, &["coordination service", "etcd node`"]);

@@ -1,4 +1,5 @@
-//! Parsers for the command-line arguments that several programs share. Their error messages are meant for the user.
+//! Parsers for the command-line arguments that several programs share, and helpers for printing usage errors and
+//! suggested commands. The parsers' error messages are meant for the user.
 
 use std::{
     collections::BTreeMap,
@@ -52,8 +53,11 @@ pub fn quoted(argument: &str) -> String {
 /// Prints a usage error and returns the exit code for invalid arguments.
 pub fn usage(problem: impl Display) -> ExitCode {
     on_stderr(format_args!("error: {problem}\n\nFor more information, try '--help'."));
-    ExitCode::from(2)
+    ExitCode::from(USAGE_EXIT_CODE)
 }
+
+/// The exit code for invalid arguments.
+const USAGE_EXIT_CODE: u8 = 2;
 
 /// Makes `argument` treat an empty environment variable as unset, because service files and scripts often contain such
 /// variables. Pass this function to `mut_args` on a [`clap::Command`].
@@ -77,6 +81,7 @@ pub fn listed<P: TypedValueParser>(element_parser: P) -> impl TypedValueParser<V
     ListElementParser(element_parser)
 }
 
+/// The parser that [`listed`] returns.
 #[derive(Clone)]
 struct ListElementParser<P>(P);
 
@@ -138,6 +143,7 @@ pub(crate) fn etcd_duration(text: &str) -> Result<Duration, String> {
         // Split off one number and its unit.
         let after_part = rest.trim_start_matches(|c: char| !c.is_alphabetic()).trim_start_matches(char::is_alphabetic);
         let part = &rest[..rest.len() - after_part.len()];
+        // `duration` has no unit for hours, so parse them as minutes and multiply.
         total += match part.strip_suffix('h') {
             Some(hours) => 60 * duration(&format!("{hours}m"))?,
             None => duration(part)?,
@@ -160,7 +166,7 @@ pub fn milliseconds(text: &str) -> Result<RangeInclusive<Duration>, String> {
         return Err("expected MIN..MAX, such as 150ms..300ms, or 150..300 in milliseconds".into());
     };
 
-    if min.is_zero() || max < min || max > Duration::from_secs(3600) {
+    if min.is_zero() || max < min || max > Duration::from_hours(1) {
         return Err("expected two times from 1 ms to one hour, with the shorter time first".into());
     }
     Ok(min..=max)

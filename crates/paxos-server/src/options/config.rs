@@ -30,6 +30,7 @@ use crate::Protocol;
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Config {
+    // The fields down to `deadline` are documented at the methods that set them.
     pub(crate) id: NodeId,
     pub(crate) data: PathBuf,
     pub(crate) peers: Vec<(NodeId, String)>,
@@ -52,9 +53,13 @@ pub struct Config {
     pub(crate) file: Option<PathBuf>,
     /// The `--key` file, for the commands that the node suggests in its advice.
     pub(crate) key_file: Option<PathBuf>,
+    /// The maximum number of batches in flight, if it overrides the default.
     pub(crate) pipeline: Option<u8>,
+    /// The file to record the node's run in.
     pub(crate) record: Option<PathBuf>,
+    /// An artificial delay for each message to another node, which simulates a slow network.
     pub(crate) delay: Duration,
+    /// The disk faults to inject for testing.
     pub(crate) disk_faults: Option<DiskFaults>,
     /// Whether this is a `paxos node basic` node, which has no store and ignores `protocol`.
     pub(crate) is_single_decree: bool,
@@ -103,7 +108,7 @@ impl Config {
             election,
             leases: false,
             thrifty: false,
-            checkpoint_past: 64 << 20,
+            checkpoint_past: 64 << 20, // 64 MiB
             deadline: Duration::from_secs(10),
             file: None,
             key_file: None,
@@ -149,6 +154,7 @@ impl Config {
     /// Sets the cluster key. Nodes and clients without it are rejected. By default, any program that can reach the port
     /// is accepted.
     pub fn key(self, key: Key) -> Self {
+        // A `Key` also carries the TLS settings, so keep the existing ones unless the new key has its own.
         let tls = key.tls().or(self.key.as_ref().and_then(Key::tls)).cloned();
         Self { key: Key::combine(Some(key), tls), ..self }
     }
@@ -232,10 +238,12 @@ impl Config {
     }
 }
 
-/// One year. The deadline needs a cap because adding `Duration::MAX` to the current time would overflow.
+/// The maximum value of [`Config::deadline`], which is one year. Without a cap, adding `Duration::MAX` to the current
+/// time would overflow.
 const MAX_DEADLINE: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// Fragments of error messages that list where `paxos node` can read an option from. An embedded node has no such
-/// sources, so it removes or replaces these fragments.
+/// A fragment of an error message that lists where `paxos node` can read `--expect-data` from. An embedded node has no
+/// such sources, so it removes or replaces this fragment and the next one.
 pub(crate) const EXPECT_DATA_SOURCES_HELP: &str = " (or PAXOS_EXPECT_DATA, or `expect-data` in the --config file)";
+/// The equivalent fragment for `--data`.
 pub(crate) const DATA_SOURCES_HELP: &str = "--data, PAXOS_DATA, or `data` in the --config file";

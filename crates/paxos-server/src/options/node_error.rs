@@ -40,6 +40,7 @@ pub enum NodeError {
 }
 
 impl NodeError {
+    /// Creates the error for a node that can't listen on `address`.
     pub(crate) fn listen(address: SocketAddr, error: &io::Error) -> Self {
         Self::Listen(error.kind(), format!("{CANNOT_LISTEN_ERROR} {address}: {error}"))
     }
@@ -57,6 +58,7 @@ impl NodeError {
         Self::Disk(format!("{error:#}"))
     }
 
+    /// Classifies an error from opening the node's log.
     pub(crate) fn from_store(error: &StoreError) -> Self {
         let variant = match error {
             StoreError::Wal(WalError::InUse { .. }) => Self::Locked,
@@ -70,12 +72,14 @@ impl NodeError {
         variant(error.to_string())
     }
 
-    /// Converts an error from [`paxos_node::known_nodes`].
+    /// Converts an error from [`paxos_node::known_nodes`], which opens the file that identifies the data of this node
+    /// and its peers.
     pub(crate) fn from_known_nodes(error: io::Error) -> Self {
         let is_old_copy = error.get_ref().is_some_and(|cause| cause.is::<OldCopy>());
         if is_old_copy { Self::OldCopy(error.to_string()) } else { Self::DamagedData(error.to_string()) }
     }
 
+    /// Converts the error that ended the *driver*, the node's event loop.
     pub(crate) fn from_driver(error: paxos_node::NodeError) -> Self {
         match error {
             paxos_node::NodeError::Panicked(message) => Self::Panicked(message),

@@ -30,7 +30,8 @@ impl OptionsError {
         if is_available { Self::Invalid(message) } else { Self::NotYetAvailable(message) }
     }
 
-    /// Classifies an error from [`Tls::check`](paxos_node::Tls::check).
+    /// Classifies an error from [`Tls::check`](paxos_node::Tls::check), which uses the kind `ResourceBusy` for
+    /// temporary problems.
     pub(crate) fn from_tls(error: &io::Error) -> Self {
         let variant = if error.kind() == ErrorKind::ResourceBusy { Self::NotYetAvailable } else { Self::Invalid };
         variant(error.to_string())
@@ -49,7 +50,8 @@ impl From<&str> for OptionsError {
     }
 }
 
-/// Resolves `address` and returns the first result. `flag` is the option that supplied it, for error messages.
+/// Resolves `address` and returns the first result. `flag` is the option that supplied it, for error messages. An
+/// invalid IP address is a permanent error, whereas a host name may still become resolvable.
 pub(crate) fn resolve_address(flag: &str, address: &Address) -> Result<SocketAddr, OptionsError> {
     let text = address.to_string();
     let resolved =

@@ -69,7 +69,7 @@ impl ClientFlags {
     }
 
     /// Attaches the certificates from these flags to `key`, replacing any that it got from a cluster's configuration
-    /// file.
+    /// file. If no flag is set, `key` keeps the file's certificates, which are only checked.
     ///
     /// # Errors
     ///
@@ -84,6 +84,7 @@ impl ClientFlags {
             return Ok(key);
         }
 
+        // Unless a flag names the trusted certificate authorities, keep those from the file.
         if let Some(file_options) = file_tls.map(Tls::options) {
             let authorities = file_options.trusted_ca_file.as_ref().or(file_options.peer_trusted_ca_file.as_ref());
             options.trusted_ca_file = options.trusted_ca_file.or(authorities.cloned());
@@ -116,8 +117,9 @@ impl NodeFlags {
         Tls::read(options.or(file_options.cloned().unwrap_or_default(), Path::new(""))).map(Some)
     }
 
-    /// Removes the flags that etcd applies to its client port, and loads the files that they name. The remaining flags
-    /// apply to connections between nodes. Both arguments come from the `--config` file.
+    /// Removes the flags that etcd applies to its client port, and loads the files that they name. Returns `None` if
+    /// the client port doesn't use TLS. The remaining flags apply to connections between nodes. Both arguments come
+    /// from the `--config` file.
     pub(crate) fn take_etcd_client_tls(
         &mut self,
         file_options: TlsOptions,

@@ -1,5 +1,5 @@
-//! The `paxos node basic` command, which runs a single-decree node. It is hosted in the same way as a store node (see
-//! `start/host.rs`).
+//! The `paxos node basic` command, which runs a single-decree node: its cluster chooses one value instead of a log. It
+//! is hosted in the same way as a store node (see `start/host.rs`).
 
 use std::{ops::RangeInclusive, process::ExitCode, time::Duration};
 
@@ -65,6 +65,7 @@ fn adapt_for_single_decree(option: Arg) -> Arg {
 }
 
 impl BasicCommand {
+    /// Runs the node until it stops, and returns the exit code.
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
         let Self { mut common, protocol, fast, retry } = self;
         let is_fast = fast || protocol == "fast";
@@ -80,11 +81,11 @@ impl BasicCommand {
         flags.common = common;
         flags.is_single_decree = true;
 
-        let prepare = |settings: &Settings, _: &_| match settings.config.record {
+        let reject_recording = |settings: &Settings, _: &_| match settings.config.record {
             Some(_) => Err(CANNOT_RECORD_ERROR.into()),
             None => Ok(None),
         };
-        flags.run(None, prepare, |host, options| {
+        flags.run(None, reject_recording, |host, options| {
             let node = SingleDecreeNode { host, log_format: options.log_format, protocol_id, retry_timeout: retry };
             let result = enter(protocol, &Options::default(), node).expect("the catalogue has both protocols");
             result.map_err(|error| advice::with_old_copy_advice(error, &stay_down_advice()))
@@ -98,9 +99,11 @@ struct SingleDecreeNode {
     log_format: LogFormat,
     /// Identifies the format of the node's records and messages.
     protocol_id: &'static str,
+    /// The range from which the retry timeout is picked.
     retry_timeout: RangeInclusive<Duration>,
 }
 
+/// The protocol catalogue calls this visitor with the selected protocol.
 impl Visitor<Decree> for SingleDecreeNode {
     type Output = Result<(), NodeError>;
 
@@ -109,23 +112,24 @@ impl Visitor<Decree> for SingleDecreeNode {
         let Self { host, log_format, protocol_id, retry_timeout } = self;
         host.settings.disagreement_guard().ensure_unmarked()?;
         let settings = &host.settings;
-        let listen = host.resolve_listen_address()?;
+        let listen_address = host.resolve_listen_address()?;
         let id = settings.id;
-        let data = &settings.data_dir;
-        settings.expect_data()?;
+        let data_dir = &settings.data_dir;
+        settings.check_expected_data()?;
 
-        // A directory without a log belongs to a new node, unless it contains the known-nodes file.
-        let is_new = !data.join("wal").exists();
-        if is_new && KnownNodes::exist_in(data) {
-            let data = data.display();
-            let message = format!("{id} has lost its log: {data} contains the node's other files, but no log");
+        // A directory without a log belongs to a new node, unless it contains the known-nodes file, which shows that
+        // the node has run before.
+        let is_new = !data_dir.join("wal").exists();
+        if is_new && KnownNodes::exist_in(data_dir) {
+            let data_dir = data_dir.display();
+            let message = format!("{id} has lost its log: {data_dir} contains the node's other files, but no log");
             host.owner.on_failure(Cause::NoRecovery);
             return Err(NodeError::LostData(format!("{message}\nnote: {}", stay_down_advice())));
         }
 
         let identity = crate::identity(protocol_id, id, &settings.cluster, &settings.quorums);
         let (store, records) =
-            Store::open(data, identity.clone()).map_err(|error| match NodeError::from_store(&error) {
+            Store::open(data_dir, identity.clone()).map_err(|error| match NodeError::from_store(&error) {
                 NodeError::DamagedData(text) => {
                     host.owner.on_failure(Cause::NoRecovery);
                     NodeError::DamagedData(advice::with_damaged_log_advice(&text, &stay_down_advice()))
@@ -138,16 +142,16 @@ impl Visitor<Decree> for SingleDecreeNode {
             process: make_process(id, settings.quorums),
             records,
             store,
-            known_nodes: known_nodes(data, id, if is_new { Origin::NewCluster } else { Origin::Earlier })
+            known_nodes: known_nodes(data_dir, id, if is_new { Origin::NewCluster } else { Origin::Earlier })
                 .map_err(NodeError::from_known_nodes)?,
             leases: Leases::default(),
             roster: None,
             durations: Box::new(move |Timer::Retry| retry_timeout.clone()),
-            answers: Matching::new(is_response_to),
+            responder: Matching::new(is_response_to),
             observer: log::EventLogger::new(id, log_format),
         };
-        let outcome = host.drive(listen, hosted, |handle| {
-            host.stopping.set_stop_handler(move |_| handle.stop());
+        let outcome = host.drive(listen_address, hosted, |handle| {
+            host.shutdown.set_stop_handler(move |_| handle.stop());
             Ok(None)
         })?;
 

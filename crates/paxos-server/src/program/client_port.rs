@@ -1,4 +1,5 @@
-//! The interface between a node and the gRPC server on its client port. `etcd.rs` sets up both sides.
+//! The interface between a coordination service node and the gRPC server on its *client port*, which serves the etcd
+//! API. `etcd.rs` sets up both sides.
 
 use std::{
     any::Any,
@@ -52,11 +53,11 @@ pub enum Retention {
 pub struct Port {
     /// The certificates, if clients must use TLS.
     pub tls: Option<HttpTls>,
-    node: Arc<dyn StoreHandle>,
+    store: Arc<dyn StoreHandle>,
     monitor: Monitor,
     metrics_provider: MetricsProvider,
     stop_sender: StopSender,
-    leader_stats: LeaderStats,
+    leader_stats: Arc<Mutex<LeaderStats>>,
     retention: Option<Retention>,
     election_timeout: Duration,
 }
@@ -78,21 +79,26 @@ type StopSender = Arc<Mutex<Option<oneshot::Sender<Stop>>>>;
 /// The callback that renders the currently running server's metrics.
 type MetricsProvider = Arc<Mutex<Option<Box<dyn Fn() -> String + Send>>>>;
 
-/// The leader that the node currently knows of, and the number of leader changes that it has seen.
-type LeaderStats = Arc<Mutex<(Option<NodeId>, u64)>>;
+/// The leader changes that a node has seen.
+#[derive(Default)]
+pub(crate) struct LeaderStats {
+    /// The leader that the node currently knows of.
+    leader: Option<NodeId>,
+    change_count: u64,
+}
 
 impl Port {
     /// Returns the node's counters. They remain available while its disk is hanging.
     #[must_use]
     pub fn counts(&self) -> Counts {
-        self.node.stats().counts()
+        self.store.stats().counts()
     }
 
     /// Returns the reason why the node can't currently vote, if it can tell without contacting another node. `/ready`
     /// starts with the same check. A process that has no periodic timer counts as stuck while it is idle.
     #[must_use]
     pub fn obstacle(&self) -> Option<Obstacle> {
-        self.monitor.reported_readiness(false).obstacle
+        self.monitor.reported_readiness(/* has_responded */ false).obstacle
     }
 
     /// Returns the maximum election timeout, which is the longest that a follower waits for its leader.
@@ -111,14 +117,14 @@ impl Port {
     /// leader, and the same leader returning after a period without one.
     #[must_use]
     pub fn leader_changes(&self) -> u64 {
-        self.leader_stats.lock().expect("a panic ends the node").1
+        self.leader_stats.lock().expect("a panic ends the node").change_count
     }
 
     /// Inspects the node's state by calling `inspect` on the node's thread. Returns `None` if the state isn't of type
     /// `S`, or if the node is busy or has stopped.
     pub async fn look<S: 'static, T: Send + 'static>(&self, inspect: fn(&S) -> T) -> Option<T> {
         let (sender, receiver) = oneshot::channel();
-        self.node.visit(Box::new(move |state| drop(sender.send(state.downcast_ref().map(inspect))))).ok()?;
+        self.store.visit(Box::new(move |state| drop(sender.send(state.downcast_ref().map(inspect))))).ok()?;
         receiver.await.ok()?
     }
 
@@ -146,7 +152,7 @@ pub(crate) struct ClientServer {
     pub(crate) tls: Option<HttpTls>,
     pub(crate) metrics_provider: MetricsProvider,
     pub(crate) stop_sender: StopSender,
-    pub(crate) leader_stats: LeaderStats,
+    pub(crate) leader_stats: Arc<Mutex<LeaderStats>>,
     pub(crate) retention: Option<Retention>,
     pub(crate) listen: SocketAddr,
     pub(crate) advertised_url: String,
@@ -161,15 +167,16 @@ impl ClientServer {
             Output::Applied { .. } | Output::Restored { .. } | Output::Answer { .. } => return,
         };
 
-        let (last_leader, changes) = &mut *self.leader_stats.lock().expect("a panic ends the node");
-        if leader.is_some() && leader != *last_leader {
-            *changes += 1;
+        let mut stats = self.leader_stats.lock().expect("a panic ends the node");
+        if leader.is_some() && leader != stats.leader {
+            stats.change_count += 1;
         }
-        *last_leader = leader;
+        stats.leader = leader;
     }
 
     /// Calls `stop` once the server allows it, or immediately if the server isn't intercepting stop requests.
     pub(crate) fn before_stop(&self, stop: Box<dyn FnOnce() + Send>) {
+        // Dropping a `Stop` stops the node, which happens right here if no server receives it.
         let stop = Stop(Some(stop));
         let sender = self.stop_sender.lock().expect("a panic ends the node").take();
         if let Some(sender) = sender {
@@ -181,10 +188,11 @@ impl ClientServer {
     pub(crate) fn start(
         &self,
         settings: &Settings,
-        node: Arc<dyn StoreHandle>,
+        store: Arc<dyn StoreHandle>,
         monitor: Monitor,
     ) -> anyhow::Result<Box<dyn Any>> {
         let (nodes, config) = settings.for_bound_client();
+        // Register the addresses that a renewed certificate must remain valid for.
         if let Some(tls) = &self.tls {
             tls.is_reached_at(&self.listen.to_string());
             tls.is_reached_at(
@@ -194,7 +202,7 @@ impl ClientServer {
 
         let port = Port {
             tls: self.tls.clone(),
-            node: Arc::clone(&node),
+            store: Arc::clone(&store),
             monitor,
             metrics_provider: Arc::clone(&self.metrics_provider),
             stop_sender: Arc::clone(&self.stop_sender),
@@ -209,12 +217,13 @@ impl ClientServer {
             listen: self.listen,
             advertised: self.advertised_url.clone(),
             ask: Box::new(move |request| match &request {
-                // This call may exceed one frame, in which case the process splits it.
+                // The coordination service sends its calls as custom queries. One call may exceed a network frame, in
+                // which case the process splits it.
                 Ask::ReadStale(Query::Custom { query }) => {
                     let bytes = query.len();
-                    node.submit_sized(request.into(), bytes)
+                    store.submit_sized(request.into(), bytes)
                 }
-                _ => node.submit(request.into()),
+                _ => store.submit(request.into()),
             }),
             client: Client::at(nodes, config),
         };

@@ -65,6 +65,7 @@ impl fmt::Display for Decree {
     }
 }
 
+/// The number of characters after which `Display` truncates a value.
 const MAX_DISPLAYED_CHARS: usize = 40;
 
 #[cfg(test)]

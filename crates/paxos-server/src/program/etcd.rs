@@ -1,7 +1,7 @@
 //! Options and startup for a node that serves the etcd API.
 //!
-//! The node's process and gRPC server are in `paxos-etcd`. The options are defined here so that `cargo paxos etcd` can
-//! validate them and print their help before it builds that crate.
+//! The node's *process* (its protocol state machine) and gRPC server are in `paxos-etcd`. The options are defined here
+//! so that `cargo paxos etcd` can validate them and print their help before it builds that crate.
 
 use std::{
     any::Any,
@@ -202,11 +202,11 @@ impl Node {
         start_server: impl Fn(Running, Port) -> anyhow::Result<Box<dyn Any>> + Send + Sync + 'static,
     ) -> anyhow::Result<ExitCode> {
         let Self { clients, advertise, keep_history, compaction, progress, flags } = self;
-        let retention = |merged: &MergedOptions| {
+        let retention_policy = |merged: &MergedOptions| {
             compaction.clone().or(merged.compaction.clone()).retention(keep_history || merged.keep_history)
         };
 
-        let prepare = |settings: &Settings, merged: &MergedOptions| {
+        let build_client_server = |settings: &Settings, merged: &MergedOptions| {
             let listen = settings.client_listen_address(clients, merged.clients.as_deref())?;
             let tls = merged.client_tls.clone();
             let scheme = if tls.is_some() { "https" } else { "http" };
@@ -218,17 +218,17 @@ impl Node {
                 metrics_provider: Arc::default(),
                 stop_sender: Arc::default(),
                 leader_stats: Arc::default(),
-                retention: retention(merged)?,
+                retention: retention_policy(merged)?,
                 listen,
                 advertised_url,
             }))
         };
 
-        flags.run(Some(MACHINE), prepare, |host, merged| {
+        flags.run(Some(MACHINE), build_client_server, |host, merged| {
             let options = host.settings.process_options();
             // If a retention policy is set, the process keeps its history and the server requests compaction like a
             // client.
-            let keep_history = retention(merged).map_err(crate::NodeError::Config)?.is_some();
+            let keep_history = retention_policy(merged).map_err(crate::NodeError::Config)?.is_some();
             let progress_interval =
                 progress.watch_progress_notify_interval.or(merged.progress_interval).unwrap_or_default();
             host.run(move |id, quorums| make_process(id, quorums, &options, keep_history, progress_interval))
@@ -246,11 +246,11 @@ impl Settings {
         listen: SocketAddr,
     ) -> Result<String, String> {
         let peer_address = self.own_address.to_string();
-        let default = match peer_address.rsplit_once(':') {
+        let default_address = match peer_address.rsplit_once(':') {
             Some((host, _)) if listen.ip().is_unspecified() => format!("{host}:{}", listen.port()),
             _ => listen.to_string(),
         };
-        let url = advertise.unwrap_or(default);
+        let url = advertise.unwrap_or(default_address);
 
         let (scheme, address) = url.split_once("://").unwrap_or((scheme, &url));
         match address.parse::<Address>() {
@@ -279,11 +279,12 @@ impl Settings {
         let from_file = from_file.map(str::parse).transpose();
         let from_file = from_file.map_err(|error| format!("invalid `clients` in the --config file: {error}"))?;
 
+        // By default, nodes on one machine need different ports, whereas a node on its own machine uses etcd's port.
         let is_local = args::address(&self.own_address.to_string()).is_ok_and(|address| address.ip().is_loopback());
-        let default = if is_local { Clients::Examples } else { Clients::At(Clients::Examples.of(NodeId(1))) };
+        let default_clients = if is_local { Clients::Examples } else { Clients::At(Clients::Examples.of(NodeId(1))) };
         let clients = match from_flags.or(from_file) {
             Some(unresolved) => unresolved.resolve()?,
-            None => default,
+            None => default_clients,
         };
         Ok(clients.of(self.id))
     }
@@ -313,6 +314,7 @@ impl Clients {
     pub fn of(self, node: NodeId) -> SocketAddr {
         let number = u16::from(node.0);
         match self {
+            // Nodes 2 to 6 use 22379 to 62379. The next multiple isn't a valid port, so node 7 uses 62380, and so on.
             Self::Examples if (2..=6).contains(&number) => {
                 (Ipv4Addr::LOCALHOST, 10_000 * number + ETCD_CLIENT_PORT).into()
             }

@@ -154,11 +154,14 @@ pub(crate) struct MergedOptions {
     pub(crate) log_format: LogFormat,
     /// The certificates for the etcd client port.
     pub(crate) client_tls: Option<HttpTls>,
-    /// This field and the ones below it come from the configuration file, and only `etcd.rs` uses them.
+    /// The addresses on which to serve etcd clients. This field and the ones below it come from the configuration file,
+    /// and only `etcd.rs` uses them.
     pub(crate) clients: Option<String>,
+    /// The URL to advertise to etcd clients.
     pub(crate) advertise: Option<String>,
     pub(crate) keep_history: bool,
     pub(crate) compaction: compaction::Compaction,
+    /// The interval between a watch's progress notifications.
     pub(crate) progress_interval: Option<Duration>,
 }
 
@@ -171,6 +174,7 @@ impl Flags {
             (&tls.clients.cert_file, "PAXOS_CERT_FILE"),
             (&tls.peer_cert_file, "PAXOS_PEER_CERT_FILE"),
         ];
+        // A value must have come from the command line if it differs from its environment variable.
         files.into_iter().any(|(file, variable)| file.is_some() && *file != env::var_os(variable).map(PathBuf::from))
     }
 
@@ -181,6 +185,7 @@ impl Flags {
         lines::set_json(common.log_format() == Ok(Some(LogFormat::Json))); // applies to errors in the file
         let file_options = self.config.as_deref().map(read).transpose()?.unwrap_or_default();
 
+        // The file must describe a cluster of the same state machine as this program.
         if self.config.is_some() && file_options.machine.as_deref() != machine {
             let describe = |machine: Option<&str>| machine.unwrap_or("the key-value store").to_owned();
             let file_machine = describe(file_options.machine.as_deref());
@@ -202,11 +207,12 @@ impl Flags {
         let log_format = common.log_format()?.or(file_options.log_format).unwrap_or(LogFormat::Text);
         lines::set_json(log_format == LogFormat::Json); // applies to errors in the remaining options
 
+        // The coordination service has separate TLS options for its client port.
         let mut client_tls = None;
         if machine == Some("etcd/1") {
             let config_directory = self.config.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
-            let files = file_options.client_tls_options(config_directory);
-            client_tls = self.common.tls.take_etcd_client_tls(files, file_options.client_cert_auth)?;
+            let file_tls_options = file_options.client_tls_options(config_directory);
+            client_tls = self.common.tls.take_etcd_client_tls(file_tls_options, file_options.client_cert_auth)?;
         }
 
         let config = self.into_config(&file_options)?;
@@ -244,9 +250,11 @@ impl Flags {
 
         // Paths in the file are relative to the file's directory.
         let config_directory = self.config.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
-        let default_data = self.config.is_some().then(|| PathBuf::from(id.to_string()));
-        let data =
-            common.data.or_else(|| file_options.data.clone().or(default_data).map(|data| config_directory.join(data)));
+        let default_data_dir = self.config.is_some().then(|| PathBuf::from(id.to_string()));
+        let data_dir = common
+            .data
+            .or_else(|| file_options.data.clone().or(default_data_dir).map(|data| config_directory.join(data)));
+
         let key_file = common.key.or_else(|| file_options.key.as_ref().map(|key_file| config_directory.join(key_file)));
         let tls = common.tls.read(file_options.tls.as_ref()).map_err(|error| OptionsError::from_tls(&error))?;
         let key = key_file
@@ -258,7 +266,8 @@ impl Flags {
         let heartbeat = flag_or_file(self.heartbeat, "heartbeat", file_options.heartbeat.as_deref(), args::duration)?;
         let election = flag_or_file(self.election, "election", file_options.election.as_deref(), args::milliseconds)?;
 
-        let defaults = Config::new(id, data.unwrap_or_default(), peers.into_iter().map(|peer| (peer.id, peer.address)));
+        let defaults =
+            Config::new(id, data_dir.unwrap_or_default(), peers.into_iter().map(|peer| (peer.id, peer.address)));
         Ok(Config {
             start: if self.new_cluster {
                 Start::NewCluster
@@ -307,7 +316,7 @@ impl CommonFlags {
 /// Reads `PAXOS_LOG_FORMAT`. This isn't left to clap, which would report a conflict between the variable and `--json`.
 fn log_format_from_env() -> Result<Option<LogFormat>, String> {
     let value = env::var("PAXOS_LOG_FORMAT").ok().filter(|format| !format.is_empty());
-    let parse = |format: String| LogFormat::from_str(&format, true);
+    let parse = |format: String| LogFormat::from_str(&format, /* ignore_case */ true);
     value.map(parse).transpose().map_err(|_| "invalid PAXOS_LOG_FORMAT: expected text or json".into())
 }
 
@@ -329,6 +338,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let protocol = Protocol::Multi;
         let mut cluster = LocalCluster::create(directory.path(), protocol, protocol.quorums(), 3, None).unwrap();
+        // Returns the `leases`, `thrifty` and `metrics` options that node 2 gets from the cluster's files.
         let effective_options = |cluster: &LocalCluster| {
             let arguments = ["node", "--id=2", "--config", cluster.description().to_str().unwrap()].map(str::to_owned);
             let config = Program::parse_from(arguments).flags.merge(None).unwrap().config;
@@ -359,7 +369,7 @@ mod tests {
             let flags = Flags { is_single_decree, ..Program::parse_from(arguments).flags };
             let settings = Settings::from_config(flags.merge(None).unwrap().config, None).unwrap();
 
-            let error = settings.expect_data().unwrap_err().to_string();
+            let error = settings.check_expected_data().unwrap_err().to_string();
             assert_eq!(error.contains("if the data is lost, don't start"), is_single_decree, "{error}");
 
             let advice = settings.disagreement_guard().with_advice("Agreement: two values");

@@ -56,25 +56,26 @@ impl Flags {
         };
 
         let id = options.config.id;
-        let format = options.log_format;
+        let log_format = options.log_format;
         let result = match Settings::from_config(options.config.clone(), machine) {
             Ok(settings) => {
                 let prepared =
-                    logging::start(format).map_err(OptionsError::from).and_then(|()| prepare(&settings, &options));
+                    logging::start(log_format).map_err(OptionsError::from).and_then(|()| prepare(&settings, &options));
                 let client_server = match prepared {
                     Ok(client_server) => client_server,
                     Err(error) => return reject_options(error),
                 };
 
-                let stopping = ShutdownSignal::listen(stop_with_stdin)?;
-                let owner = Arc::new(StandaloneOwner { id, format, client_server });
+                let shutdown = ShutdownSignal::listen(stop_with_stdin)?;
+                let owner = Arc::new(StandaloneOwner { id, log_format, client_server });
                 let disagreement_guard = settings.disagreement_guard();
+                // A panic that reports a disagreement between nodes also marks the data directory.
                 ending::install_panic_hook(Box::new(move |message| {
                     record_panic_cause(message);
                     disagreement_guard.handle_panic(message)
                 }));
 
-                run_node(Host { settings, stopping, owner }, &options)
+                run_node(Host { settings, shutdown, owner }, &options)
             }
             // These errors aren't caused by invalid arguments, so they don't get a usage message.
             Err(error @ (NodeError::Removed | NodeError::Panicked(_) | NodeError::Disk(_))) => Err(error),
@@ -84,9 +85,11 @@ impl Flags {
             Err(error) => return Ok(args::usage(error)),
         };
 
+        // Being stopped or removed is a normal exit. For some errors, also record the cause in a form that tools can
+        // read.
         match result {
             Ok(()) | Err(NodeError::Stopped) => {}
-            Err(NodeError::Removed) => logging::report_removal(id, format),
+            Err(NodeError::Removed) => logging::report_removal(id, log_format),
             Err(error) => {
                 match &error {
                     NodeError::OldCopy(_) => lines::set_cause(Cause::OldCopy),
@@ -100,7 +103,7 @@ impl Flags {
     }
 }
 
-/// Records the cause of the failure if the panic reports a disagreement between nodes.
+/// Records a disagreement between nodes as the cause of the failure, if that is what the panic message reports.
 fn record_panic_cause(message: &str) {
     if is_disagreement(message) {
         lines::set_cause(Cause::Disagreement);
@@ -120,10 +123,12 @@ fn is_unreadable(file: &Path) -> bool {
     File::open(file).is_err_and(|error| !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory))
 }
 
-/// The owner of a standalone node. It reports the node's state on stdout, for the user or a supervisor.
+/// The *owner* of a standalone node, which the node notifies at each stage of its lifecycle. It reports the node's
+/// state on stdout, for the user or a supervisor.
 struct StandaloneOwner {
     id: NodeId,
-    format: LogFormat,
+    log_format: LogFormat,
+    /// The server on the coordination service's client port. Other nodes have none.
     client_server: Option<ClientServer>,
 }
 
@@ -132,19 +137,21 @@ impl Owner for StandaloneOwner {
         true
     }
 
+    /// Starts the client server, if the node has one.
     fn attach(
         &self,
         settings: &Settings,
-        node: Arc<dyn StoreHandle>,
+        store: Arc<dyn StoreHandle>,
         monitor: &Monitor,
     ) -> Result<Box<dyn Any>, NodeError> {
         let Some(server) = &self.client_server else { return Ok(Box::new(())) };
-        server.start(settings, node, monitor.clone()).map_err(NodeError::from_server)
+        server.start(settings, store, monitor.clone()).map_err(NodeError::from_server)
     }
 
+    /// Prints the line that tells the user or a supervisor that the node is ready.
     fn on_ready(&self, ReadyInfo { address, metrics, log, records }: &ReadyInfo<'_>) {
         let id = self.id.to_string();
-        lines::on_stdout(match self.format {
+        lines::on_stdout(match self.log_format {
             LogFormat::Text => {
                 let clients = self
                     .client_server
@@ -171,6 +178,7 @@ impl Owner for StandaloneOwner {
         lines::set_cause(cause);
     }
 
+    /// Returns the client server's metrics, if it has registered any.
     fn extra_metrics(&self) -> Option<String> {
         self.client_server.as_ref()?.metrics_provider.lock().ok()?.as_ref().map(|render| render())
     }
@@ -182,7 +190,7 @@ impl Owner for StandaloneOwner {
     }
 
     fn on_membership_change(&self, configuration: &Configuration) {
-        if self.format == LogFormat::Json {
+        if self.log_format == LogFormat::Json {
             lines::on_stdout(json!({ "members": configuration.to_string() }));
         }
     }

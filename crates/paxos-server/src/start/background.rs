@@ -25,7 +25,8 @@ use crate::{
     },
 };
 
-/// The background threads and servers of one run. They stop when this value is dropped.
+/// The background threads and servers of one *run*, which lasts until the node exits or restarts itself. They stop when
+/// this value is dropped.
 #[derive(Default)]
 pub(super) struct BackgroundTasks {
     /// The thread that investigates why the node has no leader.
@@ -39,43 +40,47 @@ impl BackgroundTasks {
     pub(super) fn start(
         &mut self,
         host: &Host,
-        run: RunPlan,
-        handle: Arc<dyn StoreHandle>,
+        run_plan: RunPlan,
+        store: Arc<dyn StoreHandle>,
         responder: &Responder,
         survey: Option<ProgramSurvey>,
     ) -> Result<Option<MetricsServer>, NodeError> {
         let Host { settings, owner, .. } = host;
         let roster = responder.membership.as_ref().map(|membership| membership.roster.clone());
-        responder.attach_stats(handle.stats());
+        responder.attach_stats(store.stats());
 
+        // Start the threads that check the members' addresses, query their versions and investigate a missing leader.
         if let Some(membership) = &responder.membership {
-            membership.reachability.start(handle.stats()).map_err(NodeError::from_thread_spawn)?;
+            membership.reachability.start(store.stats()).map_err(NodeError::from_thread_spawn)?;
         }
         if let Some(survey) = survey {
             let survey_thread =
-                survey.start(roster.clone(), Arc::clone(&handle)).map_err(NodeError::from_thread_spawn)?;
+                survey.start(roster.clone(), Arc::clone(&store)).map_err(NodeError::from_thread_spawn)?;
             self.guards.push(Box::new(survey_thread));
         }
         if let Some(roster) = roster {
-            let watchdog = LeaderWatchdog::new(facts::start_options(settings), run);
+            let watchdog = LeaderWatchdog::new(facts::start_options(settings), run_plan);
             let known_nodes = responder.membership.as_ref().and_then(|membership| membership.known_nodes.clone());
             let watchdog_thread =
-                PeerDiscovery::new(settings).spawn_watchdog(watchdog, Arc::clone(&handle), roster, known_nodes);
+                PeerDiscovery::new(settings).spawn_watchdog(watchdog, Arc::clone(&store), roster, known_nodes);
             self.watchdog_thread = Some(watchdog_thread.map_err(NodeError::from_thread_spawn)?);
         }
 
-        register_stop_handler(host, responder.monitor.clone(), Arc::clone(&handle));
-        self.guards.push(owner.attach(settings, Arc::clone(&handle), &responder.monitor)?);
+        // Connect the node to its owner, the code that started it.
+        register_stop_handler(host, responder.monitor.clone(), Arc::clone(&store));
+        self.guards.push(owner.attach(settings, Arc::clone(&store), &responder.monitor)?);
 
+        // Start comparing states with the peers, and serve the results along with the other metrics.
         let (comparisons, comparison_guard) =
-            comparison::start(settings, responder, Arc::clone(&handle)).map_err(NodeError::from_thread_spawn)?;
+            comparison::start(settings, responder, Arc::clone(&store)).map_err(NodeError::from_thread_spawn)?;
         self.guards.push(Box::new(comparison_guard));
         let serve_metrics =
-            |address| metrics::serve_at(address, settings, handle, responder, comparisons, Arc::clone(owner));
+            |address| metrics::serve_at(address, settings, store, responder, comparisons, Arc::clone(owner));
         settings.config.metrics.map(serve_metrics).transpose().map_err(NodeError::from_server)
     }
 
-    /// Stops the tasks. If the watchdog thread stopped the node, returns the peer's reply that caused it.
+    /// Stops the tasks. If the watchdog thread stopped the node because a peer contradicted its initial members,
+    /// returns that peer's reply.
     pub(super) fn finish(self) -> Option<PeerStatus> {
         self.watchdog_thread?.into_contradiction()
     }
@@ -83,15 +88,16 @@ impl BackgroundTasks {
 
 /// Registers what happens when the user stops the node: the owner finishes its work first, and then a leader transfers
 /// its leadership.
-fn register_stop_handler(host: &Host, monitor: Monitor, handle: Arc<dyn StoreHandle>) {
+fn register_stop_handler(host: &Host, monitor: Monitor, store: Arc<dyn StoreHandle>) {
     let election_timeout = *host.settings.config.election.end();
-    // Use a weak reference, because an embedded node's handle keeps `stopping` alive after the node has stopped.
+    // Use a weak reference, because an embedded node's handle keeps the shutdown signal alive after the node has
+    // stopped.
     let owner = Arc::downgrade(&host.owner);
 
-    host.stopping.set_stop_handler(move |mode| {
+    host.shutdown.set_stop_handler(move |mode| {
         let monitor = monitor.clone();
-        let handle = Arc::clone(&handle);
-        let stop = move || leadership_transfer::stop_node(&monitor, handle, election_timeout, mode);
+        let store = Arc::clone(&store);
+        let stop = move || leadership_transfer::stop_node(&monitor, store, election_timeout, mode);
         match owner.upgrade() {
             Some(owner) => owner.before_stop(Box::new(stop)),
             None => stop(),
@@ -99,6 +105,7 @@ fn register_stop_handler(host: &Host, monitor: Monitor, handle: Arc<dyn StoreHan
     });
 }
 
+/// Forwards each call to the method of [`Handle`] that does the same.
 impl<R: StoreNode> StoreHandle for Handle<R, Responder> {
     fn submit(&self, request: WireRequest) -> Result<oneshot::Receiver<Reply>, AskError> {
         self.ask(request)
@@ -108,8 +115,9 @@ impl<R: StoreNode> StoreHandle for Handle<R, Responder> {
         self.ask_sized(request, bytes)
     }
 
-    fn visit(&self, visit: StateVisitor) -> Result<(), AskError> {
-        self.visit(|process| visit(process.state().unwrap_or(&())))
+    fn visit(&self, visitor: StateVisitor) -> Result<(), AskError> {
+        // A process that doesn't expose its state passes `()` instead.
+        self.visit(|process| visitor(process.state().unwrap_or(&())))
     }
 
     fn stop(&self) {

@@ -1,8 +1,9 @@
-//! Asks other nodes which members they know of, both at startup and while this node has no leader.
+//! Asks other nodes which members they know of, both at startup and while this node has no leader. In the second case,
+//! a *watchdog* thread uses the replies to find out why there is no leader.
 //!
 //! The node's normal peer links can't be used for this. Peers reject a node that has mistaken the current members for
 //! the initial ones, and a node that has taken over an address rejects connections meant for the previous owner.
-//! However, every node responds to an operator, so the queries use operator connections.
+//! However, every node responds to an operator's tools, so the queries connect in the same way as those tools.
 
 use std::{
     io,
@@ -44,6 +45,7 @@ pub(super) struct PeerDiscovery {
 /// Stops the thread started by [`PeerDiscovery::spawn_watchdog`] when dropped.
 pub(super) struct WatchdogThread {
     _stop_sender: mpsc::Sender<()>,
+    /// Receives the peer's reply that contradicts this node's initial members, if the watchdog finds one.
     contradiction: mpsc::Receiver<PeerStatus>,
 }
 
@@ -77,7 +79,7 @@ impl PeerDiscovery {
     pub(super) fn spawn_watchdog(
         self,
         mut watchdog: LeaderWatchdog,
-        handle: Arc<dyn StoreHandle>,
+        store: Arc<dyn StoreHandle>,
         roster: Roster,
         known_nodes: Option<KnownNodes>,
     ) -> io::Result<WatchdogThread> {
@@ -86,27 +88,29 @@ impl PeerDiscovery {
 
         spawn(&format!("{} scout", self.node), move || {
             while stop_receiver.recv_timeout(WATCHDOG_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                let reply = handle.submit(Ask::Status.into()).ok().and_then(|pending| pending.blocking_recv().ok());
+                let reply = store.submit(Ask::Status.into()).ok().and_then(|pending| pending.blocking_recv().ok());
                 let Some(Reply::Status(status)) = reply else { continue };
-                if !watchdog.tick(status.leader.is_some()) {
+                let is_query_due = watchdog.tick(status.leader.is_some());
+                if !is_query_due {
                     continue;
                 }
 
-                let round = self.query_round(&roster, status.applied.0 > 0);
+                let has_applied_slots = status.applied.0 > 0;
+                let round = self.query_round(&roster, has_applied_slots);
                 let knows_peers = round.address_count > 0;
-                match watchdog.evaluate(&QueryRound {
-                    known_peers: known_nodes.as_ref().map(KnownNodes::met).unwrap_or_default(),
-                    ..round
-                }) {
+                let known_peers = known_nodes.as_ref().map(KnownNodes::met).unwrap_or_default();
+
+                match watchdog.evaluate(&QueryRound { known_peers, ..round }) {
                     Verdict::Continue => {}
                     Verdict::Warn(warning) => {
                         let advice = self.advice(&warning, knows_peers);
                         warn!(target: "paxos::node", node = %self.node, "cannot find a leader. {advice}");
                     }
+                    // Mark this node as removed in its own roster.
                     Verdict::Removed => roster.change([], NodeSet::only(self.node)),
                     Verdict::Contradiction(peer) => {
                         let _ = contradiction_sender.send(peer); // the run may have ended already
-                        return handle.stop();
+                        return store.stop();
                     }
                 }
             }
@@ -115,7 +119,8 @@ impl PeerDiscovery {
         Ok(WatchdogThread { _stop_sender: stop_sender, contradiction })
     }
 
-    /// Queries every other node at its current address, and collects the replies and rejections.
+    /// Queries every other node at its current address, and collects the replies and rejections. `has_applied` is
+    /// whether this node has applied any slot.
     fn query_round(&self, roster: &Roster, has_applied: bool) -> QueryRound {
         let peers = (0..NodeId::LIMIT).map(NodeId).filter(|peer| *peer != self.node);
         let addresses: Vec<_> = peers.filter_map(|peer| roster.address(peer)).collect();
@@ -152,15 +157,14 @@ impl PeerDiscovery {
     /// Asks the node at `address` for its initial and current members. Returns `None` if there is no usable reply.
     fn query(&self, address: &Address, deadline: Instant) -> Option<Result<PeerStatus, Rejection>> {
         let Config { cluster, key, .. } = &self.client_config;
-        let mut operator = match address
-            .reach(deadline, |address, deadline| Operator::operate(address, cluster, key.as_ref(), deadline))
-        {
+        let connect = |address, deadline| Operator::operate(address, cluster, key.as_ref(), deadline);
+        let mut client = match address.reach(deadline, connect) {
             Err(ClientError::Refused(reason)) => return Some(Err(Rejection::Connection(address.to_string(), reason))),
             result => result.ok()?,
         };
 
-        let Reply::Founding { members, protocol } = operator.ask(&Ask::Founding, deadline).ok()? else { return None };
-        let Reply::Members(report) = operator.ask(&Ask::Members, deadline).ok()? else { return None };
+        let Reply::Founding { members, protocol } = client.ask(&Ask::Founding, deadline).ok()? else { return None };
+        let Reply::Members(report) = client.ask(&Ask::Members, deadline).ok()? else { return None };
         Some(Ok(PeerStatus {
             node: report.node,
             address: address.to_string(),
@@ -168,7 +172,7 @@ impl PeerDiscovery {
             initial_members: members.quorums,
             configuration: report.configuration,
             has_chosen_slot: report.learned.0 > 0,
-            is_same_cluster: Fingerprint::of_directory(&self.data_dir).is_same_cluster(operator.fingerprint()),
+            is_same_cluster: Fingerprint::of_directory(&self.data_dir).is_same_cluster(client.fingerprint()),
         }))
     }
 

@@ -30,6 +30,8 @@ pub(super) fn inspect_disk(settings: &Settings) -> Result<DiskState, NodeError> 
     let data_dir = &settings.data_dir;
     Ok(DiskState {
         is_empty: cluster::is_empty(data_dir),
+        // The log's identity records the initial members. A `wal` path without a readable identity is an unreadable
+        // log.
         log: match Identity::of_log(data_dir) {
             Some(identity) => LogState::Present(identity.membership),
             None if data_dir.join("wal").exists() => LogState::Unreadable,

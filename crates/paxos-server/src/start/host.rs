@@ -1,5 +1,5 @@
-//! Runs a protocol's process as a node. This code is shared by the stores on all protocols and by the single-decree
-//! node.
+//! Runs a protocol's *process* (its pure state machine) as a node, with a real disk, network connections and timers.
+//! This code is shared by the stores on all protocols and by the single-decree node.
 
 use std::{
     collections::BTreeMap,
@@ -29,7 +29,9 @@ use crate::{
 /// Everything that a node needs in order to run. A host never changes the global state of the operating system process.
 pub(crate) struct Host {
     pub(crate) settings: Settings,
-    pub(crate) stopping: ShutdownSignal,
+    /// Signals that the user has asked the node to stop.
+    pub(crate) shutdown: ShutdownSignal,
+    /// The code that started the node, which is notified at each stage of its lifecycle.
     pub(crate) owner: Arc<dyn Owner>,
 }
 
@@ -39,13 +41,17 @@ pub(crate) struct HostedProcess<P: Subject, A, O> {
     pub(crate) process: P,
     /// The records that the log in `store` held at startup.
     pub(crate) records: Vec<P::Record>,
+    /// The node's log on disk.
     pub(crate) store: Store<P::Record>,
+    /// The stored IDs with which the node detects that it or a peer has lost its data.
     pub(crate) known_nodes: Option<KnownNodes>,
     pub(crate) leases: Leases,
     /// The members' addresses, or `None` if the protocol doesn't support membership changes.
     pub(crate) roster: Option<Roster>,
+    /// Returns the range of durations for each timer.
     pub(crate) durations: Durations<P::Timer>,
-    pub(crate) answers: A,
+    /// Translates between the clients' requests and the process.
+    pub(crate) responder: A,
     pub(crate) observer: O,
 }
 
@@ -58,7 +64,7 @@ impl Host {
 
         let address = config
             .listen
-            .or_else(|| listen_address::resolve(*id, own_address, peers, &self.stopping, || self.owner.on_waiting()));
+            .or_else(|| listen_address::resolve(*id, own_address, peers, &self.shutdown, || self.owner.on_waiting()));
         let address = address.ok_or(NodeError::Stopped)?;
 
         if cluster::is_empty(data_dir) {
@@ -67,6 +73,7 @@ impl Host {
         Ok(address)
     }
 
+    /// Notifies the owner that the node can't listen on `address`, and returns the error to exit with.
     fn listen_error(&self, address: SocketAddr, error: &std::io::Error) -> NodeError {
         self.owner.on_failure(cluster::Cause::PortTaken);
         NodeError::listen(address, error)
@@ -75,7 +82,8 @@ impl Host {
     /// Called when the node is about to fail because it has no usable data. If the protocol has no recovery rule, this
     /// notifies the owner that the failure is permanent.
     pub(super) fn report_data_loss(&self) {
-        if !self.settings.protocol.recalls() {
+        let can_recover = self.settings.protocol.recalls();
+        if !can_recover {
             self.owner.on_failure(cluster::Cause::NoRecovery);
         }
     }
@@ -99,7 +107,7 @@ impl Host {
             leases,
             roster,
             durations,
-            answers,
+            responder,
             observer,
         } = hosted;
         let settings = &self.settings;
@@ -107,11 +115,20 @@ impl Host {
         let log_path = store.path().to_owned();
         let record_count = records.len();
 
+        // Assemble the driver's configuration. The peers are passed separately, because they may change.
         let seed = RandomState::new().hash_one(id);
         let delay = settings.config.delay;
         let key = settings.config.key.clone();
-        let config =
-            Config { identity, listen: listen_address, peers: BTreeMap::new(), durations, answers, key, seed, delay };
+        let config = Config {
+            identity,
+            listen: listen_address,
+            peers: BTreeMap::new(),
+            durations,
+            answers: responder,
+            key,
+            seed,
+            delay,
+        };
         let peers = roster.clone().map_or_else(|| Peers::at(settings.peers.clone()), Peers::changing);
         let peers = peers.known(known_nodes.clone()).leases(leases).keep_file_limit(!self.owner.is_standalone());
 
@@ -135,6 +152,7 @@ impl Host {
             Err(_) => handle.stop(), // free the port and the directory before the error is reported
         }
 
+        // Wait until the node has stopped.
         node.join().map_err(|error| match NodeError::from_driver(error) {
             NodeError::Panicked(message) => NodeError::Panicked(settings.disagreement_guard().handle_panic(&message)),
             error => error,
@@ -151,7 +169,7 @@ impl Host {
     }
 }
 
-/// Lists the disk faults that can be injected, with their probabilities.
+/// Describes the disk faults that are enabled, with their probabilities and the random seed.
 fn describe_faults(faults: paxos_node::DiskFaults) -> String {
     let all_faults = [
         (faults.fsync, "a sync fails"),
@@ -168,6 +186,7 @@ fn describe_faults(faults: paxos_node::DiskFaults) -> String {
     parts.join("; ")
 }
 
+/// Logs that the node has stopped. `dropped` is the number of network messages that it dropped while running.
 fn log_stop(node: paxos_process::NodeId, dropped: u64) {
     if dropped == 0 {
         info!(target: "paxos::node", %node, dropped, "this node stopped");

@@ -26,6 +26,7 @@ pub(super) struct LeaderClient {
     client: Client,
     /// The `paxos members add` command that would make this node a member.
     add_command: String,
+    /// The reasons for waiting that have already been logged.
     logged_reasons: Vec<String>,
 }
 
@@ -55,7 +56,8 @@ impl LeaderClient {
         })
     }
 
-    /// Sends a query to the leader and waits for the reply. Fails only if the user stops the node.
+    /// Sends a query to the leader and waits for the reply. Fails only if the user stops the node, and returns any
+    /// other error as a response.
     pub(super) fn query(&self, host: &Host, request: LeaderRequest) -> Result<LeaderResponse, NodeError> {
         Ok(match self.run_unless_stopped(host, self.send_query(request))? {
             Ok(reply) => reply,
@@ -87,11 +89,12 @@ impl LeaderClient {
         self.run_unless_stopped(host, async { sleep(RETRY_DELAY).await })
     }
 
+    /// Translates `request` into a call of the cluster's client.
     async fn send_query(&self, request: LeaderRequest) -> Result<LeaderResponse, ChangeError> {
         match request {
             LeaderRequest::Members => Ok(LeaderResponse::Members(self.client.members().await?)),
             LeaderRequest::AnyCommand => {
-                // Any command will do, and its result doesn't matter.
+                // Get a command chosen. Any command will do, and its result doesn't matter.
                 match self.client.execute(Operation::Read(Query::Get { key: [].as_slice().into() })).await {
                     Ok(_) | Err(Error::Failed(_)) => Ok(LeaderResponse::Chosen),
                     Err(error) => Err(error.into()),
@@ -107,7 +110,7 @@ impl LeaderClient {
     /// Runs `work` to completion, unless the user stops the node first.
     fn run_unless_stopped<T>(&self, host: &Host, work: impl Future<Output = T>) -> Result<T, NodeError> {
         let stop_requested = async {
-            while !host.stopping.is_requested() {
+            while !host.shutdown.is_requested() {
                 sleep(RETRY_DELAY).await;
             }
         };
@@ -121,4 +124,5 @@ impl LeaderClient {
     }
 }
 
+/// The maximum number of different reasons for waiting that are logged.
 const MAX_LOGGED_REASONS: usize = 16;

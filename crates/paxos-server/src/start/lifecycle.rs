@@ -1,5 +1,5 @@
-//! Runs a store node from startup to exit. The node is restarted if a run reveals that it has lost its data or has the
-//! wrong initial members.
+//! Runs a store node from startup to exit. The node is restarted, without leaving the program, if it discovers that it
+//! has lost its data or has the wrong initial members. Each period between a start and a stop is called a *run*.
 //!
 //! [`Host::run`] is the only function that starts a store node: `paxos node`, the coordination service and
 //! [`Replicated`](crate::Replicated) all call it. It makes no decisions of its own, and only executes the steps that
@@ -48,23 +48,25 @@ impl Host {
         result.expect("the settings are valid only if the protocol has a log")
     }
 
-    /// Runs a node until it exits. `make` creates the initial state of a founding member.
-    pub(crate) fn run<R: StoreNode>(self, make: impl Make<R>) -> Result<(), NodeError> {
+    /// Runs a node until it exits. `make_process` creates the protocol's state machine in the initial state of a
+    /// founding member.
+    pub(crate) fn run<R: StoreNode>(self, make_process: impl Make<R>) -> Result<(), NodeError> {
         let mut lifecycle = Lifecycle::new(self)?;
-        lifecycle.run(&make).map_err(|error| lifecycle.explain_error(error))
+        lifecycle.run(&make_process).map_err(|error| lifecycle.explain_error(error))
     }
 }
 
-/// The catalogue calls this visitor with the store for the selected protocol.
+/// The protocol catalogue calls this visitor with the store for the selected protocol.
 impl Visitor<String> for Host {
     type Output = Result<(), NodeError>;
 
+    /// Selects the optimisations that a real node enables.
     fn tuning(&self) -> Tuning {
         Tuning::SHIPPED
     }
 
-    fn store<R: StoreNode>(self, make: impl Make<R>) -> Self::Output {
-        self.run(make)
+    fn store<R: StoreNode>(self, make_process: impl Make<R>) -> Self::Output {
+        self.run(make_process)
     }
 }
 
@@ -73,12 +75,15 @@ struct Lifecycle {
     /// The host, whose settings reflect the most recent [`OpenPlan`].
     host: Host,
     options: Options,
+    /// What the data directory contained when it was last inspected.
     disk: DiskState,
     /// The results of the startup steps so far.
     step_results: StepResults,
     /// The peers' replies that are still to come, once the peers have been queried.
     peer_replies: Option<Box<dyn Iterator<Item = PeerStatus>>>,
+    /// The client for querying the leader, which is created for the first query.
     leader_client: Option<LeaderClient>,
+    /// The address to listen on, once it has been resolved.
     listen_address: Option<SocketAddr>,
 }
 
@@ -97,19 +102,23 @@ impl Lifecycle {
         })
     }
 
-    fn run<R: StoreNode>(&mut self, make: &impl Make<R>) -> Result<(), NodeError> {
+    /// Alternates between startup and running until the node exits.
+    fn run<R: StoreNode>(&mut self, make_process: &impl Make<R>) -> Result<(), NodeError> {
         let node = self.options.node;
 
         loop {
             // Execute startup steps until the node is ready to run.
             let mut opened_log = None;
-            let (run, process) = loop {
+            let (run_plan, process) = loop {
                 match next_step(&self.options, &self.disk, &self.step_results) {
-                    Step::FoundCluster(run) | Step::Resume(run) | Step::Join(run) => {
-                        break (run, make(node, run.initial_members));
+                    Step::FoundCluster(run_plan) | Step::Resume(run_plan) | Step::Join(run_plan) => {
+                        break (run_plan, make_process(node, run_plan.initial_members));
                     }
-                    Step::Recover(run) => {
-                        break (run, start_recovery(&self.host.settings, make(node, run.initial_members)));
+                    Step::Recover(run_plan) => {
+                        break (
+                            run_plan,
+                            start_recovery(&self.host.settings, make_process(node, run_plan.initial_members)),
+                        );
                     }
                     Step::Refuse(refusal) => return Err(refusal_error(&self.host, refusal)),
                     Step::Wait(reason) => {
@@ -133,8 +142,8 @@ impl Lifecycle {
 
             // Run the node, and then either exit or start over.
             let (log, listen_address) = opened_log.expect("a node opens its log before it runs");
-            let outcome = self.host.run_once(run, process, log, listen_address)?;
-            match after_run(&self.options, &run, outcome) {
+            let outcome = self.host.run_once(run_plan, process, log, listen_address)?;
+            match after_run(&self.options, &run_plan, outcome) {
                 NextAction::Exit => return Ok(()),
                 NextAction::Refuse(refusal) => return Err(refusal_error(&self.host, refusal)),
                 NextAction::MarkSecondCluster(reason) => return Err(self.mark_second_cluster(reason)),
@@ -147,6 +156,7 @@ impl Lifecycle {
         }
     }
 
+    /// Restores the node's data from its backup, and inspects the data directory again.
     fn restore_backup(&mut self) -> Result<(), NodeError> {
         restore_from_backup(&self.host.settings)?;
         self.step_results.note_restore(&self.disk);
@@ -166,6 +176,7 @@ impl Lifecycle {
         }
     }
 
+    /// Sends `request` to the leader and stores the response for the next step.
     fn query_leader(
         &mut self,
         request: LeaderRequest,
@@ -188,6 +199,7 @@ impl Lifecycle {
 
         self.leader_client = None;
         let base_settings = self.host.settings.with_discovered_peer(plan.discovered_peer.as_ref())?;
+        // If the leader has reported the current members, store them in the data directory.
         let settings = match &plan.report {
             Some(report) => {
                 let members_file =
@@ -211,6 +223,7 @@ impl Lifecycle {
         Ok(*self.listen_address.insert(self.host.resolve_listen_address()?))
     }
 
+    /// Logs that the node has lost its data, and notes this so that the next run recovers.
     fn handle_data_loss(&mut self, reason: &str) {
         warn!(
             target: "paxos::node",
@@ -221,7 +234,8 @@ impl Lifecycle {
         self.step_results.note_loss();
     }
 
-    /// Writes the marker that keeps this node from starting again, and returns the error to exit with.
+    /// Writes the marker file that keeps this node from starting again, because it may have created a second cluster
+    /// after losing its data. Returns the error to exit with.
     fn mark_second_cluster(&self, reason: String) -> NodeError {
         let settings = &self.host.settings;
         if let Err(error) = markers::write(&settings.data_dir, markers::SECOND_CLUSTER_FILE, &reason) {

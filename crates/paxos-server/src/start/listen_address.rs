@@ -24,7 +24,7 @@ pub(crate) fn resolve(
     node: NodeId,
     own_address: &Address,
     peers: &BTreeMap<NodeId, Address>,
-    stopping: &ShutdownSignal,
+    shutdown: &ShutdownSignal,
     on_waiting: impl Fn(),
 ) -> Option<SocketAddr> {
     let start_time = Instant::now();
@@ -34,6 +34,7 @@ pub(crate) fn resolve(
         match own_address.resolve(Instant::now() + LOOKUP_INTERVAL) {
             Ok(addresses) => {
                 let deadline = Instant::now() + LOOKUP_INTERVAL;
+                // A peer whose name can't be resolved in time counts as remote.
                 let is_remote =
                     |peer: &Address| !peer.resolve(deadline).is_ok_and(|resolved| resolved.iter().any(is_loopback));
                 let is_host_name = own_address.to_string().parse::<SocketAddr>().is_err();
@@ -64,7 +65,7 @@ pub(crate) fn resolve(
             Err(_) => {}
         }
 
-        if stopping.is_requested() {
+        if shutdown.is_requested() {
             return None;
         }
         thread::sleep(LOOKUP_INTERVAL);
@@ -89,15 +90,17 @@ pub(crate) fn warn_if_unspecified(node: NodeId, own_address: &Address) {
 /// `/etc/hosts`. If there are such peers, a loopback address is replaced by the first other local candidate, or by the
 /// unspecified address.
 fn choose_address(candidates: &[SocketAddr], has_remote_peers: impl FnOnce() -> bool) -> SocketAddr {
+    // Binding succeeds only for an address of this machine.
     let is_local = |address: &&SocketAddr| UdpSocket::bind((address.ip(), 0)).is_ok();
-    let first = *candidates.iter().find(is_local).unwrap_or(&candidates[0]);
-    if !is_loopback(&first) || !has_remote_peers() {
-        return first;
+    let preferred = *candidates.iter().find(is_local).unwrap_or(&candidates[0]);
+    if !is_loopback(&preferred) || !has_remote_peers() {
+        return preferred;
     }
 
-    let unspecified = if first.is_ipv4() { IpAddr::from(Ipv4Addr::UNSPECIFIED) } else { Ipv6Addr::UNSPECIFIED.into() };
+    let unspecified =
+        if preferred.is_ipv4() { IpAddr::from(Ipv4Addr::UNSPECIFIED) } else { Ipv6Addr::UNSPECIFIED.into() };
     let non_loopback = candidates.iter().filter(|address| !is_loopback(address));
-    non_loopback.copied().find(|address| is_local(&address)).unwrap_or(SocketAddr::new(unspecified, first.port()))
+    non_loopback.copied().find(|address| is_local(&address)).unwrap_or(SocketAddr::new(unspecified, preferred.port()))
 }
 
 fn is_loopback(address: &SocketAddr) -> bool {
@@ -118,11 +121,12 @@ mod tests {
     #[test]
     fn node_listens_on_a_local_address() {
         let peers = |peer: &str| BTreeMap::from([(NodeId(2), peer.parse().unwrap())]);
-        let listen_address = |own: &str, peer| {
-            resolve(NodeId(1), &own.parse().unwrap(), &peers(peer), &ShutdownSignal::default(), || {}).unwrap()
+        let listen_address = |own_address: &str, peer| {
+            resolve(NodeId(1), &own_address.parse().unwrap(), &peers(peer), &ShutdownSignal::default(), || {}).unwrap()
         };
-        let check =
-            |own, peer, expected: &str| assert_eq!(listen_address(own, peer).to_string(), expected, "{own}, {peer}");
+        let check = |own_address, peer, expected: &str| {
+            assert_eq!(listen_address(own_address, peer).to_string(), expected, "{own_address}, {peer}")
+        };
 
         // An IP address is used as it is.
         check("127.0.0.1:7001", "192.0.2.1:7001", "127.0.0.1:7001");
@@ -149,19 +153,19 @@ mod tests {
 
     #[test]
     fn node_stopped_during_startup_still_gets_its_address() {
-        let stopping = ShutdownSignal::default();
-        stopping.request(StopMode::Graceful);
-        assert!(resolve(NodeId(1), &"127.0.0.1:7001".parse().unwrap(), &BTreeMap::new(), &stopping, || {}).is_some());
+        let shutdown = ShutdownSignal::default();
+        shutdown.request(StopMode::Graceful);
+        assert!(resolve(NodeId(1), &"127.0.0.1:7001".parse().unwrap(), &BTreeMap::new(), &shutdown, || {}).is_some());
     }
 
     #[test]
     fn node_waiting_for_name_resolution_can_be_stopped() {
         let own_address = "no..such..host:7001".parse().unwrap();
-        let stopping = ShutdownSignal::default();
+        let shutdown = ShutdownSignal::default();
 
         thread::scope(|scope| {
-            let resolver = scope.spawn(|| resolve(NodeId(1), &own_address, &BTreeMap::new(), &stopping, || {}));
-            stopping.request(StopMode::Graceful);
+            let resolver = scope.spawn(|| resolve(NodeId(1), &own_address, &BTreeMap::new(), &shutdown, || {}));
+            shutdown.request(StopMode::Graceful);
             assert_eq!(resolver.join().unwrap(), None);
         });
     }

@@ -1,4 +1,4 @@
-//! Opens a store node's log on disk.
+//! Opens a store node's log on disk, summarises it for the startup logic, and removes it if it turns out to be unused.
 
 use std::time::SystemTime;
 
@@ -22,7 +22,7 @@ impl<R: StoreNode> OpenLog<R> {
     pub(super) fn open(host: &Host, startup_mode: Beginning) -> Result<Self, NodeError> {
         let settings = &host.settings;
         // Check again, because a disk may disappear while the node waits for peers or a name server.
-        settings.expect_data()?;
+        settings.check_expected_data()?;
 
         let last_write = last_write(&settings.data_dir);
         let mut data =
@@ -33,7 +33,7 @@ impl<R: StoreNode> OpenLog<R> {
                         host.report_data_loss();
                     }
                 })?;
-        data.store = data.store.long_past(settings.config.checkpoint_past);
+        data.store = data.store.long_past(settings.config.checkpoint_past); // the size that triggers compaction
 
         Ok(Self { data, last_write, was_connected: KnownNodes::exist_in(&settings.data_dir) })
     }
@@ -50,6 +50,7 @@ impl<R: StoreNode> OpenLog<R> {
         result.map_err(|error| NodeError::Disk(format!("cannot remove the unused log in {data_dir}: {error}")))
     }
 
+    /// Whether `record` notes that the node has lost its data and isn't voting.
     fn starts_recovery(record: &R::Record) -> bool {
         R::recovers(record) == Some(true)
     }

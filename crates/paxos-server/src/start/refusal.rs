@@ -15,8 +15,8 @@ use crate::{
     options::identity::protocol_id,
 };
 
-/// Converts `refusal` into the error that the node exits with. If the cause is lost data, also reports that to the
-/// host.
+/// Converts `refusal` into the error that the node exits with. If the cause is lost data, also reports that through
+/// [`Host::report_data_loss`].
 pub(super) fn refusal_error(host: &Host, refusal: Refusal) -> NodeError {
     use NodeError::{Config, ForeignData, LostData};
 
@@ -30,16 +30,17 @@ pub(super) fn refusal_error(host: &Host, refusal: Refusal) -> NodeError {
         Refusal::Removed => NodeError::Removed,
         Refusal::Disagreement(message) => NodeError::Panicked(settings.disagreement_guard().with_advice(&message)),
         Refusal::SecondCluster(reason) => LostData(second_cluster_message(settings, &reason)),
-        Refusal::DataExpected => settings.expect_data().err().unwrap_or_else(|| {
+        // Repeat the check to get its error message. It passes only if the data has appeared since the first check.
+        Refusal::DataExpected => settings.check_expected_data().err().unwrap_or_else(|| {
             LostData(format!(
                 "the data in {} appeared only after {id} had started\nhelp: start the node again",
                 data_dir.display()
             ))
         }),
-        Refusal::NoData => LostData(advice_for(settings, None).no_data_message(true)),
+        Refusal::NoData => LostData(advice_for(settings, None).no_data_message(/* may_be_new */ true)),
         Refusal::NotNew(reason) => LostData(advice_for(settings, None).not_new_message(&reason)),
         Refusal::LostVoter(configuration) => {
-            LostData(advice_for(settings, Some(&configuration)).no_data_message(false))
+            LostData(advice_for(settings, Some(&configuration)).no_data_message(/* may_be_new */ false))
         }
         Refusal::LostLearner(configuration) => LostData(format!(
             "the learner {id} has lost its data\n\
@@ -101,7 +102,8 @@ fn second_cluster_message(settings: &Settings, reason: &str) -> String {
         Start::FromBackup(_) => ("`Start::FromBackup`", "its peers, and start it with `Start::Join`"),
         _ => ("--new-cluster", "--peers, and start it with --join"),
     };
-    let advice = if settings.protocol.recalls() {
+    let can_recover = settings.protocol.recalls();
+    let advice = if can_recover {
         format!(
             "move the whole directory away, add a current member to {join_instructions} and without {founding_option}"
         )

@@ -8,7 +8,8 @@ use crate::{
     node::settings::Settings,
 };
 
-/// Creates this node's data from its backup, unless an earlier start has already done so.
+/// Creates this node's data from its backup, unless an earlier start has already done so. Does nothing if the node
+/// wasn't started from a backup.
 pub(super) fn restore_from_backup(settings: &Settings) -> Result<(), NodeError> {
     let Start::FromBackup(file) = &settings.config.start else { return Ok(()) };
     let backup = Backup::read(file);
@@ -35,10 +36,12 @@ pub(super) fn restore_from_backup(settings: &Settings) -> Result<(), NodeError> 
         )));
     }
 
+    // Restore the backup, provided that it was taken from the same state machine.
     let result = backup.and_then(|backup| match &backup.summary().machine {
         machine if *machine != settings.machine => Err(BackupError::Machine(machine.clone())),
         _ => backup.restore(&settings.data_dir, settings.id, &settings.cluster, settings.protocol, &settings.quorums),
     });
+
     result.map_err(|error| {
         let error_variant = match error {
             BackupError::Damaged => NodeError::DamagedData,

@@ -1,4 +1,5 @@
-//! Assembles a node's components around its open log, and runs the node once.
+//! Assembles a node's components around its open log and its *process* (the protocol's state machine), and runs the
+//! node once. A *run* lasts until the node exits or has to restart itself.
 //!
 //! Each component is built from just the values that it needs, and is complete before it is shared.
 
@@ -24,7 +25,7 @@ use crate::{
         program_survey::ProgramSurvey, recording::RecordingObserver, recovery::RecoveryTracker, responder::Responder,
         settings::Settings, slow_slots::SlowSlotDetector,
     },
-    options::advice::recovery_notice,
+    options::advice::recovery_explanation,
     start::{
         background::BackgroundTasks,
         host::{Host, HostedProcess},
@@ -36,22 +37,24 @@ impl Host {
     /// Runs the node until it is stopped or discovers something that ends this run.
     pub(super) fn run_once<R: StoreNode>(
         &self,
-        run: RunPlan,
+        run_plan: RunPlan,
         mut process: R,
         log: OpenLog<R>,
         listen_address: SocketAddr,
     ) -> Result<RunOutcome, NodeError> {
         let settings = &self.settings;
-        assert_eq!(settings.quorums, run.initial_members, "the log and the process have the same initial members");
+        assert_eq!(settings.quorums, run_plan.initial_members, "the log and the process have the same initial members");
         let OpenLog { data: NodeData { store, records, .. }, last_write, was_connected } = log;
 
-        // This must come first. If a founding member fails before it has this file, it no longer counts as new at its
-        // next start.
-        let known_nodes = open_known_nodes(settings, &run)?;
+        // Opening the known-nodes file must come first. If a founding member fails before it has this file, it no
+        // longer counts as new at its next start.
+        let known_nodes = open_known_nodes(settings, &run_plan)?;
         let survey = ProgramSurvey::new(settings, !records.is_empty())?;
 
+        // A Raft node's bookmark is the position up to which its log is known to be chosen.
         let (bookmark_file, saved_bookmark) =
             BookmarkFile::open(&settings.data_dir, !records.is_empty()).map_err(NodeError::disk)?;
+
         // A recording doesn't include the bookmark, so using one would make the replay differ.
         if settings.config.record.is_none()
             && let Some(position) = saved_bookmark
@@ -61,8 +64,8 @@ impl Host {
 
         let recovery = RecoveryTracker::from_records::<R>(&records);
         if recovery.is_recovering() {
-            let notice = recovery_notice(settings.knows_peers());
-            warn!(target: "paxos::node", node = %settings.id, "this node is still recovering lost data: {notice}");
+            let explanation = recovery_explanation(settings.knows_peers());
+            warn!(target: "paxos::node", node = %settings.id, "this node is still recovering lost data: {explanation}");
         }
 
         let leases = open_leases(settings, was_connected)?;
@@ -75,6 +78,9 @@ impl Host {
             bookmark: bookmark_file,
         };
         let responder = build_responder(settings, &observer);
+
+        // Register the *witnesses*, which are notified as commands are applied, along with the hook that samples the
+        // state.
         let witnesses = [SlowSlotDetector::from_settings(settings), self.owner.before_start(&observer.recovery)]
             .into_iter()
             .flatten();
@@ -84,7 +90,7 @@ impl Host {
             identity: settings.identity(),
             roster: observer.membership.as_ref().map(|membership| membership.roster.clone()),
             durations: timer_durations::<R>(settings, leases.clone()),
-            answers: responder.clone(),
+            responder: responder.clone(),
             observer: with_recording(settings, records.len(), observer)?,
             process,
             records,
@@ -95,7 +101,7 @@ impl Host {
 
         let mut background_tasks = BackgroundTasks::default();
         let outcome = self.drive(listen_address, hosted, |handle| {
-            background_tasks.start(self, run, Arc::new(handle), &responder, survey)
+            background_tasks.start(self, run_plan, Arc::new(handle), &responder, survey)
         })?;
         Ok(RunOutcome { contradiction: background_tasks.finish(), ..outcome })
     }
@@ -107,18 +113,20 @@ impl Host {
     }
 }
 
-/// Puts `service` into recovery mode, in which it doesn't vote until all the other nodes have replied.
-pub(super) fn start_recovery<R: StoreNode>(settings: &Settings, service: R) -> R {
+/// Puts `process` into recovery mode, in which it doesn't vote until all the other nodes have replied.
+pub(super) fn start_recovery<R: StoreNode>(settings: &Settings, process: R) -> R {
     let node = settings.id;
-    let notice = recovery_notice(settings.knows_peers());
-    warn!(target: "paxos::node", %node, "assuming that this node has lost its data: {notice}");
-    service.without_memory(RandomState::new().hash_one(node)).expect("only a protocol with a recovery rule recovers")
+    let explanation = recovery_explanation(settings.knows_peers());
+    warn!(target: "paxos::node", %node, "assuming that this node has lost its data: {explanation}");
+    let incarnation = RandomState::new().hash_one(node);
+    process.without_memory(incarnation).expect("only a protocol with a recovery rule recovers")
 }
 
-/// Opens the file with the data IDs of this node and its peers.
-fn open_known_nodes(settings: &Settings, run: &RunPlan) -> Result<Option<KnownNodes>, NodeError> {
-    let nodes = known_nodes(&settings.data_dir, settings.id, run.origin).map_err(NodeError::from_known_nodes)?;
-    if run.founds_alone
+/// Opens the file with the *data IDs* of this node and its peers. These random numbers identify their data directories,
+/// so that the nodes notice when one of them has lost its data.
+fn open_known_nodes(settings: &Settings, run_plan: &RunPlan) -> Result<Option<KnownNodes>, NodeError> {
+    let nodes = known_nodes(&settings.data_dir, settings.id, run_plan.origin).map_err(NodeError::from_known_nodes)?;
+    if run_plan.founds_alone
         && let Some(nodes) = &nodes
     {
         nodes.founds_alone();
@@ -131,7 +139,7 @@ fn build_responder(settings: &Settings, observer: &NodeObserver) -> Responder {
     let mut responder = Responder::new(settings.protocol, observer.recovery.clone());
     responder.monitor.clone_from(&observer.monitor);
     responder.membership.clone_from(&observer.membership);
-    responder.removed = settings.members_file.as_ref().map(|file| file.removed).unwrap_or_default();
+    responder.removed_nodes = settings.members_file.as_ref().map(|file| file.removed).unwrap_or_default();
     responder.program.clone_from(&settings.program);
     responder
 }
@@ -146,14 +154,15 @@ fn open_leases(settings: &Settings, was_connected: bool) -> Result<Leases, NodeE
     }
 
     let min_election = *settings.config.election.start();
-    let lease_wait = if settings.config.leases { min_election } else { Duration::ZERO };
-    let assumed_previous_wait = if was_connected { min_election } else { Duration::ZERO };
-    Leases::open(&settings.data_dir, lease_wait, assumed_previous_wait).map_err(|error| match error.kind() {
+    let lease_duration = if settings.config.leases { min_election } else { Duration::ZERO };
+    let assumed_previous_duration = if was_connected { min_election } else { Duration::ZERO };
+    Leases::open(&settings.data_dir, lease_duration, assumed_previous_duration).map_err(|error| match error.kind() {
         std::io::ErrorKind::InvalidData => NodeError::DamagedData(error.to_string()),
         _ => NodeError::Disk(format!("cannot write to {}: {error}", settings.data_dir.display())),
     })
 }
 
+/// Builds the monitor that tracks whether this node and its peers can vote.
 fn build_monitor(settings: &Settings, last_write: Option<SystemTime>) -> Monitor {
     let leaderless_quorums = (!settings.protocol.has_leader()).then_some(settings.quorums);
     // A leaderless log reports its progress once per election timeout instead of once per heartbeat.
@@ -174,8 +183,9 @@ fn timer_durations<R: StoreNode>(settings: &Settings, leases: Leases) -> Duratio
         if !timer.is_lease() {
             return timer.length(&timeouts);
         }
-        let wait = leases.wait(); // a follower may have a shorter election timeout, or no leases
-        timer.length(&Timeouts { election: wait..=wait, ..timeouts.clone() })
+        // A lease lasts only as long as the shortest lease duration of this node and its connected peers.
+        let lease_duration = leases.wait(); // a follower may have a shorter election timeout, or no leases
+        timer.length(&Timeouts { election: lease_duration..=lease_duration, ..timeouts.clone() })
     })
 }
 
@@ -188,12 +198,13 @@ fn with_recording(
 ) -> Result<RecordingObserver<NodeObserver>, NodeError> {
     let Some(file) = &settings.config.record else { return Ok(RecordingObserver::disabled(settings.id, inner)) };
 
+    // List the options that a replay needs. An enabled flag has the value 1.
     let flags = [("thrifty", settings.config.thrifty), ("leases", settings.config.leases)];
     let options = flags.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| (name.to_owned(), 1));
     let options = options.chain(options_for(settings.protocol.world(), Tuning::SHIPPED));
     let pipeline = ("pipeline".to_owned(), settings.process_options().store.pipeline as u64);
     let includes_pipeline =
-        settings.protocol == Protocol::Epaxos || settings.protocol.has_log() && settings.config.pipeline.is_some();
+        settings.protocol == Protocol::Epaxos || (settings.protocol.has_log() && settings.config.pipeline.is_some());
     let options = options.chain(includes_pipeline.then_some(pipeline));
 
     let header = (settings.protocol.world(), settings.quorums, options.collect());

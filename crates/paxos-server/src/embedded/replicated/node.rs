@@ -112,7 +112,7 @@ impl EmbeddedNode {
             feed: Arc::clone(&feed),
             is_leader_based,
         };
-        let host = Host { settings, stopping: shutdown_signal.clone(), owner: Arc::new(owner) };
+        let host = Host { settings, shutdown: shutdown_signal.clone(), owner: Arc::new(owner) };
 
         let (exit_sender, exit_receiver) = mpsc::channel();
         let spawned = thread::Builder::new().name(format!("{id} host")).spawn(move || {

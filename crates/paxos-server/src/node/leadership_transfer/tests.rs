@@ -17,7 +17,9 @@ use crate::{
 
 /// A disk that stores nothing. Its syncs hang while a test holds the write lock.
 #[derive(Clone, Default)]
-struct HangingDisk(Arc<RwLock<()>>);
+struct HangingDisk {
+    sync_lock: Arc<RwLock<()>>,
+}
 
 impl<R> Disk<R> for HangingDisk {
     type Error = Infallible;
@@ -25,13 +27,16 @@ impl<R> Disk<R> for HangingDisk {
     fn append(&mut self, _: &R) -> Result<(), Infallible> {
         Ok(())
     }
+
     fn sync(&mut self) -> Result<(), Infallible> {
-        drop(self.0.read());
+        drop(self.sync_lock.read());
         Ok(())
     }
+
     fn is_long(&self) -> bool {
         false
     }
+
     fn checkpoint(&mut self, _: Vec<R>) -> Result<(), Infallible> {
         Ok(())
     }
@@ -44,10 +49,12 @@ struct TransferScenario {
     disk_hangs: bool,
 }
 
+/// The protocol catalogue calls this visitor with the store for the protocol under test.
 impl Visitor<String> for TransferScenario {
     type Output = ();
 
-    fn store<R: StoreNode>(self, make: impl Make<R>) {
+    /// Runs the scenario. `make_process` creates each node's protocol state machine.
+    fn store<R: StoreNode>(self, make_process: impl Make<R>) {
         let members = NodeSet::first(3);
         let n1_disk = HangingDisk::default();
         let quorums = Quorums::majority(members).unwrap();
@@ -62,7 +69,7 @@ impl Visitor<String> for TransferScenario {
             };
             let config = test_config(identity, &addresses, election_timeout);
             let responder = config.answers.clone();
-            let node = Node::start(config, make(id, quorums), vec![], disk, responder.monitor.clone()).unwrap();
+            let node = Node::start(config, make_process(id, quorums), vec![], disk, responder.monitor.clone()).unwrap();
             responder.attach_stats(node.handle().stats());
             monitors.insert(id, responder.monitor);
             node
@@ -70,25 +77,26 @@ impl Visitor<String> for TransferScenario {
 
         let nodes: Vec<_> = members.iter().map(start_node).collect();
         let handles: Vec<_> = nodes.iter().map(Node::handle).collect();
-        let (n1_handle, other_handles) = handles.split_at(1);
+        let (n1_handle, other_handles) = handles.split_first().unwrap();
         let stop_member = |id: NodeId, handle: &Handle<R, Responder>, mode| {
             stop_node(&monitors[&id], Arc::new(handle.clone()), LONG_ELECTION_TIMEOUT, mode);
         };
 
-        assert!(any_leads_within(n1_handle, LONG_ELECTION_TIMEOUT / 2));
+        assert!(any_leads_within(&handles[..1], LONG_ELECTION_TIMEOUT / 2));
         if self.disk_hangs {
             // On a slow machine, n1 may lose its quorum or miss the window in which it can transfer leadership. In that
             // case, hang its disk again, but only after it has synced and some node leads. Otherwise the first sync
             // would never finish.
             let hang_until_transfer = |nonce| {
                 assert!(any_leads_within(&handles, LONG_ELECTION_TIMEOUT / 2));
-                let _blocks_syncs = n1_disk.0.write();
-                let _response = n1_handle[0].ask(Ask::Execute(Command::Open { nonce }).into());
+                let _blocks_syncs = n1_disk.sync_lock.write();
+                // Any write will do, as long as it makes n1 sync.
+                let _response = n1_handle.ask(Ask::Execute(Command::Open { nonce }).into());
                 any_leads_within(other_handles, 3 * Syncs::LONG)
             };
             assert!((0..10).any(hang_until_transfer));
         } else {
-            stop_member(NodeId(1), &n1_handle[0], StopMode::Graceful);
+            stop_member(NodeId(1), n1_handle, StopMode::Graceful);
             assert!(any_leads_within(other_handles, LONG_ELECTION_TIMEOUT / 2));
         }
 
@@ -102,7 +110,7 @@ impl Visitor<String> for TransferScenario {
     }
 }
 
-/// Returns whether one of the nodes is the leader within `time_limit`.
+/// Returns whether one of the nodes is, or becomes, the leader within `time_limit`.
 fn any_leads_within<R: StoreNode>(handles: &[Handle<R, Responder>], time_limit: Duration) -> bool {
     let wait_for_leader = async {
         for handle in handles.iter().cycle() {

@@ -1,4 +1,4 @@
-//! Runs jobs that wait for the network on background threads. The process's thread must not block, so it polls a job
+//! Runs jobs that wait for the network on background threads. The protocol's thread must not block, so it polls a job
 //! until the result is available.
 
 use std::{
@@ -9,10 +9,21 @@ use std::{
 use crate::os::threads::spawn;
 
 /// The running jobs and the recent results, oldest first. `K` identifies a job, and `V` is its result.
-pub(super) struct Jobs<K, V>(Mutex<Vec<(K, JobResult<V>)>>);
+pub(super) struct Jobs<K, V>(Mutex<Vec<Job<K, V>>>);
 
-/// A job's finishing time and result. It is empty while the job is running.
-type JobResult<V> = Arc<OnceLock<(Instant, V)>>;
+/// One run of a job. Several runs can have the same key.
+struct Job<K, V> {
+    key: K,
+    /// When the job finished, and its result. This is empty while the job is running.
+    outcome: Arc<OnceLock<(Instant, V)>>,
+}
+
+impl<K, V> Job<K, V> {
+    /// Whether the job is still running or finished less than `max_age` ago.
+    fn is_running_or_recent(&self, max_age: Duration) -> bool {
+        self.outcome.get().is_none_or(|(finished_at, _)| finished_at.elapsed() < max_age)
+    }
+}
 
 impl<K: Clone + PartialEq + Send + 'static, V: Clone + Send + Sync + 'static> Jobs<K, V> {
     pub(super) const fn new() -> Self {
@@ -20,25 +31,26 @@ impl<K: Clone + PartialEq + Send + 'static, V: Clone + Send + Sync + 'static> Jo
     }
 
     /// Returns the latest result for `key`, if there is one. Also starts `work` on a new thread, unless the same job is
-    /// running or has only just finished.
+    /// running or has only just finished, or [`MAX_ACTIVE_JOBS`] has been reached.
     pub(super) fn poll(&self, key: K, work: impl FnOnce(K) -> V + Send + 'static) -> Option<V> {
         let mut jobs = self.0.lock().expect("the lock is never poisoned");
-        let is_running_or_recent =
-            |job: &JobResult<V>, max_age| job.get().is_none_or(|(finished_at, _)| finished_at.elapsed() < max_age);
-        jobs.retain(|(_, job)| is_running_or_recent(job, RETENTION_PERIOD));
+        jobs.retain(|job| job.is_running_or_recent(RETENTION_PERIOD));
 
-        let matching_jobs = || jobs.iter().rev().filter(|(job_key, _)| *job_key == key).map(|(_, job)| job);
-        let latest_result = matching_jobs().find_map(|job| job.get()).map(|(_, latest_result)| latest_result.clone());
+        let matching_jobs = || jobs.iter().rev().filter(|job| job.key == key);
+        let latest_result = matching_jobs().find_map(|job| job.outcome.get()).map(|(_, result)| result.clone());
 
-        let is_due = !matching_jobs().any(|job| is_running_or_recent(job, RERUN_DELAY));
-        if is_due && jobs.iter().filter(|(_, job)| is_running_or_recent(job, RERUN_DELAY)).count() < MAX_ACTIVE_JOBS {
-            let job = (key, JobResult::default());
-            let (key, job_result) = job.clone();
-            let started = spawn("reach", move || {
+        let is_active = |job: &Job<K, V>| job.is_running_or_recent(RERUN_DELAY);
+        let is_due = !matching_jobs().any(is_active);
+        if is_due && jobs.iter().filter(|job| is_active(job)).count() < MAX_ACTIVE_JOBS {
+            let job = Job { key: key.clone(), outcome: Arc::default() };
+            let outcome = Arc::clone(&job.outcome);
+            let spawn_result = spawn("reach", move || {
                 let result = work(key);
-                job_result.get_or_init(|| (Instant::now(), result));
+                outcome.get_or_init(|| (Instant::now(), result));
             });
-            if started.is_ok() {
+
+            // If the thread can't be started, the next poll tries again.
+            if spawn_result.is_ok() {
                 jobs.push(job);
             }
         }

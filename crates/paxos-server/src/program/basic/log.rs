@@ -43,6 +43,7 @@ impl EventLogger {
 }
 
 impl<P: Decision<Decree>> Observer<P> for EventLogger {
+    /// Logs an event that the protocol is about to handle.
     fn stepping(&mut self, event: &Event<Decree>) {
         let node = self.node;
         match event {
@@ -59,7 +60,7 @@ impl<P: Decision<Decree>> Observer<P> for EventLogger {
         let node = self.node;
         let phase = message.phase();
         let text = message.to_string();
-        let kind = text.split(' ').next();
+        let kind = text.split(' ').next(); // the first word is the message's name
 
         let (ballot, value) = ballot_and_value(message);
         let value = value.map(|value| self.format_value(value));
@@ -79,6 +80,7 @@ impl<P: Decision<Decree>> Observer<P> for EventLogger {
         debug!(target: "paxos::record", node = %self.node, "all records are on disk");
     }
 
+    /// Logs a change to a timer.
     fn timing(&mut self, operation: TimerOp<Timer>) {
         match operation {
             TimerOp::Set(timer) => debug!(target: "paxos::timer", node = %self.node, "{timer} is set"),
@@ -86,6 +88,7 @@ impl<P: Decision<Decree>> Observer<P> for EventLogger {
         }
     }
 
+    /// Logs an output as it is delivered.
     fn telling(&mut self, output: &Output<Decree>) {
         info!(target: "paxos::output", node = %self.node, "{output}");
     }

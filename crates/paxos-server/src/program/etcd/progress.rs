@@ -1,4 +1,5 @@
-//! The option that sets the interval between a watch's progress notifications.
+//! The option that sets the interval between progress notifications, which tell an idle etcd watch (a client's
+//! subscription to changes) that it is still up to date.
 
 use std::{path::Path, time::Duration};
 
@@ -16,15 +17,15 @@ pub struct Progress {
 
 impl Progress {
     /// Returns the flag to pass to the nodes of the cluster in `directory`. If the option wasn't given, the value from
-    /// the cluster's last start is used.
+    /// the cluster's last start is used. Returns `None` if the nodes should use the default interval.
     ///
     /// # Errors
     ///
     /// Fails if the directory contains a cluster whose files are invalid. The error message is meant for the user.
     pub fn for_nodes(self, directory: &Path) -> Result<Option<String>, String> {
         let file = directory.join(DESCRIPTION_FILE);
-        let stored = if file.exists() { file::read(&file)?.progress_interval()? } else { None };
-        let interval = self.watch_progress_notify_interval.or(stored).filter(|interval| !interval.is_zero());
+        let stored_interval = if file.exists() { file::read(&file)?.progress_interval()? } else { None };
+        let interval = self.watch_progress_notify_interval.or(stored_interval).filter(|interval| !interval.is_zero());
         Ok(interval.map(|interval| format!("--watch-progress-notify-interval={interval:?}")))
     }
 }

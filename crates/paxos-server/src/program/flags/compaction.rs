@@ -71,14 +71,18 @@ impl Compaction {
             return Ok(keep_history.then_some(Retention::All));
         };
 
-        let invalid = |expected| format!("invalid --auto-compaction-retention {text:?}: expected {expected}");
+        let invalid_value_error =
+            |expected| format!("invalid --auto-compaction-retention {text:?}: expected {expected}");
+        // 0 keeps all history in either mode. In periodic mode, any other bare number means hours.
         let retention = match (mode.as_deref(), text.parse::<u32>()) {
             (_, Ok(0)) => return Ok(Some(Retention::All)),
-            (Some("revision"), number) => Retention::Revisions(number.map_err(|_| invalid("a number of revisions"))?),
+            (Some("revision"), number) => {
+                Retention::Revisions(number.map_err(|_| invalid_value_error("a number of revisions"))?)
+            }
             (_, Ok(hours)) => Retention::Time(Duration::from_hours(hours.into())),
             (_, Err(_)) => {
                 let time = etcd_duration(text).ok().filter(|time| !time.is_zero());
-                Retention::Time(time.ok_or_else(|| invalid("a time such as 30m or 24h, or 0"))?)
+                Retention::Time(time.ok_or_else(|| invalid_value_error("a time such as 30m or 24h, or 0"))?)
             }
         };
 
@@ -97,15 +101,18 @@ mod tests {
 
     #[test]
     fn options_have_the_same_meaning_as_in_etcd() {
-        let retention = |mode: Option<&str>, text: &str, keep_history| {
+        let parse_retention = |mode: Option<&str>, text: &str, keep_history| {
             let auto_compaction_retention = Some(text.to_owned());
             Compaction { auto_compaction_retention, auto_compaction_mode: mode.map(Into::into) }.retention(keep_history)
         };
 
-        assert_eq!(retention(None, "2", false), Ok(Some(Retention::Time(Duration::from_hours(2)))));
-        assert_eq!(retention(Some("periodic"), "1h30m", false), Ok(Some(Retention::Time(Duration::from_mins(90)))));
-        assert_eq!(retention(Some("revision"), "1000", false), Ok(Some(Retention::Revisions(1_000))));
-        assert_eq!(retention(None, "0", true), Ok(Some(Retention::All)));
+        assert_eq!(parse_retention(None, "2", false), Ok(Some(Retention::Time(Duration::from_hours(2)))));
+        assert_eq!(
+            parse_retention(Some("periodic"), "1h30m", false),
+            Ok(Some(Retention::Time(Duration::from_mins(90))))
+        );
+        assert_eq!(parse_retention(Some("revision"), "1000", false), Ok(Some(Retention::Revisions(1_000))));
+        assert_eq!(parse_retention(None, "0", true), Ok(Some(Retention::All)));
         assert_eq!(
             [false, true].map(|keep_history| Compaction::default().retention(keep_history)),
             [Ok(None), Ok(Some(Retention::All))]
@@ -113,11 +120,11 @@ mod tests {
 
         for (mode, text) in [(None, ""), (None, "-1"), (None, "soon"), (Some("revision"), "1h"), (Some("size"), "1")] {
             assert!(
-                retention(mode, text, false).unwrap_err().starts_with("invalid --auto-compaction-"),
+                parse_retention(mode, text, false).unwrap_err().starts_with("invalid --auto-compaction-"),
                 "{mode:?} {text}"
             );
         }
-        assert!(retention(None, "1h", true).unwrap_err().contains("cannot combine"));
+        assert!(parse_retention(None, "1h", true).unwrap_err().contains("cannot combine"));
     }
 
     #[test]

@@ -20,7 +20,8 @@ use crate::{
     },
 };
 
-/// The options as written in a configuration file. String values use the same syntax as on the command line.
+/// The raw contents of a configuration file. Most keys have the same name as a flag in `flags.rs` or `etcd.rs`, which
+/// documents them, and string values use the same syntax as on the command line.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct Written {
@@ -43,7 +44,9 @@ pub(crate) struct Written {
     pub(super) thrifty: bool,
     #[serde(default)]
     pub(super) leases: bool,
+    /// The state machine's name, or `None` for the key-value store.
     pub(crate) machine: Option<String>,
+    /// The value for `--listen-clients`.
     pub(crate) clients: Option<String>,
     pub(super) advertise: Option<String>,
     #[serde(default)]
@@ -64,6 +67,7 @@ pub(crate) struct Written {
     cert_file: Option<PathBuf>,
     key_file: Option<PathBuf>,
     trusted_ca_file: Option<PathBuf>,
+    // `tls_options` reads the keys whose fields start with `_`. They are listed here only so that they are accepted.
     #[serde(rename = "peer-cert-file")]
     _peer_cert_file: Option<IgnoredAny>,
     #[serde(rename = "peer-key-file")]
@@ -89,6 +93,7 @@ impl Written {
         options
     }
 
+    /// Parses the interval between a watch's progress notifications, if the file sets it.
     pub(crate) fn progress_interval(&self) -> Result<Option<Duration>, String> {
         flag_or_file(
             None,
@@ -165,6 +170,7 @@ pub(crate) fn read(file: &Path) -> Result<Written, String> {
     let tls = tls_options(file, &text).map_err(|error| error.to_string())?;
     options.tls = (needs_certificates || !tls.is_empty()).then_some(tls);
 
+    // Only a `cluster.toml` can have a second file next to it, whose options take precedence.
     let overrides_file = file.with_file_name(OPTIONS_FILE);
     if file.file_name() != Some(DESCRIPTION_FILE.as_ref()) || !overrides_file.exists() {
         return Ok(options);

@@ -64,6 +64,7 @@ pub struct Save {
     pub target: Target,
 }
 
+/// The text that `paxos backup --help` prints after the options.
 pub(crate) const SAVE_HELP: &str = "Examples:
   cargo paxos backup shop.backup                           from a running cluster
   cargo paxos backup copy.backup --to 10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001 --key key
@@ -153,37 +154,39 @@ impl Save {
 
     /// Takes a backup and saves it, or with `--check` verifies an existing one by decoding it with `decode`.
     pub fn run(mut self, decode: Open) -> anyhow::Result<ExitCode> {
-        let checked = self.check.then(|| self.input.take(&self.file).and_then(decode));
-        let report = |error| self.report_error(&error);
-        let stream = if self.check { None } else { Stream::open(&self.file).map_err(report)? };
+        let verified_backup = self.check.then(|| self.input.take(&self.file).and_then(decode));
+        let report_error = |error| self.report_error(&error);
+        let stream = if self.check { None } else { Stream::open(&self.file).map_err(report_error)? };
 
-        let opened = match (checked, &self.data, self.node) {
-            (Some(checked), ..) => checked,
+        // Get the backup from the file that is being checked, a stopped node, a running node or the whole cluster.
+        let opened = match (verified_backup, &self.data, self.node) {
+            (Some(verified_backup), ..) => verified_backup,
             (None, Some(directory), _) => Backup::of_directory(directory).and_then(with_description),
             (None, None, Some(node)) => Backup::of_node(&self.target.config()?, node).and_then(with_description),
             (None, None, None) => Backup::of_cluster(&self.target.config()?).and_then(with_description),
         };
-        let (backup, Description { mut fields, mut text, .. }) = opened.map_err(report)?;
-        if let Some((knowledge, age_text)) = self.describe_staleness() {
-            fields["knows"] = knowledge;
-            text = format!("{text}\n{age_text}");
+        let (backup, Description { mut fields, mut text, .. }) = opened.map_err(report_error)?;
+        if let Some((staleness_json, staleness_text)) = self.describe_staleness() {
+            fields["knows"] = staleness_json;
+            text = format!("{text}\n{staleness_text}");
         }
 
         let headline = if self.check {
             format!("{} is valid", input::display_name(&self.file).display())
         } else if let Some(stream) = stream {
-            stream.write(&backup).map_err(report)?;
+            stream.write(&backup).map_err(report_error)?;
             format!("The backup was written to {}", stream.name.display())
         } else {
             ignore_first_ctrl_c()?;
-            backup.save(&self.file).map_err(report)?;
+            backup.save(&self.file).map_err(report_error)?;
             format!("The backup was saved to {}", self.file.display())
         };
         tell(self.target.json(), &fields, format_args!("{headline}.\n{text}"));
         Ok(ExitCode::SUCCESS)
     }
 
-    /// Describes how out of date a single node's backup may be, as JSON and as text.
+    /// Describes how out of date a single node's backup may be, as JSON and as text. Returns `None` for any other
+    /// backup, or if its age can't be determined.
     fn describe_staleness(&self) -> Option<(Value, String)> {
         if let Some(directory) = &self.data {
             let age = last_write(directory)?.elapsed().ok()?;
@@ -218,10 +221,10 @@ impl Save {
             | BackupError::Unfinished
                 if self.check =>
             {
-                self.target.failed(error, false);
+                self.target.failed(error, /* is_outcome_unknown */ false);
                 Reported(ExitCode::FAILURE)
             }
-            _ => self.target.failed(error, false),
+            _ => self.target.failed(error, /* is_outcome_unknown */ false),
         }
     }
 }
@@ -233,6 +236,7 @@ impl Restore {
     pub fn running(&self) -> Result<Option<PathBuf>, Reported> {
         let Some(directory) = self.cluster.as_deref().filter(|_| !self.new_cluster) else { return Ok(None) };
 
+        // These options describe a new cluster, so they must have their default values.
         if (self.nodes, self.port, self.protocol, self.quorums) != (None, None, None, Rule::Majority) {
             return Err(invalid("--nodes, --port, --protocol and --quorums require --new-cluster"));
         }
@@ -270,25 +274,27 @@ impl Restore {
     /// Restores the backup as a new node or a new local cluster, and prints how to start it.
     pub fn run(mut self, decode: Open) -> anyhow::Result<ExitCode> {
         let path = self.cluster.as_ref().or(self.data.as_ref()).ok_or_else(|| invalid("--cluster is required"))?;
-        let nodes = self.nodes.unwrap_or(3);
-        let report = |error| match error {
+        let node_count = self.nodes.unwrap_or(3);
+        let report_error = |error| match error {
             BackupError::SameName(_) | BackupError::NoMember(_) => invalid(error),
             BackupError::Protocol => {
                 invalid(format!("`restore` works only with --protocol {}", protocols(Protocol::has_leader)))
             }
-            error => failed(error, false, self.json),
+            error => failed(error, /* is_outcome_unknown */ false, self.json),
         };
 
+        // Validate the new cluster's members and quorums.
         let rule = self.quorums;
         let peers = self.peers.iter().map(|peer| peer.id).collect::<NodeSet>();
         if peers.len() < self.peers.len() {
             return Err(invalid("--peers lists a node twice").into());
         }
-        let members = if self.id.is_some() { peers } else { NodeSet::first(nodes) };
+        let members = if self.id.is_some() { peers } else { NodeSet::first(node_count) };
         let quorums = rule.of(members).map_err(|error| invalid(format_args!("--quorums {rule}: {error}")))?;
 
+        // Read the backup, and check that the options suit its contents.
         let (backup, Description { fields, text, .. }) =
-            self.input.take(&self.file).and_then(decode).map_err(report)?;
+            self.input.take(&self.file).and_then(decode).map_err(report_error)?;
         let protocol = self.protocol.unwrap_or(backup.summary().protocol);
         protocol.entry().allows(rule).map_err(invalid)?;
         let machine = backup.summary().machine.as_deref();
@@ -298,12 +304,13 @@ impl Restore {
             );
         }
 
+        // Write the data for one node (with `--id`) or for a whole local cluster.
         ignore_first_ctrl_c()?;
         let directory = path.display().to_string();
         let quoted_dir = quoted(&directory);
         let program = program_of(machine);
-        let (name, instructions) = if let Some((id, name)) = self.id.zip(self.name.clone()) {
-            backup.restore(path, id, &name, protocol, &quorums).map_err(report)?;
+        let (cluster_name, instructions) = if let Some((id, cluster_name)) = self.id.zip(self.name.clone()) {
+            backup.restore(path, id, &cluster_name, protocol, &quorums).map_err(report_error)?;
             let peers: Vec<_> = self.peers.iter().map(|peer| format!("{}={}", peer.id.0, peer.address)).collect();
             let other_nodes_hint = if peers.len() == 1 { "" } else { "Restore the other nodes from the same file. " };
             let instructions = format!(
@@ -311,12 +318,12 @@ impl Restore {
                  {program} node --data {quoted_dir} --id {} --peers {} --name {} --protocol {} --quorums {rule}",
                 id.0,
                 quoted(&peers.join(",")),
-                quoted(&name),
+                quoted(&cluster_name),
                 protocol.name()
             );
-            (name, instructions)
+            (cluster_name, instructions)
         } else {
-            let cluster = backup.restore_local(path, protocol, rule, nodes, self.port).map_err(report)?;
+            let cluster = backup.restore_local(path, protocol, rule, node_count, self.port).map_err(report_error)?;
             let start_each_node =
                 format!("Start each node with: {program} node --config {quoted_dir}/cluster.toml --id ID");
             let instructions = match machine {
@@ -333,11 +340,14 @@ impl Restore {
         let program_hint = custom_machine.map(|name| format!("\nReplace {program} with the program that runs {name}."));
         let instructions = instructions + &program_hint.unwrap_or_default();
 
-        let fields = json!({ "directory": directory, "cluster": name, "protocol": protocol.name(), "backup": fields });
+        let fields =
+            json!({ "directory": directory, "cluster": cluster_name, "protocol": protocol.name(), "backup": fields });
         tell(
             self.json,
             &fields,
-            format_args!("{text}\nRestored the backup into {directory}, for the new cluster {name:?}.\n{instructions}"),
+            format_args!(
+                "{text}\nRestored the backup into {directory}, for the new cluster {cluster_name:?}.\n{instructions}"
+            ),
         );
         Ok(ExitCode::SUCCESS)
     }
@@ -359,8 +369,11 @@ fn with_description(backup: Backup) -> Result<Opened, BackupError> {
 
 /// A summary of a backup file's contents, as JSON and as text.
 pub struct Description {
+    /// The summary as JSON.
     pub fields: Value,
+    /// The summary as text.
     text: String,
+    /// The backup's checksum.
     pub checksum: String,
 }
 

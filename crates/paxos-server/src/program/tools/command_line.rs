@@ -63,6 +63,8 @@ pub fn lower_subcommands(mut command: &Command, arguments: &mut [OsString]) {
     for argument in arguments.iter_mut().skip(1) {
         match command.find_subcommand(argument.to_ascii_lowercase()) {
             Some(subcommand) => command = subcommand,
+            // clap's built-in `help` subcommand isn't found by name. The subcommand names that follow it are converted
+            // too.
             None if command.has_subcommands() && argument.eq_ignore_ascii_case("help") => {}
             None => return,
         }

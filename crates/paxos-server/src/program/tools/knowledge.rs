@@ -9,7 +9,8 @@ pub fn backup(Readiness { node, .. }: &Readiness) -> String {
     format!("`paxos backup {node}.backup --node {}`", node.0)
 }
 
-/// Describes a node's state and its age as JSON.
+/// Describes a node's state and its age as JSON. `current` is true if nothing keeps the node from voting, and otherwise
+/// `warning` describes the problem.
 pub fn to_json(readiness: &Readiness) -> Value {
     let [age, running, last_write] =
         [readiness.age, readiness.running, readiness.last_write].map(|time| Some(time?.as_secs_f64()));

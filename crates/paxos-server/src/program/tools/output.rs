@@ -1,4 +1,5 @@
-//! Output, error reporting and exit codes for the command-line tools.
+//! Output, error reporting and exit codes for the command-line tools. The commands print through [`say`] and its
+//! variants instead of `println!`, which panics if standard output is a closed pipe.
 
 use std::{
     error::Error,
@@ -50,6 +51,7 @@ pub fn may_change_cluster() {
     MAY_HAVE_CHANGED_CLUSTER.store(true, Relaxed);
 }
 
+/// Set by [`may_change_cluster`].
 static MAY_HAVE_CHANGED_CLUSTER: AtomicBool = AtomicBool::new(false);
 
 /// Where a command's messages go when standard output is being used for its data.
@@ -64,11 +66,12 @@ pub(super) fn redirect_messages(destination: MessageDestination) {
     let _ = MESSAGE_DESTINATION.set(destination); // a command has only one output
 }
 
+/// Where messages go instead of standard output, if they have been redirected.
 static MESSAGE_DESTINATION: OnceLock<MessageDestination> = OnceLock::new();
 
 /// Prints `fields` if the user has requested JSON, and `text` otherwise.
-pub fn tell(json: bool, fields: &Value, text: impl Display) {
-    if json { say(fields) } else { say(text) }
+pub fn tell(use_json: bool, fields: &Value, text: impl Display) {
+    if use_json { say(fields) } else { say(text) }
 }
 
 /// Like [`say`], but returns errors so that the caller can clean up.
@@ -115,7 +118,11 @@ impl Error for Reported {}
 pub fn exit_code(result: anyhow::Result<ExitCode>) -> ExitCode {
     result.unwrap_or_else(|error| match error.downcast() {
         Ok(Reported(code)) => code,
-        Err(error) => failed(format_args!("{error:#}"), false, false).0,
+        Err(error) => {
+            let Reported(code) =
+                failed(format_args!("{error:#}"), /* is_outcome_unknown */ false, /* use_json */ false);
+            code
+        }
     })
 }
 
@@ -124,15 +131,15 @@ pub fn invalid(problem: impl Display) -> Reported {
     Reported(usage(problem))
 }
 
-/// Reports an error on stderr, and also on stdout if `json` is set.
+/// Reports an error on stderr, and also on stdout if `use_json` is set.
 ///
 /// If `is_outcome_unknown` is set, the operation may have been executed and the exit code is [`UNDECIDED`]. Otherwise
 /// it wasn't executed, and the exit code is [`FAILED`].
-pub fn failed(error: impl Display, is_outcome_unknown: bool, json: bool) -> Reported {
+pub fn failed(error: impl Display, is_outcome_unknown: bool, use_json: bool) -> Reported {
     let (outcome, code) = if is_outcome_unknown { ("unknown", UNDECIDED) } else { ("not done", FAILED) };
     let error = error.to_string();
     on_stderr(format_args!("error: {error}"));
-    if json {
+    if use_json {
         say(json!({ "error": error, "outcome": outcome }));
     }
     Reported(ExitCode::from(code))

@@ -47,7 +47,9 @@ use crate::{
 /// the environment, which the command line overrides, so the result depends on where each option came from. clap's
 /// derived parser doesn't check that, which is why this type wraps it.
 #[derive(Clone)]
-pub struct Target(TargetFlags);
+pub struct Target {
+    options: TargetFlags,
+}
 
 #[derive(Clone, clap::Args)]
 struct TargetFlags {
@@ -68,8 +70,10 @@ struct TargetFlags {
     /// away
     #[arg(long, default_value = "10s", value_name = "TIME", value_parser = args::duration)]
     deadline: Duration,
+    // Whether `--deadline` was left at its default.
     #[arg(skip)]
     has_default_deadline: bool,
+    // Whether the user specified no cluster at all, so that a default directory may be used.
     #[arg(skip)]
     has_default_cluster: bool,
     #[arg(skip)]
@@ -98,8 +102,10 @@ struct AdviceContext {
 #[derive(Clone)]
 struct Discovery {
     cluster: Named,
+    /// Set if a node rejected this client because of its certificates or its cluster name.
     mismatch: Option<Mismatch>,
-    /// Whether something responded at one of the `silent` addresses, but wasn't a node that this client can use.
+    /// Whether something responded at one of the addresses in [`Named::silent`], but wasn't a node that this client can
+    /// use.
     was_rejected: bool,
 }
 
@@ -111,9 +117,9 @@ impl FromArgMatches for Target {
     fn from_arg_matches_mut(matches: &mut ArgMatches) -> Result<Self, clap::Error> {
         let is_from = |source, option: &str| matches.value_source(option) == Some(source);
         let is_on_command_line = |option| is_from(ValueSource::CommandLine, option);
-        let by_address = is_on_command_line("to") || is_on_command_line("key_file");
-        let by_directory = is_on_command_line("cluster");
-        let by_name = is_on_command_line("name"); // a name is needed only with `--to`
+        let has_address_flags = is_on_command_line("to") || is_on_command_line("key_file");
+        let has_directory_flag = is_on_command_line("cluster");
+        let has_name_flag = is_on_command_line("name"); // a name is needed only with `--to`
         let are_both_in_env = ["to", "cluster"].into_iter().all(|option| is_from(ValueSource::EnvVariable, option));
         // A name or key in the environment implies some cluster other than the default one.
         let has_name_or_key_in_env =
@@ -124,19 +130,20 @@ impl FromArgMatches for Target {
         let env_variables = env_variables.map(|(_, variable)| variable).collect();
         let context = Box::new(AdviceContext {
             env_variables,
-            needs_addresses: by_address || by_name,
+            needs_addresses: has_address_flags || has_name_flag,
             ..AdviceContext::default()
         });
         let mut options = TargetFlags { has_default_deadline, context, ..TargetFlags::from_arg_matches_mut(matches)? };
 
-        match (by_address, by_directory) {
+        // Whichever way of selecting the cluster is used on the command line overrides the other in the environment.
+        match (has_address_flags, has_directory_flag) {
             (true, true) => {
                 return Err(conflict_error(
                     "--cluster cannot be used with --to or --key\n\
                      help: --cluster takes a directory; to specify the cluster's name, use --name",
                 ));
             }
-            (false, false) if are_both_in_env && by_name => options.cluster = None,
+            (false, false) if are_both_in_env && has_name_flag => options.cluster = None,
             (false, false) if are_both_in_env => {
                 return Err(conflict_error(
                     "PAXOS_DIR and PAXOS_TO are both set\nhelp: choose one with --cluster or --to",
@@ -146,11 +153,11 @@ impl FromArgMatches for Target {
             (false, true) => options.to.clear(),
             (false, false) => {
                 options.has_default_cluster =
-                    !by_name && !has_name_or_key_in_env && options.cluster.is_none() && options.to.is_empty();
+                    !has_name_flag && !has_name_or_key_in_env && options.cluster.is_none() && options.to.is_empty();
             }
         }
 
-        let mut target = Self(options);
+        let mut target = Self { options };
         target.default_to(&[STORE_DIRECTORY, ETCD_DIRECTORY]);
         Ok(target)
     }
@@ -203,25 +210,26 @@ pub struct Named {
 impl Target {
     /// If the user hasn't specified a cluster, selects the first of these directories that contains one.
     pub fn default_to(&mut self, directories: &[&str]) {
-        self.0.context.is_for_etcd = directories == [ETCD_DIRECTORY];
-        if self.0.has_default_cluster {
-            self.0.cluster = directories.iter().map(PathBuf::from).find(|directory| LocalCluster::exists(directory));
+        self.options.context.is_for_etcd = directories == [ETCD_DIRECTORY];
+        if self.options.has_default_cluster {
+            self.options.cluster =
+                directories.iter().map(PathBuf::from).find(|directory| LocalCluster::exists(directory));
         }
     }
 
     /// Whether the user has requested JSON output.
     pub const fn json(&self) -> bool {
-        self.0.json
+        self.options.json
     }
 
     /// Returns the deadline for an operation that starts now.
     pub fn deadline(&self) -> Instant {
-        Instant::now() + self.0.deadline
+        Instant::now() + self.options.deadline
     }
 
     /// Returns the value of `--cluster`.
     pub fn directory(&self) -> Option<&Path> {
-        self.0.cluster.as_deref()
+        self.options.cluster.as_deref()
     }
 
     /// Returns the path of the cluster's configuration file, or `None` if the cluster was specified with `--to`.
@@ -231,7 +239,7 @@ impl Target {
 
     /// Returns the value of `--key`.
     pub fn key(&self) -> Option<&Path> {
-        self.0.key.as_deref()
+        self.options.key.as_deref()
     }
 
     /// Returns the flags that select this cluster, for use in a suggested command.
@@ -241,8 +249,12 @@ impl Target {
             return format!("--cluster {}{}", quote_path(directory), self.tls_flags());
         }
 
-        let to = self.0.to.iter().flatten().map(Address::to_string).collect::<Vec<_>>().join(",");
-        let name = if self.0.name == "paxos" { String::new() } else { format!(" --name {}", quoted(&self.0.name)) };
+        let to = self.options.to.iter().flatten().map(Address::to_string).collect::<Vec<_>>().join(",");
+        let name = if self.options.name == "paxos" {
+            String::new()
+        } else {
+            format!(" --name {}", quoted(&self.options.name))
+        };
         let credentials =
             self.key().map(|key| format!(" --key {}", quote_path(key))).unwrap_or_default() + &self.tls_flags();
         format!("--to {}{name}{credentials}", if to.contains('[') { quoted(&to) } else { to })
@@ -251,6 +263,8 @@ impl Target {
     /// Completes every backquoted `paxos` command in `text`, so that the user can run it against this cluster exactly
     /// as printed.
     pub fn advice(&self, text: impl Display) -> String {
+        // Splitting at the backquotes makes each command a part of its own. Only some commands take the cluster's
+        // flags.
         let complete_command = |part: &str| match part.strip_prefix("paxos ") {
             Some(rest) if ["members", "kv", "backup"].iter().any(|tool| rest.starts_with(tool)) => {
                 format!("{} {rest} {}", called(), self.flags())
@@ -264,7 +278,7 @@ impl Target {
     /// Returns the TLS flags for a suggested client command, each preceded by a space.
     pub fn tls_flags(&self) -> String {
         let flag = |(name, file): (_, &Path)| format!(" --{name} {}", quoted(&file.display().to_string()));
-        self.0.tls.options().files().map(flag).collect()
+        self.options.tls.options().files().map(flag).collect()
     }
 
     /// Finds the cluster, asking the nodes given by `--to` or by host name in `cluster.toml` for their IDs.
@@ -273,7 +287,8 @@ impl Target {
     ///
     /// Fails if no cluster is specified or its configuration file can't be read.
     pub fn find(&self) -> Result<Named, Reported> {
-        Ok(self.find_with_mismatch()?.0)
+        let (cluster, _mismatch) = self.find_with_mismatch()?;
+        Ok(cluster)
     }
 
     /// Like [`find`](Self::find), but also returns the mismatch if one of the `silent` nodes has rejected this client.
@@ -282,25 +297,27 @@ impl Target {
     ///
     /// Fails in the same cases as [`find`](Self::find).
     pub fn find_with_mismatch(&self) -> Result<(Named, Option<Mismatch>), Reported> {
-        if self.0.to.iter().flatten().next().is_none() && self.0.cluster.is_none() {
+        if self.options.to.iter().flatten().next().is_none() && self.options.cluster.is_none() {
             return Err(self.report_no_cluster());
         }
 
-        let mut discovery = self.discover().map_err(|error| self.failed(format_args!("{error:#}"), false))?;
+        let mut discovery = self
+            .discover()
+            .map_err(|error| self.failed(format_args!("{error:#}"), /* is_outcome_unknown */ false))?;
         // A request may need a handshake with each node before it finds the leader.
         let min_deadline =
-            if self.0.has_default_deadline { 3 * discovery.cluster.config.attempt } else { Duration::ZERO };
-        discovery.cluster.config.deadline = self.0.deadline.max(min_deadline);
+            if self.options.has_default_deadline { 3 * discovery.cluster.config.attempt } else { Duration::ZERO };
+        discovery.cluster.config.deadline = self.options.deadline.max(min_deadline);
 
-        let _ = self.0.context.discovery.set(discovery.clone()); // a diagnosis needs only the first result
+        let _ = self.options.context.discovery.set(discovery.clone()); // a diagnosis needs only the first result
         Ok((discovery.cluster, discovery.mismatch))
     }
 
     /// Loads the cluster's settings from its directory or from the flags, and identifies its nodes.
     fn discover(&self) -> anyhow::Result<Discovery> {
-        if let Some(directory) = &self.0.cluster {
+        if let Some(directory) = &self.options.cluster {
             let (mut config, host_names) = LocalCluster::contact(directory)?;
-            config.key = self.0.tls.added_to(config.key)?;
+            config.key = self.options.tls.added_to(config.key)?;
             let mut discovery = self.identify_nodes(&host_names, config)?;
             // `LocalCluster::open` resolves all host names, which can take longer than the client is willing to wait,
             // so call it only if there are none.
@@ -309,9 +326,9 @@ impl Target {
             return Ok(discovery);
         }
 
-        let key = self.0.tls.added_to(self.0.key.as_ref().map(Key::read).transpose()?)?;
-        let config = Config { key, ..Config::new(BTreeMap::new(), self.0.name.clone()) };
-        self.identify_nodes(&self.0.to.iter().flatten().cloned().collect::<Vec<_>>(), config)
+        let key = self.options.tls.added_to(self.options.key.as_ref().map(Key::read).transpose()?)?;
+        let config = Config { key, ..Config::new(BTreeMap::new(), self.options.name.clone()) };
+        self.identify_nodes(&self.options.to.iter().flatten().cloned().collect::<Vec<_>>(), config)
     }
 
     /// Returns a client configuration with at least one known node.
@@ -322,7 +339,7 @@ impl Target {
     pub fn config(&self) -> Result<Config, Reported> {
         let (Named { config, .. }, mismatch) = self.find_with_mismatch()?;
         if config.nodes.is_empty() {
-            let problem = if self.0.context.discovery.get().is_some_and(|discovery| discovery.was_rejected) {
+            let problem = if self.options.context.discovery.get().is_some_and(|discovery| discovery.was_rejected) {
                 "the request was not sent, because the handshake failed"
             } else {
                 "the request was not sent, because no node accepted a connection"
@@ -348,12 +365,12 @@ impl Target {
 
     /// Reports an operation that wasn't executed, with advice if a node has rejected this client.
     pub fn not_done(&self, error: impl Display, mismatch: Option<Mismatch>) -> Reported {
-        self.failed(format_args!("{error}{}", self.mismatch_help(mismatch)), false)
+        self.failed(format_args!("{error}{}", self.mismatch_help(mismatch)), /* is_outcome_unknown */ false)
     }
 
     /// Reports a failed restore into the running cluster in `directory`, with advice.
     pub fn unrestored(directory: &Path, tls: &ClientFlags, json: bool, problem: impl Display) -> Reported {
-        let target = Self(TargetFlags {
+        let options = TargetFlags {
             to: Vec::new(),
             cluster: Some(directory.to_owned()),
             name: String::new(),
@@ -364,18 +381,20 @@ impl Target {
             context: Box::default(),
             json,
             tls: tls.clone(),
-        });
+        };
+        let target = Self { options };
 
         if let Ok(discovery) = target.discover() {
-            let _ = target.0.context.discovery.set(discovery); // always succeeds, because the cell is still empty
+            let _ = target.options.context.discovery.set(discovery); // always succeeds, because the cell is still empty
         }
         target.unavailable(Purpose::Restore, problem, None)
     }
 
-    /// Asks the node at each of `addresses` for its ID, adds the nodes to `config`, and binds `config` to their
-    /// cluster. Each address without a usable node is recorded with the reason.
+    /// Asks the node at each of `addresses` for its ID, adds the nodes to `config`, and *binds* `config` to their
+    /// cluster, so that it rejects nodes of any other. Each address without a usable node is recorded with the reason.
     fn identify_nodes(&self, addresses: &[Address], mut config: Config) -> anyhow::Result<Discovery> {
-        let to_cluster = |config, silent| Named { config, silent, by_address: self.0.cluster.is_none(), local: None };
+        let to_cluster =
+            |config, silent| Named { config, silent, by_address: self.options.cluster.is_none(), local: None };
         if addresses.is_empty() {
             // The client or tool identifies its cluster later, when it connects.
             return Ok(Discovery { cluster: to_cluster(config, BTreeMap::new()), mismatch: None, was_rejected: false });
@@ -384,13 +403,17 @@ impl Target {
         // Nodes whose IDs are already known also count towards deciding which cluster is meant.
         let all_addresses: Vec<_> =
             addresses.iter().cloned().chain(config.nodes.values().copied().map(Address::from)).collect();
-        let handshakes =
-            Handshakes::run(Survey::for_discovery(0..all_addresses.len(), self.0.deadline), &all_addresses, &config);
+        let handshakes = Handshakes::run(
+            Survey::for_discovery(0..all_addresses.len(), self.options.deadline),
+            &all_addresses,
+            &config,
+        );
         let unbound_config = config.clone();
         let _ = handshakes.bind(&mut config); // on failure, `admit` rejects every node for the same reason
 
+        // Add each node that belongs to the cluster, and note why every other address is unusable.
         let mut discovered = DiscoveredNodes::new(&handshakes.survey);
-        let mut silent = BTreeMap::new();
+        let mut unusable_addresses = BTreeMap::new();
         let mut was_rejected = false;
         let mismatch = handshakes.results.iter().find_map(|result| result.as_ref().err()?.mismatch());
         for (address, result) in addresses.iter().zip(handshakes.results) {
@@ -411,11 +434,11 @@ impl Target {
                     }
                 }
             };
-            silent.insert(address.to_string(), reason);
+            unusable_addresses.insert(address.to_string(), reason);
             was_rejected |= has_responded;
         }
 
-        Ok(Discovery { cluster: to_cluster(config, silent), mismatch, was_rejected })
+        Ok(Discovery { cluster: to_cluster(config, unusable_addresses), mismatch, was_rejected })
     }
 
     /// Reports why a client got no response, without advice.

@@ -37,6 +37,7 @@ impl Stream {
             Ok(metadata) if metadata.is_dir() => {
                 return reject("it is a directory\nhelp: specify a new file inside it");
             }
+            // Never overwrite stored data, except in a file that the shell has opened for this purpose.
             Ok(metadata) if stores_data(&metadata) && !(is_descriptor(path) && metadata.is_file()) => {
                 return Err(BackupError::Exists(path.to_owned()));
             }
@@ -52,6 +53,7 @@ impl Stream {
             return reject("it is a terminal, and a backup is binary data\nhelp: specify a file, or use a pipe");
         }
 
+        // Keep this program's messages out of the backup.
         if is_stdout || is_same_file(&file, duplicate(&io::stdout())) {
             let is_also_stderr = is_same_file(&file, duplicate(&io::stderr()));
             redirect_messages(if is_also_stderr { MessageDestination::Discard } else { MessageDestination::Stderr });
@@ -95,6 +97,7 @@ fn stores_data(metadata: &fs::Metadata) -> bool {
     metadata.is_file()
 }
 
+/// Returns a new handle to a standard stream, as a `File`.
 #[cfg(unix)]
 fn duplicate(stream: &impl std::os::fd::AsFd) -> io::Result<File> {
     stream.as_fd().try_clone_to_owned().map(File::from)

@@ -76,7 +76,7 @@ impl Target {
         };
 
         match error {
-            Error::Failed(_) => self.failed(error, false),
+            Error::Failed(_) => self.failed(error, /* is_outcome_unknown */ false),
             Error::NotDone(reason) if purpose == Purpose::Change => {
                 self.unavailable(purpose, format_args!("the membership was not changed: {reason}"), mismatch)
             }
@@ -87,7 +87,7 @@ impl Target {
                 let problem = self.advice(reason);
                 self.failed(
                     format_args!("the outcome is unknown: {problem}\nnote: {outcome}{}{help}", trailing_lines(&lines)),
-                    true,
+                    /* is_outcome_unknown */ true,
                 )
             }
         }
@@ -110,7 +110,7 @@ impl Target {
             if remedies.is_empty() {
                 return remedies;
             }
-            let node_states = format!("note: {}", each_inspected(diagnosis.inspected));
+            let node_states = format!("note: {}", each_inspected(diagnosis.inspections));
             [vec![node_states], diagnosis.silent_address_notes(), remedies].concat()
         })
     }
@@ -120,11 +120,11 @@ impl Target {
         &self,
         purpose: Purpose,
         config: &Config,
-        inspected: &Inspected,
+        inspections: &Inspected,
         members: Option<&Configuration>,
     ) -> Vec<String> {
-        let Some(discovery) = self.0.context.discovery.get() else { return Vec::new() };
-        let diagnosis = Diagnosis { target: self, discovery, purpose, config, inspected, members };
+        let Some(discovery) = self.options.context.discovery.get() else { return Vec::new() };
+        let diagnosis = Diagnosis { target: self, discovery, purpose, config, inspections, members };
 
         let mut lines = diagnosis.remedies();
         if purpose != Purpose::Members && diagnosis.has_quorum() && !diagnosis.is_leaderless() {
@@ -135,27 +135,27 @@ impl Target {
 
     /// Inspects the nodes and passes the result to `advise`. Returns no lines if the cluster was never found.
     fn diagnose(&self, purpose: Purpose, advise: impl FnOnce(&Diagnosis<'_>) -> Vec<String>) -> Vec<String> {
-        let Some(discovery) = self.0.context.discovery.get() else { return Vec::new() };
+        let Some(discovery) = self.options.context.discovery.get() else { return Vec::new() };
         let mut config = discovery.cluster.config.clone();
 
         // The command's own deadline has usually passed by now, so don't wait long for nodes that hang.
         let deadline = Instant::now() + (config.deadline / 10).clamp(MIN_INSPECTION_TIMEOUT, 2 * node_timeout(&config));
-        let (inspected, members) = inspect_members(&mut config, deadline);
+        let (inspections, members) = inspect_members(&mut config, deadline);
 
         advise(&Diagnosis {
             target: self,
             discovery,
             purpose,
             config: &config,
-            inspected: &inspected,
+            inspections: &inspections,
             members: members.as_ref(),
         })
     }
 
     /// Reports that the user hasn't specified a cluster, and that the default one is missing or doesn't apply.
     pub(super) fn report_no_cluster(&self) -> Reported {
-        let context = &self.0.context;
-        let help = if self.0.has_default_cluster {
+        let context = &self.options.context;
+        let help = if self.options.has_default_cluster {
             let command = if context.is_for_etcd { "etcd" } else { "cluster" };
             format!("run `{} {command}` in this directory, or pass `--cluster DIR` or `--to ADDR`", called())
         } else if context.needs_addresses {
@@ -188,7 +188,9 @@ struct Diagnosis<'a> {
     discovery: &'a Discovery,
     purpose: Purpose,
     config: &'a Config,
-    inspected: &'a Inspected,
+    /// Each node's status, or the error from querying it.
+    inspections: &'a Inspected,
+    /// The current membership, if a node has reported it.
     members: Option<&'a Configuration>,
 }
 
@@ -208,30 +210,31 @@ impl Diagnosis<'_> {
             }];
         }
 
-        let running = responding_nodes(self.inspected);
-        if running.is_empty() {
+        let running_nodes = responding_nodes(self.inspections);
+        if running_nodes.is_empty() {
             return self.no_nodes_advice();
         }
 
         let has_quorum = self.has_quorum();
-        if has_quorum && leader(self.inspected).is_some() {
+        // If the cluster is available, only a command that needs one particular node gets advice.
+        if has_quorum && leader(self.inspections).is_some() {
             let (Purpose::Backup(Some(node)) | Purpose::Transfer(node)) = self.purpose else { return Vec::new() };
             return self.restart_advice(self.down_nodes().intersection(NodeSet::only(node)));
         }
 
         let mut lines = Vec::new();
         if !has_quorum {
-            let recovering = self.stuck_in_recovery();
-            lines.push(if recovering.is_empty() {
+            let recovering_nodes = self.stuck_in_recovery();
+            lines.push(if recovering_nodes.is_empty() {
                 format!(
                     "note: only {}, which is not enough for a quorum",
-                    clause(running, "is available", "are available")
+                    clause(running_nodes, "is available", "are available")
                 )
             } else {
                 format!(
                     "note: {} and can't vote until all other nodes are running. The remaining nodes are not enough \
                      for a quorum",
-                    clause(recovering, "has lost its data", "have lost their data")
+                    clause(recovering_nodes, "has lost its data", "have lost their data")
                 )
             });
         }
@@ -251,7 +254,7 @@ impl Diagnosis<'_> {
     fn retry_advice(&self) -> Option<String> {
         let may_succeed = match self.purpose {
             Purpose::Backup(Some(_)) | Purpose::Transfer(_) | Purpose::Restore => false,
-            Purpose::StaleRead if !self.is_leaderless() => !responding_nodes(self.inspected).is_empty(),
+            Purpose::StaleRead if !self.is_leaderless() => !responding_nodes(self.inspections).is_empty(),
             _ => self.has_quorum() && !self.is_unsupported(),
         };
 
@@ -265,7 +268,7 @@ impl Diagnosis<'_> {
 
     /// Returns the advice for when no node could be inspected.
     fn no_nodes_advice(&self) -> Vec<String> {
-        let errors = || self.inspected.values().filter_map(|result| result.as_ref().err());
+        let errors = || self.inspections.values().filter_map(|result| result.as_ref().err());
         if self.discovery.was_rejected || !errors().all(is_no_response) {
             return self.rejection_advice();
         }
@@ -286,18 +289,18 @@ impl Diagnosis<'_> {
         };
 
         let variable = if self.discovery.cluster.by_address { "PAXOS_TO" } else { "PAXOS_DIR" };
-        if self.target.0.context.env_variables.contains(&variable) {
+        if self.target.options.context.env_variables.contains(&variable) {
             lines.push(format!("note: this cluster was selected by {variable}"));
         }
 
         // A node that hangs still holds the lock on its data directory.
         if matches!(self.purpose, Purpose::Backup(_)) && (are_all_unreachable || self.local_cluster().is_none()) {
-            let data = self.local_cluster().and_then(|local| {
+            let data_dir = self.local_cluster().and_then(|local| {
                 local.members.keys().map(|node| local.data(*node)).find(|directory| directory.is_dir())
             });
-            let data = data.map_or("DIR".into(), |data| quoted_path(&data));
+            let data_dir = data_dir.map_or("DIR".into(), |data_dir| quoted_path(&data_dir));
             lines.push(format!(
-                "help: to back up a stopped node, which may lack acknowledged writes, pass `--data {data}`"
+                "help: to back up a stopped node, which may lack acknowledged writes, pass `--data {data_dir}`"
             ));
         }
         lines
@@ -305,19 +308,22 @@ impl Diagnosis<'_> {
 
     /// Returns the advice for when something is running at one of the addresses but rejects this command.
     fn rejection_advice(&self) -> Vec<String> {
-        let reasons = || {
-            self.inspected.values().filter_map(|result| match result {
+        let rejection_reasons = || {
+            self.inspections.values().filter_map(|result| match result {
                 Err(ClientError::Refused(reason)) => Some(reason),
                 _ => None,
             })
         };
 
         let mut lines = Vec::new();
-        if self.purpose == Purpose::Backup(None) && reasons().next().is_some() {
+        if self.purpose == Purpose::Backup(None) && rejection_reasons().next().is_some() {
             // The backup's own error mentions only one node.
-            lines.push(format!("note: {}", each_inspected(self.inspected)));
+            lines.push(format!("note: {}", each_inspected(self.inspections)));
         }
-        if reasons().chain(self.discovery.cluster.silent.values()).any(|reason| reason.contains(KEY_REJECTION_TEXT)) {
+        if rejection_reasons()
+            .chain(self.discovery.cluster.silent.values())
+            .any(|reason| reason.contains(KEY_REJECTION_TEXT))
+        {
             lines.push(match self.target.description() {
                 Some(file) => format!("help: check the `key` setting and the addresses in {}", file.display()),
                 None if self.target.key().is_none() => "help: pass --key with the key file that the nodes use".into(),
@@ -330,7 +336,7 @@ impl Diagnosis<'_> {
     /// Whether the store's protocol is known to have no leader.
     fn is_leaderless(&self) -> bool {
         self.discovery.cluster.local.as_ref().is_some_and(|local| !local.protocol.has_leader())
-            || self.inspected.values().flatten().any(|inspection| inspection.status.leaderless)
+            || self.inspections.values().flatten().any(|inspection| inspection.status.leaderless)
     }
 
     /// Whether the command would fail even if all nodes were running.
@@ -339,12 +345,13 @@ impl Diagnosis<'_> {
             && self.is_leaderless()
     }
 
-    /// Explains how to bring these nodes back.
+    /// Explains how to bring these nodes back. A stopped node on this machine gets its start command, unless it must
+    /// stay down. For any other node, the user is asked to check it.
     fn restart_advice(&self, nodes: NodeSet) -> Vec<String> {
         let mut lines = Vec::new();
         let mut nodes_to_check = NodeSet::EMPTY;
         for node in nodes {
-            let is_unreachable = matches!(self.inspected.get(&node), Some(Err(ClientError::Unreachable(_))));
+            let is_unreachable = matches!(self.inspections.get(&node), Some(Err(ClientError::Unreachable(_))));
             match self.local_cluster().filter(|local| is_unreachable && local.data(node).is_dir()) {
                 None => _ = nodes_to_check.insert(node),
                 Some(local)
@@ -368,7 +375,8 @@ impl Diagnosis<'_> {
 
     /// Suggests how a single node could serve the command. Without a log, even a stale read needs a quorum.
     fn single_node_advice(&self) -> Option<String> {
-        let applied_by_node = self.inspected.iter().filter_map(|(node, result)| {
+        // Pick the node that has applied the most slots.
+        let applied_by_node = self.inspections.iter().filter_map(|(node, result)| {
             let status = result.as_ref().ok()?.status;
             (!status.leaderless).then_some((status.applied, *node))
         });
@@ -388,14 +396,14 @@ impl Diagnosis<'_> {
 
     /// Whether `node` runs the key-value store. Any other state machine appends its own name to the protocol name.
     fn runs_key_value_store(&self, node: NodeId) -> bool {
-        let founding = ask(self.config, node, &Ask::Founding, Instant::now() + node_timeout(self.config));
-        !matches!(founding, Ok(Reply::Founding { protocol, .. }) if protocol.contains(' '))
+        let reply = ask(self.config, node, &Ask::Founding, Instant::now() + node_timeout(self.config));
+        !matches!(reply, Ok(Reply::Founding { protocol, .. }) if protocol.contains(' '))
     }
 
     /// Returns the nodes that have lost their data and whose recovery is blocked: there is no leader, and they have to
     /// wait for a node that is down.
     fn stuck_in_recovery(&self) -> NodeSet {
-        if self.is_leaderless() || leader(self.inspected).is_some() || self.down_nodes().is_empty() {
+        if self.is_leaderless() || leader(self.inspections).is_some() || self.down_nodes().is_empty() {
             return NodeSet::EMPTY;
         }
 
@@ -403,20 +411,20 @@ impl Diagnosis<'_> {
         let is_recovering = |node: &NodeId| {
             matches!(ask(self.config, *node, &Ask::Recovery, deadline), Ok(Reply::Recovery { goes_on: true }))
         };
-        responding_nodes(self.inspected).iter().filter(is_recovering).collect()
+        responding_nodes(self.inspections).iter().filter(is_recovering).collect()
     }
 
     /// Whether enough nodes can vote. A node that this command can't reach still counts if another node can reach it.
     fn has_quorum(&self) -> bool {
-        let mut alive = responding_nodes(self.inspected);
-        for inspection in self.inspected.values().flatten() {
-            alive = alive.union(self.peers_reached_by(inspection));
+        let mut alive_nodes = responding_nodes(self.inspections);
+        for inspection in self.inspections.values().flatten() {
+            alive_nodes = alive_nodes.union(self.peers_reached_by(inspection));
         }
-        let alive = alive.difference(self.stuck_in_recovery());
+        let voting_nodes = alive_nodes.difference(self.stuck_in_recovery());
 
         match self.members {
-            Some(members) => tolerated(members, alive).is_some(),
-            None => 2 * alive.len() > self.all_nodes().len(),
+            Some(members) => tolerated(members, voting_nodes).is_some(),
+            None => 2 * voting_nodes.len() > self.all_nodes().len(), // assume majority quorums
         }
     }
 
@@ -424,7 +432,7 @@ impl Diagnosis<'_> {
     /// peer timed out for this command, its connection counts only while the inspected node is following a leader.
     fn peers_reached_by(&self, inspection: &Inspection) -> NodeSet {
         let is_following = inspection.status.leader.is_some() && !inspection.status.leads;
-        let is_hanging = |node: NodeId| matches!(self.inspected.get(&node), Some(Err(ClientError::TimedOut)));
+        let is_hanging = |node: NodeId| matches!(self.inspections.get(&node), Some(Err(ClientError::TimedOut)));
         let peers = inspection.peers.iter().filter(|peer| peer.connected && (is_following || !is_hanging(peer.node)));
         peers.map(|peer| peer.node).collect()
     }
@@ -432,15 +440,15 @@ impl Diagnosis<'_> {
     /// Returns all of the cluster's nodes. A store without a log doesn't report its members, but each node knows its
     /// peers.
     fn all_nodes(&self) -> NodeSet {
-        let peers = self.inspected.values().flatten().flat_map(|inspection| &inspection.peers).map(|peer| peer.node);
-        self.members.map_or_else(|| peers.chain(self.inspected.keys().copied()).collect(), Configuration::nodes)
+        let peers = self.inspections.values().flatten().flat_map(|inspection| &inspection.peers).map(|peer| peer.node);
+        self.members.map_or_else(|| peers.chain(self.inspections.keys().copied()).collect(), Configuration::nodes)
     }
 
     /// Returns the nodes that haven't responded at all. A node that rejects this command is running, so it isn't
     /// included.
     fn down_nodes(&self) -> NodeSet {
         let is_down =
-            |node: &NodeId| self.inspected.get(node).is_none_or(|result| result.as_ref().is_err_and(is_no_response));
+            |node: &NodeId| self.inspections.get(node).is_none_or(|result| result.as_ref().is_err_and(is_no_response));
         self.all_nodes().iter().filter(is_down).collect()
     }
 
