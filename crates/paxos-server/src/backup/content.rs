@@ -1,7 +1,8 @@
 //! Converts between a node's records and the content of a backup. A backup keeps the state and the commands, but not
 //! the ballots, terms or members.
 //!
-//! The state and the commands stay encoded, so `paxos backup` doesn't need the application's types.
+//! The records are read from a *checkpoint*, the compacted form of a node's log. The state and the commands stay
+//! encoded, so `paxos backup` doesn't need the application's types.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +25,9 @@ pub(super) type RaftRecord = raft::Record<Batch>;
 pub(super) struct Content {
     /// The first slot that the snapshot doesn't cover, or 0 if there is no snapshot.
     pub(super) snapshot_end: u64,
+    /// The encoded state, which is empty if there is no snapshot.
     pub(super) snapshot: Bytes,
+    /// One entry for each slot from `snapshot_end` on.
     pub(super) entries: Vec<Entry<Batch>>,
     /// The types of a custom state machine, which let a restored node reject a program that would misread the data.
     pub(super) program: Option<paxos_kv::Program>,
@@ -36,6 +39,7 @@ impl Content {
         self.snapshot_end + self.entries.len() as u64
     }
 
+    /// Splits the snapshot into parts that each fit in a record. Yields nothing if there is no snapshot.
     fn snapshot_parts(&self) -> impl Iterator<Item = SnapshotPart> {
         SnapshotPart::cut(Slot(self.snapshot_end), &self.snapshot, 0, PART).filter(|_| self.snapshot_end > 0)
     }
@@ -53,19 +57,22 @@ impl Content {
 /// The log as one node sees it, reconstructed from the node's records.
 #[derive(Default)]
 pub(super) struct LogView {
+    /// The snapshot and the entries that follow it without a gap.
     pub(super) content: Content,
     /// The node knows that all slots below this one are chosen.
     pub(super) chosen_below: u64,
     /// Votes that come after a slot for which the node has no value. They are left out of `content`, because their
     /// commands may depend on the missing ones.
     pub(super) entries_after_gap: BTreeMap<Slot, Entry<Batch>>,
-    /// Whether the node is known to be missing data, because it is recovering, is receiving a snapshot, or has an old
-    /// copy of its data.
+    /// Whether the node is known to be missing data, because it is recovering, is receiving a snapshot, or was rolled
+    /// back to an old copy of its data.
     pub(super) is_behind: bool,
+    /// Collects the parts of a snapshot until it is complete.
     incoming_snapshot: Incoming,
 }
 
 impl LogView {
+    /// Builds the view from a checkpoint's records. A partly received snapshot marks the node as behind.
     pub(super) fn from_checkpoint<R: BackupRecord>(checkpoint: Vec<R>) -> Self {
         let mut view = Self::default();
         for record in checkpoint {
@@ -75,6 +82,7 @@ impl LogView {
         view
     }
 
+    /// Adds the next part of a snapshot. Once the snapshot is complete, it replaces the content collected so far.
     fn add_snapshot_part(&mut self, part: &SnapshotPart) {
         if self.incoming_snapshot.take(part)
             && let Some((Slot(snapshot_end), snapshot)) = self.incoming_snapshot.complete()
@@ -90,6 +98,8 @@ impl LogView {
         if slot.0 >= self.content.end() {
             self.entries_after_gap.insert(slot, entry);
         }
+
+        // Move over every entry that now follows the content without a gap.
         while let Some(next) = self.entries_after_gap.remove(&Slot(self.content.end())) {
             self.content.entries.push(next);
         }
@@ -113,7 +123,11 @@ impl BackupRecord for MultiRecord {
     fn replay_to_checkpoint(node: NodeId, log: Vec<Self>) -> Vec<Self> {
         let mut replica = paxos_multi::Replica::new(node, single_node_quorums(node), Options::default());
         for record in log {
-            replica.replay(if let Self::SnapshotAndMembers(part, _) = record { Self::Snapshot(part) } else { record });
+            // Leave out the members that are stored with a snapshot, because a backup doesn't keep them.
+            replica.replay(match record {
+                Self::SnapshotAndMembers(part, _) => Self::Snapshot(part),
+                record => record,
+            });
         }
         replica.checkpoint()
     }
@@ -126,7 +140,7 @@ impl BackupRecord for MultiRecord {
                 view.chosen_below = slot.next().0;
             }
             Self::Accepted(slot, vote) => view.add_entry(slot, vote.value),
-            Self::Forgotten(_) => view.is_behind = true,
+            Self::Forgotten(_) => view.is_behind = true, // the node has lost its data and is still recovering
             Self::Round(_) | Self::Promised(_) | Self::Recalled(..) => {}
             Self::AcceptedAll(_) | Self::Chosen(..) | Self::Settled(_) => {} // never in a checkpoint
         }
@@ -142,6 +156,7 @@ impl BackupRecord for RaftRecord {
     fn replay_to_checkpoint(node: NodeId, log: Vec<Self>) -> Vec<Self> {
         let mut replica = raft::Replica::new(node, single_node_quorums(node), Options::default());
         for record in log {
+            // Leave out the members that are stored with a snapshot, because a backup doesn't keep them.
             replica.replay(match record {
                 Self::SnapshotAndMembers(term, part, _) => Self::Snapshot(term, part),
                 record => record,
@@ -159,7 +174,8 @@ impl BackupRecord for RaftRecord {
         }
     }
 
-    /// Every node starts with these entries, so the first leader commits them.
+    /// Puts the snapshot and all entries in term 1. Every node starts with these entries, so the first leader commits
+    /// them.
     fn initial_log(content: &Content) -> Vec<Self> {
         let term = Term(1);
         let entries = content.entries_to_restore().map(|(slot, entry)| Self::Appended(slot, term, entry));
@@ -168,6 +184,7 @@ impl BackupRecord for RaftRecord {
     }
 }
 
+/// Placeholder quorums for a replica that only replays a log.
 fn single_node_quorums(node: NodeId) -> Quorums {
     Quorums::majority(NodeSet::only(node)).expect("one node is a majority of itself")
 }

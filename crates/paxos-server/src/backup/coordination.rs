@@ -1,4 +1,4 @@
-//! Prepares a backup of the coordination service for a restore.
+//! Recognises a backup of the coordination service (the etcd-compatible `paxos-etcd`) and prepares it for a restore.
 //!
 //! Such a backup can't be restored unchanged: the new cluster would reissue revisions, which clients use as fencing
 //! tokens. Instead, `paxos-etcd`, which can decode the state, derives a second backup that is safe to restore.
@@ -25,8 +25,8 @@ impl Backup {
     #[doc(hidden)]
     pub const ETCDCTL_MAGIC: &[u8] = b"paxos-etcd backup 1\n";
 
-    /// Builds a backup from the initial state of a new cluster and the name of the old cluster. The checksum depends on
-    /// nothing else, so every machine derives the same cluster ID.
+    /// Builds a backup that is safe to restore, in which `state` is the new cluster's initial state. The checksum
+    /// depends only on `state` and the old cluster's name, so every machine derives the same cluster ID.
     #[doc(hidden)]
     pub fn prepared(old_cluster: Option<&str>, state: impl State) -> Result<Self, BackupError> {
         let mut machine = Machine::with(state);
@@ -34,6 +34,7 @@ impl Backup {
         let content = Content { snapshot_end: 1, snapshot: machine.snapshot(), ..Content::default() };
         drop(machine);
 
+        // The node ID and the time are fixed, because they would otherwise affect the checksum.
         let summary = initial_summary(
             old_cluster.unwrap_or_default(),
             NodeId(0),
@@ -44,7 +45,8 @@ impl Backup {
         Ok(backup)
     }
 
-    /// Whether `bytes` start like a backup of the coordination service.
+    /// Whether `bytes` start like a backup of the coordination service, written by either `etcdctl snapshot save` or
+    /// `paxos backup`.
     pub(crate) fn is_coordination_backup(bytes: &[u8]) -> bool {
         let header = &bytes[..bytes.len().min(MAX_HEADER_BYTES)];
         let summary: Option<Summary> = header.strip_prefix(MAGIC).and_then(|mut rest| decode_first(&mut rest).ok());

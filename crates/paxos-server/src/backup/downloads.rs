@@ -1,7 +1,8 @@
 //! The node's side of a backup download, which serves a running node's records one page at a time.
 //!
-//! The records come from a checkpoint and share their memory with the log, so starting a download doesn't copy the
-//! state. The node encodes one page per request and continues its normal work between requests.
+//! The records come from a checkpoint (the compacted form of the node's log) and share their memory with the log, so
+//! starting a download doesn't copy the state. The node encodes one page per request and continues its normal work
+//! between requests.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -16,6 +17,7 @@ use paxos_messages::Bytes;
 #[derive(Default)]
 pub(crate) struct Downloads(Vec<Download>);
 
+/// The remaining data of one client's download.
 struct Download {
     id: u64,
     /// The records that are still to be sent, which are encoded on demand.
@@ -37,7 +39,7 @@ impl Downloads {
             .checkpoint()
             .into_iter()
             .map(|record| encode_long(&record).expect("a stored record can be encoded"));
-        let id = RandomState::new().hash_one(0);
+        let id = RandomState::new().hash_one(0); // a random number
         self.0.push(Download { id, records: Box::new(records), leftover: Vec::new(), last_used: Instant::now() });
         id
     }
@@ -54,6 +56,7 @@ impl Downloads {
             page.extend_from_slice(&record);
         }
 
+        // Unless the download has ended, put it back as the most recently used one.
         if !page.is_empty() {
             let leftover = page.split_off(PAGE_BYTES.min(page.len()));
             self.0.push(Download { id, records, leftover, last_used: Instant::now() });
@@ -74,6 +77,8 @@ impl Clone for Downloads {
     }
 }
 
+/// The size of every page except the last.
 const PAGE_BYTES: usize = 256 << 10;
 const MAX_CONCURRENT_DOWNLOADS: usize = 8;
+/// How long a download may go without a request before it counts as abandoned.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);

@@ -43,14 +43,15 @@ pub enum BackupError {
     NoMember(NodeId),
     /// The node runs a version that is too old to send a backup.
     Outdated(NodeId),
-    /// The node didn't send all of its records.
+    /// The node didn't send all of its records. Holds the error from the failed request.
     Unanswered(NodeId, ClientError),
     /// The new cluster has the same name as the cluster that was backed up.
     SameName(String),
     /// The backup is for a different state machine. Holds the name of that state machine, or `None` for the key-value
     /// store.
     Machine(Option<String>),
-    /// The file isn't in either of the formats that `paxos-etcd` reads.
+    /// The file isn't in either of the formats that `paxos-etcd` reads, those of `paxos backup` and
+    /// `etcdctl snapshot save`.
     Foreign,
     /// The backup was taken while the coordination service was still loading another backup.
     Unfinished,
@@ -61,7 +62,8 @@ pub enum BackupError {
 }
 
 impl BackupError {
-    /// Converts the I/O error from a write that must not overwrite anything at `path`.
+    /// Converts the I/O error from a write that must not overwrite anything at `path`. An occupied path becomes
+    /// [`Exists`](Self::Exists), and any other failure becomes [`Write`](Self::Write).
     pub(super) fn from_write_error(path: &Path, error: io::Error) -> Self {
         match error.kind() {
             io::ErrorKind::AlreadyExists | io::ErrorKind::DirectoryNotEmpty => Self::Exists(path.to_owned()),
@@ -155,6 +157,7 @@ impl fmt::Display for BackupError {
 
 impl Error for BackupError {}
 
+/// Picks out the failures that have their own variant, and wraps all others in [`BackupError::Log`].
 impl From<StoreError> for BackupError {
     fn from(error: StoreError) -> Self {
         match error {

@@ -31,7 +31,8 @@ pub struct Backup {
     pub(super) content: Content,
     /// The complete file, including its checksum.
     encoded: Bytes,
-    /// Whether this backup was built by [`prepared`](Self::prepared).
+    /// Whether this backup was built by [`prepared`](Self::prepared), which makes a backup of the coordination service
+    /// safe to restore.
     pub(super) is_prepared: bool,
 }
 
@@ -40,7 +41,7 @@ impl Backup {
     ///
     /// # Errors
     ///
-    /// Fails if the file can't be read, isn't a backup, or is damaged.
+    /// Fails if the file can't be read, isn't a backup, is compressed, or is damaged.
     pub fn read(path: impl AsRef<Path>) -> Result<Self, BackupError> {
         let bytes = File::open(&path).and_then(Self::read_bytes);
         Self::from_bytes(bytes.map_err(|error| BackupError::Read(path.as_ref().to_owned(), error))?)
@@ -60,16 +61,18 @@ impl Backup {
     /// Like [`read`](Self::read), but takes the contents of a file.
     #[doc(hidden)]
     pub fn from_bytes(bytes: Vec<u8>) -> Result<Self, BackupError> {
+        // A file that ends partway through the magic bytes counts as a damaged backup.
         if !bytes.starts_with(MAGIC) && !MAGIC.starts_with(&bytes) {
             let compression = COMPRESSION_FORMATS.iter().find(|(magic, _)| bytes.starts_with(magic));
             return Err(compression.map_or(BackupError::Format, |(_, command)| BackupError::Compressed(command)));
         }
 
         match bytes.split_last_chunk::<CHECKSUM_BYTES>() {
-            Some((body, checksum)) if Sha256::digest(body)[..] == checksum[..] => Self::parse(bytes.into()),
-            _ => None,
+            Some((body, checksum)) if Sha256::digest(body)[..] == checksum[..] => {
+                Self::parse(bytes.into()).ok_or(BackupError::Damaged)
+            }
+            _ => Err(BackupError::Damaged),
         }
-        .ok_or(BackupError::Damaged)
     }
 
     /// Writes the backup to a new file that only its owner can read. The file appears under its name only once it is
@@ -95,10 +98,12 @@ impl Backup {
         });
         let _ = fs::remove_file(&temp_path); // it may not exist
 
+        // Sync the directory so that the new name is durable. The parent of a bare file name is an empty path.
         let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         save_result.and_then(|()| sync_directory(directory)).map_err(|error| BackupError::from_write_error(path, error))
     }
 
+    /// Writes the complete file, including its checksum, to `sink`.
     pub(crate) fn write_to(&self, mut sink: impl Write) -> io::Result<()> {
         sink.write_all(self.encoded.as_slice())
     }
@@ -134,6 +139,7 @@ impl Backup {
         let Content { snapshot_end, snapshot, entries, .. } = &self.content;
         let machine =
             if *snapshot_end == 0 { Some(Machine::with(S::default())) } else { Machine::of_snapshot(snapshot).ok() };
+        // The snapshot must end at the slot that the header gives.
         let mut machine = machine.filter(|machine| machine.applied().0 == *snapshot_end).ok_or(BackupError::Damaged)?;
 
         for entry in entries {
@@ -181,7 +187,8 @@ impl Backup {
         let program = if unread.is_empty() { None } else { Some(decode_first(&mut unread).ok()?) };
 
         let has_valid_slots = snapshot_end <= summary.slots && summary.slots < Slot::END.0;
-        let has_valid_snapshot = (snapshot_end == 0) == snapshot.is_empty() && Incoming::may_travel(&snapshot);
+        let fits_size_limit = Incoming::may_travel(&snapshot);
+        let has_valid_snapshot = (snapshot_end == 0) == snapshot.is_empty() && fits_size_limit;
         let is_valid = has_valid_slots && has_valid_snapshot && unread.is_empty();
         is_valid.then_some(Self {
             summary,
@@ -198,6 +205,7 @@ impl fmt::Debug for Backup {
     }
 }
 
+/// The first bytes of every backup file. They include the version of the format.
 pub(super) const MAGIC: &[u8] = b"paxos-backup/1\n";
 /// The magic bytes of common compression formats, each with the command that decompresses it.
 const COMPRESSION_FORMATS: [(&[u8], &str); 6] = [
@@ -208,4 +216,5 @@ const COMPRESSION_FORMATS: [(&[u8], &str); 6] = [
     (b"\x04\x22\x4d\x18", "lz4 -dc"),
     (b"PK\x03\x04", "unzip -p"),
 ];
+/// The length of a SHA-256 digest.
 const CHECKSUM_BYTES: usize = 32;

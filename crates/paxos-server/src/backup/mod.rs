@@ -20,7 +20,7 @@
 //! 3. `take.rs` fetches the records from a data directory or a running node. `receive.rs` is the client's side of a
 //!    download, and `downloads.rs` is the node's side.
 //! 4. `restore.rs` creates the data directories of a new cluster, and `coordination.rs` adds the extra step that the
-//!    coordination service needs.
+//!    coordination service (`paxos-etcd`) needs.
 
 mod content;
 mod coordination;

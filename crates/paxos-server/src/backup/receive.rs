@@ -12,24 +12,26 @@ use crate::operator::wire::{Question, WireRequest, unpack};
 
 /// A channel for sending requests to the node that is being backed up.
 pub(crate) trait BackupSource {
-    /// Sends `request` repeatedly until `wants_more` returns false for a response. Up to `max_in_flight` requests may
-    /// be in flight at once.
+    /// Sends `request` repeatedly and passes each response to `on_response`, until that returns false. Up to
+    /// `max_in_flight` requests may be in flight at once.
     fn send_repeatedly(
         &mut self,
         request: WireRequest,
         max_in_flight: usize,
-        wants_more: WantsMore<'_>,
+        on_response: ResponseHandler<'_>,
     ) -> Result<(), ClientError>;
 
     /// Sends one request and waits for its response.
     fn send_once(&mut self, request: WireRequest) -> Result<Reply, ClientError> {
         let mut response = None;
+        // The handler stores the first response and returns false, because there was no earlier one.
         self.send_repeatedly(request, 1, &mut |reply| response.replace(reply).is_some())?;
         Ok(response.expect("the requests end only with a response"))
     }
 }
 
-type WantsMore<'a> = &'a mut dyn FnMut(Reply) -> bool;
+/// Consumes one response and returns whether more are needed.
+type ResponseHandler<'a> = &'a mut dyn FnMut(Reply) -> bool;
 
 /// A closure that calls a node in the same process. It sends one request at a time, because there are no round trips to
 /// save by pipelining.
@@ -37,10 +39,10 @@ impl<F: FnMut(WireRequest) -> Result<Reply, ClientError>> BackupSource for F {
     fn send_repeatedly(
         &mut self,
         request: WireRequest,
-        _: usize,
-        wants_more: WantsMore<'_>,
+        _max_in_flight: usize,
+        on_response: ResponseHandler<'_>,
     ) -> Result<(), ClientError> {
-        while wants_more(self(request.clone())?) {}
+        while on_response(self(request.clone())?) {}
         Ok(())
     }
 }
@@ -57,9 +59,9 @@ impl BackupSource for RemoteNode {
         &mut self,
         request: WireRequest,
         max_in_flight: usize,
-        wants_more: WantsMore<'_>,
+        on_response: ResponseHandler<'_>,
     ) -> Result<(), ClientError> {
-        self.client.repeat(&request, max_in_flight, self.response_timeout, wants_more)
+        self.client.repeat(&request, max_in_flight, self.response_timeout, on_response)
     }
 }
 
@@ -87,6 +89,7 @@ fn download_pages(node: &mut dyn BackupSource, max_in_flight: usize) -> Result<V
     let download_id = unpack(&node.send_once(Question::Backup.into())?)?;
 
     let mut bytes = Vec::new();
+    // An empty page ends the download. The handler can't return an error, so it leaves any error in `has_more`.
     let mut has_more = Ok(true);
     node.send_repeatedly(Question::BackupPage(download_id).into(), max_in_flight, &mut |reply| {
         has_more = unpack::<Option<Bytes>>(&reply).and_then(|page| {
@@ -99,8 +102,9 @@ fn download_pages(node: &mut dyn BackupSource, max_in_flight: usize) -> Result<V
     has_more.map(|_| bytes)
 }
 
+/// The error for a download that the node has dropped.
 const DOWNLOAD_DROPPED_ERROR: &str = "too many backups are in progress, or this one was idle for too long";
-/// This many pages add up to 4 MiB, which is also how much a node buffers for one connection.
+/// The pipelining limit. This many pages add up to 4 MiB, which is also how much a node buffers for one connection.
 const MAX_PAGES_IN_FLIGHT: usize = 16;
 
 #[cfg(test)]
@@ -119,20 +123,20 @@ mod tests {
 
     #[test]
     fn a_download_either_receives_every_page_or_fails() {
-        let download_id = || Ok(pack(&7_u64));
+        let id_response = || Ok(pack(&7_u64));
         let page = |bytes: Vec<u8>| Ok(pack(&Some(Bytes::from(bytes))));
         let slot_page = |slot| page(encode_long(&MultiRecord::Learned(Slot(slot), Entry::Noop)).unwrap());
 
         // If the node withholds a response, the download starts over.
         let withheld = Err(ClientError::Withheld);
         let responses =
-            vec![download_id(), slot_page(0), withheld, download_id(), slot_page(0), slot_page(1), page(Vec::new())];
+            vec![id_response(), slot_page(0), withheld, id_response(), slot_page(0), slot_page(1), page(Vec::new())];
         assert_eq!(count_received_slots(responses).unwrap(), 2);
 
-        let dropped_download = vec![download_id(), slot_page(0), Ok(pack(&None::<Bytes>))];
-        assert!(matches!(count_received_slots(dropped_download), Err(ClientError::Refused(_))));
+        let dropped_responses = vec![id_response(), slot_page(0), Ok(pack(&None::<Bytes>))];
+        assert!(matches!(count_received_slots(dropped_responses), Err(ClientError::Refused(_))));
 
-        let timed_out = vec![download_id(), slot_page(0), Err(ClientError::TimedOut)];
-        assert!(matches!(count_received_slots(timed_out), Err(ClientError::TimedOut)));
+        let timeout_responses = vec![id_response(), slot_page(0), Err(ClientError::TimedOut)];
+        assert!(matches!(count_received_slots(timeout_responses), Err(ClientError::TimedOut)));
     }
 }

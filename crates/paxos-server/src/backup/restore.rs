@@ -32,8 +32,8 @@ impl Backup {
     ///
     /// # Errors
     ///
-    /// Fails if `cluster` is the old cluster's name, if the protocol doesn't support backups, or if the directory isn't
-    /// empty or can't be written.
+    /// Fails if `cluster` is the old cluster's name, if `node` isn't a member, if the protocol doesn't support backups,
+    /// if the backup is of the coordination service, or if the directory isn't empty or can't be written.
     pub fn restore(
         &self,
         directory: &Path,
@@ -53,13 +53,19 @@ impl Backup {
             return Err(BackupError::NoMember(node));
         }
 
-        let owner = identity(&protocol_id(protocol, summary.machine.as_deref()), node, cluster, quorums);
+        let node_identity = identity(&protocol_id(protocol, summary.machine.as_deref()), node, cluster, quorums);
         match protocol {
-            Protocol::Multi => self.seed().create(directory, owner, members, MultiRecord::initial_log(&self.content)),
-            Protocol::Raft => self.seed().create(directory, owner, members, RaftRecord::initial_log(&self.content)),
+            Protocol::Multi => {
+                self.seed().create(directory, node_identity, members, MultiRecord::initial_log(&self.content))
+            }
+            Protocol::Raft => {
+                self.seed().create(directory, node_identity, members, RaftRecord::initial_log(&self.content))
+            }
             _ => return Err(BackupError::Protocol),
         }?;
 
+        // Record the types of a custom state machine, so that the node can reject a program that would misread its
+        // data.
         if let Some(program) = &self.content.program {
             programs::record_program(directory, node, program)
                 .map_err(|error| BackupError::from_write_error(directory, error))?;
@@ -72,7 +78,8 @@ impl Backup {
     ///
     /// # Errors
     ///
-    /// Fails if the protocol doesn't support backups or the cluster can't be created.
+    /// Fails if the protocol doesn't support backups, if the backup is of the coordination service, if the directory
+    /// already contains a cluster, or if the cluster can't be created.
     pub fn restore_local(
         &self,
         directory: &Path,
@@ -97,11 +104,13 @@ impl Backup {
             LocalCluster::create_with(machine, directory, protocol, rule, node_count, port, Some(&restore_node))
         });
 
+        // Pass on a `BackupError` from `restore_node` unchanged, and report any other failure as a write error.
         let as_write_error = |error| BackupError::Write(directory.to_owned(), io::Error::other(format!("{error:#}")));
         result.map_err(|error| error.downcast().unwrap_or_else(as_write_error))
     }
 
-    /// Rejects a backup of the coordination service unless it was built by [`prepared`](Self::prepared).
+    /// Rejects a backup of the coordination service (`paxos-etcd`) unless it was built by [`prepared`](Self::prepared).
+    /// Restoring it unchanged would reissue revisions, which clients use as fencing tokens.
     fn check_safe_to_restore(&self) -> Result<(), BackupError> {
         let is_safe = self.is_prepared || self.summary().machine.as_deref() != Some(COORDINATION_MACHINE);
         if is_safe { Ok(()) } else { Err(BackupError::Coordination) }

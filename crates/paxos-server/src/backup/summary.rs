@@ -32,7 +32,8 @@ pub struct Summary {
     pub unconfirmed: u64,
     /// The number of votes that were omitted from the backup because the node had no value for an earlier slot.
     pub left_out: u64,
-    /// Whether the node was recovering, was catching up, or had an old copy of its data.
+    /// Whether the node was recovering from data loss, was catching up, or had been rolled back to an old copy of its
+    /// data.
     pub is_behind: bool,
 }
 
@@ -54,6 +55,7 @@ impl fmt::Display for Summary {
             return f.write_str("It includes every write that was acknowledged before the backup started.");
         }
 
+        // The backup is incomplete, so add a sentence for each thing that is known about the missing data.
         write!(f, "Acknowledged writes may be missing, because {node} may not have received all of them.")?;
         if *unconfirmed > 0 {
             write!(

@@ -43,17 +43,18 @@ impl Backup {
         let deadline = Instant::now() + config.deadline;
         let mut previous_failure = None;
 
+        // Find the leader, confirm that it still leads, and download from it. Retry until the deadline.
         loop {
-            let (inspected, _) = inspect_members(&mut config, deadline);
-            if inspected.values().flatten().any(|inspection| inspection.status.leaderless) {
+            let (inspections, _) = inspect_members(&mut config, deadline);
+            if inspections.values().flatten().any(|inspection| inspection.status.leaderless) {
                 return Err(BackupError::Protocol);
             }
 
-            let failure = match inspect::leader(&inspected).map(|leader| confirm_leader(&config, leader, deadline)) {
-                None => no_leader_error(inspected),
+            let failure = match inspect::leader(&inspections).map(|leader| confirm_leader(&config, leader, deadline)) {
+                None => no_leader_error(inspections),
                 Some(Err(error)) => error,
-                Some(Ok((operator, slot))) => {
-                    match Self::download_over_network(&config, operator, Completeness::Complete(slot)) {
+                Some(Ok((client, confirmed_slot))) => {
+                    match Self::download_over_network(&config, client, Completeness::Complete(confirmed_slot)) {
                         Err(error @ BackupError::Unanswered(..)) if Instant::now() + RETRY_DELAY < deadline => error,
                         result => return result,
                     }
@@ -74,9 +75,10 @@ impl Backup {
     ///
     /// # Errors
     ///
-    /// Fails if the store doesn't support backups, or if the node has no data or doesn't send it.
+    /// Fails if the store doesn't support backups, or if the node isn't a member, has no data or doesn't send it.
     pub fn of_node(config: &Config, node: NodeId) -> Result<Self, BackupError> {
         let mut config = config.clone();
+        // If the node isn't configured, discover the other members, which adds them to `config`.
         if !config.nodes.contains_key(&node) {
             let deadline = Instant::now() + config.deadline;
             inspect_members(&mut config, deadline);
@@ -85,13 +87,14 @@ impl Backup {
             return Err(BackupError::NoMember(node));
         }
 
+        // Identify the cluster before connecting, so that a node from another cluster is rejected.
         let deadline = Instant::now() + config.deadline;
         let bind_result =
             bind(&mut config, deadline).map_err(|mut errors| errors.remove(&node).expect("it has each node"));
-        let operator = bind_result
+        let client = bind_result
             .and_then(|()| inspect::connect(&config, node, deadline))
             .map_err(|error| BackupError::Unanswered(node, error))?;
-        Self::download_over_network(&config, operator, Completeness::Unknown)
+        Self::download_over_network(&config, client, Completeness::Unknown)
     }
 
     /// Takes a backup from the data directory of a stopped node, without modifying the directory. Acknowledged writes
@@ -110,23 +113,24 @@ impl Backup {
             return Err(BackupError::NoLog(directory.to_owned()));
         }
 
-        let owner = paxos_node::Identity::read(directory)?;
-        let summary = initial_summary(&owner.cluster, owner.node, &owner.protocol)?;
-        let replay = if summary.protocol == Protocol::Raft { replay::<RaftRecord> } else { replay::<MultiRecord> };
+        let identity = paxos_node::Identity::read(directory)?;
+        let summary = initial_summary(&identity.cluster, identity.node, &identity.protocol)?;
+        let replay_log = if summary.protocol == Protocol::Raft { replay::<RaftRecord> } else { replay::<MultiRecord> };
 
-        let mut view = replay(directory, owner.node)?;
-        view.content.program = programs::last_program(directory, owner.node);
-        view.is_behind |= OldCopy::check(directory).is_err();
+        let mut view = replay_log(directory, identity.node)?;
+        view.content.program = programs::last_program(directory, identity.node);
+        view.is_behind |= OldCopy::check(directory).is_err(); // whether the data is known to have been rolled back
         Self::from_log_view(summary, view)
     }
 
+    /// Like [`download`](Self::download), but sends the requests over the network through `client`.
     fn download_over_network(
         config: &Config,
-        operator: OperatorClient,
+        client: OperatorClient,
         completeness: Completeness,
     ) -> Result<Self, BackupError> {
-        let node = operator.node();
-        let mut connection = RemoteNode { client: operator, response_timeout: config.deadline };
+        let node = client.node();
+        let mut connection = RemoteNode { client, response_timeout: config.deadline };
         Self::download(&config.cluster, node, completeness, &mut connection)
     }
 
@@ -143,20 +147,22 @@ impl Backup {
             error => BackupError::Unanswered(node, error),
         };
 
-        let Reply::Founding { protocol, .. } = connection.send_once(Ask::Founding.into()).map_err(to_backup_error)?
+        // The response to `Founding` names the node's protocol and state machine.
+        let Reply::Founding { protocol: protocol_id, .. } =
+            connection.send_once(Ask::Founding.into()).map_err(to_backup_error)?
         else {
             return Err(BackupError::Protocol);
         };
         let summary = Summary {
             is_complete: matches!(completeness, Completeness::Complete(_)),
-            ..initial_summary(cluster, node, &protocol)?
+            ..initial_summary(cluster, node, &protocol_id)?
         };
 
         // The status is needed because Raft's records don't show which entries are chosen.
         let Reply::Status(status) = connection.send_once(Ask::Status.into()).map_err(to_backup_error)? else {
             return Err(to_backup_error(ClientError::Misunderstood("unexpected response".into())));
         };
-        if matches!(completeness, Completeness::Complete(confirmed) if status.applied < confirmed) {
+        if matches!(completeness, Completeness::Complete(confirmed_slot) if status.applied < confirmed_slot) {
             return Err(to_backup_error(ClientError::Unsent(
                 "the node has restarted and has not caught up yet".into(),
             )));
@@ -165,14 +171,15 @@ impl Backup {
         // Fetch the pages last, because decoding a large backup takes seconds and the node closes idle connections.
         let program =
             connection.send_once(Question::Program.into()).and_then(|reply| unpack(&reply)).map_err(to_backup_error)?;
-        let receive = if summary.protocol == Protocol::Raft {
+        let receive_log = if summary.protocol == Protocol::Raft {
             receive_records::<RaftRecord>
         } else {
             receive_records::<MultiRecord>
         };
-        let mut view = receive(connection).map_err(to_backup_error)?;
+        let mut view = receive_log(connection).map_err(to_backup_error)?;
         view.content.program = program;
 
+        // A complete backup must contain every slot that the node has applied.
         if summary.is_complete && view.content.end() < status.applied.0 {
             let reason = format!(
                 "its data is incomplete (slots applied: {}, slots sent: {})",
@@ -217,57 +224,60 @@ pub(crate) enum Completeness {
     Unknown,
 }
 
+/// An operator connection, which a node accepts even when it has reached its client limit.
 type OperatorClient = Client<WireRequest, Reply>;
 
 /// Confirms with a linearizable read that `leader` still leads. Returns an operator connection to it, and the slot that
 /// it had reached after the read. That connection is opened last, because a node closes an operator's idle connection
 /// after a few seconds.
 fn confirm_leader(config: &Config, leader: NodeId, deadline: Instant) -> Result<(OperatorClient, Slot), BackupError> {
-    let no_leader = |reason: &dyn Display| {
+    let unconfirmed_error = |reason: &dyn Display| {
         BackupError::NoLeader(format!("{leader} reports that it is the leader, but the check failed: {reason}"))
     };
     let connect = |address| {
         let client = Client::connect(address, &config.cluster, config.key.as_ref(), deadline)
-            .map_err(|error| no_leader(&error))?;
+            .map_err(|error| unconfirmed_error(&error))?;
         if client.node() == leader {
             Ok(client)
         } else {
-            Err(no_leader(&format_args!("the node at {address} is {}", client.node())))
+            Err(unconfirmed_error(&format_args!("the node at {address} is {}", client.node())))
         }
     };
 
     let mut client = Address::follow(config.nodes[&leader], deadline, connect)?;
     let mut send = |request: Ask| match client.ask(&request, deadline) {
-        Ok(Reply::Busy) => Err(no_leader(&ClientError::Busy)),
-        response => response.map_err(|error| no_leader(&error)),
+        Ok(Reply::Busy) => Err(unconfirmed_error(&ClientError::Busy)),
+        response => response.map_err(|error| unconfirmed_error(&error)),
     };
 
     // A custom state machine rejects this query, but only after a quorum has confirmed the leader.
     let read_response = send(Ask::Read(Query::Get { key: Bytes::default() }))?;
     if !matches!(read_response, Reply::Found(_) | Reply::Failed(Failure::Unreadable)) {
-        return Err(no_leader(&"no quorum confirmed its leadership"));
+        return Err(unconfirmed_error(&"no quorum confirmed its leadership"));
     }
-    let Reply::Status(status) = send(Ask::Status)? else { return Err(no_leader(&"it did not send its status")) };
+    let Reply::Status(status) = send(Ask::Status)? else {
+        return Err(unconfirmed_error(&"it did not send its status"));
+    };
 
-    let operator = inspect::connect(config, leader, deadline).map_err(|error| no_leader(&error))?;
-    Ok((operator, status.applied))
+    let operator_client = inspect::connect(config, leader, deadline).map_err(|error| unconfirmed_error(&error))?;
+    Ok((operator_client, status.applied))
 }
 
 /// The error to report when none of the inspected nodes is the leader.
-fn no_leader_error(mut inspected: Inspected) -> BackupError {
+fn no_leader_error(mut inspections: Inspected) -> BackupError {
     // If some nodes reject this client and none accepts it, the cluster may well have a leader. Report the rejection
     // instead.
     let rejecting_node =
-        inspected.iter().find(|(_, result)| matches!(result, Err(ClientError::Refused(_)))).map(|(node, _)| *node);
+        inspections.iter().find(|(_, result)| matches!(result, Err(ClientError::Refused(_)))).map(|(node, _)| *node);
     if let Some(node) = rejecting_node
-        && inspected.values().all(Result::is_err)
-        && let Some(Err(rejection)) = inspected.remove(&node)
+        && inspections.values().all(Result::is_err)
+        && let Some(Err(rejection)) = inspections.remove(&node)
     {
         return BackupError::Unanswered(node, rejection);
     }
 
-    let hint = silent_leader(&inspected).map(|hint| format!(". {hint}")).unwrap_or_default();
-    BackupError::NoLeader(each_inspected(&inspected) + &hint)
+    let hint = silent_leader(&inspections).map(|hint| format!(". {hint}")).unwrap_or_default();
+    BackupError::NoLeader(each_inspected(&inspections) + &hint)
 }
 
 /// Creates the summary of a backup that has no slots yet. `protocol_id` is the protocol in the node's identity, such as

@@ -1,4 +1,4 @@
-//! Determines from a node's log why the node exited.
+//! Determines from a node's log why the node exited. [`Cause`] itself is defined in `os/cause.rs`.
 
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::{Cause, has_disagreed, has_old_copy, is_port_taken, must_stay_down};
 
 impl Cause {
-    /// Extracts the cause from a line of a JSON log.
+    /// Extracts the cause from a line of a JSON log. An unknown cause becomes [`Other`](Self::Other).
     #[must_use]
     pub fn in_line(line: &Value) -> Self {
         match line.get("cause") {
@@ -42,11 +42,12 @@ mod tests {
 
     #[test]
     fn the_message_is_used_only_if_the_cause_field_is_missing() {
-        let message = "cannot read /must stay down permanently/wal";
+        // The path in this message happens to contain the phrase that identifies `NoRecovery`.
+        let misleading_message = "cannot read /must stay down permanently/wal";
         for (line, expected) in [
             (json!({ "message": "any words", "cause": "old-copy" }), Cause::OldCopy),
-            (json!({ "message": message, "cause": "other" }), Cause::Other),
-            (json!({ "message": message, "cause": "of-a-later-version" }), Cause::Other),
+            (json!({ "message": misleading_message, "cause": "other" }), Cause::Other),
+            (json!({ "message": misleading_message, "cause": "of-a-later-version" }), Cause::Other),
             (json!({ "message": "cannot listen on 127.0.0.1:7001" }), Cause::PortTaken),
             (Value::Null, Cause::Other),
         ] {

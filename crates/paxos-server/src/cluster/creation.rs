@@ -39,12 +39,12 @@ impl LocalCluster {
         check_directory(directory)?; // must come before any write to the directory
         create_directory(directory).with_context(|| format!("cannot create {}", directory.display()))?;
 
-        let lock = private_file().write(true).create(true).truncate(false).open(directory.join(LOCK_FILE));
-        let lock = lock.with_context(|| format!("cannot write to {}", directory.display()))?;
+        let open_result = private_file().write(true).create(true).truncate(false).open(directory.join(LOCK_FILE));
+        let lock_file = open_result.with_context(|| format!("cannot write to {}", directory.display()))?;
 
-        match lock_exclusively(&lock) {
-            Ok(()) if Self::exists(directory) => remove_marker(directory).map(|()| lock),
-            Ok(()) => Ok(lock),
+        match lock_exclusively(&lock_file) {
+            Ok(()) if Self::exists(directory) => remove_marker(directory).map(|()| lock_file),
+            Ok(()) => Ok(lock_file),
             Err(TryLockError::WouldBlock) => {
                 bail!("another program is already running the cluster in {}", directory.display())
             }
@@ -55,8 +55,8 @@ impl LocalCluster {
     /// Whether a program is currently running this cluster. If so, that program also starts any nodes that join on this
     /// machine.
     pub fn is_running(&self) -> bool {
-        let lock = File::open(self.directory.join(LOCK_FILE));
-        lock.is_ok_and(|lock| matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock)))
+        let lock_file = File::open(self.directory.join(LOCK_FILE));
+        lock_file.is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
     }
 
     /// Creates a cluster of `node_count` nodes in `directory`, each with a new data directory. The nodes use
@@ -67,8 +67,8 @@ impl LocalCluster {
     ///
     /// # Errors
     ///
-    /// Fails if the directory contains a complete cluster or unrelated files, if the quorum rule doesn't fit the number
-    /// of nodes, if no port is free, or if the files can't be written.
+    /// Fails if the directory contains a complete cluster, an interrupted restore or unrelated files, if the quorum
+    /// rule doesn't fit the number of nodes, if no port is free, or if the files can't be written.
     pub fn create(
         directory: &Path,
         protocol: Protocol,
@@ -79,7 +79,7 @@ impl LocalCluster {
         Self::create_for(None, directory, protocol, rule, node_count, port)
     }
 
-    /// Like [`create`](Self::create), but for the state machine named `machine`.
+    /// Like [`create`](Self::create), but for the state machine named `machine`. `None` means the key-value store.
     ///
     /// # Errors
     ///
@@ -118,12 +118,12 @@ impl LocalCluster {
 
         create_directory(directory).with_context(|| format!("cannot create {}", directory.display()))?;
         remove_unfinished_cluster(directory).with_context(|| format!("cannot clear {}", directory.display()))?;
-        write_marker(directory, if restore_node.is_some() { RESTORING_MARKER_TEXT } else { CREATING_MARKER_TEXT })
-            .with_context(|| format!("cannot write to {}", directory.display()))?;
+        let marker_text = if restore_node.is_some() { RESTORING_MARKER_TEXT } else { CREATING_MARKER_TEXT };
+        write_marker(directory, marker_text).with_context(|| format!("cannot write to {}", directory.display()))?;
 
         let key = Key::generate().context("cannot generate a random cluster key")?;
         write_private_file(&directory.join(KEY_FILE), &(key.to_hex() + "\n")).context("cannot write the key")?;
-        let name = format!("local-{}", &Key::generate()?.to_hex()[..8]);
+        let name = format!("local-{}", &Key::generate()?.to_hex()[..8]); // the second key only supplies random digits
         let cluster = Self {
             directory: directory.to_owned(),
             name,
@@ -142,6 +142,7 @@ impl LocalCluster {
             create_node_data(&cluster, id)?;
         }
 
+        // Once `cluster.toml` exists, the cluster counts as complete.
         cluster.write_description()?;
         remove_marker(&cluster.directory)?;
         Ok(cluster)
@@ -272,6 +273,7 @@ fn remove_unfinished_cluster(directory: &Path) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let name = entry.file_name();
+        // Each node's data directory is named after the node.
         if NodeSet::first(MAX_NODES).into_iter().any(|id| name == id.to_string().as_str()) {
             fs::remove_dir_all(entry.path())?;
         } else if name == KEY_FILE || name == TEMP_DESCRIPTION_FILE {
@@ -303,6 +305,7 @@ fn pick_addresses(node_count: u8, port: Option<u16>) -> anyhow::Result<BTreeMap<
 /// [`LocalCluster::is_running`] briefly takes a shared lock, and a client that calls it must not keep the cluster from
 /// starting.
 fn lock_exclusively(file: &File) -> Result<(), TryLockError> {
+    // If a shared lock succeeds where the exclusive one failed, nobody holds the lock exclusively, so retry.
     for _ in 0..MAX_LOCK_ATTEMPTS {
         match file.try_lock() {
             Err(TryLockError::WouldBlock) => file.try_lock_shared()?,
@@ -314,6 +317,7 @@ fn lock_exclusively(file: &File) -> Result<(), TryLockError> {
     Err(TryLockError::WouldBlock)
 }
 
+/// Writes and syncs a new file that only its owner can read.
 fn write_private_file(path: &Path, text: &str) -> io::Result<()> {
     let mut file = private_file().write(true).create_new(true).open(path)?;
     file.write_all(text.as_bytes())?;
@@ -323,6 +327,7 @@ fn write_private_file(path: &Path, text: &str) -> io::Result<()> {
 /// The maximum number of nodes in a local cluster.
 pub const MAX_NODES: u8 = 15;
 const LOCK_FILE: &str = "lock";
+/// With [`LOCK_RETRY_INTERVAL`], this allows about 20 seconds for shared locks to be released.
 const MAX_LOCK_ATTEMPTS: u32 = 2000;
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(10);
 const MARKER_FILE: &str = "unfinished";
@@ -366,7 +371,8 @@ mod tests {
 
     #[test]
     fn an_incomplete_cluster_is_recreated() {
-        let create_after = |prepare: fn(&Path)| {
+        // Prepares a directory, tries to create a cluster in it, and checks the cluster if that succeeds.
+        let create_with_leftovers = |prepare: fn(&Path)| {
             let directory = tempfile::tempdir().unwrap();
             prepare(directory.path());
             create_cluster(directory.path(), Protocol::Multi, 3).map(|cluster| {
@@ -380,14 +386,14 @@ mod tests {
             fs::remove_file(directory.join(DESCRIPTION_FILE)).unwrap();
         };
         assert!(
-            create_after(cluster_without_description).is_err(),
+            create_with_leftovers(cluster_without_description).is_err(),
             "without the mark, the files can belong to the user"
         );
 
         // An interrupted creation leaves a marker, which may be empty, and possibly most of the cluster's files.
-        create_after(|directory| write_marker(directory, CREATING_MARKER_TEXT).unwrap()).unwrap();
-        create_after(|directory| fs::write(directory.join(MARKER_FILE), "").unwrap()).unwrap();
-        create_after(|directory| {
+        create_with_leftovers(|directory| write_marker(directory, CREATING_MARKER_TEXT).unwrap()).unwrap();
+        create_with_leftovers(|directory| fs::write(directory.join(MARKER_FILE), "").unwrap()).unwrap();
+        create_with_leftovers(|directory| {
             create_cluster(directory, Protocol::Multi, 15).unwrap();
             fs::rename(directory.join(DESCRIPTION_FILE), directory.join(TEMP_DESCRIPTION_FILE)).unwrap();
             write_marker(directory, CREATING_MARKER_TEXT).unwrap();
@@ -395,13 +401,13 @@ mod tests {
         .unwrap();
 
         // The user's files and an interrupted restore must not be replaced.
-        assert!(create_after(|directory| fs::write(directory.join(MARKER_FILE), "mine").unwrap()).is_err());
-        assert!(create_after(|directory| write_marker(directory, RESTORING_MARKER_TEXT).unwrap()).is_err());
+        assert!(create_with_leftovers(|directory| fs::write(directory.join(MARKER_FILE), "mine").unwrap()).is_err());
+        assert!(create_with_leftovers(|directory| write_marker(directory, RESTORING_MARKER_TEXT).unwrap()).is_err());
         let empty_marker_and_users_key = |directory: &Path| {
             fs::write(directory.join(MARKER_FILE), "").unwrap();
             fs::write(directory.join(KEY_FILE), "mine").unwrap();
         };
-        assert!(create_after(empty_marker_and_users_key).is_err());
+        assert!(create_with_leftovers(empty_marker_and_users_key).is_err());
     }
 
     #[test]
@@ -479,27 +485,32 @@ mod tests {
 
         LocalCluster::open(directory.path()).unwrap().move_to_free_ports().unwrap();
 
-        let moved = LocalCluster::open(directory.path()).unwrap();
-        assert!(moved.name == original.name && moved.key == original.key && moved.protocol == original.protocol);
-        assert!(moved.members.keys().eq(original.members.keys()));
+        let reopened = LocalCluster::open(directory.path()).unwrap();
         assert!(
-            moved.members.values().all(|address| !original.members.values().any(|old_address| old_address == address))
+            reopened.name == original.name && reopened.key == original.key && reopened.protocol == original.protocol
+        );
+        assert!(reopened.members.keys().eq(original.members.keys()));
+        assert!(
+            reopened
+                .members
+                .values()
+                .all(|address| !original.members.values().any(|old_address| old_address == address))
         );
     }
 
     #[test]
     fn a_client_that_checks_the_lock_does_not_keep_the_cluster_from_starting() {
         let directory = tempfile::tempdir().unwrap();
-        let client = File::create(directory.path().join(LOCK_FILE)).unwrap();
-        client.lock_shared().unwrap();
+        let client_lock = File::create(directory.path().join(LOCK_FILE)).unwrap();
+        client_lock.lock_shared().unwrap();
 
         thread::scope(|scope| {
-            let starting = scope.spawn(|| LocalCluster::lock(directory.path()));
+            let lock_thread = scope.spawn(|| LocalCluster::lock(directory.path()));
             // The delay only makes it likely that the first attempt finds the client's lock held. The test must pass in
             // either order.
             thread::sleep(10 * LOCK_RETRY_INTERVAL);
-            client.unlock().unwrap();
-            starting.join().unwrap().unwrap();
+            client_lock.unlock().unwrap();
+            lock_thread.join().unwrap().unwrap();
         });
     }
 

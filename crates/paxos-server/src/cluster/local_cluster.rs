@@ -54,6 +54,7 @@ pub struct LocalCluster {
     pub machine: Option<String>,
     /// The quorum rule of the initial members.
     pub rule: Rule,
+    /// The cluster key and the TLS settings, if the cluster uses either.
     pub(super) key: Option<Key>,
     /// The nodes and their addresses, excluding any nodes that joined from other machines.
     pub members: BTreeMap<NodeId, SocketAddr>,
@@ -66,15 +67,18 @@ pub struct LocalCluster {
     pub record: Option<PathBuf>,
 }
 
-/// The cluster-wide fields of `cluster.toml`.
+/// The cluster-wide fields of `cluster.toml`, which this module calls the cluster's *description*.
 #[derive(Deserialize)]
 struct Description {
+    /// The name of the cluster.
     cluster: Option<String>,
     #[serde(default)]
     protocol: Protocol,
     machine: Option<String>,
     quorums: Option<String>,
+    /// The key file, relative to the cluster's directory.
     key: Option<PathBuf>,
+    /// The address of each node, by node ID.
     peers: BTreeMap<String, String>,
 }
 
@@ -90,8 +94,8 @@ impl LocalCluster {
     ///
     /// Fails if there is no cluster, or if its files are unreadable or invalid.
     pub fn open(directory: &Path) -> anyhow::Result<Self> {
-        let (file, Description { cluster, protocol, machine, quorums, key, peers }) = read_description(directory)?;
-        let members_file = MembersFile::read(&file)?;
+        let (path, Description { cluster, protocol, machine, quorums, key, peers }) = read_description(directory)?;
+        let members_file = MembersFile::read(&path)?;
 
         // Leave out the nodes that joined from other machines. An address is local if a socket can be bound to it.
         let joined_later = |id: &str| {
@@ -101,19 +105,22 @@ impl LocalCluster {
         };
         let is_local =
             |address: &str| args::address(address).is_ok_and(|parsed| UdpSocket::bind((parsed.ip(), 0)).is_ok());
-        let peers = peers.iter().filter(|(id, address)| !joined_later(id) || is_local(address));
-        let peers = peers.map(|(id, address)| format!("{id}={address}").parse::<args::Peer>());
-        let members = peers.map(|peer| peer.map(|peer| (peer.id, peer.address))).collect::<Result<BTreeMap<_, _>, _>>();
-        let members = members.and_then(|members| args::check_distinct(&members).map(|()| members));
-        let members = members.map_err(|error| error_in_file(&file, error))?;
+        let local_peers = peers.iter().filter(|(id, address)| !joined_later(id) || is_local(address));
+        let members = local_peers
+            .map(|(id, address)| format!("{id}={address}").parse::<args::Peer>().map(|peer| (peer.id, peer.address)))
+            .collect::<Result<BTreeMap<_, _>, _>>()
+            .and_then(|members| args::check_distinct(&members).map(|()| members))
+            .map_err(|error| error_in_file(&path, error))?;
 
         let name = cluster.unwrap_or_else(|| "paxos".into());
-        let key = key.map(|key| Key::read(directory.join(key))).transpose()?;
-        let tls = tls_options(&file, &read_file(&file, MAX_TEXT)?)?;
-        let key = Key::combine(key, (!tls.is_empty()).then(|| Tls::unread(tls)));
+        let cluster_key = key.map(|key_file| Key::read(directory.join(key_file))).transpose()?;
+        let tls_settings = tls_options(&path, &read_file(&path, MAX_TEXT)?)?;
+        // The TLS files aren't read until the first connection needs them.
+        let key = Key::combine(cluster_key, (!tls_settings.is_empty()).then(|| Tls::unread(tls_settings)));
 
-        let rule = quorums.map(|rule| rule.parse()).transpose();
-        let rule = rule.with_context(|| format!("{}: invalid quorums", file.display()))?.unwrap_or(protocol.quorums());
+        let parsed_rule = quorums.map(|text| text.parse()).transpose();
+        let rule =
+            parsed_rule.with_context(|| format!("{}: invalid quorums", path.display()))?.unwrap_or(protocol.quorums());
 
         Ok(Self {
             directory: directory.to_owned(),
@@ -149,18 +156,22 @@ impl LocalCluster {
         let has_local_log =
             |id: &NodeId| Identity::of_log(self.data(*id)).is_some_and(|identity| identity.cluster == self.name);
         let local_nodes: NodeSet = (0..NodeId::LIMIT).map(NodeId).filter(has_local_log).collect();
+
         let members_files =
             local_nodes.iter().filter_map(|id| MembersFile::read(&self.data(id).join(MEMBERS_FILE)).ok()?);
         let newest_file = members_files.max_by_key(|file| (file.removed.len(), file.change_number));
-        let Some(file) = newest_file.filter(|file| self.members.keys().all(|id| file.removed.contains(*id))) else {
-            return Ok(());
-        };
+        let lists_all_as_removed =
+            |candidate: &MembersFile| self.members.keys().all(|id| candidate.removed.contains(*id));
+        let Some(members_file) = newest_file.filter(lists_all_as_removed) else { return Ok(()) };
 
-        // The members file doesn't distinguish voters from learners.
-        let mut configuration = Configuration::first(Quorums::majority(file.peers.keys().copied().collect())?, 1);
-        configuration.members.number = file.change_number.max(1);
-        configuration.removed = file.removed;
-        configuration.members.addresses = file.peers.iter().map(|(id, address)| (*id, address.to_string())).collect();
+        // Rebuild a configuration from the members file. That file doesn't distinguish voters from learners, so every
+        // peer is listed as a voter.
+        let mut configuration =
+            Configuration::first(Quorums::majority(members_file.peers.keys().copied().collect())?, 1);
+        configuration.members.number = members_file.change_number.max(1);
+        configuration.removed = members_file.removed;
+        configuration.members.addresses =
+            members_file.peers.iter().map(|(id, address)| (*id, address.to_string())).collect();
         self.update_membership(&configuration).map(drop)
     }
 
@@ -182,9 +193,9 @@ impl LocalCluster {
             read_description(directory)?; // called only for its error, which tells the user what to do
         }
 
-        let (mut nodes, config) = paxos_kv::client::file::read(&file)?;
-        nodes.retain(|id, _| !config.nodes.contains_key(id));
-        Ok((config, nodes.into_values().collect()))
+        let (mut addresses, config) = paxos_kv::client::file::read(&file)?;
+        addresses.retain(|id, _| !config.nodes.contains_key(id));
+        Ok((config, addresses.into_values().collect()))
     }
 
     /// Writes `cluster.toml` atomically.
@@ -219,6 +230,7 @@ impl LocalCluster {
     /// Fails if the file can't be written or a path isn't valid UTF-8.
     pub fn store_tls(&mut self, tls: Tls) -> anyhow::Result<()> {
         let options = tls.options();
+        // Collect the new settings, skipping any file that `cluster.toml` already lists.
         let mut settings = BTreeMap::new();
         let stored_files: Vec<_> = self.key.iter().filter_map(Key::tls).flat_map(|tls| tls.options().files()).collect();
         for (name, file) in options.files().filter(|file| !stored_files.contains(file)) {
@@ -296,6 +308,7 @@ impl LocalCluster {
             } else {
                 String::new()
             };
+            // Describe the first setting that differs.
             let [new_value, old_value] = if stored.node != expected.node {
                 [&expected, &stored].map(|identity| format!("the node ID {}", identity.node.0))
             } else if stored.protocol != expected.protocol {
@@ -331,6 +344,7 @@ impl LocalCluster {
         Cause::in_line(&line.unwrap_or_default())
     }
 
+    /// Returns the last entry in a node's log file, or a placeholder text if the log is empty or missing.
     fn read_last_log_entry(&self, id: NodeId) -> io::Result<String> {
         let bytes = match fs::read(self.log(id)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
@@ -340,8 +354,8 @@ impl LocalCluster {
         // An error returned from `main` isn't formatted as JSON, so its advice is on separate lines.
         let text = String::from_utf8_lossy(&bytes);
         let is_advice = |line: &&str| line.starts_with("help: ") || line.starts_with("note: ");
-        let advice_lines = text.lines().rev().take_while(is_advice).count();
-        let mut lines: Vec<_> = text.lines().rev().take(1 + advice_lines).collect();
+        let advice_line_count = text.lines().rev().take_while(is_advice).count();
+        let mut lines: Vec<_> = text.lines().rev().take(1 + advice_line_count).collect();
         lines.reverse();
 
         Ok(if lines.is_empty() { "its log is empty".into() } else { lines.join("\n") })
@@ -439,11 +453,13 @@ pub(crate) fn description_path(path: &Path) -> PathBuf {
     if path.is_file() { path.into() } else { path.join(DESCRIPTION_FILE) }
 }
 
+/// Prefixes `error` with the path of the file that caused it.
 fn error_in_file(file: &Path, error: impl Display) -> anyhow::Error {
     anyhow!("{}: {error}", file.display())
 }
 
 pub(crate) const DESCRIPTION_FILE: &str = "cluster.toml";
 pub(crate) const OPTIONS_FILE: &str = "options.toml";
+/// A new `cluster.toml` is written under this name and then renamed.
 pub(super) const TEMP_DESCRIPTION_FILE: &str = "cluster.toml.new";
 pub(super) const KEY_FILE: &str = "key";

@@ -56,16 +56,20 @@ pub use supervisor::{Event, Events, Interrupted, Remote, Supervisor, has_old_cop
 ///
 /// # Errors
 ///
-/// Fails if the cluster can't be created, if another program is running it, or if a node can't be started.
+/// Fails if the cluster can't be created, if it is for a different state machine, if another program is running it, or
+/// if a node can't be started.
 pub fn run<M: StateMachine>(directory: &Path) -> anyhow::Result<()> {
-    let events = Events::with_signals(false)?;
+    const NODE_COUNT: u8 = 3;
+
+    let with_stdin = false; // only signals stop the cluster
+    let events = Events::with_signals(with_stdin)?;
     let protocol = Protocol::Multi;
 
     let _lock = LocalCluster::lock(directory)?;
     let cluster = if LocalCluster::exists(directory) {
         LocalCluster::open(directory)?
     } else {
-        LocalCluster::create_for(Some(M::NAME), directory, protocol, protocol.quorums(), 3, None)?
+        LocalCluster::create_for(Some(M::NAME), directory, protocol, protocol.quorums(), NODE_COUNT, None)?
     };
     let machine = cluster.machine.as_deref().unwrap_or("the key-value store");
     anyhow::ensure!(
@@ -83,11 +87,11 @@ pub fn run<M: StateMachine>(directory: &Path) -> anyhow::Result<()> {
                 let pid = restarter.supervisor.pid(node).unwrap_or_default();
                 on_stderr(format_args!("{node} is ready, process {pid}"));
             }
-            NodeEvent::Failed { node, why, status, .. } => {
-                let reason = if why.is_empty() { status.to_string() } else { why };
+            NodeEvent::Failed { node, why: message, status, .. } => {
+                let reason = if message.is_empty() { status.to_string() } else { message };
                 on_stderr(format_args!("{node} has failed and will be restarted: {reason}"));
             }
-            NodeEvent::MustStayDown { node, why } => on_stderr(format_args!("{node} must stay down: {why}")),
+            NodeEvent::MustStayDown { node, why: reason } => on_stderr(format_args!("{node} must stay down: {reason}")),
             NodeEvent::Stopped(node) if restarter.supervisor.cluster.removed().contains(node) => {
                 on_stderr(format_args!("{node} was removed and has stopped"));
             }

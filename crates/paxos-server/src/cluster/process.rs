@@ -10,7 +10,7 @@ use std::{
 use anyhow::Context;
 use paxos_process::NodeId;
 
-/// Tells a supervisor how to start the nodes of a cluster.
+/// Tells a [`Supervisor`](super::Supervisor) how to start the nodes of a cluster.
 pub trait Nodes {
     /// Configures the arguments, environment and output streams of the command that starts `node`. The supervisor reads
     /// the node's stdout if that is piped, and its stderr otherwise.

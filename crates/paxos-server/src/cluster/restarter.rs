@@ -23,6 +23,7 @@ pub struct Restarter {
     failed_nodes: BTreeMap<NodeId, FailedNode>,
 }
 
+/// The restart schedule and failure history of one node.
 struct FailedNode {
     /// When to restart the node, or `None` if it has been restarted but isn't ready yet.
     restart_at: Option<Instant>,
@@ -47,9 +48,9 @@ pub enum NodeEvent {
     },
     /// The user has stopped or [removed](super::LocalCluster::removed) the node, so it won't be restarted.
     Stopped(NodeId),
-    /// A node has failed and won't be restarted: it disagrees with the other nodes, has an old copy of its data, or has
-    /// lost its data and its protocol has no recovery rule. [`LocalCluster::cause`](super::LocalCluster::cause) tells
-    /// these cases apart.
+    /// A node has failed and won't be restarted: it disagrees with the other nodes about what was chosen, was rolled
+    /// back to an old copy of its data, or has lost its data under a protocol that can't recover it.
+    /// [`LocalCluster::cause`](super::LocalCluster::cause) tells these cases apart.
     MustStayDown {
         /// The node.
         node: NodeId,
@@ -101,14 +102,15 @@ impl Restarter {
     /// Fails if a process can't be started, or if a node exits because its options are invalid.
     pub fn next_event(&mut self) -> anyhow::Result<NodeEvent> {
         loop {
+            // Restart the nodes that are due, then wait for an event until the next one is due.
             let now = Instant::now();
-            for (&node, failed) in &mut self.failed_nodes {
-                if failed.restart_at.take_if(|restart_at| *restart_at <= now).is_some() {
+            for (&node, failed_node) in &mut self.failed_nodes {
+                if failed_node.restart_at.take_if(|restart_at| *restart_at <= now).is_some() {
                     self.supervisor.start(node)?;
                 }
             }
 
-            let next_restart = self.failed_nodes.values().filter_map(|failed| failed.restart_at).min();
+            let next_restart = self.failed_nodes.values().filter_map(|failed_node| failed_node.restart_at).min();
             match self.supervisor.next_event(next_restart.unwrap_or(now + IDLE_TIMEOUT))? {
                 None => {}
                 Some(Event::Printed { line, .. }) => self.handle_output_line(&line)?,
@@ -128,11 +130,15 @@ impl Restarter {
     pub fn stop(&mut self) -> Unstopped {
         let mut unstopped = Unstopped::default();
         for (node, status) in self.supervisor.stop_each() {
-            match status.map(|status| status.code()) {
-                None => unstopped.killed.push(node),
-                // Termination by a signal isn't the node's fault, because a service manager may signal all processes.
-                Some(Some(0) | None) => {}
-                Some(Some(_)) => _ = unstopped.failed.insert(node, self.supervisor.cluster.last_words(node)),
+            let Some(status) = status else {
+                unstopped.killed.push(node);
+                continue;
+            };
+
+            // Termination by a signal gives no exit code. It isn't the node's fault, because a service manager may
+            // signal all processes.
+            if status.code().is_some_and(|code| code != 0) {
+                unstopped.failed.insert(node, self.supervisor.cluster.last_words(node));
             }
         }
         unstopped
@@ -162,19 +168,19 @@ impl Restarter {
         let reason = match status.code() {
             _ if self.supervisor.cluster.removed().contains(node) => return Ok(NodeEvent::Stopped(node)),
             Some(0) => return Ok(NodeEvent::Stopped(node)),
-            // Exit code 2 means that the node's options are invalid.
-            Some(2) => bail!("cannot start {node}: {}", last_message()),
+            Some(INVALID_OPTIONS_EXIT_CODE) => bail!("cannot start {node}: {}", last_message()),
             Some(_) => last_message(),
-            None => String::new(),
+            None => String::new(), // a signal terminated the node
         };
         if status.code().is_some() && self.supervisor.cluster.cause(node).prevents_restart() {
             return Ok(NodeEvent::MustStayDown { node, why: reason });
         }
 
-        let previous = self.failed_nodes.remove(&node);
-        let backoff = previous.as_ref().map_or(INITIAL_BACKOFF, |failed| failed.next_backoff);
-        let failure_count =
-            1 + previous.filter(|failed| failed.reason == reason).map_or(0, |failed| failed.failure_count);
+        // The backoff grows with every failure, but the count starts over if the reason changes.
+        let previous_failure = self.failed_nodes.remove(&node);
+        let backoff = previous_failure.as_ref().map_or(INITIAL_BACKOFF, |failure| failure.next_backoff);
+        let same_failure = previous_failure.filter(|failure| failure.reason == reason);
+        let failure_count = 1 + same_failure.map_or(0, |failure| failure.failure_count);
         let restart_at = Some(Instant::now() + backoff);
         let next_backoff = (2 * backoff).min(MAX_BACKOFF);
         self.failed_nodes.insert(node, FailedNode { restart_at, next_backoff, reason: reason.clone(), failure_count });
@@ -183,6 +189,8 @@ impl Restarter {
     }
 }
 
+/// The exit code of a node whose options are invalid.
+const INVALID_OPTIONS_EXIT_CODE: i32 = 2;
 /// How long to wait for an event when no restart is scheduled.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3600);
 /// The delay before a failed node's first restart.

@@ -73,8 +73,12 @@ impl std::error::Error for Interrupted {}
 
 /// A message from another thread to the supervisor.
 enum Message {
-    /// A line printed by the process with the given node ID and process number, or `None` once its output is closed.
-    Output(NodeId, u32, Option<String>),
+    /// A line printed by one of a node's processes, or `None` once that process has closed its output.
+    Output {
+        node: NodeId,
+        process_number: u32,
+        line: Option<String>,
+    },
     Kill(NodeId),
     Interrupt,
 }
@@ -140,10 +144,17 @@ pub struct Supervisor<N = LocalCluster> {
     pub program: PathBuf,
     /// A subcommand to put before each node's arguments, such as `etcd` in `paxos etcd node`.
     pub subcommand: Option<&'static str>,
-    /// Each running node's process, and the number that was assigned to it when it started.
-    running: BTreeMap<NodeId, (u32, ChildProcess)>,
+    running: BTreeMap<NodeId, NodeProcess>,
+    /// The number of the most recently started process.
     last_process_number: u32,
     events: Events,
+}
+
+/// The current process of a running node.
+struct NodeProcess {
+    /// Distinguishes this process from the node's earlier ones.
+    number: u32,
+    child: ChildProcess,
 }
 
 impl<N: Nodes> Supervisor<N> {
@@ -159,7 +170,7 @@ impl<N: Nodes> Supervisor<N> {
 
     /// The process ID of a running node.
     pub fn pid(&self, node: NodeId) -> Option<u32> {
-        self.running.get(&node).map(|(_, process)| process.id())
+        self.running.get(&node).map(|process| process.child.id())
     }
 
     /// Starts a process for `node` and returns a number that is unique to that process. [`Event::Ready`] follows once
@@ -186,8 +197,8 @@ impl<N: Nodes> Supervisor<N> {
         }
         self.cluster.prepare(node, &mut command)?;
 
-        let mut process = ChildProcess::spawn(command.args(options).stdin(Stdio::piped()))?;
-        let output = process.take_output();
+        let mut child = ChildProcess::spawn(command.args(options).stdin(Stdio::piped()))?;
+        let output = child.take_output();
         self.last_process_number += 1;
         let process_number = self.last_process_number;
 
@@ -198,11 +209,11 @@ impl<N: Nodes> Supervisor<N> {
             let decode_line = |line: Vec<u8>| String::from_utf8_lossy(&line).trim_end_matches('\r').to_owned();
             let lines = BufReader::new(output).split(b'\n').map_while(Result::ok).map(decode_line).map(Some);
             for line in lines.chain([None]) {
-                let _ = sender.send(Message::Output(node, process_number, line)); // the receiver may be gone
+                let _ = sender.send(Message::Output { node, process_number, line }); // the receiver may be gone
             }
         });
 
-        self.running.insert(node, (process_number, process));
+        self.running.insert(node, NodeProcess { number: process_number, child });
         Ok(process_number)
     }
 
@@ -213,13 +224,13 @@ impl<N: Nodes> Supervisor<N> {
 
     /// Pauses `node` (with SIGSTOP on Unix) until it is [resumed](Self::resume). Returns whether that succeeded.
     pub fn pause(&self, node: NodeId) -> bool {
-        self.running.get(&node).is_some_and(|(_, process)| process.pause())
+        self.running.get(&node).is_some_and(|process| process.child.pause())
     }
 
     /// Resumes a paused node.
     pub fn resume(&self, node: NodeId) {
-        if let Some((_, process)) = self.running.get(&node) {
-            process.resume();
+        if let Some(process) = self.running.get(&node) {
+            process.child.resume();
         }
     }
 
@@ -231,13 +242,13 @@ impl<N: Nodes> Supervisor<N> {
 
     /// Like [`stop`](Self::stop), but returns each node's exit status, or `None` for a node that was killed.
     pub fn stop_each(&mut self) -> BTreeMap<NodeId, Option<ExitStatus>> {
-        for (_, process) in self.running.values_mut() {
-            process.close_stdin();
+        for process in self.running.values_mut() {
+            process.child.close_stdin();
         }
 
         let deadline = Instant::now() + STOP_TIMEOUT;
         let processes = std::mem::take(&mut self.running).into_iter();
-        processes.map(|(node, (_, mut process))| (node, process.ends_by(deadline))).collect()
+        processes.map(|(node, mut process)| (node, process.child.ends_by(deadline))).collect()
     }
 
     /// Waits until `deadline` for the next event, and returns `None` if none arrives.
@@ -251,20 +262,20 @@ impl<N: Nodes> Supervisor<N> {
             let (node, process_number, line) = match self.events.receiver.recv_timeout(timeout) {
                 Ok(Message::Interrupt) => return Ok(Some(Event::Interrupted)),
                 Ok(Message::Kill(node)) => {
-                    if let Some((_, process)) = self.running.get_mut(&node) {
-                        process.kill();
+                    if let Some(process) = self.running.get_mut(&node) {
+                        process.child.kill();
                     }
                     continue;
                 }
-                Ok(Message::Output(node, process_number, line)) => (node, process_number, line),
+                Ok(Message::Output { node, process_number, line }) => (node, process_number, line),
                 Err(RecvTimeoutError::Timeout) => return Ok(None),
                 Err(RecvTimeoutError::Disconnected) => unreachable!("the supervisor itself keeps a sender"),
             };
 
             // The message may come from an earlier process of this node, which has since been killed.
-            let is_current =
-                self.running.get(&node).is_some_and(|(current_number, _)| *current_number == process_number);
+            let is_current = self.running.get(&node).is_some_and(|process| process.number == process_number);
             if let Some(line) = line {
+                // A node announces that it is ready with a JSON line that has a `ready` field.
                 let line = serde_json::from_str(&line).unwrap_or(Value::String(line));
                 if line["ready"].is_null() {
                     return Ok(Some(Event::Printed { node, process: process_number, line }));
@@ -274,8 +285,9 @@ impl<N: Nodes> Supervisor<N> {
                     let metrics = line["metrics"].as_str().and_then(|address| address.parse().ok());
                     return Ok(Some(Event::Ready { node, records, metrics }));
                 }
-            } else if is_current && let Some((_, mut process)) = self.running.remove(&node) {
-                let status = process.wait().with_context(|| format!("cannot wait for {node}"))?;
+            } else if is_current && let Some(mut process) = self.running.remove(&node) {
+                // The output has closed, so the process is exiting.
+                let status = process.child.wait().with_context(|| format!("cannot wait for {node}"))?;
                 return Ok(Some(Event::Ended { node, status }));
             }
         }

@@ -28,10 +28,13 @@ use serde::{Deserialize, Serialize, Serializer};
 #[serde(transparent)]
 pub struct Float(pub f64);
 
+/// The bits of a positive quiet NaN: all exponent bits and the highest mantissa bit are set.
+const CANONICAL_NAN_BITS: u64 = 0x7ff8_0000_0000_0000;
+
 impl Float {
     /// Returns the number, with any NaN replaced by the same positive quiet NaN.
     const fn canonical(self) -> f64 {
-        if self.0.is_nan() { f64::from_bits(0x7ff8 << 48) } else { self.0 }
+        if self.0.is_nan() { f64::from_bits(CANONICAL_NAN_BITS) } else { self.0 }
     }
 }
 

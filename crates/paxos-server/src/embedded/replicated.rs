@@ -1,4 +1,5 @@
-//! [`Replicated`], the handle through which your program starts and uses an embedded node.
+//! [`Replicated`], the handle through which your program starts and uses an embedded node, which is a node that runs
+//! inside your own process.
 
 mod backlog;
 mod backup;
@@ -79,7 +80,7 @@ use crate::{
 #[must_use = "the node stops when its last handle is dropped"]
 pub struct Replicated<M: StateMachine> {
     node: Arc<EmbeddedNode>,
-    /// Extracts the state machine from the store's type-erased state. The concrete type of that state also depends on
+    /// Extracts the state machine from the node's type-erased state. The concrete type of that state also depends on
     /// the [`NodePart`], which isn't a type parameter of the handle.
     extract_machine: fn(&dyn Any) -> Option<Cow<'_, M>>,
 }
@@ -116,14 +117,16 @@ impl<M: StateMachine> Replicated<M> {
     /// guarantees that it never will be.
     pub async fn apply(&self, command: M::Command) -> Result<M::Answer, Error> {
         let result = self.node.run_write(self.client().try_apply::<M>(&command)).await;
-        result.map_err(|error| Self::diagnose_encoding(error, &command))?.map_err(Error::Outdated)
+        let outcome = result.map_err(|error| Self::diagnose_encoding(error, &command))?;
+        outcome.map_err(Error::Outdated)
     }
 
     /// Like [`apply`](Self::apply), but also returns a slot that comes after the command, which you can pass to
     /// [`read_after`](Self::read_after).
     pub async fn apply_with_slot(&self, command: M::Command) -> Result<(M::Answer, Slot), Error> {
         let result = self.node.run_write(self.client().try_apply_with_slot::<M>(&command)).await;
-        result.map_err(|error| Self::diagnose_encoding(error, &command))?.map_err(Error::Outdated)
+        let outcome = result.map_err(|error| Self::diagnose_encoding(error, &command))?;
+        outcome.map_err(Error::Outdated)
     }
 
     /// Replaces `error` with [`Error::Encoding`] if the real cause is that `command` can't be encoded and decoded.
@@ -211,9 +214,9 @@ impl<M: StateMachine> Replicated<M> {
         slot: Slot,
         read: impl FnOnce(&M) -> T + Send + 'static,
     ) -> Result<(T, Commands<M>), Error> {
-        let subscribe = self.node.subscribe_fn();
+        let add_reader = self.node.subscribe_fn();
         let (value, (reader, first_slot)) =
-            self.with_machine(slot, move |machine| (read(machine), subscribe())).await?;
+            self.with_machine(slot, move |machine| (read(machine), add_reader())).await?;
         Ok((value, Commands::new(reader, self.node.phase.clone(), first_slot)))
     }
 
@@ -366,6 +369,7 @@ impl<M: StateMachine> fmt::Debug for Replicated<M> {
     }
 }
 
+/// Rejects a node ID that is out of range.
 const fn validate_id(id: NodeId) -> Result<NodeId, Error> {
     if id.0 < NodeId::LIMIT { Ok(id) } else { Err(Error::Refused(Objection::Unknown(id))) }
 }

@@ -20,8 +20,9 @@ pub fn clause(nodes: NodeSet, singular: &str, plural: &str) -> String {
     format!("{} {}", names(nodes), if nodes.len() == 1 { singular } else { plural })
 }
 
-/// Describes the outcome for each node on a single line, with the same wording as the store client's errors. A node
-/// without an error has responded. Nodes with the same outcome are grouped together.
+/// Describes the outcome for each node on a single line, such as `n1 and n2 are running; n3 did not respond in time`.
+/// The wording matches the store client's errors. A node without an error has responded, and nodes with the same
+/// outcome are grouped together.
 #[must_use]
 pub fn each_node(errors: &[(NodeId, Option<&ClientError>)]) -> String {
     // Each group has the text that follows its names, in singular and plural form.
@@ -36,17 +37,19 @@ pub fn each_node(errors: &[(NodeId, Option<&ClientError>)]) -> String {
             Some(error) => [format!(": {error}"), format!(": {error}")],
         };
 
-        match groups.iter().position(|(_, group_suffixes)| *group_suffixes == suffixes) {
-            Some(index) => _ = groups[index].0.insert(*node),
+        match groups.iter_mut().find(|(_, group_suffixes)| *group_suffixes == suffixes) {
+            Some((nodes, _)) => _ = nodes.insert(*node),
             None => groups.push((NodeSet::only(*node), suffixes)),
         }
     }
 
-    let clauses = groups.iter().map(|(nodes, suffixes)| names(*nodes) + &suffixes[usize::from(nodes.len() > 1)]);
+    let clauses = groups
+        .iter()
+        .map(|(nodes, [singular, plural])| names(*nodes) + if nodes.len() > 1 { plural } else { singular });
     clauses.collect::<Vec<_>>().join("; ")
 }
 
-/// Like [`each_node`], but takes the results of an inspection.
+/// Like [`each_node`], but takes each node's result from a query such as `inspect`.
 #[must_use]
 pub fn each_inspected<T>(inspected: &BTreeMap<NodeId, Result<T, ClientError>>) -> String {
     each_node(&inspected.iter().map(|(node, result)| (*node, result.as_ref().err())).collect::<Vec<_>>())

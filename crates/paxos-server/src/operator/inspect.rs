@@ -1,4 +1,7 @@
 //! Discovers the nodes of a running cluster, queries their state, and transfers leadership.
+//!
+//! Operator tools such as `paxos kv status` are built on these functions. To *inspect* a node is to fetch an
+//! [`Inspection`], its report on its own state.
 
 mod transfer;
 
@@ -55,11 +58,11 @@ pub(crate) fn connect(
     deadline: Instant,
 ) -> Result<paxos_node::Client<WireRequest, Reply>, ClientError> {
     let connect_to = |address| {
-        let operator = paxos_node::Client::operate(address, &config.cluster, config.key.as_ref(), deadline)?;
-        if operator.node() != node {
-            return Err(ClientError::Unsent(format!("expected {node} at {address}, but found {}", operator.node())));
+        let client = paxos_node::Client::operate(address, &config.cluster, config.key.as_ref(), deadline)?;
+        if client.node() != node {
+            return Err(ClientError::Unsent(format!("expected {node} at {address}, but found {}", client.node())));
         }
-        Ok(operator)
+        Ok(client)
     };
     Address::follow(config.nodes[&node], deadline, connect_to)
 }
@@ -75,36 +78,37 @@ pub(crate) fn query_node<T: DeserializeOwned>(
     unpack(&connect(config, node, deadline)?.ask(&WireRequest::from(question), deadline)?)
 }
 
-/// Queries one node's readiness. If the node is the leader, keeps polling it until its verdict is final for every
-/// follower that `is_awaited` selects.
+/// Queries one node's readiness. If the node is the leader, its report includes a *verdict* on whether each follower
+/// can vote, and this function polls until the verdict is final for every follower that `is_awaited` selects. If a
+/// later poll times out, the followers that are still undecided are reported as unmeasured.
 pub(crate) fn measure_readiness(
     config: &Config,
     node: NodeId,
     is_awaited: impl Fn(NodeId) -> bool,
     deadline: Instant,
 ) -> Result<Readiness, ClientError> {
-    let mut operator = connect(config, node, deadline)?;
+    let mut client = connect(config, node, deadline)?;
     let start = Instant::now();
-    let mut poll = || unpack::<Readiness>(&operator.ask(&Question::Readiness.into(), deadline)?);
+    let mut poll = || unpack::<Readiness>(&client.ask(&Question::Readiness.into(), deadline)?);
 
     let mut elapsed = Duration::ZERO;
     let mut readiness = poll()?;
     loop {
-        let unsettled: Vec<_> = readiness
+        let pending_verdicts: Vec<_> = readiness
             .followers
             .iter_mut()
             .filter(|(node, verdict)| is_awaited(**node) && !is_settled(**verdict, elapsed))
             .collect();
-        if unsettled.is_empty() {
+        if pending_verdicts.is_empty() {
             return Ok(readiness);
         }
 
         thread::sleep(POLL_INTERVAL);
         elapsed = start.elapsed();
         match poll() {
-            Ok(latest) => readiness = latest,
+            Ok(latest_readiness) => readiness = latest_readiness,
             Err(ClientError::TimedOut) => {
-                for (_, verdict) in unsettled {
+                for (_, verdict) in pending_verdicts {
                     *verdict = Err(Obstacle::Unmeasured);
                 }
                 return Ok(readiness);
@@ -125,6 +129,7 @@ pub fn ask_all(
     ask_all_until(config, nodes.into_iter().collect(), request, deadline.min(Instant::now() + node_timeout(config)))
 }
 
+/// Like [`ask_all`], but waits until `deadline` without any further limit.
 fn ask_all_until(
     config: &Config,
     nodes: NodeSet,
@@ -158,6 +163,7 @@ pub fn inspect_patiently(config: &Config, deadline: Instant) -> Inspected {
     inspected
 }
 
+/// Inspects `nodes` in parallel and waits for their responses until `deadline`.
 fn inspect_until(config: &Config, nodes: NodeSet, deadline: Instant) -> Inspected {
     let responses = ask_all_until(config, nodes, &Ask::Inspect, deadline).into_iter();
     let to_inspection = |reply| match reply {
@@ -190,9 +196,11 @@ pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Op
         let members_query = scope.spawn(|| ask_all(config, config.nodes.keys().copied(), &Ask::Members, deadline));
         (inspect_patiently(config, deadline), members_query.join().expect("asking does not panic"))
     });
-    // Keep the responses that are final. The loop below retries the other nodes if they are running.
+    // Keep the responses that are final, including those of nodes that closed the connection with a reason. The loop
+    // below retries the other nodes if they are running.
     responses.retain(|_, response| matches!(response, Ok(_) | Err(ClientError::Dismissed(_))));
 
+    // Each round adopts the newest reported membership and inspects its members, which may know a newer one.
     let mut newest_membership = None;
     loop {
         let nodes_to_query = responding_nodes(&inspected).difference(responses.keys().copied().collect());
@@ -215,6 +223,7 @@ pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Op
         };
 
         inspect_others(config, &mut inspected, &membership, deadline);
+        // Forget the removed nodes that the cluster no longer needs.
         config.nodes.retain(|node, _| !membership.may_stop().contains(*node));
         inspected.retain(|node, _| config.nodes.contains_key(node));
         newest_membership = Some(membership);
@@ -222,7 +231,8 @@ pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Op
 }
 
 /// Inspects the members that haven't responded yet, using their addresses in `membership`, and adds them to `config`
-/// and `inspected`. A node from another cluster is treated as if it had rejected the connection.
+/// and `inspected`. An address that is already configured is replaced only if the node responds at the new one. A node
+/// from another cluster is treated as if it had rejected the connection.
 pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, membership: &Configuration, deadline: Instant) {
     let mut new_addresses = resolved(membership, responding_nodes(inspected), deadline);
     new_addresses.retain(|node, address| config.nodes.get(node) != Some(address));
@@ -242,22 +252,24 @@ pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, membership
     }
 }
 
+/// The nodes that were inspected successfully.
 pub(crate) fn responding_nodes(inspected: &Inspected) -> NodeSet {
     inspected.iter().filter(|(_, result)| result.is_ok()).map(|(node, _)| *node).collect()
 }
 
-/// Finds the members that are running at a different address from their configured one. Returns each of them with the
-/// address at which an inspected node has found it.
+/// Finds the *strays*, the members that are running at a different address from their configured one. Returns each of
+/// them with the address at which an inspected node has found it.
 pub fn strays(config: &Config, inspected: &Inspected, deadline: Instant) -> BTreeMap<NodeId, String> {
     let query_deadline = deadline.min(Instant::now() + node_timeout(config));
-    let query_strays = |node| {
+    let query_misaddressed = |node| {
         // Skip nodes whose handshake has no incarnation number. Older versions don't send one, and would log this
         // request as an error.
-        let mut operator =
+        let mut client =
             connect(config, node, query_deadline).ok().filter(|client| client.fingerprint().run().is_some())?;
-        unpack::<MisaddressedNodes>(&operator.ask(&Question::Strays.into(), query_deadline).ok()?).ok()
+        unpack::<MisaddressedNodes>(&client.ask(&Question::Strays.into(), query_deadline).ok()?).ok()
     };
-    map_in_parallel(responding_nodes(inspected), query_strays).into_values().flatten().flatten().collect()
+    let reports = map_in_parallel(responding_nodes(inspected), query_misaddressed);
+    reports.into_values().flatten().flatten().collect()
 }
 
 /// Resolves the addresses of the nodes in `membership`, except for those in `known_nodes`. Omits any node whose host
@@ -285,11 +297,14 @@ pub fn leader(inspected: &Inspected) -> Option<NodeId> {
 #[doc(hidden)]
 #[must_use]
 pub fn silent_leader(inspected: &Inspected) -> Option<String> {
-    let follower_leader_pairs =
-        inspected.iter().filter_map(|(node, result)| Some((*node, result.as_ref().ok()?.status.leader?)));
-    let mut with_silent_leader =
-        follower_leader_pairs.filter(|(_, leader)| inspected.get(leader).is_none_or(Result::is_err));
-    let (follower, leader) = with_silent_leader.next().filter(|_| leader(inspected).is_none())?;
+    if leader(inspected).is_some() {
+        return None;
+    }
+
+    let (follower, leader) = inspected
+        .iter()
+        .filter_map(|(node, result)| Some((*node, result.as_ref().ok()?.status.leader?)))
+        .find(|(_, leader)| inspected.get(leader).is_none_or(Result::is_err))?;
 
     Some(format!(
         "{follower} follows the leader {leader}, which did not respond to this command. Check that you can reach \
@@ -303,7 +318,7 @@ pub fn is_leaderless(inspected: &Inspected) -> bool {
     2 * leaderless_count > inspected.len()
 }
 
-/// If all nodes have the same state, returns the state's digest and the first unapplied slot.
+/// If all nodes have responded and have the same state, returns the state's digest and the first unapplied slot.
 pub fn same_state(inspected: &Inspected) -> Option<(u64, u64)> {
     let mut states = BTreeSet::new();
     for result in inspected.values() {
@@ -318,7 +333,8 @@ pub fn same_state(inspected: &Inspected) -> Option<(u64, u64)> {
     if states.len() == 1 { states.pop_first() } else { None }
 }
 
-/// How long to wait for one node's response. The tools raise `attempt` when the nodes are far away.
+/// How long to wait for one node's response: [`Config::attempt`], clamped to between one and six seconds. The tools
+/// raise that setting when the nodes are far away.
 pub(crate) fn node_timeout(config: &Config) -> Duration {
     config.attempt.clamp(NEAR_NODE_TIMEOUT, SLOW_NODE_TIMEOUT)
 }

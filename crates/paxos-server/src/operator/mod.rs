@@ -1,4 +1,7 @@
 //! The queries that operator tools send to running nodes, and the types of their responses.
+//!
+//! Start with `inspect.rs`, which finds the nodes and queries their state. `wire.rs` defines how the requests are
+//! encoded.
 
 pub(crate) mod formatting;
 pub mod inspect;

@@ -1,4 +1,7 @@
 //! Determines which members of a running cluster can currently vote, for use by operator commands.
+//!
+//! Each node reports its [`Readiness`], which includes any [`Obstacle`] that keeps it from voting. The leader also
+//! measures its followers, and its *verdict* on each one is merged into that follower's report.
 
 use std::{
     collections::BTreeMap,
@@ -39,7 +42,10 @@ impl Overview {
     pub fn of(config: &Config, inspected: &Inspected) -> Self {
         let query_readiness = |node: NodeId| {
             let inspection = inspected[&node].as_ref().ok()?;
-            match measure_readiness(config, node, |_| !inspection.status.leaderless, Instant::now() + config.deadline) {
+            // A leaderless protocol has no verdicts to wait for.
+            let is_awaited = |_| !inspection.status.leaderless;
+            match measure_readiness(config, node, is_awaited, Instant::now() + config.deadline) {
+                // An older version doesn't know the request and closes the connection.
                 Err(ClientError::Dismissed(_)) => Some((node, estimate_readiness(config, node, inspection))),
                 result => Some((node, result.ok()?)),
             }
@@ -49,18 +55,18 @@ impl Overview {
         let mut nodes: BTreeMap<_, _> =
             map_in_parallel(inspected.keys().copied().collect(), query_readiness).into_values().flatten().collect();
 
-        if let Some(leader) = inspected_leader.and_then(|leader| nodes.get(&leader).cloned()) {
+        if let Some(leader_report) = inspected_leader.and_then(|leader| nodes.get(&leader).cloned()) {
             // Query the nodes that differ from the leader again, because a follower may have caught up while the leader
             // was measuring it.
             let progress = |report: &Readiness| (report.obstacle, report.applied, report.connected.with(report.node));
             let lagging_nodes = nodes
                 .values()
-                .filter(|report| progress(report) != progress(&leader))
+                .filter(|report| progress(report) != progress(&leader_report))
                 .map(|report| report.node)
                 .collect();
             nodes.extend(map_in_parallel(lagging_nodes, query_readiness).into_values().flatten());
             for report in nodes.values_mut() {
-                report.add_verdict_of(&leader);
+                report.add_verdict_of(&leader_report);
             }
         }
 
@@ -92,14 +98,15 @@ impl Overview {
 /// Panics if `config` doesn't contain the node.
 pub fn readiness(config: &Config, node: NodeId, deadline: Instant) -> Result<Readiness, ClientError> {
     match measure_readiness(config, node, |_| false, deadline) {
+        // An older version doesn't know the request and closes the connection.
         Err(error @ ClientError::Dismissed(_)) => match ask(config, node, &Ask::Inspect, deadline)? {
             Reply::Inspected(inspection) => Ok(estimate_readiness(config, node, &inspection)),
             _ => Err(error),
         },
         Ok(mut report) => {
             let leader_deadline = deadline.min(Instant::now() + LEADER_VERDICT_TIMEOUT);
-            if let Some(leader) = leader_readiness(config, &report, leader_deadline) {
-                report.add_verdict_of(&leader);
+            if let Some(leader_report) = leader_readiness(config, &report, leader_deadline) {
+                report.add_verdict_of(&leader_report);
             }
             Ok(report)
         }
@@ -115,7 +122,9 @@ fn leader_readiness(config: &Config, follower: &Readiness, deadline: Instant) ->
     let mut config = config.clone();
     if !config.nodes.contains_key(&leader) {
         let membership = follower.members.as_ref()?;
-        config.nodes = resolved(membership, membership.nodes().without(leader), deadline);
+        // Look up the leader's address in the follower's membership, skipping all other nodes.
+        let skipped_nodes = membership.nodes().without(leader);
+        config.nodes = resolved(membership, skipped_nodes, deadline);
         if config.nodes.is_empty() {
             return None;
         }
@@ -128,11 +137,13 @@ fn leader_readiness(config: &Config, follower: &Readiness, deadline: Instant) ->
 /// times.
 fn estimate_readiness(config: &Config, node: NodeId, Inspection { status, peers, .. }: &Inspection) -> Readiness {
     let send = |request| ask(config, node, &request, Instant::now() + SLOW_NODE_TIMEOUT);
+    // The node counts as behind if a second status shows that it still hasn't applied the slots that were chosen at the
+    // time of the first.
     let obstacle = if matches!(send(Ask::Recovery), Ok(Reply::Recovery { goes_on: true })) {
         Some(Obstacle::Recovers)
     } else if status.leader.is_none() && !status.leaderless {
         Some(Obstacle::NoLeader)
-    } else if matches!(send(Ask::Status), Ok(Reply::Status(later)) if later.applied < status.chosen) {
+    } else if matches!(send(Ask::Status), Ok(Reply::Status(later_status)) if later_status.applied < status.chosen) {
         Some(Obstacle::Behind)
     } else {
         None

@@ -49,18 +49,20 @@ impl Default for Samples {
 #[derive(Clone, Default)]
 pub(crate) struct Sampler(Arc<Mutex<SamplerState>>);
 
+/// The state that the clones of a [`Sampler`] share.
 #[derive(Default)]
 struct SamplerState {
     samples: Samples,
     schedule: Schedule,
 }
 
-/// Decides when a sample is due.
+/// Decides when a sample is due. A *cooldown* between samples limits the share of time that the node spends on them.
 struct Schedule {
     /// For each power of two, indexed by its exponent, when the node last applied a multiple of it.
-    last_multiple_at: [Instant; 65],
+    last_multiple_at: [Instant; EXPONENT_COUNT],
     /// When a sample was last due at one of those multiples.
     last_due_at: Instant,
+    /// When the most recent sample finished.
     last_finished_at: Instant,
     /// The cooldown that each of the last two samples calls for, given how long it took.
     recent_cooldowns: [Duration; 2],
@@ -97,6 +99,7 @@ impl Sampler {
     fn take_sample(&self, state: &dyn Comparable) {
         let slot = state.applied();
         let start = Instant::now();
+        // Mark the slot as pending. The block releases the lock before the digest is computed.
         {
             let Samples { digests, pending, .. } = &mut self.lock().samples;
             if digests.contains_key(&slot) || pending.len() >= MAX_PENDING_SAMPLES {
@@ -113,6 +116,7 @@ impl Sampler {
             return self.finish_sample(slot, Some(digest), cooldown);
         };
 
+        // Combine the digest with the hash of the remaining content. If hashing fails, the sample has no digest.
         let sampler = self.clone();
         let finish_hashing = move || {
             let start = Instant::now();
@@ -128,7 +132,7 @@ impl Sampler {
     /// Records the result of a sample. `digest` is `None` if it couldn't be computed.
     fn finish_sample(&self, slot: Slot, digest: Option<u64>, cooldown: Duration) {
         let SamplerState { samples, schedule } = &mut *self.lock();
-        samples.pending.retain(|pending| *pending != slot);
+        samples.pending.retain(|pending_slot| *pending_slot != slot);
         samples.digests.extend(digest.map(|digest| (slot, digest)));
         if samples.digests.len() > MAX_STORED_DIGESTS {
             samples.digests.pop_first();
@@ -146,10 +150,11 @@ impl Sampler {
 impl Schedule {
     /// Whether a sample is due at `slot`. This also updates the schedule, so it must be called for every slot.
     fn is_due(&mut self, slot: Slot, now: Instant) -> bool {
+        // The slot is a multiple of 2^exponent and of every lower power of two.
         let exponent = slot.0.trailing_zeros() as usize;
         // The first condition isn't enough: after an idle period, it holds for the next multiple of every power.
-        let is_due =
-            now - self.last_multiple_at[exponent] >= self.cooldown() && now - self.last_due_at >= self.cooldown() / 2;
+        let is_power_rare_enough = now - self.last_multiple_at[exponent] >= self.cooldown();
+        let is_due = is_power_rare_enough && now - self.last_due_at >= self.cooldown() / 2;
 
         self.last_multiple_at[..=exponent].fill(now);
         if is_due {
@@ -169,7 +174,7 @@ impl Default for Schedule {
     fn default() -> Self {
         let now = Instant::now();
         Self {
-            last_multiple_at: [now; 65],
+            last_multiple_at: [now; EXPONENT_COUNT],
             last_due_at: now,
             last_finished_at: now,
             recent_cooldowns: [Duration::ZERO; 2],
@@ -177,14 +182,18 @@ impl Default for Schedule {
     }
 }
 
+/// The number of values that `u64::trailing_zeros` can return, from 0 to 64.
+const EXPONENT_COUNT: usize = 65;
+/// The lower bound on the cooldown, however cheap a sample is.
 const MIN_COOLDOWN: Duration = Duration::from_millis(250);
 /// The cooldown after a sample, as a multiple of the time for which the sample blocked the node.
 const BLOCKING_COOLDOWN_FACTOR: u32 = 200;
 /// The cooldown after a sample, as a multiple of the time spent hashing on another thread.
 const HASHING_COOLDOWN_FACTOR: u32 = 30;
-/// Each pending sample holds a copy of the state. A limit of two keeps a request from displacing a scheduled sample.
+/// How many samples may be in progress at once. Each holds a copy of the state, and a limit of two keeps a requested
+/// sample from displacing a scheduled one.
 const MAX_PENDING_SAMPLES: usize = 2;
-/// A node keeps older digests for the sake of peers that are behind or that sample less often.
+/// How many digests a node keeps. The older ones are for peers that are behind or that sample less often.
 const MAX_STORED_DIGESTS: usize = 128;
 
 #[cfg(test)]

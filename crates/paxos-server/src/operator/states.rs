@@ -1,4 +1,7 @@
 //! Lets operator tools check that running nodes have the same state, by comparing the nodes' digests.
+//!
+//! Digests are comparable only if they were taken at the same slot, so each node keeps *samples*, the digests of its
+//! state at recent slots. `samples.rs` explains how it picks those slots.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -42,12 +45,12 @@ pub struct Comparison {
 /// state is large and no longer changing, it waits until `deadline` for the digest to be computed.
 #[must_use]
 pub fn compare(config: &Config, inspected: &Inspected, deadline: Instant) -> Comparison {
-    let applied: BTreeMap<_, _> =
+    let applied_by_node: BTreeMap<_, _> =
         inspected.iter().filter_map(|(node, result)| Some((*node, result.as_ref().ok()?.status.applied))).collect();
-    let samples_by_node = collect_samples(config, &applied, deadline);
-    let is_status_partial = samples_by_node
-        .values()
-        .any(|samples| !samples.status_suffices && samples.digests.len() + samples.pending.len() > 0);
+    let samples_by_node = collect_samples(config, &applied_by_node, deadline);
+    let shows_partial_status =
+        |samples: &Samples| !samples.status_suffices && samples.digests.len() + samples.pending.len() > 0;
+    let is_status_partial = samples_by_node.values().any(shows_partial_status);
     let mut comparison = Comparison { is_status_partial, ..Comparison::default() };
 
     // Compare each pair of nodes at the newest slot that both have sampled.
@@ -65,7 +68,7 @@ pub fn compare(config: &Config, inspected: &Inspected, deadline: Instant) -> Com
     }
 
     // A node that appears to be ahead of the leader counts only if it is also beyond the leader's confirmed end.
-    let nodes_beyond = |end: Slot| applied.iter().filter(move |(_, slot)| **slot > end).map(|(node, _)| *node);
+    let nodes_beyond = |end: Slot| applied_by_node.iter().filter(move |(_, slot)| **slot > end).map(|(node, _)| *node);
     if let Some(leader) = leader(inspected)
         && samples_by_node.get(&leader).is_some_and(|samples| nodes_beyond(samples.applied).next().is_some())
         && let Some(end) = confirmed_log_end(config, leader, deadline.min(Instant::now() + node_timeout(config)))
@@ -76,12 +79,17 @@ pub fn compare(config: &Config, inspected: &Inspected, deadline: Instant) -> Com
     comparison
 }
 
-/// Polls the nodes until they have all sampled a common slot that is at least as new as every slot in `applied`, or
-/// until time runs out.
-fn collect_samples(config: &Config, applied: &BTreeMap<NodeId, Slot>, deadline: Instant) -> BTreeMap<NodeId, Samples> {
+/// Polls the nodes until they have all sampled a common slot that is at least as new as every slot in
+/// `applied_by_node`. Stops earlier if time runs out, if the digests in the nodes' statuses are enough, or if fewer
+/// than two nodes send samples.
+fn collect_samples(
+    config: &Config,
+    applied_by_node: &BTreeMap<NodeId, Slot>,
+    deadline: Instant,
+) -> BTreeMap<NodeId, Samples> {
     let start = Instant::now();
-    let newest_slot = applied.values().max().copied().unwrap_or(Slot(0));
-    let mut requested_slots = applied.clone();
+    let newest_slot = applied_by_node.values().max().copied().unwrap_or(Slot(0));
+    let mut requested_slots = applied_by_node.clone();
     let mut samples_by_node = BTreeMap::new();
 
     loop {
@@ -98,10 +106,11 @@ fn collect_samples(config: &Config, applied: &BTreeMap<NodeId, Slot>, deadline: 
             true
         });
 
-        let is_shared = |(slot, _)| samples_by_node.values().all(|samples| samples.digests.contains_key(slot));
+        let is_sampled_by_all = |(slot, _)| samples_by_node.values().all(|samples| samples.digests.contains_key(slot));
         let is_done = samples_by_node
             .values()
-            .any(|samples| samples.status_suffices || samples.digests.range(newest_slot..).any(is_shared));
+            .any(|samples| samples.status_suffices || samples.digests.range(newest_slot..).any(is_sampled_by_all));
+        // Wait beyond `DIGEST_TIMEOUT` only while a node is still computing a digest at the newest slot.
         let is_hashing =
             samples_by_node.values().any(|samples| samples.applied == newest_slot && !samples.pending.is_empty());
         let is_out_of_time =
@@ -126,7 +135,8 @@ pub(crate) fn confirmed_log_end(config: &Config, node: NodeId, deadline: Instant
 
     // A custom state machine has no keys and rejects the read, but only after a quorum has confirmed the leader.
     let is_confirmed = matches!(read_response, Reply::Found(_) | Reply::Failed(Failure::Unreadable));
-    (is_confirmed && status.leads && status.under_way == 0).then_some(status.applied)
+    let has_proposals_in_flight = status.under_way > 0;
+    (is_confirmed && status.leads && !has_proposals_in_flight).then_some(status.applied)
 }
 
 /// The advice to show an operator when nodes have different states.

@@ -1,5 +1,8 @@
-//! Finds out which cluster is running at the addresses given to a tool, and binds the tool to that cluster. This file
-//! performs the handshakes, while `Survey` in `paxos-host` decides how long to wait and interprets the results.
+//! Finds out which cluster is running at the addresses given to a tool, and *binds* the tool to that cluster, so that
+//! it rejects nodes from any other.
+//!
+//! The search is called a *survey*: a handshake with every address, in parallel. This file performs the handshakes,
+//! while `Survey` in `paxos-host` decides how long to wait and interprets the results.
 
 use std::{
     collections::BTreeMap,
@@ -27,6 +30,7 @@ pub(crate) struct Handshakes {
 pub(crate) struct Contact {
     pub(crate) node: NodeId,
     pub(crate) address: SocketAddr,
+    /// The identifying information that the node sent, including its cluster ID.
     pub(crate) fingerprint: Fingerprint,
     /// The time from the start of the survey until the handshake completed.
     latency: Duration,
@@ -46,9 +50,11 @@ pub fn bind(config: &mut Config, deadline: Instant) -> Result<(), BTreeMap<NodeI
 
     let addresses: Vec<_> = config.nodes.values().copied().map(Address::from).collect();
     let timeout = deadline.saturating_duration_since(Instant::now());
-    let handshakes = Handshakes::run(Survey::for_tool(0..addresses.len(), Duration::ZERO, timeout), &addresses, config);
+    let survey = Survey::for_tool(0..addresses.len(), Duration::ZERO, timeout);
+    let handshakes = Handshakes::run(survey, &addresses, config);
 
     let Err(reason) = handshakes.bind(config) else { return Ok(()) };
+    // A node whose handshake succeeded has no error of its own, so it gets the reason why the survey failed.
     let errors = handshakes
         .results
         .into_iter()
@@ -67,37 +73,36 @@ impl Handshakes {
         for (index, target) in addresses.iter().cloned().enumerate() {
             let config = config.clone();
             let sender = sender.clone();
-            let spawned = spawn("survey", move || {
+            let spawn_result = spawn("survey", move || {
                 let contact = target.reach(deadline, |address, attempt_deadline| {
-                    let operator =
+                    let client =
                         Client::<Ask, Reply>::operate(address, &config.cluster, config.key.as_ref(), attempt_deadline)?;
-                    let fingerprint = operator.fingerprint().clone();
-                    Ok(Contact { node: operator.node(), address, fingerprint, latency: start.elapsed() })
+                    let fingerprint = client.fingerprint().clone();
+                    Ok(Contact { node: client.node(), address, fingerprint, latency: start.elapsed() })
                 });
                 let _ = sender.send((index, contact)); // the survey may already be over
             });
-            if let Err(error) = spawned {
+            if let Err(error) = spawn_result {
                 survey.record_result(index, None, start.elapsed());
                 results[index] = Err(ClientError::Unreachable(error));
             }
         }
         drop(sender);
 
+        // Collect results until the survey has enough or times out. An address without a result keeps its `TimedOut`
+        // error.
         while let Some(wait_limit) = survey.wait_deadline()
             && let Ok((index, result)) = receiver.recv_timeout(wait_limit.saturating_sub(start.elapsed()))
         {
-            survey.record_result(
-                index,
-                result.as_ref().ok().map(|contact| contact.fingerprint.claim()),
-                start.elapsed(),
-            );
+            let claimed_cluster = result.as_ref().ok().map(|contact| contact.fingerprint.claim());
+            survey.record_result(index, claimed_cluster, start.elapsed());
             results[index] = result;
         }
         Self { survey, results }
     }
 
-    /// Binds `config` to the cluster that responded, or returns the reason why no cluster could be identified. Also
-    /// raises the timeout for each attempt if the nodes are far away.
+    /// Binds `config` to the cluster that responded, or returns the reason why no cluster could be identified. In case
+    /// the nodes are far away, also raises the timeout for each attempt to at least three times the fastest handshake.
     pub(crate) fn bind(&self, config: &mut Config) -> Result<(), String> {
         let trusted_cluster = self.survey.trusted_cluster()?;
         let min_latency =

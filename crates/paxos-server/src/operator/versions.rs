@@ -14,8 +14,9 @@ use crate::{
     os::threads::map_in_parallel,
 };
 
-/// Queries the versions of `nodes`, waiting until `deadline` but for at most one attempt. The result omits nodes that
-/// don't respond, don't run a custom state machine, or use a library that is too old to report a version.
+/// Queries the versions of `nodes` in parallel. Waits until `deadline`, but no longer than the timeout for one node's
+/// response. The result omits nodes that don't respond, don't run a custom state machine, or use a library that is too
+/// old to report a version.
 ///
 /// # Panics
 ///

@@ -21,8 +21,8 @@ use serde::{
     },
 };
 
-/// A request about a single node, which responds to it immediately. Operators may send these too. A node closes the
-/// connection if it doesn't know the variant.
+/// A request about a single node, which responds to it immediately. Unlike most [`Ask`] requests, these are also
+/// allowed on an operator tool's connection. A node closes the connection if it doesn't know the variant.
 ///
 /// Add new variants at the end, because a variant's position is its number on the wire.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,13 +35,13 @@ pub(crate) enum Question {
     Samples { wanted: Option<paxos_messages::Slot> },
     /// Returns an `Option<Versions>`. Only custom state machines have versions.
     Versions,
-    /// Returns an `Option<Program>`.
+    /// Returns an `Option<Program>`, which describes the versions and types of the node's custom state machine.
     Program,
     /// Tries to connect to the given members and returns an `Option<CallResults>`. See `node/reachability.rs`.
     Reach(Calls),
     /// Returns the members that respond at a different address from their configured one.
     Strays,
-    /// Returns the node's `Readiness`.
+    /// Returns the node's `Readiness`: whether it can vote, and how stale its state may be.
     Readiness,
     /// Returns an `Option<Status>` without the digest.
     Counters,
@@ -64,12 +64,15 @@ pub struct Versions {
 pub(crate) enum WireRequest {
     /// Encoded exactly like the `Ask` on its own.
     Ask(Ask),
+    /// Encoded as an extra variant of `Ask`.
     Question(Question),
-    /// Sent only by the node to itself, so it is encoded as zero bytes.
+    /// Reports which state machine version each member runs. Only the node sends this to itself, so it is encoded as
+    /// zero bytes.
     Survey(Box<Survey>),
 }
 
-/// Wraps the response to a [`Question`] in a [`Reply`]. The response must fit in a 1 MiB frame.
+/// Wraps the response to a [`Question`] in a [`Reply`]. The response must fit in a 1 MiB frame. If it can't be encoded,
+/// the reply has no value, and [`unpack`] fails.
 pub(crate) fn pack(response: &impl Serialize) -> Reply {
     let mut bytes = Vec::new();
     Reply::Found(Found::Value(encode(response, &mut bytes).ok().map(|()| bytes.into())))
@@ -77,8 +80,10 @@ pub(crate) fn pack(response: &impl Serialize) -> Reply {
 
 /// Extracts the response that [`pack`] wrapped in `reply`.
 pub(crate) fn unpack<T: DeserializeOwned>(reply: &Reply) -> Result<T, ClientError> {
-    let response =
-        if let Reply::Found(Found::Value(Some(bytes))) = reply { decode(bytes.as_slice()).ok() } else { None };
+    let response = match reply {
+        Reply::Found(Found::Value(Some(bytes))) => decode(bytes.as_slice()).ok(),
+        _ => None,
+    };
     response.ok_or_else(|| ClientError::Misunderstood("unexpected response".into()))
 }
 
@@ -97,7 +102,8 @@ impl From<Question> for WireRequest {
 impl Serialize for WireRequest {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
-            Self::Survey(_) => serializer.serialize_unit(), // the handle measures every request's size
+            // A survey never crosses the network, but every request is serialised to measure its size.
+            Self::Survey(_) => serializer.serialize_unit(),
             Self::Ask(ask) => ask.serialize(serializer),
             Self::Question(question) => {
                 serializer.serialize_newtype_variant("Ask", QUESTION_VARIANT_INDEX, "Question", question)
@@ -126,21 +132,25 @@ impl<'de> Visitor<'de> for RequestVisitor {
         match data.variant()? {
             (QUESTION_VARIANT_INDEX, payload) => payload.newtype_variant().map(WireRequest::Question),
             (index, payload) => {
-                Ask::deserialize(EnumAccessDeserializer::new(IndexedVariant(index, payload))).map(WireRequest::Ask)
+                let variant = IndexedVariant { index, payload };
+                Ask::deserialize(EnumAccessDeserializer::new(variant)).map(WireRequest::Ask)
             }
         }
     }
 }
 
 /// An enum variant whose index has already been read. It passes that index on to the deserialiser of [`Ask`].
-struct IndexedVariant<V>(u32, V);
+struct IndexedVariant<V> {
+    index: u32,
+    payload: V,
+}
 
 impl<'de, V: VariantAccess<'de>> EnumAccess<'de> for IndexedVariant<V> {
     type Error = V::Error;
     type Variant = V;
 
     fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, V), V::Error> {
-        Ok((seed.deserialize(U32Deserializer::<V::Error>::new(self.0))?, self.1))
+        Ok((seed.deserialize(U32Deserializer::<V::Error>::new(self.index))?, self.payload))
     }
 }
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub enum Cause {
     /// The node can't listen on its peer address, usually because another program is using the port.
     PortTaken,
-    /// The node's data is an old copy.
+    /// The node's data has been rolled back to an old copy.
     OldCopy,
     /// The node disagrees with other nodes about what was chosen. Its directory may hold the only copy of acknowledged
     /// writes.

@@ -1,4 +1,6 @@
 //! Shutdown handling: stops a node on a signal, when stdin is closed, or when one of its threads panics.
+//!
+//! This module also decides when to ignore SIGHUP, and reaps orphaned processes if the program runs as PID 1.
 
 use std::{
     backtrace::{Backtrace, BacktraceStatus},
@@ -26,6 +28,7 @@ use crate::os::{
 #[derive(Clone, Default)]
 pub(crate) struct ShutdownSignal(Arc<Mutex<ShutdownState>>);
 
+/// The state that the clones of a [`ShutdownSignal`] share.
 #[derive(Default)]
 struct ShutdownState {
     is_requested: bool,
@@ -44,21 +47,22 @@ pub(crate) enum StopMode {
 }
 
 impl ShutdownSignal {
-    /// Starts listening for stop requests. A second signal terminates the process even if the node is unable to stop.
+    /// Starts listening for stop requests, which include end of file on stdin if `with_stdin` is true. A second signal
+    /// terminates the process even if the node is unable to stop.
     ///
     /// # Errors
     ///
     /// Fails if the signal handler can't be installed.
     pub(crate) fn listen(with_stdin: bool) -> anyhow::Result<Self> {
         let shutdown = Self::default();
-        let handler_shutdown = shutdown.clone();
+        let shutdown_for_handler = shutdown.clone();
         let signal_count = Arc::new(AtomicUsize::new(0));
         let handler = move |mode| {
             // Only signals request a graceful stop, so this detects the second signal.
             if mode == StopMode::Graceful && signal_count.fetch_add(1, Relaxed) == 1 {
                 spawn("exit", force_exit).unwrap_or_else(|_| force_exit());
             }
-            handler_shutdown.request(mode);
+            shutdown_for_handler.request(mode);
         };
 
         install_stop_handler(with_stdin, handler).context(
@@ -143,6 +147,7 @@ pub(crate) fn install_panic_hook(explain: Box<dyn Fn(&str) -> String + Send + Sy
         let message = panic.payload_as_str().unwrap_or("a panic without a message");
         let thread = thread::current();
         let location = panic.location().map(ToString::to_string).unwrap_or_default();
+        // The caller catches this panic, so it fails only one request.
         if paxos_kv::is_panic_caught() {
             tracing::error!(
                 target: "paxos::node",
@@ -167,7 +172,8 @@ pub fn not_with_the_terminal() {
     #[cfg(unix)]
     {
         let status = std::fs::read_to_string("/proc/self/status");
-        if status.map_or_else(|_| child_ignores_hangup(), |status| ignores_hangup(&status)) {
+        let is_ignored = status.map_or_else(|_| child_ignores_hangup(), |status| ignores_hangup(&status));
+        if is_ignored {
             block_hangup();
         }
     }
@@ -178,6 +184,7 @@ pub fn not_with_the_terminal() {
 /// and if it stopped, a service manager wouldn't restart it.
 pub(crate) fn ignore_hangup_if_detached() {
     not_with_the_terminal();
+    // `/dev/tty` can be opened only by a process that has a controlling terminal.
     #[cfg(unix)]
     if std::fs::File::open("/dev/tty").is_err() {
         block_hangup();
@@ -191,7 +198,8 @@ fn block_hangup() {
     let _ = SigSet::from(Signal::SIGHUP).thread_block(); // fails only for an invalid argument
 }
 
-/// Whether SIGHUP, which is signal 1, is ignored according to `status`, the contents of a `/proc/PID/status` file.
+/// Whether SIGHUP is ignored according to `status`, the contents of a `/proc/PID/status` file. SIGHUP is signal 1, so
+/// it is the lowest bit of the hexadecimal `SigIgn` mask.
 #[cfg(unix)]
 fn ignores_hangup(status: &str) -> bool {
     let ignored_mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
@@ -219,6 +227,7 @@ pub fn collect_orphans() {
     }
 }
 
+/// Waits for child processes forever, which removes each one from the process table when it exits.
 #[cfg(unix)]
 fn reap_children() -> ! {
     loop {
@@ -234,6 +243,7 @@ fn reap_children() -> ! {
 const ORPHAN_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a node may take to stop after a second signal.
 const FORCED_EXIT_DELAY: Duration = Duration::from_secs(1);
+/// The exit code after a panic.
 const FAILURE_EXIT_CODE: i32 = 4;
 
 #[cfg(test)]
@@ -276,11 +286,14 @@ mod tests {
         let [location, error] = text.lines().collect::<Vec<_>>()[..] else { panic!("{text}") };
         assert!(location.starts_with("thread \"n1 net\" panicked at ") && error.ends_with("on purpose"), "{text}");
 
-        let lines: Result<Vec<serde_json::Value>, _> =
+        let json_lines: Result<Vec<serde_json::Value>, _> =
             stderr_with_format("json").lines().map(serde_json::from_str).collect();
-        let line = lines.expect("each line is JSON").pop().unwrap();
-        assert!(line["message"].as_str().unwrap().ends_with("on purpose") && line["level"] == "ERROR", "{line}");
-        assert!(line["timestamp"].is_string() && line["target"].is_string(), "{line}");
+        let last_line = json_lines.expect("each line is JSON").pop().unwrap();
+        assert!(
+            last_line["message"].as_str().unwrap().ends_with("on purpose") && last_line["level"] == "ERROR",
+            "{last_line}"
+        );
+        assert!(last_line["timestamp"].is_string() && last_line["target"].is_string(), "{last_line}");
     }
 
     #[test]
@@ -343,11 +356,12 @@ mod tests {
         use std::process::Stdio;
 
         if env::var_os(SUBPROCESS_ENV_VAR).is_some() {
+            // The subprocess exits with code 1 if it detects that SIGHUP is ignored.
             process::exit(i32::from(child_ignores_hangup()));
         }
 
         // If the tests were started with `nohup`, all child processes ignore the signal.
-        for (trap, expected) in [("trap '' HUP", 1), ("true", i32::from(child_ignores_hangup()))] {
+        for (trap, expected_code) in [("trap '' HUP", 1), ("true", i32::from(child_ignores_hangup()))] {
             let subprocess = rerun_command("an_ignored_hangup_signal_is_detected_without_proc", "");
             let mut shell = Command::new("sh");
             shell
@@ -356,7 +370,7 @@ mod tests {
                 .args(subprocess.get_args());
             assert_eq!(
                 shell.env(SUBPROCESS_ENV_VAR, "").stdout(Stdio::null()).status().unwrap().code(),
-                Some(expected),
+                Some(expected_code),
                 "{trap}"
             );
         }

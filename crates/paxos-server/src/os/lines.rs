@@ -76,12 +76,14 @@ impl Write for LogWriter {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        STDERR.print("");
+        STDERR.print(""); // waits for all earlier lines
         Ok(())
     }
 }
 
+/// Whether [`on_stderr`] prints JSON.
 static IS_JSON: AtomicBool = AtomicBool::new(false);
+/// The cause to include in JSON lines. See [`set_cause`].
 static EXIT_CAUSE: OnceLock<Cause> = OnceLock::new();
 static STDERR: LazyLock<LineQueue> = LazyLock::new(|| LineQueue::new(io::stderr()));
 static STDOUT: LazyLock<LineQueue> = LazyLock::new(|| LineQueue::new(io::stdout()));
@@ -94,22 +96,25 @@ struct LineQueue {
     is_stuck: AtomicBool,
 }
 
-/// The bytes to write, and an optional sender that is dropped once they are written, which lets `print` wait for the
-/// write.
-type WriteJob = (Vec<u8>, Option<SyncSender<()>>);
+/// A request for the writer thread.
+struct WriteJob {
+    bytes: Vec<u8>,
+    /// Dropped once the bytes are written, which lets `print` wait for the write.
+    done_sender: Option<SyncSender<()>>,
+}
 
 impl LineQueue {
     /// Creates a queue and starts the thread that writes its lines to `stream`.
     fn new(mut stream: impl Write + Send + 'static) -> Self {
         let (sender, jobs) = sync_channel::<WriteJob>(MAX_QUEUED_LINES);
-        let write_jobs = move || {
-            for (bytes, done_sender) in jobs {
+        let write_loop = move || {
+            for WriteJob { bytes, done_sender } in jobs {
                 let _ = stream.write_all(&bytes).and_then(|()| stream.flush()); // on an error, the line is dropped
                 drop(done_sender);
             }
         };
 
-        let _ = spawn("lines", write_jobs); // if the thread can't start, all lines are dropped
+        let _ = spawn("lines", write_loop); // if the thread can't start, all lines are dropped
         Self { sender, is_stuck: AtomicBool::new(false) }
     }
 
@@ -117,15 +122,19 @@ impl LineQueue {
     /// then drops the line. After that, log lines don't wait at all until the queue has free space again.
     fn log(&self, bytes: Vec<u8>) {
         let start = Instant::now();
-        self.enqueue((bytes, None), || self.is_stuck.load(Relaxed) || start.elapsed() > READER_TIMEOUT);
+        let should_give_up = || self.is_stuck.load(Relaxed) || start.elapsed() > READER_TIMEOUT;
+        self.enqueue(WriteJob { bytes, done_sender: None }, should_give_up);
     }
 
     /// Queues `text` and waits until it and all earlier lines are written, but for at most [`MAX_PRINT_POLLS`] poll
     /// intervals.
     fn print(&self, text: impl Display) {
         let (done_sender, done_receiver) = sync_channel(0);
+        let job = WriteJob { bytes: text.to_string().into_bytes(), done_sender: Some(done_sender) };
+
+        // Waiting for free space and waiting for the write share one budget of polls.
         let mut remaining_polls = 0..MAX_PRINT_POLLS;
-        self.enqueue((text.to_string().into_bytes(), Some(done_sender)), || remaining_polls.next().is_none());
+        self.enqueue(job, || remaining_polls.next().is_none());
 
         // The sender is dropped once the text is written or lost, which ends the loop with a `Disconnected` error.
         while done_receiver.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout)

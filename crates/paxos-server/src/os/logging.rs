@@ -1,4 +1,5 @@
-//! Sets up a node's logging: its destination, format and levels.
+//! Sets up a node's logging: its destination, format and levels. This module also reports command-line errors and a
+//! node's removal in the configured format, and detects whether a terminal supports colours.
 
 use std::{
     env,
@@ -49,6 +50,7 @@ pub fn start(format: LogFormat) -> Result<(), String> {
 
     let layer = tracing_subscriber::fmt::layer().with_writer(|| LogWriter).with_ansi(colours(&io::stderr()));
     let layer = layer.log_internal_errors(false); // they would be printed with `eprintln!`, which can panic
+    // `try_init` fails if the process already has a subscriber, which then stays in place.
     let _ = match format {
         LogFormat::Text => tracing_subscriber::registry().with(layer.fmt_fields(TextFields)).with(filter).try_init(),
         LogFormat::Json => {
@@ -64,13 +66,15 @@ struct TextFields;
 
 impl<'a> FormatFields<'a> for TextFields {
     fn format_fields<R: RecordFields>(&self, writer: Writer<'a>, fields: R) -> fmt::Result {
-        let mut visitor = SkipZeroCounts(DefaultVisitor::new(writer, true));
+        let is_empty = true; // nothing has been written yet, so the first field needs no separator
+        let mut visitor = SkipZeroCounts(DefaultVisitor::new(writer, is_empty));
         fields.record(&mut visitor);
         visitor.0.finish()
     }
 }
 
-/// The visitor that [`TextFields`] uses. It skips the `untold` and `dropped` fields when they are zero.
+/// The visitor that [`TextFields`] uses. It skips two fields when they are zero: `untold`, the number of suppressed
+/// warnings, and `dropped`, the number of dropped messages.
 struct SkipZeroCounts<'a>(DefaultVisitor<'a>);
 
 impl Visit for SkipZeroCounts<'_> {
@@ -101,6 +105,7 @@ pub fn refuse(error: &clap::Error) -> ! {
     let has_json_env_var = env::var_os("PAXOS_LOG_FORMAT").is_some_and(|format| format.eq_ignore_ascii_case("json"));
     let has_json_flag = arguments.iter().any(|argument| argument == "--json" || argument == "--log-format=json")
         || arguments.windows(2).any(|pair| pair[0] == "--log-format" && pair[1] == "json");
+    // A node's subcommand is either `node` or `etcd node`.
     let is_node = arguments.iter().find(|argument| *argument != "etcd").is_some_and(|command| command == "node");
 
     if error.use_stderr() && is_node && (has_json_env_var || has_json_flag) {

@@ -21,6 +21,7 @@ pub(crate) fn map_in_parallel<T: Send>(nodes: NodeSet, task: impl Fn(NodeId) -> 
     results.into_inner().expect("the lock is never poisoned")
 }
 
+/// The non-generic part of [`map_in_parallel`]. Returns once every thread has finished.
 fn run_in_parallel(nodes: NodeSet, task: &(dyn Fn(NodeId) + Sync)) {
     thread::scope(|scope| {
         for node in nodes {

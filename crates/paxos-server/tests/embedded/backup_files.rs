@@ -29,16 +29,18 @@ fn put_entry(slot: u64) -> Entry<Batch> {
     Entry::Command(Batch::of(&[Command::Open { nonce: slot }, put]))
 }
 
-/// Returns a snapshot of the slots below `upto`, split into parts.
-fn snapshot_parts(upto: u64) -> impl Iterator<Item = SnapshotPart> {
+/// Returns a snapshot of the slots below `end_slot`, split into parts.
+fn snapshot_parts(end_slot: u64) -> impl Iterator<Item = SnapshotPart> {
     let mut machine = Machine::new();
-    for slot in 0..upto {
+    for slot in 0..end_slot {
         machine.apply(Slot(slot), &put_entry(slot), drop);
     }
-    SnapshotPart::cut(Slot(upto), &machine.snapshot(), 0, 50)
+    let part_bytes = 50;
+    SnapshotPart::cut(Slot(end_slot), &machine.snapshot(), 0, part_bytes)
 }
 
-fn vote(slot: u64, round: u64) -> Record<Batch> {
+/// Returns the record of a vote for `put_entry(slot)` in a ballot with this round.
+fn vote_record(slot: u64, round: u64) -> Record<Batch> {
     Record::Accepted(Slot(slot), Vote { ballot: Ballot { round, node: NodeId(2) }, value: put_entry(slot) })
 }
 
@@ -58,11 +60,27 @@ fn node_with_log<R: Serialize + DeserializeOwned>(protocol: Protocol, records: i
     directory
 }
 
-/// Takes a backup of the node in `directory` and returns `(keys, unconfirmed slots, votes left out, is behind)`.
-fn backup_stats(directory: impl AsRef<Path>) -> (usize, u64, u64, bool) {
+/// What a backup contains and what it may be missing.
+#[derive(Debug, Default, PartialEq)]
+struct Stats {
+    keys: usize,
+    /// The slots that the node didn't know to be chosen.
+    unconfirmed: u64,
+    /// The votes that were omitted because they come after a gap.
+    left_out: u64,
+    is_behind: bool,
+}
+
+/// Takes a backup of the node in `directory` and returns its statistics.
+fn backup_stats(directory: impl AsRef<Path>) -> Stats {
     let backup = Backup::of_directory(&directory).unwrap();
     let summary = backup.summary();
-    (backup.keys().unwrap().unwrap(), summary.unconfirmed, summary.left_out, summary.is_behind)
+    Stats {
+        keys: backup.keys().unwrap().unwrap(),
+        unconfirmed: summary.unconfirmed,
+        left_out: summary.left_out,
+        is_behind: summary.is_behind,
+    }
 }
 
 #[test]
@@ -70,17 +88,24 @@ fn votes_are_kept_up_to_the_first_gap() {
     let snapshot = || snapshot_parts(2).map(|part| Record::SnapshotAndMembers(part, Bytes::default()));
     let stats_after_snapshot =
         |records: Vec<_>| backup_stats(node_with_log(Protocol::Multi, snapshot().chain(records)));
-    let chosen_mark = Record::Chosen(Ballot { round: 1, node: NodeId(2) }, Slot(3));
 
-    assert_eq!(stats_after_snapshot(vec![vote(2, 1), vote(3, 1), chosen_mark]), (4, 1, 0, false));
-    assert_eq!(stats_after_snapshot(vec![vote(3, 1), vote(2, 2), vote(5, 2)]), (4, 2, 1, false));
+    // The snapshot covers slots 0 and 1. Slot 2 is known to be chosen, but slot 3 isn't.
+    let chosen_below_3 = Record::Chosen(Ballot { round: 1, node: NodeId(2) }, Slot(3));
+    let stats = stats_after_snapshot(vec![vote_record(2, 1), vote_record(3, 1), chosen_below_3]);
+    assert_eq!(stats, Stats { keys: 4, unconfirmed: 1, ..Stats::default() });
+
+    // There is no vote for slot 4, so the vote for slot 5 is omitted.
+    let stats = stats_after_snapshot(vec![vote_record(3, 1), vote_record(2, 2), vote_record(5, 2)]);
+    assert_eq!(stats, Stats { keys: 4, unconfirmed: 2, left_out: 1, is_behind: false });
 
     // A node that has received only part of a newer snapshot is behind.
-    assert_eq!(stats_after_snapshot(snapshot_parts(9).take(1).map(Record::Snapshot).collect()), (2, 0, 0, true));
+    let stats = stats_after_snapshot(snapshot_parts(9).take(1).map(Record::Snapshot).collect());
+    assert_eq!(stats, Stats { keys: 2, is_behind: true, ..Stats::default() });
 
     // A node that has lost its data is behind too, and has nothing to back up until it receives a snapshot.
     let data_loss_record = || [Record::Forgotten(7)].into_iter();
-    assert_eq!(backup_stats(node_with_log(Protocol::Multi, data_loss_record().chain(snapshot()))), (2, 0, 0, true));
+    let stats = backup_stats(node_with_log(Protocol::Multi, data_loss_record().chain(snapshot())));
+    assert_eq!(stats, Stats { keys: 2, is_behind: true, ..Stats::default() });
     let empty_node = node_with_log(Protocol::Multi, data_loss_record());
     assert!(matches!(Backup::of_directory(&empty_node), Err(BackupError::Empty(_))));
 }
@@ -93,24 +118,29 @@ fn a_raft_backup_contains_all_entries_that_were_not_overwritten() {
         .map(|(slot, term)| RaftRecord::Appended(Slot(slot), Term(term), put_entry(slot)));
     let records = [RaftRecord::Term(Term(2))].into_iter().chain(snapshot).chain(entries);
     let node = node_with_log(Protocol::Raft, records);
-    assert_eq!(backup_stats(&node), (4, 2, 0, false));
+    assert_eq!(backup_stats(&node), Stats { keys: 4, unconfirmed: 2, ..Stats::default() });
 
+    // Multi-Paxos restores the entries as chosen, whereas Raft leaves them for its first leader to commit.
     for (protocol, unconfirmed) in [(Protocol::Multi, 0), (Protocol::Raft, 2)] {
-        let restored = tempdir().unwrap();
+        let restored_node = tempdir().unwrap();
         Backup::of_directory(&node)
             .unwrap()
-            .restore(restored.path(), NodeId(2), "new", protocol, &three_node_quorums())
+            .restore(restored_node.path(), NodeId(2), "new", protocol, &three_node_quorums())
             .unwrap();
-        assert_eq!(backup_stats(&restored), (4, unconfirmed, 0, false));
+        assert_eq!(backup_stats(&restored_node), Stats { keys: 4, unconfirmed, ..Stats::default() });
 
-        tear_last_record(restored.path());
-        assert!(matches!(Backup::of_directory(&restored), Err(BackupError::Log(_))), "an incomplete copy is refused");
+        tear_last_record(restored_node.path());
+        assert!(
+            matches!(Backup::of_directory(&restored_node), Err(BackupError::Log(_))),
+            "an incomplete copy is refused"
+        );
     }
 }
 
 /// Simulates a torn write by cutting off the end of the last record. Returns what remains of the log.
 fn tear_last_record(directory: &Path) -> Vec<u8> {
     let mut log = fs::read(directory.join("wal")).unwrap();
+    // Cut at the last non-zero byte, because the file may be padded with zeros.
     log.truncate(log.iter().rposition(|byte| *byte != 0).unwrap());
     fs::write(directory.join("wal"), &log).unwrap();
     log
@@ -118,15 +148,15 @@ fn tear_last_record(directory: &Path) -> Vec<u8> {
 
 #[test]
 fn a_torn_log_is_backed_up_without_being_modified() {
-    let node = node_with_log(Protocol::Multi, [vote(0, 1), vote(1, 1)]);
+    let node = node_with_log(Protocol::Multi, [vote_record(0, 1), vote_record(1, 1)]);
     let log = tear_last_record(node.path());
-    assert_eq!(backup_stats(&node), (1, 1, 0, false));
+    assert_eq!(backup_stats(&node), Stats { keys: 1, unconfirmed: 1, ..Stats::default() });
     assert_eq!(fs::read(node.path().join("wal")).unwrap(), log);
 }
 
 #[test]
 fn any_truncation_or_corrupted_byte_is_detected() {
-    let node = node_with_log(Protocol::Multi, snapshot_parts(2).map(Record::Snapshot).chain([vote(2, 1)]));
+    let node = node_with_log(Protocol::Multi, snapshot_parts(2).map(Record::Snapshot).chain([vote_record(2, 1)]));
     let backup = Backup::of_directory(&node).unwrap();
     let dir = tempdir().unwrap();
     let file = dir.path().join("backup");
@@ -135,24 +165,24 @@ fn any_truncation_or_corrupted_byte_is_detected() {
     assert!(matches!(backup.save(&file), Err(BackupError::Exists(_))));
     assert_eq!(fs::read_dir(&dir).unwrap().count(), 1);
 
-    let original = fs::read(&file).unwrap();
+    let original_bytes = fs::read(&file).unwrap();
     let read_backup = |bytes: &[u8]| {
         fs::remove_file(&file).and_then(|()| fs::write(&file, bytes)).unwrap();
         Backup::read(&file)
     };
-    assert_eq!(read_backup(&original).unwrap().summary(), backup.summary());
+    assert_eq!(read_backup(&original_bytes).unwrap().summary(), backup.summary());
 
-    for position in 0..original.len() {
-        assert!(matches!(read_backup(&original[..position]), Err(BackupError::Damaged)));
+    for position in 0..original_bytes.len() {
+        assert!(matches!(read_backup(&original_bytes[..position]), Err(BackupError::Damaged)));
         for mask in [1, 0x80, 0xff] {
-            let mut corrupted = original.clone();
-            corrupted[position] ^= mask;
-            assert!(matches!(read_backup(&corrupted), Err(BackupError::Damaged | BackupError::Format)));
+            let mut corrupted_bytes = original_bytes.clone();
+            corrupted_bytes[position] ^= mask;
+            assert!(matches!(read_backup(&corrupted_bytes), Err(BackupError::Damaged | BackupError::Format)));
 
             // Recompute the 32-byte checksum so that the corrupted bytes reach the decoders, which must not panic.
-            corrupted.truncate(original.len() - 32);
-            corrupted.extend(Sha256::digest(&corrupted));
-            let _ = read_backup(&corrupted).map(|backup| (backup.keys(), backup.summary().to_string()));
+            corrupted_bytes.truncate(original_bytes.len() - 32);
+            corrupted_bytes.extend(Sha256::digest(&corrupted_bytes));
+            let _ = read_backup(&corrupted_bytes).map(|backup| (backup.keys(), backup.summary().to_string()));
         }
     }
 }

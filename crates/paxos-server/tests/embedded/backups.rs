@@ -12,6 +12,7 @@ use tempfile::tempdir;
 
 use crate::{Sum, start_all, wait_for_leader, with_timeout};
 
+/// Returns the configuration for each node of a new cluster whose data is in `directory`.
 fn configs_in(directory: &Path, node_count: u8, protocol: Protocol) -> Vec<Config> {
     Config::on_loopback(directory, node_count).unwrap().into_iter().map(|config| config.protocol(protocol)).collect()
 }
@@ -25,12 +26,18 @@ async fn start(config: Config) -> Result<Replicated<Sum>, NodeError> {
     Replicated::start(config).await
 }
 
-/// Starts n4 and adds it to the cluster of `member`. `config` is the configuration of `member`.
-async fn add_n4(member: &Replicated<Sum>, config: &Config, cluster_name: &str, protocol: Protocol) -> Replicated<Sum> {
+/// Starts n4 and adds it to the cluster of `member`, whose configuration is `member_config`.
+async fn add_n4(
+    member: &Replicated<Sum>,
+    member_config: &Config,
+    cluster_name: &str,
+    protocol: Protocol,
+) -> Replicated<Sum> {
     let id = NodeId(4);
-    let spare_configs = Config::on_loopback("", 1).unwrap();
-    let address = spare_configs[0].peers().next().unwrap().1;
-    let config = Config::new(id, config.data().with_file_name("n4"), config.peers().chain([(id, address)]));
+    let spare_configs = Config::on_loopback("", 1).unwrap(); // used only to get a free address
+    let (_, address) = spare_configs[0].peers().next().unwrap();
+    let config =
+        Config::new(id, member_config.data().with_file_name("n4"), member_config.peers().chain([(id, address)]));
 
     let new_node =
         start(config.cluster(cluster_name).protocol(protocol).start(Start::Join).deadline(WAIT_LIMIT)).await.unwrap();
@@ -41,12 +48,12 @@ async fn add_n4(member: &Replicated<Sum>, config: &Config, cluster_name: &str, p
 #[tokio::test]
 async fn restoring_a_single_node_again_after_its_cluster_has_grown_fails() {
     let dir = tempdir().unwrap();
-    let [old_dir, new_dir, file] = ["old", "new", "backup"].map(|name| dir.path().join(name));
-    let source = start_all::<Sum>(&configs_in(&old_dir, 1, Protocol::Multi)).await.remove(0);
-    source.apply(5).await.unwrap();
-    source.backup(&file).await.unwrap();
+    let [old_dir, new_dir, backup_file] = ["old", "new", "backup"].map(|name| dir.path().join(name));
+    let old_node = start_all::<Sum>(&configs_in(&old_dir, 1, Protocol::Multi)).await.remove(0);
+    old_node.apply(5).await.unwrap();
+    old_node.backup(&backup_file).await.unwrap();
 
-    let config = restore_config(&file, &configs_in(&new_dir, 1, Protocol::Multi)[0]);
+    let config = restore_config(&backup_file, &configs_in(&new_dir, 1, Protocol::Multi)[0]);
     let founder = start(config.clone()).await.unwrap();
     let _n4 = add_n4(&founder, &config, "second", Protocol::Multi).await;
 
@@ -65,7 +72,7 @@ async fn restoring_a_single_node_again_after_its_cluster_has_grown_fails() {
 async fn a_cluster_restored_from_the_last_survivor_restarts_grows_and_detects_data_loss() {
     for protocol in [Protocol::Multi, Protocol::Raft] {
         let dir = tempdir().unwrap();
-        let [old_dir, new_dir, complete_file, file] =
+        let [old_dir, new_dir, complete_file, incomplete_file] =
             ["old", "new", "whole", "backup"].map(|name| dir.path().join(name));
         let configs = configs_in(&old_dir, 1, protocol);
         let first_node = start_all::<Sum>(&configs).await.remove(0);
@@ -83,7 +90,7 @@ async fn a_cluster_restored_from_the_last_survivor_restarts_grows_and_detects_da
         let survivor = start(configs[0].clone().deadline(NO_QUORUM_TIMEOUT)).await.unwrap();
         let save_backup = with_timeout(async {
             loop {
-                match survivor.backup(&file).await {
+                match survivor.backup(&incomplete_file).await {
                     Err(BackupError::Unanswered(..)) => {} // a slow machine can miss the deadline
                     result => break result.unwrap(),
                 }
@@ -95,29 +102,30 @@ async fn a_cluster_restored_from_the_last_survivor_restarts_grows_and_detects_da
         assert_eq!(Backup::of_directory(configs[0].data()).unwrap().summary().slots, summary.slots);
 
         // Restore a three-node cluster from that backup.
-        let configs: Vec<_> =
-            configs_in(&new_dir, 3, protocol).iter().map(|config| restore_config(&file, config)).collect();
-        assert_eq!(start_all::<Sum>(&configs).await[0].apply(1).await, Ok(8));
+        let restored_configs: Vec<_> =
+            configs_in(&new_dir, 3, protocol).iter().map(|config| restore_config(&incomplete_file, config)).collect();
+        assert_eq!(start_all::<Sum>(&restored_configs).await[0].apply(1).await, Ok(8));
 
         // Run n3 with each peer in turn, so that both peers know that it has data.
-        for peer in &configs[..2] {
-            let pair = start_all::<Sum>(&[peer.clone(), configs[2].clone()]).await;
+        for peer in &restored_configs[..2] {
+            let pair = start_all::<Sum>(&[peer.clone(), restored_configs[2].clone()]).await;
             assert_eq!(pair[1].read(|sum| sum.0).await, Ok(8), "a restart keeps the data");
         }
 
-        let nodes = start_all::<Sum>(&configs[..2]).await;
+        // The old cluster's membership change isn't carried over to the new one.
+        let nodes = start_all::<Sum>(&restored_configs[..2]).await;
         assert_eq!(nodes[0].members().await.unwrap().configuration.members.number, 0);
 
-        // Wipe n3. Depending on the protocol, it must either recover its data or stop.
-        fs::remove_dir_all(configs[2].data()).unwrap();
-        let wiped_node = start(configs[2].clone()).await;
+        // Wipe n3. It must recover its data if the protocol supports that (`recalls`), and must stop otherwise.
+        fs::remove_dir_all(restored_configs[2].data()).unwrap();
+        let wiped_node = start(restored_configs[2].clone()).await;
         match &wiped_node {
             Ok(node) if protocol.recalls() => crate::wait_until(async || node.read(|sum| sum.0).await == Ok(8)).await,
             Ok(node) => assert!(matches!(with_timeout(node.ended()).await, NodeError::LostData(_))),
             Err(error) => assert!(matches!(error, NodeError::LostData(_)) && !protocol.recalls()),
         }
 
-        assert_eq!(add_n4(&nodes[0], &configs[0], "second", protocol).await.read(|sum| sum.0).await, Ok(8));
+        assert_eq!(add_n4(&nodes[0], &restored_configs[0], "second", protocol).await.read(|sum| sum.0).await, Ok(8));
     }
 }
 

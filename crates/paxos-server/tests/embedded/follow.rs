@@ -46,6 +46,7 @@ async fn all_readers_see_the_same_commands_across_a_failover() {
         writers.join_all().await;
         history.extend(read_increments(&mut first_stream, 30, 200).await);
 
+        // Slots never decrease, and the positions within each slot count up from 0.
         for [previous, next] in history.array_windows() {
             let expected_position = if previous.slot == next.slot { previous.position + 1 } else { 0 };
             assert!(previous.slot <= next.slot && next.position == expected_position, "{previous:?} {next:?}");
@@ -59,13 +60,13 @@ async fn all_readers_see_the_same_commands_across_a_failover() {
     }
 }
 
-/// Reads and checks the commands that raise the sum from `from` to `to` in steps of 1. To exercise cancel safety, it
-/// cancels and repeats any `next` call that isn't ready immediately.
-async fn read_increments(commands: &mut Commands<Sum>, from: u64, to: u64) -> Vec<Executed<u64, u64>> {
+/// Reads and checks the commands that raise the sum from `start_sum` to `end_sum` in steps of 1. To exercise cancel
+/// safety, it cancels and repeats any `next` call that isn't ready immediately.
+async fn read_increments(commands: &mut Commands<Sum>, start_sum: u64, end_sum: u64) -> Vec<Executed<u64, u64>> {
     let mut increments = Vec::new();
-    for sum in from + 1..=to {
-        let ready = select! { biased; next = commands.next() => Some(next), () = yield_now() => None };
-        let executed = match ready {
+    for sum in start_sum + 1..=end_sum {
+        let immediate_result = select! { biased; next = commands.next() => Some(next), () = yield_now() => None };
+        let executed = match immediate_result {
             Some(next) => next.unwrap(),
             None => with_timeout(commands.next()).await.unwrap(),
         };
@@ -84,7 +85,8 @@ async fn duplicates_rejected_commands_and_queries_are_not_delivered() {
     let (_, mut commands) = node.follow(|_| ()).await.unwrap();
 
     // Use a raw connection, so that the test controls the sessions and sequence numbers.
-    let address = configs[0].peers().next().unwrap().1.parse().unwrap();
+    let (_, address) = configs[0].peers().next().unwrap();
+    let address = address.parse().unwrap();
     let client = Connection::<Ask, Reply>::connect(address, "paxos", None, Instant::now() + WAIT_LIMIT).await.unwrap();
     let execute = async |command: paxos_kv::Command| loop {
         if let Reply::Done(outcome) = client.ask(&Ask::Execute(command.clone())).await.unwrap() {
@@ -106,6 +108,7 @@ async fn duplicates_rejected_commands_and_queries_are_not_delivered() {
         with_timeout(execute(Do { session, sequence, acknowledged: 0, operation })).await;
     }
 
+    // Only the two additions are delivered, each as `(command, answer)`.
     for expected in [(1, Some(1)), (4, Some(5))] {
         let executed = with_timeout(commands.next()).await;
         assert_eq!(executed.map(|executed| (executed.command, executed.answer)), Ok(expected));
@@ -164,7 +167,7 @@ async fn a_reader_falls_behind_when_its_node_installs_a_snapshot() {
         let configs: Vec<_> = configs.into_iter().map(|config| config.checkpoint_past(1_000)).collect();
         let mut nodes = start_all::<Jobs>(&configs).await;
 
-        // Stop n3 and write a command that it misses.
+        // Stop n3 once it has caught up, and write a command that it misses.
         nodes.pop().unwrap().read(|_| ()).await.unwrap();
         nodes[0].apply(Command::Add((0, "missed".into()))).await.unwrap();
 
@@ -178,12 +181,13 @@ async fn a_reader_falls_behind_when_its_node_installs_a_snapshot() {
         })
         .await;
 
+        // Restart n3 alone and subscribe, and only then start the nodes that will send it a snapshot.
         drop(nodes);
         let lagging_node = start_all::<Jobs>(&configs[2..]).await.remove(0);
         let (state, mut commands) = lagging_node.follow_local(Jobs::clone).await.unwrap();
         assert_eq!(state, Jobs::default());
 
-        let _others = start_all::<Jobs>(&configs[..2]).await;
+        let _other_nodes = start_all::<Jobs>(&configs[..2]).await;
         assert_eq!(with_timeout(commands.next()).await.map(drop), Err(FollowError::FallenBehind), "{protocol:?}");
         assert_ne!(lagging_node.follow(Jobs::clone).await.unwrap().0, state);
     }
@@ -199,7 +203,8 @@ async fn each_worker_gets_one_job_and_an_expired_claim_is_reassigned() {
         workers.spawn(async move {
             let job = wait_for_job(&node).await.unwrap();
             node.apply(Command::Finish(job.clone())).await.unwrap();
-            job.1
+            let (_, name) = job;
+            name
         });
     }
 
@@ -213,7 +218,8 @@ async fn each_worker_gets_one_job_and_an_expired_claim_is_reassigned() {
     nodes[0].apply(Command::Add((0, "abandoned".into()))).await.unwrap();
     let (expiry, _) = nodes[0].apply(Command::Claim { now: now() - 59 }).await.unwrap().unwrap();
     assert_eq!(nodes[1].apply(Command::Claim { now: expiry - 1 }).await, Ok(None));
-    assert_eq!(with_timeout(wait_for_job(&nodes[2])).await.unwrap().1, "abandoned");
+    let (_, name) = with_timeout(wait_for_job(&nodes[2])).await.unwrap();
+    assert_eq!(name, "abandoned");
     assert_eq!(nodes[0].read(Jobs::clone).await, nodes[2].read(Jobs::clone).await);
 }
 
@@ -222,6 +228,7 @@ fn large_command(number: u64) -> Command {
     Command::Finish((number, "x".repeat(LARGE_COMMAND_BYTES)))
 }
 
+/// Returns the total size in bytes of the files in `directory`.
 fn directory_size(directory: &Path) -> u64 {
     let files = fs::read_dir(directory).unwrap().flatten();
     files.filter_map(|file| file.metadata().ok()).map(|file| file.len()).sum()

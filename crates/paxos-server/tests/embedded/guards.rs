@@ -35,6 +35,7 @@ enum Command {
     Pad(String),
     /// Nondeterministic: sets a different number on each node.
     Diverge,
+    /// Blocks for long enough to trigger the warning about a slow command.
     Sleep,
     /// This variant and the next two need a format that includes field names, so the log's encoding can't handle them.
     Optional {
@@ -79,10 +80,12 @@ fn configs_with_metrics(dir: &tempfile::TempDir, customise: impl Fn(Config) -> C
     configs.map(|config| customise(config.metrics(([127, 0, 0, 1], 0).into()))).collect()
 }
 
+/// Starts a node that already has data.
 async fn restart(config: &Config) -> Replicated<Faulty> {
     start_all(&[config.clone().start(Start::Member)]).await.remove(0)
 }
 
+/// Fetches the value of the metric `name` from the node's metrics endpoint.
 fn read_metric(node: &Replicated<Faulty>, name: &str) -> u64 {
     let mut stream = TcpStream::connect(node.metrics_address().unwrap()).unwrap();
     let mut response = String::new();
@@ -106,11 +109,13 @@ async fn idle_nodes_report_divergence_until_their_states_match_again() {
     let configs = configs_with_metrics(&dir, |config| config);
     let nodes = start_all::<Faulty>(&configs).await;
 
-    for (command, diverged_peers) in [(Command::Diverge, 2), (Command::Set(1), 0)] {
+    // Each node sees both of its peers diverge, and then match again.
+    for (command, diverged_peer_count) in [(Command::Diverge, 2), (Command::Set(1), 0)] {
         nodes[0].apply(command).await.unwrap();
-        wait_until(async || nodes.iter().all(|node| read_metric(node, DIVERGED_PEERS_METRIC) == diverged_peers)).await;
+        wait_until(async || nodes.iter().all(|node| read_metric(node, DIVERGED_PEERS_METRIC) == diverged_peer_count))
+            .await;
         let is_expected = |comparison: Comparison| {
-            comparison.compared.len() == 3 && comparison.different.is_some() == (diverged_peers > 0)
+            comparison.compared.len() == 3 && comparison.different.is_some() == (diverged_peer_count > 0)
         };
         wait_until(async || is_expected(compare_states(&configs))).await;
     }
@@ -134,6 +139,7 @@ async fn nodes_compare_states_during_writes_and_after_a_restart() {
     })
     .await;
 
+    // A real divergence is detected while the writes continue.
     nodes[0].apply(Command::Diverge).await.unwrap();
     wait_until(async || {
         nodes[0].apply(Command::Increment).await.unwrap();
@@ -179,15 +185,18 @@ async fn roll_back_majority(configs: &[Config], padding_bytes: usize) -> ([Node;
         node.apply(Command::Increment).await.unwrap();
     }
 
+    // Copy the files of n1 and n2.
     let files = configs[..2].iter().flat_map(|config| fs::read_dir(config.data()).unwrap());
     let read_file = |file: fs::DirEntry| Some((file.path(), fs::read(file.path()).ok()?));
     let old_files: Vec<_> = files.flatten().filter_map(read_file).collect();
 
+    // Write commands that the copies don't contain.
     for _ in 0..70 {
         nodes[2].apply(Command::Pad("x".repeat(padding_bytes))).await.unwrap();
     }
     nodes[2].read(|_| ()).await.unwrap();
 
+    // Stop the nodes, n3 first, and put the copies back.
     for node in nodes.into_iter().rev() {
         drop(node);
     }
@@ -204,9 +213,9 @@ type Node = Replicated<Faulty>;
 
 #[tokio::test]
 async fn a_panicking_query_fails_without_harming_the_cluster() {
-    for leases in [false, true] {
+    for use_leases in [false, true] {
         let dir = tempfile::tempdir().unwrap();
-        let configs = configs_with_metrics(&dir, |config| config.leases(leases));
+        let configs = configs_with_metrics(&dir, |config| config.leases(use_leases));
         let mut nodes = start_all::<Faulty>(&configs).await;
 
         // Try a linearizable query, a query to one node, and a query that goes through the log.
@@ -263,4 +272,5 @@ async fn a_slow_command_logs_a_warning() {
     assert!(log.lines().any(|line| line.contains("`apply` is slow") && line.contains("node=n7")), "{log}");
 }
 
+/// The number of peers whose state differs from this node's.
 const DIVERGED_PEERS_METRIC: &str = "paxos_peers_with_different_state";

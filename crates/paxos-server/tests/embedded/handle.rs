@@ -1,4 +1,5 @@
-//! Tests each guarantee that `Replicated` documents. All the tests use single-threaded runtimes.
+//! Tests each guarantee that `Replicated`, the handle to an embedded node, documents. All the tests use single-threaded
+//! runtimes.
 
 use std::{
     fs,
@@ -48,6 +49,7 @@ async fn every_node_reads_the_writes_of_every_node_in_all_log_protocols() {
             let (_dir, configs) = cluster_configs(3, protocol);
             let nodes = start_all::<Sum>(&configs).await;
 
+            // Try all nine pairs of a writer and a reader. Each round adds 3 to the sum.
             for round in 0..9 {
                 let writer = &nodes[round / 3];
                 let reader = &nodes[round % 3];
@@ -62,6 +64,7 @@ async fn every_node_reads_the_writes_of_every_node_in_all_log_protocols() {
                 assert_eq!(writer.client().ask_node_after::<Sum>(reader.id(), slot, &()).await, Ok(sum));
             }
 
+            // A leaderless protocol never reports a leader.
             assert!(protocol.has_leader() || nodes[0].leader().borrow().is_none());
         });
     }
@@ -71,9 +74,9 @@ async fn every_node_reads_the_writes_of_every_node_in_all_log_protocols() {
 
 #[tokio::test]
 async fn commands_execute_once_and_reads_stay_linearizable_across_a_failover() {
-    for (protocol, leases) in [(Protocol::Multi, true), (Protocol::Raft, false)] {
+    for (protocol, use_leases) in [(Protocol::Multi, true), (Protocol::Raft, false)] {
         let (_dir, configs) = cluster_configs(3, protocol);
-        let configs: Vec<_> = configs.into_iter().map(|config| config.leases(leases)).collect();
+        let configs: Vec<_> = configs.into_iter().map(|config| config.leases(use_leases)).collect();
         let mut nodes = start_all::<Sum>(&configs).await;
         let leader = nodes.remove(wait_for_leader(&nodes).await);
 
@@ -89,6 +92,7 @@ async fn commands_execute_once_and_reads_stay_linearizable_across_a_failover() {
             });
         }
 
+        // Stop the leader partway through the writes.
         wait_until(async || leader.read_local(|sum| sum.0).await.unwrap() > 30).await;
         drop(leader);
         callers.join_all().await;
@@ -114,6 +118,7 @@ async fn a_leader_transfers_leadership_when_it_is_shut_down() {
     assert_eq!((apply_result, first_shutdown, second_shutdown), (Ok(2), Ok(()), Ok(())));
     assert_eq!(nodes[1].apply(1).await, Ok(3));
 
+    // The stopped node rejects further calls, but can be started again.
     assert_eq!(nodes[0].apply(1).await, Err(Error::Ended(NodeError::Stopped)));
     assert_eq!(nodes[0].read_local(|_| ()).await, Err(Error::Ended(NodeError::Stopped)));
     assert!(with_timeout(nodes[0].leader().wait_for(Option::is_some)).await.is_err(), "the channel is closed");
@@ -147,6 +152,7 @@ async fn the_node_survives_a_panic_in_a_read_but_not_in_apply() {
     assert!(tokio::spawn(async { panic!("in an unrelated task") }).await.is_err());
     assert_eq!(node.apply(1).await, Ok(1));
 
+    // The overflow makes `apply` panic, which stops the node.
     assert!(matches!(node.apply(u64::MAX).await, Err(Error::Unknown(_))));
     assert_eq!(with_timeout(node.ended()).await, NodeError::Panicked("the sum is too large".into()));
     assert_eq!(node.shutdown().await, Err(node.ended().await));
@@ -164,13 +170,14 @@ async fn dropping_futures_and_handles_leaks_nothing() {
     let node = start(configs[0].clone()).await.unwrap();
     node.apply(1).await.unwrap();
 
-    // Abandon more calls than fit in a session's window.
+    // Abandon more calls than a client session may have unacknowledged at once.
     for _ in 0..=paxos_kv::WINDOW {
         abandon(node.apply(0)).await;
         abandon(node.read(|_| ())).await;
     }
     assert_eq!((node.apply(1).await, node.read(|sum| sum.0).await), (Ok(2), Ok(2)));
 
+    // Dropping the last handle releases the port and the data directory, so the node can start again.
     drop(node);
     let node = start(configs[0].clone()).await.unwrap();
     assert_eq!(node.read(|sum| sum.0).await, Ok(2));
@@ -193,6 +200,7 @@ async fn each_startup_problem_has_its_own_error_variant() {
     let one_second = Duration::from_secs(1);
     let start_error = async |config| start(config).await.unwrap_err();
 
+    // Each of these configurations is invalid, and the error must not mention command-line flags.
     for invalid_config in [
         config().protocol(Protocol::Cas),
         config().heartbeat(Duration::MAX),
@@ -219,6 +227,7 @@ async fn each_startup_problem_has_its_own_error_variant() {
         );
     }
 
+    // A node that fails in one of these ways leaves no files behind.
     assert!(matches!(start_error(config().listen(used_address)).await, NodeError::Listen(ErrorKind::AddrInUse, _)));
     assert!(matches!(start_error(config().start(Start::Member).expect_data(true)).await, NodeError::LostData(_)));
     assert!(matches!(start_error(raft_configs[0].clone().start(Start::Member)).await, NodeError::LostData(_)));
@@ -233,7 +242,8 @@ async fn each_startup_problem_has_its_own_error_variant() {
 
 #[tokio::test]
 async fn errors_point_out_a_missing_new_cluster_option() {
-    // In the last case, this node is configured correctly, and the problem is that the other nodes aren't running.
+    // Each case is `(nodes in the cluster, nodes running, start mode)`. In the last case, this node is configured
+    // correctly, and the problem is that the other nodes aren't running.
     let cases = [(1, 1, Start::Member), (3, 3, Start::Member), (3, 1, Start::NewCluster)];
     for (node_count, running_count, start_mode) in cases {
         let (_dir, configs) = cluster_configs(node_count, Protocol::Multi);
@@ -297,24 +307,25 @@ async fn a_moved_member_votes_at_its_new_address() {
         let (_spare_dir, spare_configs) = cluster_configs(1, protocol);
         let mut nodes = start_all::<Sum>(&configs).await;
         let id = NodeId(3);
-        let address = spare_configs[0].peers().next().unwrap().1;
+        let (_, new_address) = spare_configs[0].peers().next().unwrap();
         nodes[2].apply(5).await.unwrap();
 
         with_timeout(nodes.pop().unwrap().shutdown()).await.unwrap();
         // A newly elected leader may reject the change until it has measured its follower's progress, so retry.
-        wait_until(async || nodes[0].move_member(id, address).await.is_ok()).await;
-        assert_eq!(nodes[1].members().await.unwrap().configuration.members.addresses[&id], address);
+        wait_until(async || nodes[0].move_member(id, new_address).await.is_ok()).await;
+        assert_eq!(nodes[1].members().await.unwrap().configuration.members.addresses[&id], new_address);
 
         // An unknown ID, an out-of-range ID and an invalid address are all rejected.
-        for (id, address) in [(NodeId(9), address), (NodeId(99), address), (id, "no port")] {
+        for (id, address) in [(NodeId(9), new_address), (NodeId(99), new_address), (id, "no port")] {
             assert!(
                 matches!(with_timeout(nodes[0].move_member(id, address)).await, Err(Error::Refused(_))),
                 "{id} {address}"
             );
         }
 
+        // Start the node at its new address, and stop n1 so that the cluster depends on the moved node.
         let peers =
-            configs[2].peers().map(|(peer, old_address)| (peer, if peer == id { address } else { old_address }));
+            configs[2].peers().map(|(peer, old_address)| (peer, if peer == id { new_address } else { old_address }));
         let moved_node =
             start(Config::new(id, configs[2].data(), peers).protocol(protocol).deadline(WAIT_LIMIT)).await.unwrap();
         assert_eq!(moved_node.read(|sum| sum.0).await, Ok(5));
@@ -330,9 +341,11 @@ async fn a_wiped_node_that_claims_to_be_new_recovers_or_stops() {
         let mut nodes = start_all::<Sum>(&configs).await;
         nodes[0].apply(5).await.unwrap();
 
+        // Stop n3 once it has caught up, and delete its data.
         nodes.pop().unwrap().read(|_| ()).await.unwrap();
         fs::remove_dir_all(configs[2].data()).unwrap();
 
+        // The node must recover its data if the protocol supports that (`recalls`), and must stop otherwise.
         match start(configs[2].clone()).await {
             node if protocol.recalls() => assert_eq!(node.unwrap().read(|sum| sum.0).await, Ok(5)),
             Ok(node) => assert!(matches!(with_timeout(node.ended()).await, NodeError::LostData(_))),
@@ -348,7 +361,7 @@ async fn a_leader_replaces_itself() {
         let (_spare_dir, spare_configs) = cluster_configs(1, protocol);
         let nodes = start_all::<Sum>(&configs).await;
         let id = NodeId(4);
-        let address = spare_configs[0].peers().next().unwrap().1;
+        let (_, address) = spare_configs[0].peers().next().unwrap();
         nodes[0].apply(5).await.unwrap();
 
         let config = Config::new(id, dir.path().join("n4"), configs[0].peers().chain([(id, address)]));
@@ -364,6 +377,7 @@ async fn a_leader_replaces_itself() {
         assert_eq!((new_node.apply(1).await, new_node.read(|sum| sum.0).await), (Ok(6), Ok(6)));
         assert!(new_node.members().await.unwrap().configuration.members.voters().contains(id));
 
+        // An unknown ID and an out-of-range ID are rejected.
         assert!(matches!(new_node.remove_member(NodeId(9)).await, Err(Error::Refused(_))));
         assert!(matches!(new_node.add_member(NodeId(99), address).await, Err(Error::Refused(_))));
     }
@@ -408,7 +422,10 @@ async fn a_node_does_not_change_signal_handlers_or_resource_limits() {
     node.apply(1).await.unwrap();
 
     assert_eq!(getrlimit(RLIMIT_NOFILE), Ok((hard_limit.min(4_000), hard_limit)));
+
+    // `SigCgt` is a mask of the signals that have a handler, in which signal n is bit n - 1.
     let status = fs::read_to_string("/proc/self/status").unwrap();
     let caught_signals = status.lines().find_map(|line| line.strip_prefix("SigCgt:")).unwrap();
-    assert_eq!(u64::from_str_radix(caught_signals.trim(), 16).unwrap() & 0x4003, 0, "SIGHUP, SIGINT and SIGTERM");
+    let stop_signals = 0x4003; // signals 1, 2 and 15
+    assert_eq!(u64::from_str_radix(caught_signals.trim(), 16).unwrap() & stop_signals, 0, "SIGHUP, SIGINT and SIGTERM");
 }

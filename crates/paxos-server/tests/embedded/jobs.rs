@@ -1,5 +1,7 @@
-//! The job queue that the book uses as an example. `follow.rs` tests it, and `xtask/tests/outside.rs` compiles it with
-//! the dependencies that the book lists.
+//! The job queue that the book uses as an example. A worker claims a job, which hides it from the other workers for a
+//! minute, and finishes it to remove it. If the worker fails, the job becomes available again.
+//!
+//! `follow.rs` tests the queue, and `xtask/tests/outside.rs` compiles it with the dependencies that the book lists.
 
 use std::{
     collections::BTreeSet,

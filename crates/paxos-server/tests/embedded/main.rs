@@ -1,4 +1,5 @@
-//! Integration tests that run nodes inside the test process and drive them through their `Replicated` handles.
+//! Integration tests that run nodes inside the test process and drive them through their `Replicated` handles. This
+//! file holds the state machine and the helper functions that the tests share.
 
 mod backup_files;
 mod backups;
@@ -47,6 +48,7 @@ fn cluster_configs(node_count: u8, protocol: Protocol) -> (TempDir, Vec<Config>)
     (dir, configs.map(|config| config.protocol(protocol).deadline(WAIT_LIMIT)).collect())
 }
 
+/// Starts a node for each configuration, with `WAIT_LIMIT` as the deadline for its requests.
 async fn start_all<M: StateMachine>(configs: &[Config]) -> Vec<Replicated<M>> {
     let mut nodes = Vec::new();
     for config in configs {

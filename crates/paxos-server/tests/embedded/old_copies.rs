@@ -17,19 +17,21 @@ use crate::{Sum, start_all, wait_for_leader, wait_until, with_timeout};
 
 #[tokio::test]
 async fn a_long_log_from_an_earlier_term_does_not_hide_an_old_copy() {
+    // Append many entries from the old term, followed by the record of the new term.
     assert_old_copy_is_detected::<raft::Record<Batch>>(Protocol::Raft, |old_log, new_log| {
-        let has_term = |record: &&_| matches!(record, raft::Record::Term(_) | raft::Record::Voted(..));
-        let Some(raft::Record::Term(term) | raft::Record::Voted(term, _)) = old_log.iter().rfind(has_term) else {
+        let is_term_record = |record: &&_| matches!(record, raft::Record::Term(_) | raft::Record::Voted(..));
+        let Some(raft::Record::Term(term) | raft::Record::Voted(term, _)) = old_log.iter().rfind(is_term_record) else {
             panic!()
         };
         let entries = (0..DISTANT_SLOT).map(|slot| raft::Record::Appended(Slot(slot), *term, Entry::Noop));
-        entries.chain(new_log.iter().rfind(has_term).cloned()).collect()
+        entries.chain(new_log.iter().rfind(is_term_record).cloned()).collect()
     })
     .await;
 }
 
 #[tokio::test]
 async fn a_high_slot_vote_from_an_earlier_ballot_does_not_hide_an_old_copy() {
+    // Append a vote for a distant slot in the old ballot, followed by the promise of the new ballot.
     assert_old_copy_is_detected::<multi::Record<Batch>>(Protocol::Multi, |old_log, new_log| {
         let last_promise = |log: &[_]| {
             log.iter().rev().find_map(|record| match record {
@@ -46,27 +48,27 @@ async fn a_high_slot_vote_from_an_earlier_ballot_does_not_hide_an_old_copy() {
 /// Checks that a rolled-back follower stops with `OldCopy`, even if extra records make its log look up to date.
 ///
 /// Runs two of three nodes twice, rolls the follower back to its data from the first run, and appends the records that
-/// `stale_tail` builds from the follower's logs after the first and the second run.
+/// `build_extra_records` derives from the follower's logs after the first and the second run.
 async fn assert_old_copy_is_detected<R: Serialize + DeserializeOwned>(
     protocol: Protocol,
-    stale_tail: fn(&[R], &[R]) -> Vec<R>,
+    build_extra_records: fn(&[R], &[R]) -> Vec<R>,
 ) {
     let dir = tempfile::tempdir().unwrap();
     let configs = &three_node_configs(&dir, protocol)[..2];
     start_all::<Sum>(configs).await[0].apply(1).await.unwrap();
-    let copies = [0, 1].map(|index| copy_files(&configs[index]));
+    let old_copies = [0, 1].map(|index| copy_files(&configs[index]));
 
     let mut nodes = start_all::<Sum>(configs).await;
     nodes[0].apply(2).await.unwrap();
-    let follower = 1 - wait_for_leader(&nodes).await;
-    drop(nodes.remove(follower));
+    let follower_index = 1 - wait_for_leader(&nodes).await;
+    drop(nodes.remove(follower_index));
 
-    let config = &configs[follower];
-    let data_dir = configs[follower].data();
+    let config = &configs[follower_index];
+    let data_dir = configs[follower_index].data();
     let new_log = Store::<R>::read(data_dir).unwrap();
-    restore_files(&copies[follower]);
+    restore_files(&old_copies[follower_index]);
     let (mut store, old_log) = Store::<R>::open(data_dir, Identity::read(data_dir).unwrap()).unwrap();
-    for record in &stale_tail(&old_log, &new_log) {
+    for record in &build_extra_records(&old_log, &new_log) {
         store.append(record).unwrap();
     }
     store.sync().unwrap();
@@ -81,7 +83,7 @@ async fn a_node_that_disagrees_with_a_rolled_back_majority_keeps_its_writes_for_
     let dir = tempfile::tempdir().unwrap();
     let configs = three_node_configs(&dir, Protocol::Raft);
     start_all::<Sum>(&configs).await[0].apply(1).await.unwrap();
-    let copies = [0, 1].map(|index| copy_files(&configs[index]));
+    let old_copies = [0, 1].map(|index| copy_files(&configs[index]));
 
     let nodes = start_all::<Sum>(&configs).await;
     for _ in 0..20 {
@@ -92,7 +94,7 @@ async fn a_node_that_disagrees_with_a_rolled_back_majority_keeps_its_writes_for_
     drop(nodes);
 
     // Roll back n1 and n2, and restart them until they have reached a higher term than n3 has seen.
-    for copy in &copies {
+    for copy in &old_copies {
         restore_files(copy);
     }
     let mut rolled_back_nodes = Vec::new();
@@ -147,6 +149,7 @@ fn copy_files(config: &Config) -> Vec<(PathBuf, Vec<u8>)> {
     files.map(|file| (file.clone(), fs::read(file).unwrap())).collect()
 }
 
+/// Writes back the files that [`copy_files`] returned.
 fn restore_files(copy: &[(PathBuf, Vec<u8>)]) {
     for (file, bytes) in copy {
         fs::write(file, bytes).unwrap();

@@ -11,6 +11,7 @@ use crate::{Sum, start_all};
 
 #[tokio::test]
 async fn a_handle_never_sends_commands_to_another_cluster() {
+    // Run a three-node cluster once. Its nodes stop when their handles are dropped.
     let dir = tempdir().unwrap();
     let configs = Config::on_loopback(dir.path(), 3).unwrap();
     assert_eq!(start_all::<Sum>(&configs).await[0].apply(1).await, Ok(1));
@@ -24,6 +25,8 @@ async fn a_handle_never_sends_commands_to_another_cluster() {
 
     // The original n1 now has no quorum, and its command must not reach the new cluster.
     let config = configs[0].clone().deadline(Duration::from_secs(1));
-    assert!(paxos_server::Replicated::<Sum>::start(config).await.unwrap().apply(100).await.is_err());
+    let original_node = paxos_server::Replicated::<Sum>::start(config).await.unwrap();
+    assert!(original_node.apply(100).await.is_err());
+    drop(original_node);
     assert_eq!(other_nodes[0].read(|sum| sum.0).await, Ok(10));
 }

@@ -34,6 +34,7 @@ impl StateMachine for Text {
 #[needs("openssl")]
 #[tokio::test]
 async fn handles_and_clients_send_large_values_over_tls() {
+    // A temporary certificate authority provides the certificates for the nodes and the client.
     let authority = authority::Authority::new();
     let load_tls = |name: &str| {
         let [cert, key] = ["pem", "key"].map(|extension| authority.path(&format!("{name}.{extension}")));
@@ -43,6 +44,7 @@ async fn handles_and_clients_send_large_values_over_tls() {
     let configs = Config::on_loopback(authority.path("data"), 3).unwrap();
     let configs: Vec<_> = configs.into_iter().map(|config| config.tls(load_tls("node")).key(key.clone())).collect();
 
+    // Write through every node, and take a backup.
     let nodes = start_all::<Text>(&configs).await;
     for node in &nodes {
         node.apply("x".repeat(60_000)).await.unwrap();
@@ -58,7 +60,8 @@ async fn handles_and_clients_send_large_values_over_tls() {
     let error = client_with_key(key.clone()).ask::<Text>(&()).await.unwrap_err().to_string();
     assert!(error.contains("accepts only TLS"), "{error}");
 
+    // With TLS, 64 concurrent reads each return all three values.
     let clients = std::iter::repeat_n(client_with_key(key.with_tls(load_tls("client"))), 64);
     let reads: JoinSet<_> = clients.map(|client| async move { client.ask::<Text>(&()).await.unwrap().len() }).collect();
-    assert_eq!(reads.join_all().await, [180_000; 64]);
+    assert_eq!(reads.join_all().await, [3 * 60_000; 64]);
 }

@@ -115,43 +115,44 @@ where
 #[tokio::test]
 async fn a_new_version_takes_effect_once_all_nodes_have_it() {
     for protocol in [Protocol::Multi, Protocol::Raft, Protocol::Basic] {
-        let (_dir, configs, [first, second, third]) = start_v1_cluster(protocol).await;
+        let (_dir, configs, [n1, n2, n3]) = start_v1_cluster(protocol).await;
 
         // With only n1 upgraded, version 1 stays in effect.
-        let first: Replicated<Account> = restart(first, &configs[0]).await;
-        assert_refund_is_rejected(&first, &[2, 3]).await;
-        assert_eq!(first.apply(Command::Pay(10)).await, Ok(110), "the old meaning");
-        assert_eq!(first.read(Account::clone).await, Ok(Account { balance: 110, fees: 0 }));
+        let n1: Replicated<Account> = restart(n1, &configs[0]).await;
+        assert_refund_is_rejected(&n1, &[2, 3]).await;
+        assert_eq!(n1.apply(Command::Pay(10)).await, Ok(110), "the old meaning");
+        assert_eq!(n1.read(Account::clone).await, Ok(Account { balance: 110, fees: 0 }));
         wait_until(async || node_versions(&configs) == [(2, 1), (1, 1), (1, 1)]).await;
         assert_states_match(&configs).await;
 
         // At this stage, the upgrade can still be rolled back.
-        let downgraded: Replicated<v1::Account> = restart(first, &configs[0]).await;
-        assert_eq!(downgraded.read(|account| account.balance).await, Ok(110));
-        let first: Replicated<Account> = restart(downgraded, &configs[0]).await;
-        let (_, mut commands) = first.follow(|_| ()).await.unwrap();
-        first.apply(Command::Pay(0)).await.unwrap();
+        let downgraded_n1: Replicated<v1::Account> = restart(n1, &configs[0]).await;
+        assert_eq!(downgraded_n1.read(|account| account.balance).await, Ok(110));
+        let n1: Replicated<Account> = restart(downgraded_n1, &configs[0]).await;
+        let (_, mut commands) = n1.follow(|_| ()).await.unwrap();
+        n1.apply(Command::Pay(0)).await.unwrap();
 
         // A node that is down also holds back the new version.
-        let second: Replicated<Account> = restart(second, &configs[1]).await;
-        third.shutdown().await.unwrap();
-        assert_refund_is_rejected(&first, &[3]).await;
+        let n2: Replicated<Account> = restart(n2, &configs[1]).await;
+        n3.shutdown().await.unwrap();
+        assert_refund_is_rejected(&n1, &[3]).await;
 
         // Upgrading the last node puts version 2 into effect.
-        let third: Replicated<Account> = restart(third, &configs[2]).await;
+        let n3: Replicated<Account> = restart(n3, &configs[2]).await;
         wait_until(async || node_versions(&configs) == [(2, 2); 3]).await;
-        assert_eq!(second.apply(Command::Refund(5)).await, Ok(105));
-        assert_eq!(first.client().apply::<v1::Account>(&v1::Command::Pay(10)).await, Ok(114), "an old client");
+        assert_eq!(n2.apply(Command::Refund(5)).await, Ok(105));
+        assert_eq!(n1.client().apply::<v1::Account>(&v1::Command::Pay(10)).await, Ok(114), "an old client");
+        // The stream shows each command's version and answer, with the upgrade between them.
         for expected in [Ok((1, 110)), Err(FollowError::Upgraded { version: 2 }), Ok((2, 105)), Ok((2, 114))] {
             assert_eq!(next_version_and_answer(&mut commands).await, expected);
         }
 
         // From now on, a node can't go back to version 1.
-        third.read(|_| ()).await.unwrap();
-        drop(third);
+        n3.read(|_| ()).await.unwrap();
+        drop(n3);
         assert_v1_is_too_old(&configs[2]).await;
-        let third = start::<Account>(&configs[2]).await.unwrap();
-        assert_eq!(third.read(Account::clone).await, Ok(Account { balance: 114, fees: 1 }), "the log was read again");
+        let n3 = start::<Account>(&configs[2]).await.unwrap();
+        assert_eq!(n3.read(Account::clone).await, Ok(Account { balance: 114, fees: 1 }), "the log was read again");
     }
 }
 
@@ -163,7 +164,8 @@ async fn an_outdated_learner_blocks_the_upgrade_until_it_is_removed() {
     let id = NodeId(2);
     old_node.apply(v1::Command::Pay(100)).await.unwrap();
 
-    let address = spare_configs[0].peers().next().unwrap().1;
+    // Add n2 as a learner (a non-voting member) that runs version 1.
+    let (_, address) = spare_configs[0].peers().next().unwrap();
     let config = Config::new(id, dir.path().join("n2"), configs[0].peers().chain([(id, address)]));
     let _learner = Replicated::<v1::Account>::start(config.start(Start::Join)).await.unwrap();
     let goal = paxos_server::Goal { joins: Some((id, address.into())), only_learns: true, ..Default::default() };
@@ -192,27 +194,28 @@ async fn a_new_cluster_starts_at_the_new_version_and_stops_an_outdated_node() {
 
 #[tokio::test]
 async fn forgetting_to_raise_the_version_does_not_stop_running_nodes() {
-    let (_dir, configs, [first, second, third]) = start_v1_cluster(Protocol::Multi).await;
+    let (_dir, configs, [n1, n2, n3]) = start_v1_cluster(Protocol::Multi).await;
+    // Wait until every node has created the file in which it records the members' state machine types.
     wait_until(async || configs.iter().all(|config| fs::exists(config.data().join("programs")).unwrap())).await;
 
     // If the state has a new field, the node refuses to start.
-    drop(first);
+    drop(n1);
     let error = start::<Unversioned<u64>>(&configs[0]).await.unwrap_err();
     let is_explained = |text: &str| text.contains("a field was added") && text.contains("raise VERSION");
     assert!(matches!(&error, NodeError::ForeignData(text) if is_explained(text)), "{error}");
 
     // If only the commands have changed, the node starts, but the new command is rejected until all nodes know it.
-    let first = start::<Unversioned<()>>(&configs[0]).await.unwrap();
-    assert_refund_is_rejected(&first, &[2, 3]).await;
-    third.shutdown().await.unwrap();
-    let _second: Replicated<Unversioned<()>> = restart(second, &configs[1]).await;
-    assert_refund_is_rejected(&first, &[3]).await;
-    let error = first.client().apply::<Unversioned<()>>(&Command::Refund(5)).await.unwrap_err();
+    let n1 = start::<Unversioned<()>>(&configs[0]).await.unwrap();
+    assert_refund_is_rejected(&n1, &[2, 3]).await;
+    n3.shutdown().await.unwrap();
+    let _n2: Replicated<Unversioned<()>> = restart(n2, &configs[1]).await;
+    assert_refund_is_rejected(&n1, &[3]).await;
+    let error = n1.client().apply::<Unversioned<()>>(&Command::Refund(5)).await.unwrap_err();
     assert!(error.to_string().contains("raise VERSION"), "{error}");
-    assert_eq!(first.apply(Command::Pay(10)).await, Ok(110));
+    assert_eq!(n1.apply(Command::Pay(10)).await, Ok(110));
 
-    let _third: Replicated<Unversioned<()>> = restart(third, &configs[2]).await;
-    wait_until(async || first.apply(Command::Refund(5)).await == Ok(105)).await;
+    let _n3: Replicated<Unversioned<()>> = restart(n3, &configs[2]).await;
+    wait_until(async || n1.apply(Command::Refund(5)).await == Ok(105)).await;
 }
 
 #[tokio::test]
@@ -232,6 +235,7 @@ async fn a_new_version_restores_a_backup_from_the_old_one() {
     wait_until(async || restored_node.apply(Command::Refund(5)).await == Ok(95)).await;
 }
 
+/// Returns the configuration for each node of a new cluster, and the temporary directory that holds their data.
 fn new_configs(node_count: u8, protocol: Protocol) -> (TempDir, Vec<Config>) {
     let dir = TempDir::new().unwrap();
     let configs = Config::on_loopback(dir.path(), node_count).unwrap();
@@ -246,6 +250,7 @@ async fn start_v1_cluster(protocol: Protocol) -> (TempDir, Vec<Config>, [Replica
     (dir, configs, nodes.try_into().unwrap())
 }
 
+/// Starts a node as an existing member, with the state machine `M`.
 async fn start<M: StateMachine>(config: &Config) -> Result<Replicated<M>, NodeError> {
     with_timeout(Replicated::start(config.clone().start(Start::Member).deadline(WAIT_LIMIT))).await
 }
@@ -293,9 +298,10 @@ fn client_config(configs: &[Config]) -> client::Config {
 /// Returns `(the program's version, the version in effect)` for each node.
 fn node_versions(configs: &[Config]) -> Vec<(u32, u32)> {
     let versions_by_node = versions(&client_config(configs), NodeSet::first(3), Instant::now() + WAIT_LIMIT);
-    versions_by_node.values().map(|node| (node.program, node.in_effect)).collect()
+    versions_by_node.values().map(|report| (report.program, report.in_effect)).collect()
 }
 
+/// Waits until all three nodes' states have been compared, and panics if any differ.
 async fn assert_states_match(configs: &[Config]) {
     wait_until(async || {
         let config = client_config(configs);

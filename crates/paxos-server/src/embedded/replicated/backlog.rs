@@ -1,5 +1,5 @@
-//! Buffers executed commands until every subscriber has read them. All readers share a single copy of each command, and
-//! the node never waits for a reader.
+//! Buffers executed commands until every subscriber, called a *reader*, has read them. All readers share a single copy
+//! of each command, and the node never waits for a reader.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -10,6 +10,7 @@ pub(super) struct Backlog<T> {
     items: VecDeque<(T, usize)>,
     /// The index of the item at the front of `items`.
     first_index: u64,
+    /// The combined size of `items`.
     total_bytes: usize,
     /// Each reader's cursor, slowest reader first.
     readers: BTreeSet<Cursor>,
@@ -17,7 +18,7 @@ pub(super) struct Backlog<T> {
     last_reader_id: u64,
 }
 
-/// A reader's position in the backlog.
+/// A reader's position in the backlog. Cursors are ordered by `next_index` first, so the slowest reader sorts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Cursor {
     /// The index of the next item to read.
@@ -46,20 +47,22 @@ impl<T: Clone> Backlog<T> {
         cursor
     }
 
+    /// Removes a reader and frees the items that only it still needed.
     pub(super) fn remove_reader(&mut self, cursor: Cursor) {
         self.readers.remove(&cursor);
         self.trim();
     }
 
+    /// Removes all readers, which get [`Lagged`] from their next read.
     pub(super) fn drop_all_readers(&mut self) {
         self.readers.clear();
         self.trim();
     }
 
-    /// Appends an item of size `bytes`, then drops the slowest readers until the backlog is within its limits.
-    pub(super) fn push(&mut self, item: T, bytes: usize) {
-        self.items.push_back((item, bytes));
-        self.total_bytes += bytes;
+    /// Appends an item of size `item_bytes`, then drops the slowest readers until the backlog is within its limits.
+    pub(super) fn push(&mut self, item: T, item_bytes: usize) {
+        self.items.push_back((item, item_bytes));
+        self.total_bytes += item_bytes;
         self.trim();
 
         while self.items.len() > MAX_ITEMS || self.total_bytes > MAX_BYTES {
@@ -68,15 +71,18 @@ impl<T: Clone> Backlog<T> {
         }
     }
 
-    /// Returns the reader's next item and advances its cursor, or returns `None` if the reader has caught up.
+    /// Returns the reader's next item and advances its cursor, or returns `None` if the reader has caught up. Fails if
+    /// the reader has been dropped.
     pub(super) fn next(&mut self, cursor: &mut Cursor) -> Result<Option<T>, Lagged> {
         if !self.readers.contains(cursor) {
             return Err(Lagged);
         }
-        let Some((item, _)) = self.items.get((cursor.next_index - self.first_index) as usize).cloned() else {
+        let offset = (cursor.next_index - self.first_index) as usize;
+        let Some((item, _)) = self.items.get(offset).cloned() else {
             return Ok(None);
         };
 
+        // Reinsert the cursor, because advancing it changes its place in the set.
         self.readers.remove(cursor);
         cursor.next_index += 1;
         self.readers.insert(*cursor);
@@ -103,7 +109,8 @@ impl<T: Clone> Backlog<T> {
     }
 }
 
-// If you change these limits, also update the book and the documentation of `Commands`.
+// The limits on the number and the combined size of unread items. If you change them, also update the book and the
+// documentation of `Commands`.
 const MAX_ITEMS: usize = 65_536;
 const MAX_BYTES: usize = 16 << 20;
 
@@ -115,21 +122,21 @@ mod tests {
     fn exceeding_a_limit_drops_only_the_slowest_reader() {
         for (capacity, item_bytes) in [(MAX_ITEMS, 1), (16, MAX_BYTES / 16)] {
             let mut backlog = Backlog::new();
-            let mut slow = backlog.add_reader();
-            let mut fast = backlog.add_reader();
+            let mut slow_reader = backlog.add_reader();
+            let mut fast_reader = backlog.add_reader();
             for item in 0..capacity {
                 backlog.push(item, item_bytes);
             }
-            assert_eq!(backlog.next(&mut fast), Ok(Some(0)));
+            assert_eq!(backlog.next(&mut fast_reader), Ok(Some(0)));
 
             // The backlog is full, and only the slow reader still needs the first item.
             backlog.push(capacity, item_bytes);
-            assert_eq!((backlog.next(&mut slow), backlog.items.len()), (Err(Lagged), capacity));
+            assert_eq!((backlog.next(&mut slow_reader), backlog.items.len()), (Err(Lagged), capacity));
 
             for item in 1..=capacity {
-                assert_eq!(backlog.next(&mut fast), Ok(Some(item)));
+                assert_eq!(backlog.next(&mut fast_reader), Ok(Some(item)));
             }
-            assert_eq!((backlog.next(&mut fast), backlog.next(&mut slow)), (Ok(None), Err(Lagged)));
+            assert_eq!((backlog.next(&mut fast_reader), backlog.next(&mut slow_reader)), (Ok(None), Err(Lagged)));
             assert_eq!((backlog.items.len(), backlog.total_bytes), (0, 0));
         }
     }

@@ -17,7 +17,8 @@ use crate::{
 };
 
 impl EmbeddedNode {
-    /// Downloads a backup from this node and saves it to `path`.
+    /// Downloads a backup from this node and saves it to `path`. The backup is complete only if the node first catches
+    /// up with the leader.
     pub(super) async fn backup(&self, path: PathBuf) -> Result<Summary, BackupError> {
         // Try to catch up with the leader. If that fails, the error can be ignored, because the backup's summary will
         // report that writes may be missing.
@@ -25,7 +26,7 @@ impl EmbeddedNode {
         let mut confirmed_slot = Slot(0);
         let catch_up = self.run_read(async {
             let slot = self.current_slot().await?;
-            completeness = Completeness::Behind;
+            completeness = Completeness::Behind; // until the next request shows that the node has reached `slot`
             self.send_request(slot, Ask::Status.into()).await.map(|_| slot)
         });
         // Every download request waits for the confirmed slot, because a node that discovers that it has lost its data
@@ -40,13 +41,13 @@ impl EmbeddedNode {
         let cluster = self.cluster.clone();
         let id = self.id;
         let (request_sender, mut request_receiver) = mpsc::channel(1);
-        let mut send_request = move |request: WireRequest| {
+        let mut relay_request = move |request: WireRequest| {
             let (reply_sender, reply_receiver) = oneshot::channel();
             let _ = request_sender.blocking_send((request, reply_sender)); // if this fails, so does the next line
             reply_receiver.blocking_recv().unwrap_or(Err(ClientError::TimedOut))
         };
         let save_task = spawn_blocking(move || {
-            let backup = Backup::download(&cluster, id, completeness, &mut send_request)?;
+            let backup = Backup::download(&cluster, id, completeness, &mut relay_request)?;
             backup.save(path).map(|()| backup.summary().clone())
         });
 
@@ -56,6 +57,7 @@ impl EmbeddedNode {
             let _ = reply_sender.send(response.map_err(|error| ClientError::Unsent(error.to_string())));
         }
 
+        // Propagate a panic from the other thread. The only other possible error is that the task was cancelled.
         save_task.await.unwrap_or_else(|error| match error.try_into_panic() {
             Ok(panic) => resume_unwind(panic),
             Err(cancelled) => Err(BackupError::Unanswered(id, ClientError::Unsent(cancelled.to_string()))),

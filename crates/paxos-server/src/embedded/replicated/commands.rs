@@ -30,8 +30,10 @@ use crate::NodeError;
 #[must_use = "the node keeps commands for this stream until it is dropped"]
 pub struct Commands<M> {
     reader: Reader,
+    /// The node's lifecycle phase, which tells the stream when the node has stopped.
     phase: watch::Receiver<Phase>,
     first_slot: Slot,
+    /// Records the state machine's type without owning one, so the stream is `Send` and `Sync` for any `M`.
     machine: PhantomData<fn() -> M>,
 }
 
@@ -97,6 +99,7 @@ impl<M: StateMachine> Commands<M> {
         // On a busy node there is always a command ready, so yield now and then to let other tasks run.
         consume_budget().await;
 
+        // Once the node has stopped, deliver any remaining items before reporting the end.
         let item = select! {
             biased;
             item = self.reader.next() => item?,
@@ -109,6 +112,7 @@ impl<M: StateMachine> Commands<M> {
         }
     }
 
+    /// Decodes a command and its answer. An answer that can't be decoded becomes `None`.
     fn decode_command(encoded: &EncodedCommand) -> Result<Executed<M::Command, M::Answer>, FollowError> {
         let EncodedCommand { slot, position, version, .. } = *encoded;
         let command = decode(&encoded.command).map_err(|error| FollowError::Undecodable(error.to_string()))?;

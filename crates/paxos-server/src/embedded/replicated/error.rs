@@ -24,7 +24,8 @@ pub enum Error {
     Unknown(String),
     /// The cluster rejected the command, for example because it is too long.
     Failed(Failure),
-    /// The command wasn't executed, because the listed nodes must be upgraded first.
+    /// The command wasn't executed, because the listed nodes run an older version of the state machine and must be
+    /// upgraded first.
     Outdated(Outdated),
     /// The membership change was rejected. A new node may already have been added as a learner.
     Refused(Objection),

@@ -29,11 +29,13 @@ pub(super) fn adapt_error(mut error: NodeError) -> NodeError {
 
 /// Replaces the command-line flags and commands in `text` with their API equivalents.
 pub(super) fn adapt_advice(text: &str) -> String {
-    let text = PHRASE_REPLACEMENTS
-        .iter()
-        .fold(text.to_owned(), |text, (phrase, replacement)| text.replace(phrase, replacement));
+    let mut text = text.to_owned();
+    for (phrase, replacement) in PHRASE_REPLACEMENTS {
+        text = text.replace(phrase, replacement);
+    }
 
-    // Splitting at backticks yields plain text at even indices and quoted code at odd ones.
+    // Splitting at backticks yields plain text at even indices and quoted code at odd ones. Flags are replaced only in
+    // plain text, and commands only in quoted code.
     let parts = text.split('`').enumerate().map(|(index, part)| {
         if index.is_multiple_of(2) {
             part.split_inclusive([' ', '\n']).map(adapt_flag).collect::<String>()
@@ -63,10 +65,10 @@ fn adapt_flag(word: &str) -> String {
     format!("`{api_item}`{}", &word[flag.len()..])
 }
 
-/// The flags that correspond to `Config` methods.
+/// The flags that correspond to `Config` methods, separated by spaces and spelt like the methods.
 const CONFIG_FLAGS: &str =
     "id data peers expect_data key protocol quorums listen metrics heartbeat election leases thrifty";
-/// The flags that correspond to `TlsOptions` fields.
+/// The flags that correspond to `TlsOptions` fields, in the same form.
 const TLS_FLAGS: &str = "cert_file key_file trusted_ca_file peer_cert_file peer_key_file peer_trusted_ca_file \
     peer_cert_allowed_cn allow_plaintext";
 /// Replacements for phrases that mention environment variables or an options file, which an embedded node doesn't read.

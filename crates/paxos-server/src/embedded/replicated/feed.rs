@@ -1,5 +1,6 @@
-//! Passes executed commands from the node's thread to their subscribers, called readers. The commands stay encoded, so
-//! each reader bears the cost of its own decoding, and the command type doesn't have to be `Clone` or `Send`.
+//! The *feed*, which passes executed commands from the node's thread to their subscribers, called *readers*. The
+//! commands stay encoded, so each reader bears the cost of its own decoding, and the command type doesn't have to be
+//! `Clone` or `Send`.
 
 use std::{
     panic::RefUnwindSafe,
@@ -15,10 +16,12 @@ use super::backlog::{Backlog, Cursor, Lagged};
 /// A broadcast channel from the node to all of its readers.
 pub(super) struct Feed {
     state: Mutex<FeedState>,
-    changed: Notify,
+    /// Wakes the readers that are waiting for an item.
+    wakeup: Notify,
 }
 
 struct FeedState {
+    /// The items that some reader hasn't read yet.
     backlog: Backlog<FeedItem>,
     /// The position of the next command within its slot. Readers are only added between slots.
     next_position: u32,
@@ -52,7 +55,7 @@ pub(super) struct Reader {
 impl Feed {
     pub(super) fn new() -> Self {
         let state = FeedState { backlog: Backlog::new(), next_position: 0, needs_wakeup: false };
-        Self { state: Mutex::new(state), changed: Notify::new() }
+        Self { state: Mutex::new(state), wakeup: Notify::new() }
     }
 
     /// Adds a reader. Call this on the node's thread, so that the reader starts at a known slot.
@@ -64,7 +67,7 @@ impl Feed {
     /// Drops all readers and wakes them, because the next command won't follow on from the previous one.
     pub(super) fn disconnect_readers(&self) {
         self.lock().backlog.drop_all_readers();
-        self.changed.notify_waiters();
+        self.wakeup.notify_waiters();
     }
 
     fn lock(&self) -> MutexGuard<'_, FeedState> {
@@ -75,7 +78,9 @@ impl Feed {
 // A panic can't corrupt the feed, because no application code runs while its state is locked.
 impl RefUnwindSafe for Feed {}
 
+/// The node calls these methods on its own thread as it applies the log.
 impl Witness for Feed {
+    /// Adds a command or an upgrade to the backlog. Ignores queries, and does nothing if there are no readers.
     fn executed(&self, execution: &Execution<'_>) {
         let mut state = self.lock();
         if !state.backlog.has_readers() {
@@ -84,11 +89,11 @@ impl Witness for Feed {
 
         let Execution { slot, version, is_upgrade, .. } = *execution;
         if let Some((command, answer)) = execution.command_and_answer() {
-            let bytes = command.len() + answer.map_or(0, <[u8]>::len);
+            let item_bytes = command.len() + answer.map_or(0, <[u8]>::len);
             let position = state.next_position;
             let encoded =
                 EncodedCommand { slot, position, version, command: command.into(), answer: answer.map(Box::from) };
-            state.backlog.push(FeedItem::Command(Arc::new(encoded)), bytes);
+            state.backlog.push(FeedItem::Command(Arc::new(encoded)), item_bytes);
             state.next_position += 1;
         } else if is_upgrade {
             state.backlog.push(FeedItem::Upgrade { version }, 0);
@@ -99,16 +104,18 @@ impl Witness for Feed {
         state.needs_wakeup = true;
     }
 
+    /// Wakes the readers once per slot, instead of once per command.
     fn after_slot(&self, _: Slot) {
         let mut state = self.lock();
         state.next_position = 0;
 
         if std::mem::take(&mut state.needs_wakeup) {
             drop(state);
-            self.changed.notify_waiters();
+            self.wakeup.notify_waiters();
         }
     }
 
+    /// Called when a snapshot has replaced the state, which means that the readers have missed commands.
     fn restored(&self) {
         self.disconnect_readers();
     }
@@ -119,11 +126,11 @@ impl Reader {
     pub(super) async fn next(&mut self) -> Result<FeedItem, Lagged> {
         loop {
             // Register for the notification first, or an item that arrives just after the check could be missed.
-            let changed = self.feed.changed.notified();
+            let notified = self.feed.wakeup.notified();
             if let Some(item) = self.feed.lock().backlog.next(&mut self.cursor)? {
                 return Ok(item);
             }
-            changed.await;
+            notified.await;
         }
     }
 

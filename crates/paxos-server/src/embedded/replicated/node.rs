@@ -1,5 +1,8 @@
 //! Runs an embedded node on its own thread, sends it requests and waits for it to stop. This is the part of
 //! `Replicated` that isn't generic over the state machine.
+//!
+//! The node's *store* is the replicated service that applies the log and holds the state. A *visit* runs a closure on
+//! the node's thread with access to that state.
 
 use std::{
     any::Any,
@@ -43,20 +46,25 @@ use crate::{
 /// A node that runs on its own threads. Dropping this value stops the node.
 pub(super) struct EmbeddedNode {
     pub(super) id: NodeId,
+    /// The name of the cluster.
     pub(super) cluster: String,
     pub(super) client: Client,
     /// Drives the connections and timers for all callers, because the callers' own runtimes may be idle.
     pub(super) runtime: Runtime,
+    /// The current leader, as far as this node knows.
     pub(super) leader: watch::Receiver<Option<NodeId>>,
+    /// Where the node is in its lifecycle.
     pub(super) phase: watch::Receiver<Phase>,
     pub(super) shutdown_signal: ShutdownSignal,
     /// Ensures that a graceful shutdown is requested only once.
     pub(super) shutdown_once: Once,
-    store: watch::Receiver<StoreStatus>,
+    /// The store's handle and progress.
+    store_status: watch::Receiver<StoreStatus>,
     /// Whether the protocol has a leader at all.
     is_leader_based: bool,
     /// How long a read may take.
-    deadline: Duration,
+    read_timeout: Duration,
+    /// Passes executed commands to their subscribers.
     feed: Arc<Feed>,
     slot_requests: Arc<SlotRequests>,
     /// Closes when the node has stopped. This is a blocking channel, because `drop` can't wait on an async one.
@@ -67,8 +75,15 @@ pub(super) struct EmbeddedNode {
 struct SlotRequests {
     /// How many requests have been started. Requests are numbered from 1.
     started_count: AtomicU64,
-    /// The number of the last successful request, and the slot that it returned. Locked while a request is in flight.
-    last_result: AsyncMutex<(u64, Slot)>,
+    /// The result of the last successful request. Locked while a request is in flight.
+    last_result: AsyncMutex<SlotResult>,
+}
+
+/// The slot that the leader returned for a request.
+struct SlotResult {
+    /// The request's number, or 0 if no request has succeeded yet.
+    request_number: u64,
+    slot: Slot,
 }
 
 impl EmbeddedNode {
@@ -103,7 +118,7 @@ impl EmbeddedNode {
         let feed = Arc::new(Feed::new());
         let shutdown_signal = ShutdownSignal::default();
         let (phase_sender, phase) = watch::channel(Phase::Starting);
-        let (store_sender, store) = watch::channel(StoreStatus::default());
+        let (store_sender, store_status) = watch::channel(StoreStatus::default());
         let (leader_sender, leader) = watch::channel(None);
         let owner = EmbeddedOwner {
             phase: phase_sender.clone(),
@@ -114,17 +129,19 @@ impl EmbeddedNode {
         };
         let host = Host { settings, shutdown: shutdown_signal.clone(), owner: Arc::new(owner) };
 
+        // When the node stops, its thread publishes the reason and then closes the exit channel.
         let (exit_sender, exit_receiver) = mpsc::channel();
-        let spawned = thread::Builder::new().name(format!("{id} host")).spawn(move || {
+        let spawn_result = thread::Builder::new().name(format!("{id} host")).spawn(move || {
             let result = catch_panic(|| run(host)).map_err(NodeError::Panicked).flatten();
             phase_sender.send_replace(Phase::Ended(result.err().map_or(NodeError::Stopped, adapt_error)));
             drop(exit_sender);
         });
-        spawned.map_err(NodeError::from_thread_spawn)?;
+        spawn_result.map_err(NodeError::from_thread_spawn)?;
 
-        let local_store = store.clone();
+        // The client calls this node directly while its store is running, and reaches the other nodes over the network.
+        let status_for_client = store_status.clone();
         let client = Client::beside(nodes, &config, id, runtime.clone(), move || {
-            let handle = local_store.borrow().handle.clone()?;
+            let handle = status_for_client.borrow().handle.clone()?;
             Some(Arc::new(move |request: Ask| handle.submit(request.into())) as AskOwn)
         });
 
@@ -137,18 +154,19 @@ impl EmbeddedNode {
             phase,
             shutdown_signal,
             shutdown_once: Once::new(),
-            store,
+            store_status,
             is_leader_based,
-            deadline: config.deadline,
+            read_timeout: config.deadline,
             feed,
             slot_requests: Arc::new(SlotRequests {
                 started_count: AtomicU64::new(0),
-                last_result: AsyncMutex::new((0, Slot(0))),
+                last_result: AsyncMutex::new(SlotResult { request_number: 0, slot: Slot(0) }),
             }),
             exit_receiver: Mutex::new(exit_receiver),
         })
     }
 
+    /// Waits until the node has stopped, and returns the reason.
     pub(super) async fn ended(&self) -> NodeError {
         wait_until_ended(&self.phase).await
     }
@@ -178,14 +196,14 @@ impl EmbeddedNode {
         }
     }
 
-    /// Runs a read-only request, and gives up when the deadline passes or the node stops.
+    /// Runs a read-only request, and gives up when the timeout expires or the node stops.
     pub(super) async fn run_read<T>(&self, request: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-        let timed_out = |_| Error::NotDone(format!("{} didn't respond within {:?}", self.id, self.deadline));
-        let request = async { timeout(self.deadline, request).await.map_err(timed_out)? };
+        let timeout_error = |_| Error::NotDone(format!("{} didn't respond within {:?}", self.id, self.read_timeout));
+        let timed_request = async { timeout(self.read_timeout, request).await.map_err(timeout_error)? };
         select! {
             biased;
             reason = self.ended() => Err(Error::Ended(reason)),
-            result = self.runtime.enter(request) => result.map_err(|error| self.explain_error(error)),
+            result = self.runtime.enter(timed_request) => result.map_err(|error| self.explain_error(error)),
         }
     }
 
@@ -207,19 +225,19 @@ impl EmbeddedNode {
     fn describe_obstacle(&self) -> Option<&'static str> {
         let is_waiting = matches!(*self.phase.borrow(), Phase::Waiting);
         let is_leader_unknown = self.is_leader_based && self.leader.borrow().is_none();
-        let store = self.store.borrow();
+        let store_status = self.store_status.borrow();
 
         if is_waiting {
             Some(
                 "hasn't started yet, because it is waiting for `add_member` or `replace_member`, or for its host \
                  name to resolve",
             )
-        } else if store.recovery.is_recovering() {
+        } else if store_status.recovery.is_recovering() {
             Some(
                 "has found no data, so it can't vote unless it recovers from other nodes, all of which must reply. \
                  If this is the first start of a new cluster, start all its nodes with `Start::NewCluster`",
             )
-        } else if is_leader_unknown && store.applied == Slot(0) {
+        } else if is_leader_unknown && store_status.applied == Slot(0) {
             Some(
                 "doesn't know of a leader yet. A new cluster needs a quorum of nodes that were started with \
                  `Start::NewCluster`",
@@ -242,12 +260,11 @@ impl EmbeddedNode {
 
         let request = async move {
             let mut last_result = slot_requests.last_result.lock().await;
-            let (last_number, _) = *last_result;
-            if last_number <= started_before_call {
-                let number = slot_requests.started_count.fetch_add(1, SeqCst) + 1;
-                *last_result = (number, client.current_slot().await?);
+            if last_result.request_number <= started_before_call {
+                let request_number = slot_requests.started_count.fetch_add(1, SeqCst) + 1;
+                *last_result = SlotResult { request_number, slot: client.current_slot().await? };
             }
-            Ok(last_result.1)
+            Ok(last_result.slot)
         };
         self.runtime.run(request).await
     }
@@ -256,8 +273,8 @@ impl EmbeddedNode {
     /// Call the closure on the node's thread, inside [`visit`](Self::visit).
     pub(super) fn subscribe_fn(&self) -> impl FnOnce() -> (Reader, Slot) + Send + use<> {
         let feed = Arc::clone(&self.feed);
-        let store = self.store.clone();
-        move || (feed.subscribe(), store.borrow().applied)
+        let store_status = self.store_status.clone();
+        move || (feed.subscribe(), store_status.borrow().applied)
     }
 
     /// Sends a request to this node once it has applied all slots below `slot`, and waits for the response.
@@ -290,9 +307,9 @@ impl EmbeddedNode {
 
     /// Waits until the store is running and has applied all slots below `slot`, and returns a handle to it.
     async fn wait_for_store(&self, slot: Slot) -> Result<Arc<dyn StoreHandle>, Error> {
-        let mut store = self.store.clone();
+        let mut store_status = self.store_status.clone();
         let caught_up = async {
-            store.wait_for(|store| store.handle.is_some() && store.applied >= slot).await.ok()?.handle.clone()
+            store_status.wait_for(|status| status.handle.is_some() && status.applied >= slot).await.ok()?.handle.clone()
         };
         select! {
             biased;
@@ -301,11 +318,13 @@ impl EmbeddedNode {
         }
     }
 
+    /// The error for a request that the node accepted but dropped without responding.
     fn no_response_error(&self) -> Error {
         Error::NotDone(format!("{} is stopping or overloaded", self.id))
     }
 }
 
+/// Stops the node without a leadership transfer, and waits up to [`STOP_TIMEOUT`] for it to exit.
 impl Drop for EmbeddedNode {
     fn drop(&mut self) {
         self.shutdown_signal.request(StopMode::Immediate);
@@ -317,6 +336,7 @@ impl Drop for EmbeddedNode {
     }
 }
 
+/// The error for a request that the node didn't accept.
 fn not_sent_error(error: AskError) -> Error {
     Error::NotDone(error.to_string())
 }

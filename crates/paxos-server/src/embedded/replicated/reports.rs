@@ -1,5 +1,5 @@
 //! The channels through which an embedded node reports its lifecycle phase, its store's status and the current leader
-//! to its handles.
+//! to its `Replicated` handles. The *store* is the replicated service that applies the log and holds the state.
 
 use std::{any::Any, net::SocketAddr, sync::Arc};
 
@@ -19,12 +19,13 @@ use crate::{
     },
 };
 
-/// The [`Owner`] of an embedded node, which publishes the node's reports on watch channels. Only the node holds it, so
-/// the channels close when the node stops.
+/// The [`Owner`] of an embedded node, which receives the node's lifecycle callbacks and publishes them on watch
+/// channels. Only the node holds it, so the channels close when the node stops.
 pub(super) struct EmbeddedOwner {
     pub(super) phase: Sender<Phase>,
     pub(super) store: Sender<StoreStatus>,
     pub(super) leader: Sender<Option<NodeId>>,
+    /// Passes executed commands to their subscribers.
     pub(super) feed: Arc<Feed>,
     /// Whether the protocol has a leader at all. With a leaderless protocol, every store reports itself as the leader,
     /// and those reports are ignored.
@@ -38,6 +39,7 @@ pub(super) enum Phase {
     /// The node can't start until a leader or a name server replies. See [`Owner::on_waiting`].
     Waiting,
     Running {
+        /// The address of the metrics endpoint, if there is one.
         metrics: Option<SocketAddr>,
     },
     /// The node has stopped, and has released its ports and data directory.
@@ -56,10 +58,11 @@ pub(super) async fn wait_until_ended(phase: &Receiver<Phase>) -> NodeError {
 /// The status of the node's store. The fields share one channel so that they change together, because a restarted store
 /// resumes from an earlier slot.
 pub(super) struct StoreStatus {
-    /// `None` while the store isn't running.
+    /// The handle for sending requests to the store, or `None` while the store isn't running.
     pub(super) handle: Option<Arc<dyn StoreHandle>>,
     /// The first slot that the store hasn't applied.
     pub(super) applied: Slot,
+    /// Tracks whether the node is recovering from data loss.
     pub(super) recovery: RecoveryTracker,
 }
 
@@ -78,12 +81,14 @@ impl Owner for EmbeddedOwner {
         self.phase.send_replace(Phase::Waiting);
     }
 
+    /// Publishes the new store's recovery tracker, and registers the feed to observe the store's commands.
     fn before_start(&self, recovery: &RecoveryTracker) -> Option<Arc<dyn Witness>> {
         self.store.send_modify(|store| store.recovery = recovery.clone());
         self.feed.disconnect_readers(); // a previous store may have had readers
         Some(self.feed.clone())
     }
 
+    /// Publishes the store's handle, and returns a guard that withdraws it when the store stops.
     fn attach(&self, _: &Settings, handle: Arc<dyn StoreHandle>, _: &Monitor) -> Result<Box<dyn Any>, NodeError> {
         self.store.send_modify(|store| store.handle = Some(handle));
         Ok(Box::new(StoreGuard { store: self.store.clone(), leader: self.leader.clone() }))
@@ -93,6 +98,7 @@ impl Owner for EmbeddedOwner {
         self.phase.send_replace(Phase::Running { metrics: ready.metrics });
     }
 
+    /// Publishes the store's progress and any change of leader.
     fn on_output(&self, output: &Output) {
         match output {
             Output::Applied { slot, .. } => self.store.send_modify(|store| store.applied = slot.next()),
@@ -119,5 +125,8 @@ impl Drop for StoreGuard {
 
 /// Updates the leader, and notifies the receivers only if it has changed.
 fn publish_leader(channel: &Sender<Option<NodeId>>, leader: Option<NodeId>) {
-    channel.send_if_modified(|current| std::mem::replace(current, leader) != leader);
+    channel.send_if_modified(|current| {
+        let previous = std::mem::replace(current, leader);
+        previous != leader
+    });
 }

@@ -1,4 +1,8 @@
 //! The client's side of a leadership transfer, as used by `paxos kv transfer`.
+//!
+//! A leader never responds to a transfer request, so the client repeats it and polls the nodes until the target leads.
+//! Before each request, it fetches the leader's *verdict* on the target, which is either the target's lag or an
+//! *obstacle*, the reason why it can't vote.
 
 use std::{
     fmt, thread,
@@ -30,10 +34,10 @@ use crate::operator::{formatting::each_inspected, readiness::Obstacle, survey::b
 /// Panics if `config` doesn't contain the node.
 pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Option<NodeId>, TransferError> {
     let start = Instant::now();
-    let mut asked_leader = None;
+    let mut previous_leader = None;
     let mut inspected = Inspected::new();
-    let mut obstacle = None;
-    let mut transfers = Transfers::default();
+    let mut last_obstacle = None;
+    let mut election_limit = Transfers::default();
     let config = &mut config.clone();
 
     let mut is_past_deadline = Instant::now() >= deadline;
@@ -50,17 +54,18 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
 
         let current_leader = leader(&inspected);
         if current_leader == Some(node) {
-            return Ok(asked_leader);
+            return Ok(previous_leader);
         } else if is_past_deadline {
             break;
         }
 
         // Give up if the leader reports that the node can't take over. A leader that runs an older version gives no
         // verdict.
-        let leader_readiness =
-            current_leader.and_then(|from| measure_readiness(config, from, |follower| follower == node, deadline).ok());
+        let leader_readiness = current_leader
+            .and_then(|leader| measure_readiness(config, leader, |follower| follower == node, deadline).ok());
         let verdict = leader_readiness.as_ref().and_then(|readiness| readiness.followers.get(&node).copied());
-        obstacle = verdict.map_or(obstacle, Result::err);
+        // Without a new verdict, keep the previous obstacle.
+        last_obstacle = verdict.map_or(last_obstacle, Result::err);
         if let Some(reason) = leader_readiness.and_then(|readiness| non_voter_error(node, &readiness.members?)) {
             return Err(TransferError::Failed(reason));
         } else if verdict.is_some_and(|verdict| should_give_up(verdict, inspected[&node].is_ok(), start.elapsed())) {
@@ -68,39 +73,41 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
         }
 
         // Request the transfer if the leader's verdict is positive or, without a verdict, if the node is responding.
-        if let Some(from) = current_leader
+        if let Some(leader) = current_leader
             && verdict.map_or(inspected[&node].is_ok(), |verdict| verdict.is_ok())
         {
-            if !transfers.may_ask(inspected[&from].as_ref().ok().and_then(|leader| leader.status.ballot)) {
+            let leader_ballot = inspected[&leader].as_ref().ok().and_then(|inspection| inspection.status.ballot);
+            if !election_limit.may_ask(leader_ballot) {
                 let hint = "Its disk or network link may be too slow to win an election, or someone else may be \
                             transferring leadership";
                 return Err(TransferError::Failed(format!(
-                    "{node} did not become the leader, because {from} was elected instead. {hint}"
+                    "{node} did not become the leader, because {leader} was elected instead. {hint}"
                 )));
             }
 
-            asked_leader = Some(from);
+            previous_leader = Some(leader);
             // A node never responds to this request. The short deadline only allows time for the request to arrive.
-            let _ = connect(config, from, deadline)
-                .and_then(|mut leader| leader.ask(&Ask::Transfer(node).into(), Instant::now() + POLL_INTERVAL));
+            let _ = connect(config, leader, deadline)
+                .and_then(|mut client| client.ask(&Ask::Transfer(node).into(), Instant::now() + POLL_INTERVAL));
         } else {
             thread::sleep(POLL_INTERVAL);
         }
     }
 
-    // If the node doesn't respond to this command either, the error already says so.
-    let obstacle = obstacle.filter(|_| !matches!(inspected.get(&node), Some(Err(_))));
+    // The transfer has failed, so build the error message. It omits the obstacle if the node doesn't respond to this
+    // command either, because the message then already says so.
+    let obstacle = last_obstacle.filter(|_| !matches!(inspected.get(&node), Some(Err(_))));
     let obstacle_note =
         obstacle.map(|obstacle| format!(". {node} cannot vote now because it {obstacle}")).unwrap_or_default();
-    let pending_note = asked_leader
-        .map(|from| {
+    let pending_note = previous_leader
+        .map(|leader| {
             format!(
-                ". {from} was asked to transfer leadership, so {node} may still be elected, unless that attempt has \
+                ". {leader} was asked to transfer leadership, so {node} may still be elected, unless that attempt has \
                  already failed. After a failed attempt, a leader ignores transfers to {node} for 16 election timeouts"
             )
         })
         .unwrap_or_default();
-    let outcome = if asked_leader.is_some() {
+    let outcome = if previous_leader.is_some() {
         format!("{node} has not become the leader")
     } else {
         format!("leadership was not transferred to {node}")
@@ -134,8 +141,8 @@ fn should_give_up(verdict: Verdict, is_responding: bool, elapsed: Duration) -> b
 
 /// Explains, as far as possible, why `node` isn't the leader.
 fn explain_failure(config: &Config, node: NodeId, inspected: &Inspected) -> String {
-    let leader = leader(inspected).and_then(|leader| Some((leader, inspected[&leader].as_ref().ok()?)));
-    match (inspected.get(&node), leader) {
+    let leader_and_state = leader(inspected).and_then(|id| Some((id, inspected[&id].as_ref().ok()?)));
+    match (inspected.get(&node), leader_and_state) {
         (None, _) => "there was no time to ask the nodes".into(),
         (Some(Err(error)), Some(_)) => format!("no response from {}: {error}", config.nodes[&node]),
         (Some(_), None) => {
