@@ -379,7 +379,7 @@ mod tests {
 
     /// A visitor that reports whether a store's node can recover after losing its data.
     struct CanRecover {
-        /// Identifies the start of the node that follows the data loss.
+        /// Identifies the node's first run after the data loss.
         incarnation: u64,
     }
 

@@ -44,6 +44,8 @@ impl<C: Command> Replica<C> {
 
     /// Returns this node's promises and votes, in `only_slot` if it is set and otherwise in all slots. `to_value`
     /// converts each content. Committed commands are left out, because their promises and votes are no longer needed.
+    ///
+    /// A process that wraps this replica can use it to implement [`Observed::memory`] and [`Observed::memory_of`].
     pub fn memory_as<V>(&self, only_slot: Option<Slot>, to_value: fn(Content<C>) -> V) -> Memory<V> {
         let mut memory = Memory { promised: None, promises: Vec::new(), from: Slot(0), votes: Vec::new() };
         let instances = match only_slot.map(|slot| (slot, CommandId::of(slot))) {

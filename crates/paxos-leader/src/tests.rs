@@ -1,7 +1,7 @@
 //! Unit tests for the failure detector, reads and leadership transfer.
 //!
-//! The node under test is n1. Before an election, a node *probes* the others (`Probe` or `PreVote`), and those that
-//! don't hear from a leader either reply that they are *willing* to elect one.
+//! The node under test is n1. Before an election, a node *probes* the others (`Probe` or `PreVote`). Those that have
+//! also stopped hearing from a leader reply that they are *willing* to elect one.
 
 use alloc::vec::Vec;
 

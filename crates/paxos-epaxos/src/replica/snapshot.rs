@@ -70,8 +70,8 @@ impl<C: Command> SnapshotTransfers<C> {
         self.incoming.is_some()
     }
 
-    /// Drops a transfer that has been idle for too long, and a download from a peer that isn't in `live_nodes`. Called
-    /// once per suspicion period.
+    /// Drops a transfer that has been idle for too long, and a download from a peer that isn't in `live_nodes`. The
+    /// peer has probably stopped or is no longer receiving this node's messages. Called once per suspicion period.
     pub(crate) fn drop_idle(&mut self, live_nodes: NodeSet) {
         self.incoming.take_if(|incoming| {
             incoming.idle_periods += 1;

@@ -145,7 +145,7 @@ fn the_least_recently_used_session_expires() {
 fn a_malformed_command_fails_and_ends_its_batch() {
     let mut machine = machine_with_session();
     let malformed_commands: [&[u8]; 4] = [
-        b"\x09",                                      // an invalid kind of command
+        b"\x09",                                      // the kind of a membership change, not of a command
         b"\x03",                                      // a truncated put
         b"\x03abcdefghabcdefghabcdefgh\xff\xff",      // a put whose key is longer than the batch
         b"\x05aaaaaaaabbbbbbbbcccccccc\x01\x00k\x02", // a compare-and-swap with an invalid flag

@@ -7,7 +7,7 @@ use paxos_multi::Replica;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 
-/// Identifies the start of the node that follows the disk loss. Any number will do.
+/// Identifies the node's first run after the disk loss. Any number will do.
 const INCARNATION: u64 = 7;
 
 /// Enabling an option before the disk loss must give the same node as enabling it afterwards. `Tuning::SHIPPED` lists

@@ -167,7 +167,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn has_removed_leader(&self) -> bool {
         let (Some(leader), Some(members)) = (self.detector.leader(), &self.members.0) else { return false };
         let is_removed = members.at(self.chosen).may_stop().contains(leader);
-        // Just after a restart, a leader may still rely on a reply that this node sent before it.
+        // If this node has just started, a leader may still rely on a reply that the node sent before it restarted.
         is_removed && !self.detector.has_just_started()
     }
 
