@@ -32,8 +32,12 @@ pub enum ChangeRejection {
 }
 
 impl ChangeGate {
-    /// Checks a request to change the members to `next`, before the request reaches the process. `report` is the
-    /// process's own membership report.
+    /// Checks a request to change the members to `next`, before the request reaches the process (the protocol's state
+    /// machine). `report` is the process's own membership report.
+    ///
+    /// # Errors
+    ///
+    /// Returns the reason why the change must not be proposed now.
     pub fn check(
         &mut self,
         next: &Members,
@@ -51,11 +55,13 @@ impl ChangeGate {
 
         // Forget the changes that are outdated or whose measurement has expired.
         let current_number = report.configuration.members.number;
+        let measurement_timeout = 2 * meter.max_lag();
         self.first_requested_at.retain(|change, requested_at| {
-            current_number < change.number && now - *requested_at <= 2 * meter.max_lag()
+            change.number > current_number && now - *requested_at <= measurement_timeout
         });
         let requested_at = self.first_requested_at.remove(next).unwrap_or(now);
 
+        // Check the change against the nodes that can vote now. Its measurement continues only if it passes.
         readiness.set_alive(&mut report);
         report.check_with(next, report.alive).map_err(ChangeRejection::Objection)?;
         if self.first_requested_at.len() < MAX_WAITING_CHANGES {
@@ -66,11 +72,12 @@ impl ChangeGate {
         let is_measured = |node: &NodeId| {
             readiness.followers.get(node).is_none_or(|verdict| is_settled(*verdict, now - requested_at))
         };
-        report.check_with(next, report.alive.iter().filter(is_measured).collect()).map_err(|_| ChangeRejection::Busy)
+        let measured_nodes = report.alive.iter().filter(is_measured).collect();
+        report.check_with(next, measured_nodes).map_err(|_| ChangeRejection::Busy)
     }
 }
 
-/// The most changes that can be measured at once. Any others wait until there is capacity.
+/// The maximum number of changes that can be measured at once. Any others wait until there is capacity.
 const MAX_WAITING_CHANGES: usize = 16;
 
 #[cfg(test)]
@@ -122,6 +129,7 @@ mod tests {
     #[test]
     fn a_change_waits_for_progress_reports_sent_after_its_first_request() {
         assert_eq!(gate_decisions("2@10 3@10 -3@20 3@30 -3@40 2@50 -3@60"), [BUSY, BUSY, Ok(())]);
+        // n2 stops reporting, so n1 alone wouldn't be a quorum of the remaining voters.
         let no_quorum = ChangeRejection::Objection(Objection::NoQuorum(NodeSet::only(NodeId(2))));
         assert_eq!(gate_decisions("2@10 3@10 -3@20 3@4000 -3@4010"), [BUSY, Err(no_quorum)]);
     }

@@ -19,7 +19,9 @@ use crate::trust::{CLUSTER_REPLACED_ERROR, Era};
 /// The state of one client operation that changes the members. All times are measured from the start of the operation.
 #[derive(Clone, Debug, Default)]
 pub struct ChangeOperation {
+    /// When the operation stops proposing changes.
     timeout: Duration,
+    /// How long after the timeout the operation still waits for its own change to settle.
     grace_period: Duration,
     /// The era of the first report. The plan applies only to that era's cluster.
     era: Option<Era>,
@@ -35,11 +37,11 @@ pub struct ChangeOperation {
     may_have_proposed: bool,
     /// The number of a change that got no response. The change can still be chosen until the members reach this number.
     unresolved_number: Option<u64>,
-    /// When the leader started to object that it can't reach some nodes.
+    /// When the leader started to report that it can't reach some nodes.
     nodes_missing_since: Option<Duration>,
 }
 
-/// What the driver does next.
+/// What the client must do next to advance the operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Find the leader with a read, and request the members on the same connection. Then call
@@ -103,7 +105,8 @@ impl ChangeOperation {
         Self { timeout, grace_period, ..Self::default() }
     }
 
-    /// Handles the leader's membership report, which arrived on a connection from `era`.
+    /// Handles the leader's membership report, which arrived on a connection from `era`. If the era has changed, the
+    /// client has switched to another cluster, and the operation fails.
     pub fn on_report(&mut self, report: Report, era: Era) -> Step {
         if *self.era.get_or_insert(era) != era {
             return self.on_failure(ChangeFailure::NotDone(CLUSTER_REPLACED_ERROR.into()));
@@ -156,6 +159,7 @@ impl ChangeOperation {
             ProposalOutcome::NotDone => {}
             ProposalOutcome::Chosen(report) => {
                 self.may_have_proposed = true;
+                // If the response already shows the new members, the next round needn't fetch them.
                 let shows_change = report.configuration.members.number >= number;
                 self.next_report = shows_change.then_some(report);
             }
@@ -174,7 +178,9 @@ impl ChangeOperation {
         self.next_report.take().map_or(Step::FetchMembers, |report| self.start_round(report))
     }
 
+    /// Stores `report` and asks the caller for a plan.
     fn start_round(&mut self, report: Report) -> Step {
+        // Once the members have reached an unresolved change's number, that change can no longer take effect.
         self.unresolved_number.take_if(|number| report.configuration.members.number >= *number);
         self.report = Some(report.clone());
         Step::Plan(report)
@@ -185,13 +191,14 @@ impl ChangeOperation {
         self.has_timed_out = now >= self.timeout;
         self.nodes_missing_since = is_about_missing_nodes(&objection).then(|| self.nodes_missing_since.unwrap_or(now));
 
-        let nodes_stay_missing =
+        let has_given_up_on_nodes =
             self.nodes_missing_since.is_some_and(|since| self.has_timed_out || now >= since + MISSING_NODES_TIMEOUT);
         let awaits_own_change = objection == Objection::InProgress
             && self.may_have_proposed
             && now < self.timeout.saturating_add(self.grace_period);
+        let is_permanent = !objection.may_pass();
 
-        if nodes_stay_missing || !objection.may_pass() {
+        if has_given_up_on_nodes || is_permanent {
             self.on_failure(ChangeFailure::Rejected(objection))
         } else if self.has_timed_out && !awaits_own_change {
             self.timeout_step(&objection)
@@ -202,11 +209,13 @@ impl ChangeOperation {
         }
     }
 
+    /// Ends the round with a wait, which takes no time if the next report is already known.
     fn wait_step(&mut self, obstacle: Option<Objection>) -> Step {
         let delay = if self.next_report.is_some() { Duration::ZERO } else { CHANGE_RETRY_DELAY };
         Step::Wait { delay, report: self.report.take().expect("a round begins with a report"), obstacle }
     }
 
+    /// Finishes the operation with an unknown outcome. `objection` is what it was waiting for.
     fn timeout_step(&self, objection: &Objection) -> Step {
         Step::Finish(Err(ChangeFailure::Unknown(format!("timed out after {:?}: {objection}", self.timeout))))
     }
@@ -225,6 +234,7 @@ pub fn plan_towards(goal: &Goal, current: &Configuration) -> Plan {
 #[derive(Clone, Debug)]
 pub struct MovePlanner {
     addresses: BTreeMap<NodeId, String>,
+    /// The members that the previous call of `plan` aimed for.
     last_planned: Option<Members>,
 }
 
@@ -245,7 +255,8 @@ impl MovePlanner {
     pub fn plan(&mut self, current: &Configuration) -> Plan {
         let next = current.moved(&self.addresses)?;
 
-        // The leader can add a note to the address map, so compare only the entries of members.
+        // The leader can store the learners' roles in an extra entry of the address map, so compare only the entries of
+        // members.
         let mut current_members = current.members.clone();
         current_members.addresses.retain(|node, _| current.members.nodes().contains(*node));
 

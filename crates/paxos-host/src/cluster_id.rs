@@ -40,7 +40,8 @@ pub type DataId = [u8; 16];
 pub struct ClusterId(BTreeSet<(NodeId, [u8; 8])>);
 
 impl ClusterId {
-    /// Creates an ID in which all `members` have the same mark, as they do after a restore. See `Seed` in `paxos-node`.
+    /// Creates an ID in which all `members` have the same mark, as they do after a restore from a backup. `Seed` in
+    /// `paxos-node` derives that mark.
     pub fn with_shared_mark(members: NodeSet, mark: [u8; 8]) -> Self {
         Self(members.iter().take(MAX_MARKS).map(|node| (node, mark)).collect())
     }
@@ -83,9 +84,9 @@ impl ClusterId {
     /// backup's mark, and their remaining marks contradict each other.
     pub fn is_separate_restore(&self, other: &Self) -> bool {
         let shared_marks: BTreeSet<_> = self.0.intersection(&other.0).map(|(_, mark)| mark).collect();
-        let only_ours = Self(&self.0 - &other.0);
-        let only_theirs = Self(&other.0 - &self.0);
-        shared_marks.len() == 1 && only_ours.contradicts(&only_theirs)
+        let our_other_marks = Self(&self.0 - &other.0);
+        let their_other_marks = Self(&other.0 - &self.0);
+        shared_marks.len() == 1 && our_other_marks.contradicts(&their_other_marks)
     }
 
     /// Whether the two IDs definitely belong to the same cluster. Sharing a backup isn't enough.
@@ -106,7 +107,9 @@ impl ClusterId {
 
     /// Whether the two IDs could belong to the same cluster, allowing for a node that hasn't contacted any peer yet.
     pub fn may_be_same_cluster(&self, other: &Self) -> bool {
-        self.may_have_met(other) || (self.0.len().min(other.0.len()) < 2 && !self.contradicts(other))
+        // A node that hasn't contacted a peer has at most its own mark.
+        let is_either_isolated = self.0.len().min(other.0.len()) < 2;
+        self.may_have_met(other) || (is_either_isolated && !self.contradicts(other))
     }
 
     /// Describes which backups two clusters were restored from, or returns `None` if neither was restored. The message
@@ -128,7 +131,8 @@ impl ClusterId {
     /// The mark that several nodes share because they were restored from the same backup, in hexadecimal.
     pub fn backup_mark(&self) -> Option<String> {
         let mut seen_marks = BTreeSet::new();
-        self.0.iter().find(|(_, mark)| !seen_marks.insert(mark)).map(|(_, mark)| to_hex(mark))
+        let (_, repeated_mark) = self.0.iter().find(|(_, mark)| !seen_marks.insert(mark))?;
+        Some(to_hex(repeated_mark))
     }
 
     /// Formats this ID as the contents of its file.
@@ -137,7 +141,8 @@ impl ClusterId {
         format!("{FILE_HEADER}\n{lines}")
     }
 
-    /// Parses the output of [`to_text`](Self::to_text). Returns `None` if the text is damaged.
+    /// Parses the output of [`to_text`](Self::to_text). Returns `None` if the text is damaged. Marks beyond the size
+    /// limit are ignored.
     pub fn parse(text: &str) -> Option<Self> {
         let mut lines = text.lines();
         if lines.next()? != FILE_HEADER {
@@ -145,8 +150,9 @@ impl ClusterId {
         }
 
         let marks = lines.take(MAX_MARKS).map(|line| {
-            let (node, mark) = line.strip_prefix('n')?.split_once(' ')?;
-            Some((NodeId::try_from(node.parse::<u8>().ok()?).ok()?, from_hex(mark)?))
+            let (number, mark) = line.strip_prefix('n')?.split_once(' ')?;
+            let node_id = NodeId::try_from(number.parse::<u8>().ok()?).ok()?;
+            Some((node_id, from_hex(mark)?))
         });
         marks.collect::<Option<_>>().map(Self)
     }
@@ -156,7 +162,7 @@ impl ClusterId {
 pub const CLUSTER_ID_FILE: &str = "cluster-id";
 /// The first line of the file.
 const FILE_HEADER: &str = "paxos-cluster-id/1";
-/// Limits the size of an ID, so that it fits in the first message of a handshake.
+/// The maximum number of marks in an ID, so that it fits in the first message of a handshake.
 const MAX_MARKS: usize = 12;
 
 #[cfg(test)]

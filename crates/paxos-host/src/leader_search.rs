@@ -38,14 +38,17 @@ impl LeaderSearch {
         }
 
         let is_first_failure = self.failed.insert(node);
+        // Start a new round once every node has failed.
         if nodes.is_subset(self.failed) {
             self.failed = NodeSet::EMPTY;
         }
 
-        // Follow a node's hint only once per round. Otherwise, take the next untried node in order of ID.
+        // Follow a node's hint only once per round. Otherwise, take the next untried node in order of ID, wrapping
+        // around at the end.
         let untried = nodes.difference(self.failed);
         let next_in_order = untried.iter().find(|next| *next > node).or(untried.iter().next());
-        self.next = hint.filter(|leader| is_first_failure && nodes.contains(*leader)).or(next_in_order).unwrap_or(node);
+        let usable_hint = hint.filter(|leader| is_first_failure && nodes.contains(*leader));
+        self.next = usable_hint.or(next_in_order).unwrap_or(node);
     }
 }
 

@@ -10,7 +10,7 @@
 //!
 //! | question | modules |
 //! |---|---|
-//! | Is this node new, has it lost its data, or was it removed? | [`start`] |
+//! | Is this node new, has it lost its data, or was it removed? | [`start`], [`origin`] |
 //! | Who does this data belong to, and may two nodes connect? | [`peers`], [`cluster_id`] |
 //! | What is a member's address? | [`routes`], [`membership`] |
 //! | When is the disk synced, and when may a vote be sent? | [`writer`] |
@@ -22,7 +22,7 @@
 //! | Which node should a client try next? | [`leader_search`] |
 //!
 //! For example, a node started with `--new-cluster` and an empty log doesn't count as new if it already has a
-//! `known-nodes` file:
+//! `known-nodes` file, in which an earlier run stored the IDs of its own and its peers' data:
 //!
 //! ```toml
 //! [dependencies]

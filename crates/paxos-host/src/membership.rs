@@ -2,11 +2,11 @@
 //!
 //! # Usage
 //!
-//! 1. Create a [`MembershipTracker`] each time the node starts. After each batch of the process, call
-//!    [`MembershipTracker::update`] and perform the [`Tasks`] that it returns.
+//! 1. Create a [`MembershipTracker`] each time the node starts. After the process (the protocol's state machine) has
+//!    handled a batch of events, call [`MembershipTracker::update`] and perform the [`Tasks`] that it returns.
 //! 2. Pass each report for a client through [`MembershipTracker::adjust_report`].
 //! 3. Before the leader proposes a change, call [`MembershipTracker::check_change`]. If that returns a
-//!    [`ReachabilityCheck`], make its test calls.
+//!    [`ReachabilityCheck`], run it to test the members' addresses.
 
 use alloc::string::ToString;
 
@@ -26,7 +26,7 @@ pub struct MembershipTracker {
     /// The number of the change that was in the `members` file at startup. A node that replays its log must not go back
     /// to older addresses.
     stored_number: u64,
-    /// The number of the change whose addresses are in the roster.
+    /// The number of the change whose addresses are in the [`Roster`], the node's list of peers.
     roster_number: u64,
     /// The voters of the newest configuration.
     voters: NodeSet,
@@ -36,8 +36,14 @@ pub struct MembershipTracker {
     chosen_version: ConfigurationVersion,
 }
 
-/// Identifies a configuration by the number and slot of its change, and by whether that change has settled.
-type ConfigurationVersion = (u64, Slot, bool);
+/// Identifies a configuration by its membership change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct ConfigurationVersion {
+    number: u64,
+    slot: Slot,
+    /// Whether the change is complete, so that the previous voters are no longer needed.
+    is_settled: bool,
+}
 
 /// What a node must do after [`MembershipTracker::update`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,7 +93,9 @@ impl MembershipTracker {
         if has_changed {
             self.active_version = version_of(active);
             self.voters = active.members.voters();
-            roster.apply_change([], NodeSet::EMPTY);
+            roster.apply_change([], NodeSet::EMPTY); // only notes that the membership has changed
+
+            // Keep the stored addresses while the node replays changes that are no newer than they are.
             if active.members.number.max(self.roster_number) > self.stored_number {
                 // A change also contains the addresses of the nodes that it removes.
                 roster.set_log_addresses(&parse_addresses(&active.members.addresses));
@@ -96,8 +104,8 @@ impl MembershipTracker {
         }
 
         // Raft uses a configuration before it is chosen. Until it is chosen, the log may still need the removed nodes.
-        let to_store = chosen
-            .filter(|chosen| self.chosen_version != self.active_version && version_of(chosen) != self.chosen_version);
+        let awaits_chosen_change = self.chosen_version != self.active_version;
+        let to_store = chosen.filter(|chosen| awaits_chosen_change && version_of(chosen) != self.chosen_version);
         if let Some(chosen) = &to_store {
             self.chosen_version = version_of(chosen);
             roster.apply_change([], chosen.may_stop());
@@ -120,7 +128,8 @@ impl MembershipTracker {
         self.publish_addresses(&mut report.configuration, roster, misaddressed);
     }
 
-    /// Replaces the addresses in `configuration` with the ones that a client should use.
+    /// Replaces the addresses in `configuration` with the ones that a client should use. `misaddressed` lists the nodes
+    /// that respond at a different address from their published one.
     ///
     /// Changes are planned from these addresses. As a result, the first change stores the addresses of all nodes, and a
     /// change in a copy of a cluster replaces the original's addresses.
@@ -150,8 +159,12 @@ impl MembershipTracker {
         }
     }
 
-    /// Checks the addresses and node versions for a change to `next`. If the change also needs test calls, returns the
-    /// check that makes them.
+    /// Checks the addresses and node versions for a change to `next`. If the change also needs test connections to the
+    /// members, returns the check that makes them.
+    ///
+    /// # Errors
+    ///
+    /// Fails if an address is unusable, or if some nodes may be too old to support membership changes.
     pub fn check_change<A: Address>(
         &self,
         next: &Members,
@@ -171,8 +184,8 @@ impl MembershipTracker {
         }
     }
 
-    /// Objects to the first change if some nodes may be too old to support it. Such nodes must neither receive the
-    /// change nor continue without it.
+    /// Returns an objection to the cluster's first change if some nodes may be too old to support it. Such nodes must
+    /// neither receive the change nor continue without it.
     ///
     /// A node that is down could be running any version, but it must not block the change, because it may be dead. It
     /// is therefore enough that the upgraded nodes form a quorum. They reject an older node when it returns.
@@ -186,27 +199,27 @@ impl MembershipTracker {
             return None;
         }
         let quorums = self.founding_members.quorums;
-        let nodes_with_support = |is_supported| {
-            quorums
-                .members()
-                .iter()
-                .filter(|node| roster.supports_changes(*node) == Some(is_supported))
-                .collect::<NodeSet>()
+        let nodes_where_support_is = |is_supported| -> NodeSet {
+            quorums.members().iter().filter(|node| roster.supports_changes(*node) == Some(is_supported)).collect()
         };
 
-        let outdated = nodes_with_support(false).intersection(connected);
+        let outdated = nodes_where_support_is(false).intersection(connected);
         if !outdated.is_empty() {
             return Some(Objection::Version(outdated));
         }
 
-        let upgraded = nodes_with_support(true);
+        let upgraded = nodes_where_support_is(true);
         let is_quorum = quorums.is_phase1(upgraded) && quorums.is_phase2(upgraded);
         (!is_quorum).then(|| Objection::Version(quorums.members().difference(upgraded)))
     }
 }
 
 const fn version_of(configuration: &Configuration) -> ConfigurationVersion {
-    (configuration.members.number, configuration.since, configuration.old.is_none())
+    ConfigurationVersion {
+        number: configuration.members.number,
+        slot: configuration.since,
+        is_settled: configuration.old.is_none(),
+    }
 }
 
 #[cfg(test)]

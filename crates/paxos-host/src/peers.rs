@@ -3,10 +3,10 @@
 //!
 //! A node keeps the state for these checks in three places:
 //!
-//! - [`KnownIds`] holds the data IDs and the cluster ID, and writes them to a [`DataDirectory`]. [`InMemoryDirectory`]
-//!   implements that trait without a disk.
-//! - [`PastTracker`] tracks what the node and its peers have stored, in order to detect an old copy of a data
-//!   directory.
+//! - [`KnownIds`] holds the random numbers that identify each node's data directory (*data IDs*) and the cluster (the
+//!   *cluster ID*), and writes them to a [`DataDirectory`]. [`InMemoryDirectory`] implements that trait without a disk.
+//! - [`PastTracker`] tracks each node's *past*, a summary of what it has stored, in order to detect an old copy of a
+//!   data directory.
 //! - [`Roster`](crate::routes::Roster) holds the peers' addresses and the set of removed nodes.
 //!
 //! # Usage
@@ -20,18 +20,12 @@
 //! 4. Stop the node if [`KnownIds::data_loss_reason`] or [`PastTracker::old_copy_reason`] returns a reason, or if the
 //!    roster reports that the node has been removed.
 
-mod handshake;
-
-mod outcome;
-
-mod identity;
-
 mod data_ids;
-
-mod known_ids;
-
 mod directory;
-
+mod handshake;
+mod identity;
+mod known_ids;
+mod outcome;
 mod past_tracker;
 
 pub use data_ids::{DataIds, Introduction};

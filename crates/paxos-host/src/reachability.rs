@@ -33,6 +33,7 @@ use crate::routes::{Address, Roster, parse_addresses};
 /// The test calls that must succeed before the leader proposes a membership change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReachabilityCheck {
+    /// The members after the change.
     next: Members,
     /// The members to call.
     callees: NodeSet,
@@ -45,7 +46,7 @@ pub struct ReachabilityCheck {
 pub struct Calls {
     /// A random number that keeps the results of earlier calls from being reused.
     id: u64,
-    /// Each member's address, and its run ID as the leader knows it.
+    /// Each member's address, and its [run ID](Roster::run_id) as the leader knows it.
     targets: BTreeMap<NodeId, (String, Option<u64>)>,
     /// The members to call.
     called: NodeSet,
@@ -63,13 +64,15 @@ pub struct CallResults {
     linked: NodeSet,
     /// The members whose test calls failed.
     failed: BTreeMap<NodeId, Failure>,
-    /// Whether the new addresses would make the node [take itself for a copy](Roster::is_elsewhere).
+    /// Whether the new addresses would make the node
+    /// [conclude that it is in a copy of the cluster](Roster::is_elsewhere).
     would_be_elsewhere: bool,
 }
 
 /// Why a test call didn't reach the expected member.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Failure {
+    /// The reason, as shown to the operator.
     why: String,
     /// Whether a node did respond at the address, but rejected the call or wasn't the expected member.
     is_taken: bool,
@@ -95,6 +98,7 @@ impl ReachabilityCheck {
         };
 
         let moved: NodeSet = next.nodes().iter().filter(has_moved).collect();
+        // If the change adds a voter, all voters are called too.
         let callees = if next.voters().is_subset(current_voters) { moved } else { moved.union(next.voters()) };
         (!callees.is_empty()).then(|| Self { next: next.clone(), callees, moved })
     }
@@ -127,60 +131,66 @@ impl ReachabilityCheck {
         call: impl Fn(&A) -> CallOutcome,
     ) -> Option<Objection> {
         let Self { next, callees, moved } = self;
+        // A node counts as running if it is a caller, was found at another address, or is connected to a caller.
         let responding: NodeSet =
             results.keys().copied().chain(still_misaddressed(misaddressed, roster).into_keys()).collect();
         let running = results.values().flatten().fold(responding, |nodes, result| nodes.union(result.linked));
 
         let responds_at = |node, address: &A| call(address).into_failure(node, roster.run_id(node)).is_none();
-        let unreachable = |from, to, reason: &str| {
-            let address = next.addresses.get(&to).cloned().unwrap_or_default();
-            let alternatives = [roster.claimed_address(to), roster.address(to)].into_iter().flatten();
-            let mut alternatives =
-                alternatives.filter(|candidate| !candidate.is_unspecified() && candidate.text() != address);
-            let found =
-                alternatives.find(|candidate| responds_at(to, candidate)).map(|candidate| candidate.to_string());
-            Objection::Unreachable { from, to, address, why: reason.into(), found }
+        // Builds the objection for a failed call, including another address at which the callee does respond.
+        let unreachable_objection = |caller, callee, reason: &str| {
+            let address = next.addresses.get(&callee).cloned().unwrap_or_default();
+            let working_address = [roster.claimed_address(callee), roster.address(callee)]
+                .into_iter()
+                .flatten()
+                .filter(|candidate| !candidate.is_unspecified() && candidate.text() != address)
+                .find(|candidate| responds_at(callee, candidate))
+                .map(|candidate| candidate.to_string());
+            Objection::Unreachable { from: caller, to: callee, address, why: reason.into(), found: working_address }
         };
 
         // Object if a caller can't reach a member that is running, or finds another node at its address.
-        for (&from, result) in results {
-            let CallResults { linked, failed, .. } = match result {
+        for (&caller, result) in results {
+            let CallResults { linked: connected, failed: failures, .. } = match result {
                 Ok(result) => result,
-                Err(error) => return Some(unreachable(roster.node(), from, error)),
+                Err(error) => return Some(unreachable_objection(roster.node(), caller, error)),
             };
 
             // A node doesn't have to reach itself, which may be impossible behind a NAT. A sole caller is the
             // exception, because no other node can test its address.
-            for to in callees.iter().filter(|to| *to != from || results.len() == 1) {
-                let is_disconnected = to != from && !linked.contains(to) && !moved.contains(to);
+            for callee in callees.iter().filter(|callee| *callee != caller || results.len() == 1) {
+                let is_disconnected = callee != caller && !connected.contains(callee) && !moved.contains(callee);
                 let is_running = || {
                     let responds_at_claimed_address =
-                        || roster.claimed_address(to).is_some_and(|address| responds_at(to, &address));
-                    running.contains(to) || moved.contains(to) && responds_at_claimed_address()
+                        || roster.claimed_address(callee).is_some_and(|address| responds_at(callee, &address));
+                    running.contains(callee) || (moved.contains(callee) && responds_at_claimed_address())
                 };
-                match failed.get(&to) {
-                    Some(Failure { why, is_taken }) if *is_taken || is_running() => {
-                        return Some(unreachable(from, to, why));
+
+                match failures.get(&callee) {
+                    Some(Failure { why: reason, is_taken: is_address_taken }) if *is_address_taken || is_running() => {
+                        return Some(unreachable_objection(caller, callee, reason));
                     }
                     None if is_disconnected && is_running() => {
-                        return Some(unreachable(from, to, "there is no connection between them"));
+                        return Some(unreachable_objection(caller, callee, "there is no connection between them"));
                     }
                     _ => {}
                 }
             }
         }
 
-        // Object if the new addresses would make the leader or a moved node take itself for a copy.
-        let is_affected = |node| moved.contains(node) || node == roster.node() && !moved.is_empty();
-        let mut affected = results.iter().filter(|(node, _)| is_affected(**node));
-        let (node, _) = affected.find(|(_, result)| result.as_ref().is_ok_and(|result| result.would_be_elsewhere))?;
+        // Object if the new addresses would make the leader or a moved node conclude that it is in a copy of the
+        // cluster.
+        let is_affected = |node| moved.contains(node) || (node == roster.node() && !moved.is_empty());
+        let mut affected_results = results.iter().filter(|(node, _)| is_affected(**node));
+        let (node, _) =
+            affected_results.find(|(_, result)| result.as_ref().is_ok_and(|result| result.would_be_elsewhere))?;
         Some(Objection::NotStartedAt(*node, next.addresses.get(node)?.clone()))
     }
 }
 
 impl Calls {
-    /// The members that a node calls, and their addresses. A dead machine may never respond, so a member that the node
-    /// isn't connected to is called only if it moves.
+    /// Returns the members that a node must call, with their addresses. A dead machine may never respond, so a member
+    /// that the node isn't connected to is called only if it moves.
     pub fn addresses<A: Address>(&self, connected: NodeSet) -> BTreeMap<NodeId, A> {
         let callees = connected.union(self.moved).intersection(self.called);
         parse_addresses(self.address_texts().filter(|(node, _)| callees.contains(**node)))
@@ -195,7 +205,7 @@ impl Calls {
         connected_after: NodeSet,
         roster: &Roster<A>,
     ) -> CallResults {
-        let failure = |(node, outcome): (NodeId, CallOutcome)| {
+        let failure_of = |(node, outcome): (NodeId, CallOutcome)| {
             let (_, run_id) = self.targets.get(&node)?;
             Some((node, outcome.into_failure(node, *run_id)?))
         };
@@ -203,11 +213,12 @@ impl Calls {
         CallResults {
             // A connection that came up during the calls proves nothing about the address.
             linked: connected_after.intersection(connected_before.union(self.moved)),
-            failed: outcomes.into_iter().filter_map(failure).collect(),
+            failed: outcomes.into_iter().filter_map(failure_of).collect(),
             would_be_elsewhere: roster.would_be_elsewhere(&parse_addresses(self.address_texts())),
         }
     }
 
+    /// Each member's address, without its run ID.
     fn address_texts(&self) -> impl Iterator<Item = (&NodeId, &String)> {
         self.targets.iter().map(|(node, (address, _))| (node, address))
     }
@@ -225,7 +236,7 @@ impl CallOutcome {
     /// the same ID in another cluster or in a copy of this one.
     fn into_failure(self, node: NodeId, run_id: Option<u64>) -> Option<Failure> {
         let reason = match self {
-            Self::Accepted(other, _) if other != node => format!("{other} is running at that address"),
+            Self::Accepted(other_node, _) if other_node != node => format!("{other_node} is running at that address"),
             Self::Accepted(_, other_run_id) if other_run_id != run_id => format!(
                 "the {node} at that address hasn't connected to the leader, so it belongs to another cluster or has \
                  the wrong --peers"
@@ -250,6 +261,7 @@ pub fn find_misaddressed_nodes<A: Address>(
         let responds_at = |address| call(address).into_failure(node, roster.run_id(node)).is_none();
         let published = roster.published_address(node)?;
         let claimed = roster.claimed_address(node)?;
+        // An open connection at the published address proves that it works, so no call is needed.
         let published_works = connected.contains(node) && roster.address(node)? == published;
         let is_misaddressed =
             !published_works && claimed != published && responds_at(&claimed) && !responds_at(&published);
@@ -262,8 +274,9 @@ pub fn find_misaddressed_nodes<A: Address>(
 /// Returns the `misaddressed` nodes whose address hasn't been corrected by a membership change since they were found.
 pub fn still_misaddressed<A: Address>(misaddressed: &MisaddressedNodes, roster: &Roster<A>) -> MisaddressedNodes {
     let mut remaining = misaddressed.clone();
-    remaining
-        .retain(|node, actual| roster.published_address(*node).is_some_and(|published| published.text() != actual));
+    remaining.retain(|node, actual_address| {
+        roster.published_address(*node).is_some_and(|published| published.text() != actual_address)
+    });
     remaining
 }
 

@@ -1,4 +1,5 @@
-//! Decides which nodes can vote now, and how stale a node's state may be.
+//! Decides which nodes can vote now, and how stale a node's state may be. Both depend on a node's *lag*: how far its
+//! log is behind the chosen slots, measured in time.
 //!
 //! | file | content |
 //! |---|---|

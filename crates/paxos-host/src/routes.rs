@@ -34,7 +34,9 @@ pub struct Roster<A> {
     routes: BTreeMap<NodeId, Route<A>>,
     /// See [`Roster::run_id`].
     run_ids: BTreeMap<NodeId, u64>,
+    /// The nodes that have been removed from the cluster.
     removed: NodeSet,
+    /// Whether the cluster has had a membership change.
     members_have_changed: bool,
     /// The peers that have connected to this node since it started.
     callers: NodeSet,
@@ -44,7 +46,7 @@ pub struct Roster<A> {
     supports_changes: BTreeMap<NodeId, bool>,
 }
 
-/// What a node says in a handshake about its current run and its address.
+/// The part of a handshake that describes the sender's current run (the time between two restarts) and its address.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Presence {
     /// See [`Roster::run_id`].
@@ -72,10 +74,10 @@ impl<A: Address> Roster<A> {
     /// Creates the roster of `node`. `configured` holds the addresses from the operator, including the node's own.
     /// `run_id` is a random number.
     pub fn new(node: NodeId, configured: BTreeMap<NodeId, A>, run_id: u64) -> Self {
-        let route = |(id, address)| (id, Route { configured: Some(address), ..Route::UNKNOWN });
+        let configured_route = |(id, address)| (id, Route { configured: Some(address), ..Route::UNKNOWN });
         Self {
             node,
-            routes: configured.into_iter().map(route).collect(),
+            routes: configured.into_iter().map(configured_route).collect(),
             run_ids: [(node, run_id)].into(),
             removed: NodeSet::EMPTY,
             members_have_changed: false,
@@ -90,8 +92,8 @@ impl<A: Address> Roster<A> {
         self.node
     }
 
-    /// Records a membership change. From now on, this node rejects the `removed` nodes, and any node whose version
-    /// doesn't support membership changes.
+    /// Records a membership change, and stores the addresses of these `members` as the ones in the log. From now on,
+    /// this node rejects the `removed` nodes, and any node whose version doesn't support membership changes.
     pub fn apply_change(&mut self, members: impl IntoIterator<Item = (NodeId, A)>, removed: NodeSet) {
         for (node, address) in members {
             set_if_changed(&mut self.route_mut(node).from_log, Some(address));
@@ -131,7 +133,8 @@ impl<A: Address> Roster<A> {
         self.routes.contains_key(&peer)
     }
 
-    /// Returns the addresses of `node` in the order in which to try them.
+    /// Returns the addresses of `node` in the order in which to try them: the configured one, the claimed one, and the
+    /// one in the log. If there is a configured address, the claimed one is used only once it is confirmed.
     pub fn addresses_to_try(&self, node: NodeId) -> Vec<A> {
         let Some(route) = self.routes.get(&node) else { return Vec::new() };
 
@@ -179,19 +182,19 @@ impl<A: Address> Roster<A> {
     /// ignores the addresses in the log.
     pub fn is_elsewhere(&self) -> bool {
         let members = self.routes.iter().filter(|(node, _)| !self.removed.contains(**node));
-        let pairs = members.filter_map(|(_, route)| route.configured.as_ref().zip(route.from_log.as_ref()));
+        let address_pairs = members.filter_map(|(_, route)| route.configured.as_ref().zip(route.from_log.as_ref()));
         // Skip an unspecified host such as `0.0.0.0` if its port matches the log. It neither agrees nor disagrees.
-        let mut pairs = pairs
+        let mut comparable_pairs = address_pairs
             .filter(|(configured, from_log)| !configured.is_unspecified() || configured.port() != from_log.port())
             .peekable();
-        pairs.peek().is_some() && pairs.all(|(configured, from_log)| configured != from_log)
+        comparable_pairs.peek().is_some() && comparable_pairs.all(|(configured, from_log)| configured != from_log)
     }
 
     /// Whether this node would [be elsewhere](Self::is_elsewhere) if the log had these addresses.
     pub fn would_be_elsewhere(&self, members: &BTreeMap<NodeId, A>) -> bool {
-        let mut moved = Self { removed: NodeSet::EMPTY, ..self.clone() };
-        moved.set_log_addresses(members);
-        moved.is_elsewhere()
+        let mut moved_roster = Self { removed: NodeSet::EMPTY, ..self.clone() };
+        moved_roster.set_log_addresses(members);
+        moved_roster.is_elsewhere()
     }
 
     /// Returns the random number that identifies the current run of `node`. For a peer, it comes from the last
@@ -200,7 +203,7 @@ impl<A: Address> Roster<A> {
         self.run_ids.get(&node).copied()
     }
 
-    /// What this node says about itself in a handshake.
+    /// Returns this node's run ID, and whether its address is confirmed, to send in a handshake.
     pub fn presence(&self) -> Presence {
         Presence {
             run: self.run_ids[&self.node],
@@ -253,7 +256,7 @@ impl<A: Address> Roster<A> {
         }
     }
 
-    /// Records what `peer` said in a successful handshake.
+    /// Records the version support, the claimed address and the run ID that `peer` sent in a successful handshake.
     pub(crate) fn on_handshake(
         &mut self,
         peer: NodeId,
@@ -262,8 +265,10 @@ impl<A: Address> Roster<A> {
         presence: Option<Presence>,
     ) {
         self.supports_changes.insert(peer, supports_changes);
-        self.run_ids.remove(&peer);
-        self.run_ids.extend(presence.map(|presence| (peer, presence.run)));
+        match presence {
+            Some(Presence { run: run_id, .. }) => self.run_ids.insert(peer, run_id),
+            None => self.run_ids.remove(&peer),
+        };
 
         if address.is_some() {
             let route = self.route_mut(peer);
@@ -272,6 +277,7 @@ impl<A: Address> Roster<A> {
         }
     }
 
+    /// Records that `peer` has connected to this node.
     pub(crate) fn on_incoming_connection(&mut self, peer: NodeId) {
         self.callers.insert(peer);
     }
@@ -288,6 +294,7 @@ impl<A: Address> Roster<A> {
         self.routes.get(&node)?.from_log.as_ref().filter(|_| !self.is_elsewhere())
     }
 
+    /// Returns the route of `node`, creating an empty one if necessary.
     fn route_mut(&mut self, node: NodeId) -> &mut Route<A> {
         self.routes.entry(node).or_insert(Route::UNKNOWN)
     }
@@ -314,7 +321,7 @@ fn removal_message(node: NodeId) -> String {
 /// message to find out that they have been removed.
 const REMOVED_MESSAGE: &str = "was removed from the cluster";
 
-/// A peer that knows this node's address connects to it within this time.
+/// The time within which a peer that knows this node's address connects to it.
 ///
 /// If the address wasn't yet [confirmed](Presence::is_confirmed) in a handshake, and the peer still hasn't connected
 /// this long after the confirmation, reconnect to the peer.
@@ -362,6 +369,7 @@ mod tests {
 
     #[test]
     fn a_copy_neither_uses_nor_publishes_the_addresses_of_the_original() {
+        // None of the configured addresses matches the log, so the node concludes that it is in a copy.
         for n1_host in ["x", "0.0.0.0"] {
             let copy = roster(n1_host, "y");
             assert_eq!(

@@ -8,17 +8,14 @@
 //! [`next_step`] in a loop and perform each [`Step`] that it returns. While the node runs, drive its
 //! [`LeaderWatchdog`]. When the run ends, call [`after_run`].
 
-mod inputs;
-mod step;
-
 pub mod data;
+mod inputs;
 mod join;
-
 mod run_outcome;
-mod watchdog;
-
+mod step;
 #[cfg(test)]
 mod tests;
+mod watchdog;
 
 use core::time::Duration;
 
@@ -33,10 +30,18 @@ pub use watchdog::{LeaderWatchdog, QueryRound, Rejection, Verdict, WATCHDOG_INTE
 
 use crate::{
     origin::Origin,
-    start::data::{Beginning, Records},
+    start::{
+        data::{Beginning, Records},
+        inputs::Contradiction,
+    },
 };
 
 /// Decides what a starting node does next, given the results of the steps so far.
+///
+/// # Panics
+///
+/// Panics if `options` don't use the initial members from the disk's members file, or if `results` don't match the
+/// steps that were returned.
 pub fn next_step(options: &Options, disk: &DiskState, results: &StepResults) -> Step {
     assert!(
         disk.members.is_none_or(|stored| stored.initial_members == options.initial_members),
@@ -46,10 +51,13 @@ pub fn next_step(options: &Options, disk: &DiskState, results: &StepResults) -> 
     if let Some(refusal) = refusal_from_earlier_run(options, disk) {
         return Step::Refuse(refusal);
     }
-    if let Some((peer, is_log_removed)) = &results.contradiction {
-        return match is_log_removed {
-            true => join::start_with_mismatched_peer(options, results, peer),
-            false => Step::Refuse(Refusal::ConflictingLog(peer.clone())),
+
+    // The previous run ended because a peer showed that this node's initial members are wrong.
+    if let Some(Contradiction { peer, is_log_removed }) = &results.contradiction {
+        return if *is_log_removed {
+            join::start_with_mismatched_peer(options, results, peer)
+        } else {
+            Step::Refuse(Refusal::ConflictingLog(peer.clone()))
         };
     }
 
@@ -77,8 +85,8 @@ pub fn next_step(options: &Options, disk: &DiskState, results: &StepResults) -> 
     }
 }
 
-/// Returns the refusal if an earlier run has made it unsafe to start. A disagreement takes priority over a removal,
-/// because the message for a removed node tells the operator to delete its data.
+/// Returns the refusal if an earlier run has made it unsafe to start. A disagreement about a chosen value takes
+/// priority over a removal, because the message for a removed node tells the operator to delete its data.
 fn refusal_from_earlier_run(options: &Options, disk: &DiskState) -> Option<Refusal> {
     let removal = disk.members.filter(|stored| stored.has_removed(options.node)).map(|_| Refusal::Removed);
     let disagreement = disk.disagreement.clone().map(Refusal::Disagreement);
@@ -93,11 +101,11 @@ fn start_without_log(options: &Options, disk: &DiskState, results: &StepResults)
         return Step::QueryPeers(if can_start { SHORT_RESPONSE_TIMEOUT } else { RESPONSE_TIMEOUT });
     }
 
-    let peers =
+    let established_peers =
         options.compatible_peers(&results.peers).filter(|peer| peer.has_chosen_slot && peer.address != options.address);
     // A dead member's address may now belong to another cluster, so prefer peers with the same initial members.
-    let best_peer =
-        peers.max_by_key(|peer| (peer.initial_members == options.initial_members, peer.configuration.members.number));
+    let best_peer = established_peers
+        .max_by_key(|peer| (peer.initial_members == options.initial_members, peer.configuration.members.number));
     match best_peer {
         Some(peer) if peer.initial_members != options.initial_members => {
             join::start_with_mismatched_peer(options, results, peer)
@@ -113,10 +121,11 @@ fn start_without_log(options: &Options, disk: &DiskState, results: &StepResults)
 /// membership changes. If there hasn't been a change, a different `--peers` is a configuration error and the log fails
 /// to open.
 fn start_with_mismatched_log(options: &Options, disk: &DiskState, results: &StepResults, log_membership: &str) -> Step {
-    match options
+    let matching_peer = options
         .compatible_peers(&results.peers)
-        .find(|peer| peer.has_changed_membership() && membership_text(&peer.initial_members) == log_membership)
-    {
+        .find(|peer| peer.has_changed_membership() && membership_text(&peer.initial_members) == log_membership);
+
+    match matching_peer {
         Some(peer) => start_as_member(options, disk, results, peer.initial_members),
         None if results.is_peer_query_done => start_as_member(options, disk, results, options.initial_members),
         None => Step::QueryPeers(RESPONSE_TIMEOUT),
@@ -134,7 +143,8 @@ fn start_as_member(options: &Options, disk: &DiskState, results: &StepResults, i
     }
 
     let has_members_file = disk.members.is_some();
-    let startup_mode = results.startup_mode(options.intent == Intent::NewCluster && !has_members_file);
+    let may_be_new = options.intent == Intent::NewCluster && !has_members_file;
+    let startup_mode = results.startup_mode(may_be_new);
     let plan = OpenPlan { initial_members, startup_mode, discovered_peer: None, report: None };
     open_and_run(options, results, plan, has_members_file)
 }

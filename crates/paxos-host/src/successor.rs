@@ -9,8 +9,8 @@ use paxos_process::{NodeId, NodeSet, Syncs};
 pub struct Follower {
     /// The follower's ID.
     pub node: NodeId,
-    /// The follower's lag, as defined in [`readiness`](crate::readiness). A Multi-Paxos follower learns slots before
-    /// they are on its disk, so the lag doesn't reveal a slow disk.
+    /// How far the follower's log is behind, as defined in [`readiness`](crate::readiness). A Multi-Paxos follower
+    /// learns slots before they are on its disk, so the lag doesn't reveal a slow disk.
     pub lag: Duration,
     /// The duration of the follower's last sync, or of its current one if that has already taken longer.
     pub last_sync: Duration,
@@ -39,12 +39,13 @@ pub fn choose_successor(reason: TransferReason<'_>, followers: &[Follower]) -> O
 
     match reason {
         TransferReason::Stopping(already_tried) => {
+            // `false` sorts first, so an untried node always beats one that was already tried.
             followers.min_by_key(|follower| (already_tried.contains(follower.node), takeover_time(follower)))
         }
         TransferReason::SlowDisk(is_quorum) => {
-            let working = followers.filter(|follower| follower.last_sync < SLOW_SYNC_THRESHOLD);
-            let nodes = working.clone().map(|follower| follower.node).collect();
-            working.min_by_key(takeover_time).filter(|_| is_quorum(nodes))
+            let with_working_disk = followers.filter(|follower| follower.last_sync < SLOW_SYNC_THRESHOLD);
+            let working_nodes = with_working_disk.clone().map(|follower| follower.node).collect();
+            with_working_disk.min_by_key(takeover_time).filter(|_| is_quorum(working_nodes))
         }
     }
 }
@@ -59,13 +60,13 @@ mod tests {
     use super::*;
 
     /// Chooses a successor among n2, n3 and so on, given each one's lag and sync duration in milliseconds.
-    fn successor_among(reason: TransferReason<'_>, times: &[(u64, u64)]) -> Option<u8> {
+    fn successor_among(reason: TransferReason<'_>, lags_and_syncs: &[(u64, u64)]) -> Option<u8> {
         let follower = |(node, (lag, sync)): (u8, &(u64, u64))| Follower {
             node: NodeId(node),
             lag: Duration::from_millis(*lag),
             last_sync: Duration::from_millis(*sync),
         };
-        choose_successor(reason, &(2..).zip(times).map(follower).collect::<Vec<_>>()).map(|best| best.node.0)
+        choose_successor(reason, &(2..).zip(lags_and_syncs).map(follower).collect::<Vec<_>>()).map(|best| best.node.0)
     }
 
     #[test]

@@ -49,11 +49,14 @@ impl TrustedCluster {
     /// Trusts the cluster of the node that sent `claim`.
     #[must_use]
     pub fn from_claim(claim: &ClusterClaim) -> Self {
-        Self { id: claim.0.clone(), undecided_ids: Vec::new() }
+        let ClusterClaim(id) = claim;
+        Self { id: id.clone(), undecided_ids: Vec::new() }
     }
 
-    /// Chooses the cluster that a new client or tool trusts. Returns `None` if there are no `claims`, or if they come
-    /// from several clusters and none of those has a majority. Nodes without marks don't count towards the majority.
+    /// Chooses the cluster that a new client or tool trusts, which is normally the one with a majority of the `claims`.
+    /// Nodes without marks don't count towards the majority.
+    ///
+    /// Returns `None` if there are no claims, or if they come from several clusters and none of those has a majority.
     fn choose_initial(claims: &[ClusterClaim]) -> Option<Self> {
         let ids: Vec<_> = claims.iter().filter_map(ClusterClaim::marks).collect();
         if ids.is_empty() {
@@ -63,19 +66,20 @@ impl TrustedCluster {
         // The initial members of a new cluster have no mark in common until they have connected to each other.
         let may_be_one_cluster = ids.iter().all(|id| ids.iter().all(|other| id.may_be_same_cluster(other)));
         majority_cluster(&ids, ids.len()).or_else(|| {
-            may_be_one_cluster
-                .then(|| Self { undecided_ids: ids.iter().copied().cloned().collect(), ..Self::from_union(ids) })
+            let undecided_ids = ids.iter().copied().cloned().collect();
+            may_be_one_cluster.then(|| Self { undecided_ids, ..Self::from_union(ids) })
         })
     }
 
-    /// Whether a majority of all addresses has responded alike, so that there is no need to wait for the others.
+    /// Whether there is no need to wait for more responses, because a majority of all addresses has responded with the
+    /// same cluster, or without any marks.
     fn is_decided(claims: &[ClusterClaim], address_count: usize) -> bool {
         let ids: Vec<_> = claims.iter().filter_map(ClusterClaim::marks).collect();
         let unmarked_count = claims.len() - ids.len();
         majority_cluster(&ids, address_count).is_some() || 2 * unmarked_count > address_count
     }
 
-    /// Whether the addresses that haven't responded deserve much more time, because they could outvote `claims` or
+    /// Whether to wait much longer for the addresses that haven't responded, because they could outvote `claims` or
     /// break a tie. Without the extra time, a nearby node of another cluster would beat distant or busy nodes of the
     /// right one.
     fn needs_long_wait(claims: &[ClusterClaim], pending_count: usize) -> bool {
@@ -85,21 +89,23 @@ impl TrustedCluster {
     /// Explains why [`choose_initial`](Self::choose_initial) found no cluster even though some nodes responded.
     fn tie_error(claims: &[ClusterClaim]) -> String {
         let backups: BTreeSet<_> = claims.iter().filter_map(|claim| claim.marks()?.backup_mark()).collect();
-        let origins: String = backups.iter().map(|mark| format!("; one was restored from the backup {mark}")).collect();
-        format!("the addresses belong to different clusters{origins}. Specify the addresses of only one cluster")
+        let backup_notes: String =
+            backups.iter().map(|mark| format!("; one was restored from the backup {mark}")).collect();
+        format!("the addresses belong to different clusters{backup_notes}. Specify the addresses of only one cluster")
     }
 
     /// Returns the cluster that has replaced this one, if another cluster responded at a majority of all addresses.
     fn find_replacement(&self, claims: &[ClusterClaim], address_count: usize) -> Option<Self> {
         let foreign_claims = claims.iter().filter(|claim| self.check_for_client(claim).is_err());
-        majority_cluster(&foreign_claims.filter_map(ClusterClaim::marks).collect::<Vec<_>>(), address_count)
+        let foreign_ids: Vec<_> = foreign_claims.filter_map(ClusterClaim::marks).collect();
+        majority_cluster(&foreign_ids, address_count)
     }
 
     /// Adopts the marks in `claim` if the trusted cluster has none yet.
     ///
-    /// Returns whether sessions must end, because the node that sent `claim` may belong to a different cluster than the
-    /// nodes seen so far. If those nodes merely ran a version without cluster IDs, the cluster is assumed to be the
-    /// same.
+    /// Returns whether the client's sessions must end, because the node that sent `claim` may belong to a different
+    /// cluster than the nodes seen so far. If those nodes merely ran a version without cluster IDs, the cluster is
+    /// assumed to be the same.
     fn adopt_first_marks(&mut self, claim: &ClusterClaim) -> bool {
         if self.marks().is_some() || claim.marks().is_none() {
             return false;
@@ -114,7 +120,7 @@ impl TrustedCluster {
     ///
     /// Returns the reason if the node may belong to another cluster.
     pub fn check_for_client(&self, claim: &ClusterClaim) -> Result<(), String> {
-        self.check_for_role(false, claim)
+        self.check_for_role(Role::Client, claim)
     }
 
     /// Checks that an operator may send requests to the node that sent `claim`.
@@ -126,29 +132,32 @@ impl TrustedCluster {
     ///
     /// Returns the reason if the node only has the marks of another cluster.
     pub fn check_for_operator(&self, claim: &ClusterClaim) -> Result<(), String> {
-        self.check_for_role(true, claim)
+        self.check_for_role(Role::Operator, claim)
     }
 
-    fn check_for_role(&self, is_operator: bool, claim: &ClusterClaim) -> Result<(), String> {
-        let (Some(trusted_id), Some(claimed_id)) = (self.marks(), &claim.0) else { return Ok(()) };
+    fn check_for_role(&self, role: Role, claim: &ClusterClaim) -> Result<(), String> {
+        // Without IDs on both sides, there is nothing to compare.
+        let (Some(trusted_id), ClusterClaim(Some(claimed_id))) = (self.marks(), claim) else { return Ok(()) };
 
         // Only one cluster can ever collect the marks of a majority of the undecided IDs. A client waits for that
         // cluster, so it never uses two.
-        let matches_majority = self.undecided_ids.is_empty()
-            || 2 * self.undecided_ids.iter().filter(|id| id.may_have_met(claimed_id)).count()
-                > self.undecided_ids.len();
+        let matching_count = self.undecided_ids.iter().filter(|id| id.may_have_met(claimed_id)).count();
+        let matches_majority = self.undecided_ids.is_empty() || 2 * matching_count > self.undecided_ids.len();
 
-        if (trusted_id.may_have_met(claimed_id) && (matches_majority || is_operator))
-            || (claimed_id.is_empty() && is_operator)
-        {
+        let is_accepted = match role {
+            Role::Client => trusted_id.may_have_met(claimed_id) && matches_majority,
+            Role::Operator => trusted_id.may_have_met(claimed_id) || claimed_id.is_empty(),
+        };
+
+        if is_accepted {
             Ok(())
         } else if trusted_id.may_be_same_cluster(claimed_id) {
             Err("it hasn't connected to the other nodes yet, so it may belong to another cluster".into())
         } else {
-            let origins = claimed_id
+            let backup_note = claimed_id
                 .describe_backups("the node", trusted_id, "this client's cluster")
                 .map(|text| format!(": {text}"));
-            Err(format!("it belongs to another cluster with the same name{}", origins.unwrap_or_default()))
+            Err(format!("it belongs to another cluster with the same name{}", backup_note.unwrap_or_default()))
         }
     }
 
@@ -165,6 +174,13 @@ impl TrustedCluster {
         }
         Self::from_claim(&ClusterClaim(Some(merged)))
     }
+}
+
+/// Who wants to send requests to a node.
+#[derive(Clone, Copy)]
+enum Role {
+    Client,
+    Operator,
 }
 
 impl ClusterClaim {

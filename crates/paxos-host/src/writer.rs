@@ -1,5 +1,8 @@
 //! Schedules a node's disk work, and holds each vote back until all earlier records are durable.
 //!
+//! The *process* (the protocol's state machine) handles events in batches, and produces *records* to store and *votes*
+//! to send. Here, a vote is any message that must wait for a sync, including a promise.
+//!
 //! The disk works in *rounds*. A round appends the waiting records and syncs them. If the log has grown too long, the
 //! round then writes one chunk of a new log, which replaces the old log after its last chunk. Nothing is appended
 //! during a round, so a sync covers exactly the records that came before it:
@@ -12,8 +15,8 @@
 //! ```
 //!
 //! [`Syncs`] decides whether the process keeps running during a round. The records and votes themselves stay with the
-//! driver, which is `paxos-node` or `paxos-sim`. After each batch, the driver reports them, calls
-//! [`Writer::end_batch`], and performs each [`Action`] that [`Writer::next_action`] returns.
+//! *driver*, the code in `paxos-node` or `paxos-sim` that performs the I/O. After each batch, the driver reports them,
+//! calls [`Writer::end_batch`], and performs each [`Action`] that [`Writer::next_action`] returns.
 
 use core::{mem, time::Duration};
 
@@ -25,6 +28,7 @@ pub struct Writer {
     node: NodeId,
     /// Whether the disk has its own thread, so that the process can keep running during a job.
     has_disk_thread: bool,
+    /// The policy for timeouts and pauses, based on recent sync durations.
     syncs: Syncs,
     /// The records that the running sync covers, and their votes. If no sync is running, these votes can be sent.
     current_group: SyncGroup,
@@ -40,12 +44,14 @@ pub struct Writer {
     /// Whether this round starts a new log for which the driver has yet to take the checkpoint.
     needs_checkpoint: bool,
     is_writing_new_log: bool,
+    /// Whether [`Action::RaiseFormat`] is due before the next append.
     must_raise_format: bool,
+    /// Whether a chunk has reported a shortage of space since the last [`Writer::advice`].
     wants_snapshot: bool,
     /// When the node was last advised to transfer leadership.
-    last_transfer_advice: Option<Duration>,
+    last_transfer_advice_at: Option<Duration>,
     /// When the node was last advised to warn about its disk.
-    last_warning: Option<Duration>,
+    last_warning_at: Option<Duration>,
 }
 
 /// Records that share one sync, and the votes that wait for that sync.
@@ -53,8 +59,9 @@ pub struct Writer {
 struct SyncGroup {
     /// The earliest time at which a sync of these records could have started. `None` if there are no unsynced records.
     unsynced_since: Option<Duration>,
+    /// The total size of the records.
     bytes: u64,
-    votes: usize,
+    vote_count: usize,
     /// When the first vote started waiting.
     first_vote_at: Option<Duration>,
     /// Whether another node is waiting for one of the votes.
@@ -167,8 +174,8 @@ impl Writer {
             is_writing_new_log: false,
             must_raise_format: false,
             wants_snapshot: false,
-            last_transfer_advice: None,
-            last_warning: None,
+            last_transfer_advice_at: None,
+            last_warning_at: None,
         }
     }
 
@@ -179,15 +186,15 @@ impl Writer {
         self.next_group.bytes += bytes;
     }
 
-    /// Reports that the process has produced a vote for the nodes in `to`. The vote waits for all records so far,
+    /// Reports that the process has produced a vote for these `recipients`. The vote waits for all records so far,
     /// including those from earlier batches.
-    pub fn add_vote(&mut self, now: Duration, to: NodeSet) {
+    pub fn add_vote(&mut self, now: Duration, recipients: NodeSet) {
         let group =
             if self.next_group.unsynced_since.is_some() { &mut self.next_group } else { &mut self.current_group };
-        group.votes += 1;
+        group.vote_count += 1;
         group.first_vote_at.get_or_insert(now);
-        group.is_urgent |= to != NodeSet::only(self.node);
-        self.pause_until = None;
+        group.is_urgent |= recipients != NodeSet::only(self.node);
+        self.pause_until = None; // another vote is what the pause was waiting for
     }
 
     /// Requests that the log's format version be raised before the next record is appended.
@@ -207,8 +214,9 @@ impl Writer {
     /// Returns the next action, or `None` if there is nothing to do until the next batch or until the running job
     /// finishes.
     pub fn next_action(&mut self, now: Duration) -> Option<Action> {
-        if self.current_group.unsynced_since.is_none() && self.current_group.votes > 0 {
-            return Some(Action::SendVotes(mem::take(&mut self.current_group).votes));
+        // Votes whose records are durable go first.
+        if self.current_group.unsynced_since.is_none() && self.current_group.vote_count > 0 {
+            return Some(Action::SendVotes(mem::take(&mut self.current_group).vote_count));
         }
 
         match self.stage {
@@ -220,6 +228,7 @@ impl Writer {
                 Some(Action::RunJob(job, self.wait_timeout))
             }
             Stage::Running(..) => {
+                // No round can start while a job is running, so the batch misses its chance.
                 self.pending_batch = None;
                 None
             }
@@ -234,19 +243,21 @@ impl Writer {
     pub fn on_appended(&mut self, now: Duration, log: LogStatus) {
         assert_eq!(self.stage, Stage::BetweenRounds, "nothing is appended during a round");
         assert!(
-            self.current_group.unsynced_since.is_none() && self.current_group.votes == 0,
+            self.current_group.unsynced_since.is_none() && self.current_group.vote_count == 0,
             "the last sync has released its votes"
         );
 
         let activity = self.pending_batch.take().expect("records are appended after a batch");
-        self.is_writing_new_log &= !log.has_abandoned_new_log;
+        if log.has_abandoned_new_log {
+            self.is_writing_new_log = false;
+        }
         if !self.is_round_due(now, activity, log.is_long) {
             return;
         }
 
         let can_keep_running = self.has_disk_thread && activity != Activity::Stopping;
-        self.wait_timeout =
-            self.syncs.patience(self.next_group.is_urgent || log.decides_alone).filter(|_| can_keep_running);
+        let is_urgent = self.next_group.is_urgent || log.decides_alone;
+        self.wait_timeout = self.syncs.patience(is_urgent).filter(|_| can_keep_running);
         self.needs_checkpoint = log.is_long;
         self.is_writing_new_log |= log.is_long;
         self.pause_until = None;
@@ -260,15 +271,17 @@ impl Writer {
             Stage::Ready(if self.current_group.unsynced_since.is_some() { Job::Sync } else { Job::WriteChunk });
     }
 
+    /// Whether to start a round after a batch with this `activity`. Records that no vote is waiting for are synced only
+    /// once they are large, or once they have waited for [`QUIET`] and the process is idle.
     fn is_round_due(&self, now: Duration, activity: Activity, is_log_long: bool) -> bool {
         match activity {
             Activity::Stopping => self.next_group.unsynced_since.is_some(),
-            _ if self.next_group.votes > 0 => self.pause_until.is_none_or(|end| now >= end),
-            _ if self.next_group.bytes >= Syncs::MANY / 4 => true,
+            _ if self.next_group.vote_count > 0 => self.pause_until.is_none_or(|end| now >= end),
+            _ if self.next_group.bytes >= EAGER_SYNC_BYTES => true,
             Activity::Idle => self.next_group.unsynced_since.is_some_and(|since| now >= since + QUIET),
             // Only a busy process starts a round for a new log. If an idle one did, the end of each round would start
             // the next.
-            Activity::Busy => is_log_long || self.is_writing_new_log && self.next_group.unsynced_since.is_none(),
+            Activity::Busy => is_log_long || (self.is_writing_new_log && self.next_group.unsynced_since.is_none()),
         }
     }
 
@@ -284,8 +297,9 @@ impl Writer {
                 self.syncs.synced(duration);
                 self.current_group.unsynced_since = None;
                 self.current_group.bytes = 0;
+                // Records that arrived during this sync couldn't have been synced before now.
                 self.next_group.unsynced_since = self.next_group.unsynced_since.map(|_| now);
-                self.pause_until = (self.next_group.votes > 0).then(|| now + self.syncs.pause());
+                self.pause_until = (self.next_group.vote_count > 0).then(|| now + self.syncs.pause());
                 if self.is_writing_new_log { Stage::Ready(Job::WriteChunk) } else { Stage::BetweenRounds }
             }
             (Stage::Running(Job::WriteChunk, _), JobOutcome::ChunkWritten { is_complete, wants_snapshot }) => {
@@ -323,14 +337,14 @@ impl Writer {
         let Some(elapsed) = self.job_duration(now).filter(|elapsed| Syncs::is_behind(*elapsed, bytes)) else {
             return advice;
         };
-        advice.warning = restart_if_elapsed(&mut self.last_warning, now, WARNING_INTERVAL).then_some(elapsed);
+        advice.warning = restart_if_elapsed(&mut self.last_warning_at, now, WARNING_INTERVAL).then_some(elapsed);
 
         // Measure from the first waiting vote, which is when the followers received the proposal. Only since then can
         // their disks have shown that they haven't stalled too.
         let first_vote_at = self.current_group.first_vote_at.or(self.next_group.first_vote_at);
         let vote_wait = first_vote_at.map_or(Duration::ZERO, |start| now.saturating_sub(start));
         advice.transfer_leadership = Syncs::is_behind(vote_wait, bytes)
-            && restart_if_elapsed(&mut self.last_transfer_advice, now, TRANSFER_ADVICE_INTERVAL);
+            && restart_if_elapsed(&mut self.last_transfer_advice_at, now, TRANSFER_ADVICE_INTERVAL);
         advice
     }
 
@@ -338,6 +352,7 @@ impl Writer {
     #[must_use]
     pub fn next_wakeup(&self, now: Duration) -> Option<Duration> {
         match self.stage {
+            // Wake up when the disk counts as behind, and from then on to repeat the advice.
             Stage::Running(_, since) => Some((since + Syncs::LONG).max(now + TRANSFER_ADVICE_INTERVAL)),
             Stage::BetweenRounds | Stage::Ready(_) => {
                 self.pause_until.or(self.next_group.unsynced_since.map(|since| since + QUIET))
@@ -348,7 +363,7 @@ impl Writer {
     /// The number of votes that are waiting to be sent.
     #[must_use]
     pub const fn waiting_votes(&self) -> usize {
-        self.current_group.votes + self.next_group.votes
+        self.current_group.vote_count + self.next_group.vote_count
     }
 
     /// The total size of the records that aren't durable yet.
@@ -373,9 +388,12 @@ fn restart_if_elapsed(last: &mut Option<Duration>, now: Duration, interval: Dura
     has_elapsed
 }
 
+/// The size of the waiting records at which a sync starts even though no vote needs it.
+const EAGER_SYNC_BYTES: u64 = Syncs::MANY / 4;
 /// How often the advice to transfer leadership is repeated. A leader drops the advice if its successor doesn't catch up
 /// soon.
 const TRANSFER_ADVICE_INTERVAL: Duration = Duration::from_millis(100);
+/// The minimum interval between two warnings about a slow disk.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 #[cfg(test)]

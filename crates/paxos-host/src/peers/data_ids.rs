@@ -26,6 +26,7 @@ mod file;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DataIds {
     pub(super) own_id: DataId,
+    /// Whether this node was new, had lost its data or already had data when it created `own_id`.
     pub(super) origin: Origin,
     pub(super) peers: BTreeMap<NodeId, PeerEntry>,
 }
@@ -100,11 +101,12 @@ impl DataIds {
         }
     }
 
+    /// Builds the introduction that this node sends to `peer`.
     pub(super) fn introduction_for(&self, peer: NodeId) -> Introduction {
-        let receiver = match self.peers.get(&peer).map(|entry| entry.data_id) {
-            Some(Some(data_id)) => Knowledge::Known(data_id),
+        let receiver = match self.peers.get(&peer) {
+            Some(&PeerEntry { data_id: Some(data_id), .. }) => Knowledge::Known(data_id),
             None if self.origin == Origin::NewCluster => Knowledge::NeverMet,
-            Some(None) | None => Knowledge::Unknown,
+            Some(PeerEntry { data_id: None, .. }) | None => Knowledge::Unknown,
         };
         Introduction { own: self.own_id, lost: self.peer_may_have_old_id(peer), receiver }
     }
@@ -121,7 +123,8 @@ impl DataIds {
     }
 
     /// Compares the introduction from `peer` with the stored IDs and, if they are consistent, remembers the peer's ID.
-    /// `node` is this node. The introduction is `None` if the peer has no data IDs.
+    /// `node` is this node. The introduction is `None` if the peer has no data IDs. An error says why the peer is
+    /// rejected.
     pub(super) fn check_peer(
         &mut self,
         node: NodeId,
@@ -167,21 +170,23 @@ impl DataIds {
             _ => {}
         }
 
-        let reports_no_other_id = introduction
-            .is_some_and(|intro| !matches!(intro.receiver, Knowledge::Known(stored_id) if stored_id != self.own_id));
+        // Track whether this peer has ever known this node by another ID, for `is_loss_unproved`.
+        let reports_no_other_id = introduction.is_some_and(
+            |introduction| !matches!(introduction.receiver, Knowledge::Known(stored_id) if stored_id != self.own_id),
+        );
         let knew_no_other_id = self.peers.get(&peer).is_none_or(|entry| entry.knew_no_other_id) && reports_no_other_id;
         let entry = self.peers.entry(peer).or_default();
         entry.knew_no_other_id = knew_no_other_id;
 
         // Then check the peer's own ID. If it sends none, keep the stored one: an attacker who can modify the traffic
         // can make the peer appear to run an old version, and without a cluster key any program can.
-        let Some(&Introduction { own: data_id, lost, receiver }) = introduction else { return Ok(()) };
+        let Some(&Introduction { own: data_id, lost: reports_loss, receiver }) = introduction else { return Ok(()) };
         if entry.data_id.is_some_and(|stored_id| stored_id != data_id) {
-            if !lost && receiver == Knowledge::NeverMet {
-                return Err(Rejection::Mismatch(started_as_new_message(peer)));
-            }
-            if !lost {
-                return Err(Rejection::Mismatch(if entry.has_lost_data {
+            // A peer's ID may change only if the peer reports that it has lost its data.
+            if !reports_loss {
+                return Err(Rejection::Mismatch(if receiver == Knowledge::NeverMet {
+                    started_as_new_message(peer)
+                } else if entry.has_lost_data {
                     obsolete_data_message(peer)
                 } else {
                     unexpected_data_message(peer)

@@ -1,4 +1,8 @@
-//! Access to the three files next to the log that identify a node's data: `known-nodes`, `cluster-id` and `old-copy`.
+//! Access to the three files next to the log that identify a node's data:
+//!
+//! - `known-nodes` holds the data IDs, which identify the data directories of the node and its peers.
+//! - `cluster-id` holds the ID of the cluster.
+//! - `old-copy` exists if the directory turned out to be an outdated copy, with which the node must not start.
 
 use alloc::string::String;
 
@@ -30,7 +34,7 @@ pub trait DataDirectory {
     /// Writes the cluster ID. If this fails, the node learns it from its peers again after a restart.
     fn store_cluster_id(&mut self, id: &ClusterId);
 
-    /// Fails if the directory is marked as an old copy.
+    /// Checks that the directory isn't marked as an old copy, and fails if it is.
     fn check_old_copy(&self) -> Result<(), Self::Error>;
     /// Undoes [`mark_old_copy`](Self::mark_old_copy), if the directory is marked.
     fn unmark_old_copy(&mut self) -> Result<(), Self::Error>;

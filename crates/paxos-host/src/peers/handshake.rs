@@ -1,5 +1,5 @@
-//! The checks that two nodes perform when they connect, in order. The node that opens the connection is the *caller*.
-//! The wire format and the authentication with the cluster key are in `paxos-node`.
+//! The checks that two nodes perform when they connect, in order. The node that opens the connection is the *caller*,
+//! and the other one is the *callee*. The wire format and the authentication with the cluster key are in `paxos-node`.
 
 use alloc::{format, vec::Vec};
 use core::time::Duration;
@@ -8,7 +8,7 @@ use paxos_process::{NodeId, NodeSet};
 
 use super::{
     DataDirectory, HandshakeError, Identity, Introduction, KnownIds, Notice, PastTracker, Testimony,
-    known_ids::Contact, past_tracker::NewDisks,
+    known_ids::PeerContact, past_tracker::NewDisks,
 };
 use crate::{
     cluster_id::ClusterId,
@@ -24,7 +24,7 @@ pub struct Handshake<'a, A, D> {
     pub known_ids: Option<&'a mut KnownIds<D>>,
     /// The peers and their addresses. `None` if the membership can't change.
     pub roster: Option<&'a mut Roster<A>>,
-    /// What this node and its peers have stored.
+    /// The *pasts* of this node and its peers, which summarise what each has stored.
     pub pasts: &'a mut PastTracker,
     /// The time since [`KnownIds::open`].
     pub uptime: Duration,
@@ -39,7 +39,7 @@ pub struct HandshakeInfo<A> {
     pub introduction: Option<Introduction>,
     /// The sender's cluster ID, which may be empty.
     pub cluster_id: Option<ClusterId>,
-    /// What the sender knows about the pasts of both nodes.
+    /// What the sender knows about the stored state of both nodes.
     pub testimony: Option<Testimony>,
     /// Whether the sender supports membership changes.
     pub supports_membership_changes: bool,
@@ -47,6 +47,13 @@ pub struct HandshakeInfo<A> {
     pub address: Option<A>,
     /// Identifies the sender's current run. `None` if its membership can't change.
     pub presence: Option<Presence>,
+}
+
+/// Whether this node opened a connection or accepted it.
+#[derive(Clone, Copy, PartialEq)]
+enum Direction {
+    Outgoing,
+    Incoming,
 }
 
 impl<A: Address, D: DataDirectory> Handshake<'_, A, D> {
@@ -71,10 +78,12 @@ impl<A: Address, D: DataDirectory> Handshake<'_, A, D> {
         admission.and_then(|()| self.on_admitted(to, &reply))
     }
 
-    /// Whether this node may connect to `peer` now. See [`Roster::call_first`].
+    /// Whether this node may connect to `peer` now. A node that has just started without a cluster ID connects only to
+    /// the peers that were passed to [`Roster::call_first`].
     pub fn may_connect(&self, peer: NodeId) -> bool {
-        self.roster.as_ref().is_none_or(|roster| roster.is_called_first(peer))
-            || !self.known_ids.as_ref().is_some_and(|ids| ids.is_seeking_cluster(self.uptime))
+        let is_preferred = self.roster.as_ref().is_none_or(|roster| roster.is_called_first(peer));
+        let is_seeking_cluster = self.known_ids.as_ref().is_some_and(|ids| ids.is_seeking_cluster(self.uptime));
+        is_preferred || !is_seeking_cluster
     }
 
     /// Step 1: builds the caller's `Hello` message.
@@ -115,7 +124,7 @@ impl<A: Address, D: DataDirectory> Handshake<'_, A, D> {
             return Err(HandshakeError::Rejected(format!("{peer} is not a peer of {}", self.identity.node)));
         }
 
-        self.check_peer(peer, hello, false)?;
+        self.check_peer(peer, hello, Direction::Incoming)?;
         if let Some(roster) = &mut self.roster {
             roster.on_incoming_connection(peer);
         }
@@ -124,7 +133,8 @@ impl<A: Address, D: DataDirectory> Handshake<'_, A, D> {
 
     /// Step 4: the caller, having been admitted by the expected peer, checks that peer's reply.
     pub fn on_admitted(&mut self, peer: NodeId, reply: &HandshakeInfo<A>) -> Result<(), HandshakeError> {
-        self.check_peer(peer, reply, true)?;
+        self.check_peer(peer, reply, Direction::Outgoing)?;
+        // A reply with data IDs shows that the peer has stored this node's ID.
         if reply.introduction.is_some()
             && let Some(ids) = &mut self.known_ids
         {
@@ -146,14 +156,19 @@ impl<A: Address, D: DataDirectory> Handshake<'_, A, D> {
 
     /// Checks that `peer` belongs to this cluster, has the same data as before and hasn't been removed. Also checks
     /// that this node's data contains everything that the peer knows this node has stored.
-    fn check_peer(&mut self, peer: NodeId, info: &HandshakeInfo<A>, is_outgoing: bool) -> Result<(), HandshakeError> {
+    fn check_peer(
+        &mut self,
+        peer: NodeId,
+        info: &HandshakeInfo<A>,
+        direction: Direction,
+    ) -> Result<(), HandshakeError> {
         let mut new_disks = NewDisks::default();
         if let Some(ids) = &mut self.known_ids {
-            let contact = Contact {
+            let contact = PeerContact {
                 peer,
                 introduction: info.introduction.clone(),
                 cluster_id: info.cluster_id.clone(),
-                is_outgoing,
+                is_outgoing: direction == Direction::Outgoing,
                 has_address: self.roster.as_ref().is_none_or(|roster| roster.address(peer).is_some()),
                 uptime: self.uptime,
             };
@@ -167,6 +182,7 @@ impl<A: Address, D: DataDirectory> Handshake<'_, A, D> {
             roster.check_peer(peer, info.supports_membership_changes).map_err(HandshakeError::Rejected)?;
         }
 
+        // An old copy at the peer is only logged. If this node has one, it rejects the connection.
         match self.pasts.check_peer(peer, info.testimony, new_disks) {
             Ok(missing) => self.notices.extend(missing.map(|missing| Notice::PeerHasOldCopy(peer, missing))),
             Err(reason) => {

@@ -34,20 +34,20 @@ impl Identity<'_> {
     /// Checks the identity of a peer that has connected and expects to reach the node `to`. On a mismatch, returns the
     /// reason for rejecting the peer.
     pub fn check_peer(&self, caller: Identity<'_>, to: NodeId) -> Result<(), String> {
-        let Identity { node: id, cluster, membership, protocol } = caller;
+        let Identity { node: peer, cluster, membership, protocol } = caller;
         self.check_cluster(cluster)?;
 
         if to != self.node {
-            Err(format!("{id} expects {to}, but this is {}", self.node))
+            Err(format!("{peer} expects {to}, but this is {}", self.node))
         } else if protocol != self.protocol {
             Err(format!(
-                "{id} uses the protocol {protocol:?}, but this node uses {:?}: all nodes of a cluster must run the \
+                "{peer} uses the protocol {protocol:?}, but this node uses {:?}: all nodes of a cluster must run the \
                  same protocol in the same version",
                 self.protocol
             ))
         } else if without_leases(membership) != without_leases(self.membership) {
             Err(format!(
-                "{id} has the members and quorums {membership:?}, but this node has {:?}: they must be the same on \
+                "{peer} has the members and quorums {membership:?}, but this node has {:?}: they must be the same on \
                  every node",
                 self.membership
             ))
@@ -57,11 +57,12 @@ impl Identity<'_> {
     }
 }
 
-/// Strips the suffix in which a node with leases appends its waiting time to the membership description.
+/// Returns the membership description without the suffix that a node with leases appends. That suffix holds the node's
+/// lease duration, which may differ between nodes.
 pub fn without_leases(membership: &str) -> &str {
     membership.split_once(LEASE_WAIT_SEPARATOR).map_or(membership, |(membership, _)| membership)
 }
 
-/// Separates the membership description from the waiting time of a node with leases. Released versions compare this
+/// Separates the membership description from the lease duration of a node with leases. Released versions compare this
 /// text, so it must not change.
 pub const LEASE_WAIT_SEPARATOR: &str = ", with leases and --election from ";

@@ -1,5 +1,8 @@
 //! Decides whether the other node in a handshake belongs to the same cluster, and spreads the cluster ID.
 //!
+//! A *data ID* is the random number that identifies one data directory. A *cluster ID* is a set of *marks*, which are
+//! derived from the data IDs of the initial members. A *caller* is a node that connects to this one.
+//!
 //! A node without data doesn't know its cluster yet, and nodes from any cluster may connect to its address. However,
 //! its operator has given it the addresses of the right peers. It therefore adopts a cluster ID only over an *outgoing*
 //! connection, or from a peer whose ID shares a mark with its own. Until a new node has reached a peer, it makes
@@ -48,7 +51,7 @@ pub struct KnownIds<D> {
 }
 
 /// What this node knows about the peer in a handshake, and about the connection.
-pub(super) struct Contact {
+pub(super) struct PeerContact {
     pub(super) peer: NodeId,
     /// `None` if the peer has no data IDs.
     pub(super) introduction: Option<Introduction>,
@@ -109,8 +112,8 @@ impl<D: DataDirectory> KnownIds<D> {
         self.founds_alone = true;
     }
 
-    /// Call this when the log contains a membership change. A node that joins can't confirm that this node is new, so
-    /// this node stops waiting for such a confirmation.
+    /// Handles a membership change in the log. A node that joins can't confirm that this node is new, so this node
+    /// stops waiting for such a confirmation.
     pub fn on_membership_change(&mut self) {
         if self.data_ids.is_new() {
             self.data_ids.origin = Origin::Earlier;
@@ -132,8 +135,11 @@ impl<D: DataDirectory> KnownIds<D> {
     pub(super) fn new_disks(&self, peer: NodeId, introduction: Option<&Introduction>) -> NewDisks {
         NewDisks {
             ours: self.data_ids.peer_may_have_old_id(peer)
-                && introduction.is_none_or(|intro| intro.receiver != Knowledge::Known(self.data_ids.own_id)),
-            theirs: introduction.is_some_and(|intro| intro.lost && self.data_ids.data_id_of(peer) != Some(intro.own)),
+                && introduction
+                    .is_none_or(|introduction| introduction.receiver != Knowledge::Known(self.data_ids.own_id)),
+            theirs: introduction.is_some_and(|introduction| {
+                introduction.lost && self.data_ids.data_id_of(peer) != Some(introduction.own)
+            }),
         }
     }
 
@@ -144,8 +150,12 @@ impl<D: DataDirectory> KnownIds<D> {
     }
 
     /// Checks the cluster ID and the data IDs that a peer has sent, and stores any new information.
-    pub(super) fn check_peer(&mut self, contact: &Contact, notices: &mut Vec<Notice>) -> Result<(), HandshakeError> {
-        if self.is_too_early(contact) {
+    pub(super) fn check_peer(
+        &mut self,
+        contact: &PeerContact,
+        notices: &mut Vec<Notice>,
+    ) -> Result<(), HandshakeError> {
+        if self.must_caller_wait(contact) {
             notices.extend(self.defer_caller(contact));
             return Err(HandshakeError::TooEarly);
         }
@@ -154,25 +164,26 @@ impl<D: DataDirectory> KnownIds<D> {
         let introduction = contact.introduction.as_ref();
         if let Some(their_id) = contact.cluster_id.as_ref().filter(|their_id| self.cluster_id.contradicts(their_id)) {
             // If the data IDs also reveal a problem, report that instead, because its message is more precise.
-            return Err(HandshakeError::Rejected(
-                match self.data_ids.clone().check_peer(self.node, peer, introduction) {
-                    Err(Rejection::Mismatch(reason)) => reason,
-                    Err(Rejection::OwnDataLost(reason)) if self.peers_with_other_id.contains(peer) => {
-                        self.note_data_loss(reason)
-                    }
-                    Ok(()) | Err(Rejection::OwnDataLost(_)) => {
-                        different_clusters_message((self.node, &self.cluster_id), (peer, their_id))
-                    }
-                },
-            ));
+            let data_id_check = self.data_ids.clone().check_peer(self.node, peer, introduction);
+            let message = match data_id_check {
+                Err(Rejection::Mismatch(reason)) => reason,
+                Err(Rejection::OwnDataLost(reason)) if self.peers_with_other_id.contains(peer) => {
+                    self.note_data_loss(reason)
+                }
+                Ok(()) | Err(Rejection::OwnDataLost(_)) => {
+                    different_clusters_message((self.node, &self.cluster_id), (peer, their_id))
+                }
+            };
+            return Err(HandshakeError::Rejected(message));
         }
 
-        notices.extend(self.check_data_ids(peer, introduction).map_err(HandshakeError::Rejected)?);
+        let loss_notice = self.check_data_ids(peer, introduction).map_err(HandshakeError::Rejected)?;
+        notices.extend(loss_notice);
         self.inherit_marks(contact);
         Ok(())
     }
 
-    /// Called when `peer` has accepted a connection from this node and stored its data ID.
+    /// Records that `peer` has accepted a connection from this node and stored its data ID.
     pub(super) fn on_admitted(&mut self, peer: NodeId) {
         let old_ids = self.data_ids.clone();
         self.data_ids.mark_introduced(peer);
@@ -181,7 +192,7 @@ impl<D: DataDirectory> KnownIds<D> {
         }
     }
 
-    /// Called when `peer` has rejected a connection from this node.
+    /// Handles a rejection by `peer`, noting whether the peer has stored a different data ID for this node.
     pub(super) fn on_rejected(&mut self, peer: NodeId, reason: &str) {
         if reason.starts_with(&format!("{} {DATA_CHANGED_MESSAGE}", self.node)) {
             self.peers_with_other_id.insert(peer);
@@ -190,7 +201,7 @@ impl<D: DataDirectory> KnownIds<D> {
 
     /// Whether the caller has to wait, because this node has no cluster yet and the caller may belong to a different
     /// cluster from this node's peers.
-    fn is_too_early(&self, contact: &Contact) -> bool {
+    fn must_caller_wait(&self, contact: &PeerContact) -> bool {
         let has_only_own_marks = |id: &ClusterId, node| id.nodes().without(node).is_empty();
         if contact.is_outgoing
             || self.data_ids.origin == Origin::Earlier
@@ -199,12 +210,14 @@ impl<D: DataDirectory> KnownIds<D> {
             return false;
         }
 
-        // The exception that the module documentation describes.
+        // The exception from the module documentation: a member that joined later may be the only one left.
         if self.data_ids.origin == Origin::Lost && !contact.has_address && contact.uptime >= OWN_PEERS_ONLY_PERIOD {
             return false;
         }
 
-        match (contact.introduction.as_ref().map(|introduction| introduction.receiver), &contact.cluster_id) {
+        let knowledge_of_this_node = contact.introduction.as_ref().map(|introduction| introduction.receiver);
+        match (knowledge_of_this_node, &contact.cluster_id) {
+            // A caller that remembers other data waits until it has rejected a connection from this node.
             (Some(Knowledge::Known(stored_id)), _) => {
                 stored_id != self.data_ids.own_id && !self.peers_with_other_id.contains(contact.peer)
             }
@@ -212,18 +225,21 @@ impl<D: DataDirectory> KnownIds<D> {
             (_, Some(their_id)) => {
                 !self.cluster_id.shares_mark_with(their_id) && !has_only_own_marks(their_id, contact.peer)
             }
+            // A caller without cluster IDs waits unless this node already knows it.
             (_, None) => !self.data_ids.peers.contains_key(&contact.peer),
         }
     }
 
-    /// Notes a caller that is too early, and returns the event to log, if any. Such a caller can reveal that this node
+    /// Notes a caller that has to wait, and returns the event to log, if any. Such a caller can reveal that this node
     /// is running a second cluster.
-    fn defer_caller(&mut self, contact: &Contact) -> Option<Notice> {
+    fn defer_caller(&mut self, contact: &PeerContact) -> Option<Notice> {
         let peer = contact.peer;
         let is_first_attempt = self.waiting_callers.insert(peer);
 
-        let remembers_other_data =
-            contact.introduction.as_ref().is_some_and(|intro| matches!(intro.receiver, Knowledge::Known(_)));
+        let remembers_other_data = contact
+            .introduction
+            .as_ref()
+            .is_some_and(|introduction| matches!(introduction.receiver, Knowledge::Known(_)));
         let may_be_second_cluster = remembers_other_data && !contact.has_address && self.data_ids.is_new();
         if may_be_second_cluster && self.founds_alone {
             self.note_data_loss(format!(
@@ -238,8 +254,8 @@ impl<D: DataDirectory> KnownIds<D> {
         is_first_attempt.then_some(notice)
     }
 
-    /// Checks the data IDs that a peer has sent, and stores the peer's ID. An error is the reason for rejecting the
-    /// peer.
+    /// Checks the data IDs that a peer has sent, and stores the peer's ID. Returns the event to log if that ID has
+    /// changed. An error is the reason for rejecting the peer.
     fn check_data_ids(&mut self, peer: NodeId, introduction: Option<&Introduction>) -> Result<Option<Notice>, String> {
         let old_ids = self.data_ids.clone();
         self.data_ids.check_peer(self.node, peer, introduction).map_err(|rejection| match rejection {
@@ -257,7 +273,8 @@ impl<D: DataDirectory> KnownIds<D> {
             return Err(format!("{} cannot store the new data ID of {peer}. Check the disk of {0}", self.node));
         }
 
-        Ok((self.data_ids.data_id_of(peer) != Some(old_data_id)).then_some(Notice::PeerHasLostData(peer)))
+        let has_new_id = self.data_ids.data_id_of(peer) != Some(old_data_id);
+        Ok(has_new_id.then_some(Notice::PeerHasLostData(peer)))
     }
 
     /// Notes that this node has lost its data, and returns `reason`. Only the first reason is kept.
@@ -267,7 +284,7 @@ impl<D: DataDirectory> KnownIds<D> {
     }
 
     /// Adds the marks of an accepted peer to this node's cluster ID.
-    fn inherit_marks(&mut self, contact: &Contact) {
+    fn inherit_marks(&mut self, contact: &PeerContact) {
         let old_cluster_id = self.cluster_id.clone();
         match (&contact.cluster_id, &contact.introduction) {
             (Some(their_id), _) if contact.is_outgoing || self.cluster_id.shares_mark_with(their_id) => {
@@ -286,7 +303,8 @@ impl<D: DataDirectory> KnownIds<D> {
     }
 }
 
-/// Loads the data IDs. If there are none or the node has lost its data, creates a new file with `own_id`.
+/// Loads the data IDs. If there are none or the node has lost its data, creates a new file with `own_id`. Fails if the
+/// directory is marked as an old copy, unless the node starts as one that has lost its data.
 fn open_data_ids<D: DataDirectory>(
     directory: &mut D,
     node: NodeId,

@@ -1,4 +1,4 @@
-//! The results of a handshake step: errors, and events to log.
+//! The results of a handshake step: errors, and events to log. The *caller* is the node that opened the connection.
 
 use alloc::string::String;
 
@@ -23,7 +23,8 @@ pub enum Notice {
     MayBeSecondCluster(NodeId),
     /// The peer has lost its data and now has a new data ID.
     PeerHasLostData(NodeId),
-    /// The peer is running on an old copy of its data, from which this part of its past is missing. It isn't rejected,
-    /// because it needs the rest of the handshake to discover the problem itself and stop.
+    /// The peer is running on an old copy of its data. The second field is something that it once stored and the copy
+    /// lacks. The peer isn't rejected, because it needs the rest of the handshake to discover the problem itself and
+    /// stop.
     PeerHasOldCopy(NodeId, MissingPast),
 }

@@ -1,8 +1,9 @@
 //! Detects a node that was started with an old copy of its data, as rule 8 of `paxos-process` requires.
 //!
-//! A node's [`Past`] summarises what it has stored. In every handshake, each node sends a [`Testimony`] that contains
-//! its own past at startup and what it knows about the other node's past. A node that is missing something it is known
-//! to have stored stops before any messages are exchanged, and its peer logs a warning.
+//! A node's [`Past`] summarises what it has stored, and a message *proves* a past if its sender must have stored that
+//! much. In every handshake, each node sends a [`Testimony`] that contains its own past at startup and what it knows
+//! about the other node's past. A node that is missing something it is known to have stored stops before any messages
+//! are exchanged, and its peer logs a warning.
 //!
 //! A node learns about a peer's past from three sources:
 //!
@@ -43,6 +44,7 @@ pub struct PastTracker {
     /// The peers that may have received messages from this run.
     contacted_peers: NodeSet,
     peers: BTreeMap<NodeId, PeerPast>,
+    /// See [`PastTracker::old_copy_reason`].
     old_copy_reason: Option<String>,
 }
 
@@ -78,9 +80,9 @@ struct PeerPast {
     /// The run ID in the peer's last testimony. `None` if its version doesn't send testimonies.
     run_id: Option<u64>,
     /// What the peer's messages and heartbeats have proved.
-    heard: Past,
+    heard_past: Past,
     /// What this node's records proved at startup.
-    recorded: Past,
+    recorded_past: Past,
 }
 
 impl PastTracker {
@@ -98,16 +100,16 @@ impl PastTracker {
         }
     }
 
-    /// Call this after the process has replayed its records and before its first step or handshake. `past_of` is the
-    /// process's `Process::past`, and `peers` contains every node that can become a peer.
+    /// Initialises the pasts from the replayed records. Call this before the process's first step or handshake.
+    /// `past_of` is the process's `Process::past`, and `peers` contains every node that can become a peer.
     pub fn on_replayed(&mut self, past_of: &dyn Fn(NodeId) -> Past, peers: NodeSet) {
-        let peer_entry = |id| (id, PeerPast { recorded: past_of(id), ..PeerPast::default() });
+        let peer_entry = |id| (id, PeerPast { recorded_past: past_of(id), ..PeerPast::default() });
         self.peers = peers.without(self.node).iter().map(peer_entry).collect();
         self.startup_past = past_of(self.node);
         self.update_newest_entry(self.startup_past);
     }
 
-    /// Call this before sending messages that prove `past`.
+    /// Records that this node is about to send messages that prove `past`. Call this before sending them.
     pub fn on_send(&mut self, past: Past) {
         self.proved_past = self.proved_past.merge(past);
         self.update_newest_entry(past);
@@ -118,11 +120,11 @@ impl PastTracker {
         self.proved_past
     }
 
-    /// Call this when messages or a heartbeat from `peer` have proved `past`.
+    /// Records that messages or a heartbeat from `peer` have proved `past`.
     pub fn on_receive(&mut self, peer: NodeId, past: Past) {
         let newest_entry = self.update_newest_entry(past);
-        let heard = &mut self.peers.entry(peer).or_default().heard;
-        *heard = heard.merge(past).merge(newest_entry);
+        let heard_past = &mut self.peers.entry(peer).or_default().heard_past;
+        *heard_past = heard_past.merge(past).merge(newest_entry);
     }
 
     /// Whether `peer` runs a version that can read heartbeats containing a past.
@@ -130,7 +132,7 @@ impl PastTracker {
         self.peers.get(&peer).is_some_and(|peer| peer.run_id.is_some())
     }
 
-    /// Call this when the process itself discovers that part of its past is missing. Pass the returned reason to
+    /// Records that the process itself has discovered that part of its past is missing. Pass the returned reason to
     /// [`mark_old_copy`](super::KnownIds::mark_old_copy).
     pub fn on_missing_past(&mut self, missing: MissingPast) -> &str {
         self.note_old_copy(None, missing)
@@ -141,8 +143,10 @@ impl PastTracker {
         self.old_copy_reason.as_deref()
     }
 
+    /// Builds the testimony that this node sends to `peer`.
     pub(super) fn testimony_for(&self, peer: NodeId) -> Testimony {
-        let PeerPast { heard, recorded, .. } = self.peers.get(&peer).copied().unwrap_or_default();
+        let PeerPast { heard_past: heard, recorded_past: recorded, .. } =
+            self.peers.get(&peer).copied().unwrap_or_default();
         Testimony {
             run: self.run_id,
             own: self.startup_past,
@@ -163,6 +167,7 @@ impl PastTracker {
         testimony: Option<Testimony>,
         new_disks: NewDisks,
     ) -> Result<Option<MissingPast>, String> {
+        // `Past::ALL` lacks nothing, which exempts a node with a new disk from the comparison.
         let own_past = if new_disks.ours { Past::ALL } else { self.startup_past };
         let testimony = match testimony {
             Some(testimony) if new_disks.theirs => Some(Testimony { own: Past::ALL, ..testimony }),
@@ -184,10 +189,10 @@ impl PastTracker {
     /// `witness` is the peer that revealed the problem, if known.
     fn note_old_copy(&mut self, witness: Option<NodeId>, missing: MissingPast) -> &str {
         let node = self.node;
-        let has_met = !self.contacted_peers.is_empty();
+        let has_contacted_peers = !self.contacted_peers.is_empty();
         let witness = witness.map_or_else(|| "a peer".to_owned(), |witness| witness.to_string());
 
-        let advice = if has_met {
+        let advice = if has_contacted_peers {
             format!("{node} may have voted with this copy, so no other directory is complete either")
         } else {
             format!(
@@ -235,23 +240,26 @@ impl Testimony {
 
 impl PeerPast {
     /// Returns what the peer is missing, if anything. Only the first handshake of each of the peer's runs is checked,
-    /// because only then does `heard` describe its earlier runs.
+    /// because only then does `heard_past` describe its earlier runs.
     fn check_testimony(&mut self, testimony: Option<Testimony>) -> Option<MissingPast> {
         let run_id = testimony.map(|testimony| testimony.run);
         let is_new_run = mem::replace(&mut self.run_id, run_id) != run_id;
 
         // Forget what was heard if the peer has lost its disk, or if its version couldn't report such a loss.
-        let Some(Testimony { own: peer_past, has_met, .. }) = testimony.filter(|testimony| testimony.own != Past::ALL)
+        let Some(Testimony { own: peer_past, has_met: has_contacted_peers, .. }) =
+            testimony.filter(|testimony| testimony.own != Past::ALL)
         else {
-            self.heard = Past::NONE;
+            self.heard_past = Past::NONE;
             return None;
         };
 
-        let known_past = if has_met { self.heard } else { self.heard.merge(self.recorded) };
+        // Once the peer has contacted any node, this node's records may describe the peer's current run.
+        let known_past = if has_contacted_peers { self.heard_past } else { self.heard_past.merge(self.recorded_past) };
         if is_new_run { peer_past.lacks(known_past) } else { None }
     }
 }
 
+/// Merges a `(term, slot)` entry, if there is one, into `past`.
 fn with_entry(past: Past, entry: Option<(u64, u64)>) -> Past {
     entry.map_or(past, |(term, slot)| past.merge(Past::entry(term, slot)))
 }

@@ -1,4 +1,5 @@
-//! Tests of the reachability check on the leader n1. In the log, n1, n2 and n3 have the addresses a, b and c.
+//! Tests of the reachability check, in which nodes call (connect to) each other's addresses before a membership change.
+//! n1 is the leader. In the log, n1, n2 and n3 have the addresses a, b and c.
 
 use paxos_quorums::Quorums;
 
@@ -13,13 +14,15 @@ fn a_promotion_calls_all_connected_voters_and_a_move_only_the_moved_member() {
         (2, "a b c", node_set(&[3]), Some(node_set(&[3]))),
         (3, "a b z", node_set(&[2]), Some(node_set(&[3]))),
     ] {
-        let calls = check_for_change(voter_count, next_addresses).map(|check| check.calls(0, &roster("c")));
+        let calls = check_for_change(voter_count, next_addresses).map(|check| check.calls(0, &leader_roster("c")));
         assert_eq!(calls.map(|calls| calls.addresses::<String>(connected).into_keys().collect()), expected_callees);
     }
 }
 
 #[test]
 fn a_member_can_move_if_it_responds_at_the_new_address_or_is_down() {
+    // n3 moves from c to z. An expected objection is given as part of its reason, and the address at which the leader
+    // finds n3 instead.
     for (at_new_address, at_old_address, expected) in [
         (accepted_by(3), no_response(), None),
         (no_response(), no_response(), None),
@@ -28,16 +31,16 @@ fn a_member_can_move_if_it_responds_at_the_new_address_or_is_down() {
         (CallOutcome::Accepted(N3, Some(99)), no_response(), Some(("another cluster", None))),
         (CallOutcome::Rejected("wrong key".into()), no_response(), Some(("wrong key", None))),
     ] {
-        let roster = roster("c");
+        let roster = leader_roster("c");
         let check = check_for_change(3, "a b z").unwrap();
         let results =
             check.calls(0, &roster).results([(N3, at_new_address)].into(), node_set(&[]), node_set(&[]), &roster);
 
-        match (
-            check
-                .objection(&[(N1, Ok(results))].into(), &roster, &MisaddressedNodes::new(), |_| at_old_address.clone()),
-            expected,
-        ) {
+        let results_by_caller = [(N1, Ok(results))].into();
+        let objection =
+            check.objection(&results_by_caller, &roster, &MisaddressedNodes::new(), |_| at_old_address.clone());
+
+        match (objection, expected) {
             (None, None) => {}
             (Some(Objection::Unreachable { why, found, .. }), Some((expected_reason, expected_address))) => {
                 assert!(why.contains(expected_reason) && found.as_deref() == expected_address, "{why}, {found:?}");
@@ -49,12 +52,14 @@ fn a_member_can_move_if_it_responds_at_the_new_address_or_is_down() {
 
 #[test]
 fn all_running_voters_must_be_connected_before_a_promotion() {
-    let roster = roster("c");
+    let roster = leader_roster("c");
     let check = check_for_change(2, "a b c").unwrap();
-    let results_with_peers = |before, after| {
-        Ok(check.calls(0, &roster).results(BTreeMap::new(), node_set(before), node_set(after), &roster))
+    // A caller's results, given the peers that it was connected to before and after making its calls.
+    let results_with_peers = |peers_before, peers_after| {
+        Ok(check.calls(0, &roster).results(BTreeMap::new(), node_set(peers_before), node_set(peers_after), &roster))
     };
 
+    // The last column is the link that the objection names, if there is one.
     for (case, leader_peers, n2_results, n3_actual_address, expected) in [
         ("all are linked", &[2, 3][..], results_with_peers(&[1, 3], &[1, 3]), None, None),
         ("n3 is down", &[2], results_with_peers(&[1], &[1]), None, None),
@@ -76,7 +81,7 @@ fn all_running_voters_must_be_connected_before_a_promotion() {
 
 #[test]
 fn a_move_must_not_make_the_leader_look_like_a_copy() {
-    let roster = roster("c");
+    let roster = leader_roster("c");
     for (next_addresses, expected) in [("x y c", None), ("x y z", Some(Objection::NotStartedAt(N1, "x".into())))] {
         let check = check_for_change(3, next_addresses).unwrap();
         let results = check.calls(0, &roster).results(BTreeMap::new(), node_set(&[]), node_set(&[]), &roster);
@@ -89,27 +94,32 @@ fn a_move_must_not_make_the_leader_look_like_a_copy() {
 
 #[test]
 fn a_misaddressed_node_responds_only_at_its_claimed_address() {
-    for (responds_at, connected, is_misaddressed) in [
+    for (working_addresses, connected, is_misaddressed) in [
         ("z", node_set(&[]), true),
         ("z", node_set(&[3]), false),
         ("c z", node_set(&[]), false),
         ("", node_set(&[]), false),
     ] {
-        let mut roster = roster("z");
-        let call = |address: &String| if responds_at.contains(address) { accepted_by(3) } else { no_response() };
+        let mut roster = leader_roster("z");
+        let call = |address: &String| if working_addresses.contains(address) { accepted_by(3) } else { no_response() };
         let misaddressed = find_misaddressed_nodes(node_set(&[2, 3]), connected, &roster, call);
-        assert_eq!(still_misaddressed(&misaddressed, &roster).contains_key(&N3), is_misaddressed, "{responds_at}");
+        assert_eq!(
+            still_misaddressed(&misaddressed, &roster).contains_key(&N3),
+            is_misaddressed,
+            "{working_addresses}"
+        );
 
-        roster.set_log_addresses(&addresses("a b z"));
+        // A change that stores the actual address resolves the problem.
+        roster.set_log_addresses(&address_map("a b z"));
         assert!(still_misaddressed(&misaddressed, &roster).is_empty());
     }
 }
 
-/// The roster of n1, to which n3 has `claimed` this address in a handshake. Each node's run ID equals its node ID.
-fn roster(claimed: &str) -> Roster<String> {
-    let mut roster = Roster::new(N1, addresses("a b c"), 1);
-    roster.set_log_addresses(&addresses("a b c"));
-    roster.on_handshake(N3, true, Some(claimed.into()), Some(Presence { run: 3, is_confirmed: false }));
+/// The roster of n1, to which n3 has claimed `claimed_address` in a handshake. Each node's run ID equals its node ID.
+fn leader_roster(claimed_address: &str) -> Roster<String> {
+    let mut roster = Roster::new(N1, address_map("a b c"), 1);
+    roster.set_log_addresses(&address_map("a b c"));
+    roster.on_handshake(N3, true, Some(claimed_address.into()), Some(Presence { run: 3, is_confirmed: false }));
     roster
 }
 
@@ -117,8 +127,8 @@ fn roster(claimed: &str) -> Roster<String> {
 fn check_for_change(voter_count: u8, next_addresses: &str) -> Option<ReachabilityCheck> {
     let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
     let next =
-        Members { number: 2, quorums, learners: NodeSet::EMPTY, window: 1, addresses: addresses(next_addresses) };
-    ReachabilityCheck::new(&next, NodeSet::first(voter_count), &roster("c"))
+        Members { number: 2, quorums, learners: NodeSet::EMPTY, window: 1, addresses: address_map(next_addresses) };
+    ReachabilityCheck::new(&next, NodeSet::first(voter_count), &leader_roster("c"))
 }
 
 fn accepted_by(id: u8) -> CallOutcome {
@@ -134,7 +144,7 @@ fn node_set(nodes: &[u8]) -> NodeSet {
 }
 
 /// Assigns space-separated addresses to n1, n2 and so on.
-fn addresses(texts: &str) -> BTreeMap<NodeId, String> {
+fn address_map(texts: &str) -> BTreeMap<NodeId, String> {
     (1..).map(NodeId).zip(texts.split(' ').map(String::from)).collect()
 }
 

@@ -30,11 +30,13 @@ use super::report::{Obstacle, Verdict};
 /// A healthy node reports a slot within a few heartbeats, round trips and syncs. A saturated link or a stuck disk
 /// inflates the round-trip and sync times too, so each of them is capped at one second.
 pub(super) fn max_lag(heartbeat_interval: Duration, round_trip: Duration, sync: Duration) -> Duration {
-    let second = Duration::from_secs(1);
-    3 * second + 4 * heartbeat_interval + round_trip.min(second) + 2 * sync.min(second)
+    let base_lag = Duration::from_secs(3);
+    let max_delay = Duration::from_secs(1);
+    base_lag + 4 * heartbeat_interval + round_trip.min(max_delay) + 2 * sync.min(max_delay)
 }
 
-/// Whether `verdict` is final for a request that was made `request_age` ago.
+/// Whether `verdict` is final for a request that was made `request_age` ago: either the node has every slot that was
+/// chosen before the request, or it is known to be unable to vote.
 pub fn is_settled(verdict: Verdict, request_age: Duration) -> bool {
     match verdict {
         Ok(lag) => lag <= request_age,
@@ -44,11 +46,16 @@ pub fn is_settled(verdict: Verdict, request_age: Duration) -> bool {
 
 /// Records when slots were chosen, as far as this node knows.
 pub(super) struct Timeline {
-    /// An entry `(time, end)` means that more slots were chosen after `time`, up to but excluding `end`. The entries
-    /// are in chronological order.
-    entries: VecDeque<(Duration, Slot)>,
+    /// The entries in chronological order.
+    entries: VecDeque<TimelineEntry>,
     /// When this node last heard which slots are chosen.
     pub(super) updated_at: Duration,
+}
+
+/// Says that more slots were chosen after the time `chosen_after`, up to but excluding the slot `end`.
+struct TimelineEntry {
+    chosen_after: Duration,
+    end: Slot,
 }
 
 impl Timeline {
@@ -60,14 +67,14 @@ impl Timeline {
     /// so that a lag is never underestimated.
     pub(super) fn record_chosen(&mut self, now: Duration, chosen: Slot) {
         match self.entries.back_mut() {
-            Some((_, end)) if chosen <= *end => {}
-            Some((time, end)) if self.updated_at - *time < MERGE_INTERVAL => *end = chosen,
-            _ => self.entries.push_back((self.updated_at, chosen)),
+            Some(last) if chosen <= last.end => {}
+            Some(last) if self.updated_at - last.chosen_after < MERGE_INTERVAL => last.end = chosen,
+            _ => self.entries.push_back(TimelineEntry { chosen_after: self.updated_at, end: chosen }),
         }
 
         // If the timeline is full, merge its two oldest entries.
         if self.entries.len() > MAX_TIMELINE_ENTRIES {
-            self.entries[1].0 = self.entries[0].0;
+            self.entries[1].chosen_after = self.entries[0].chosen_after;
             self.entries.pop_front();
         }
 
@@ -76,8 +83,8 @@ impl Timeline {
 
     /// Returns the latest time at which a node with all slots below `progress` would have been up to date.
     pub(super) fn last_up_to_date(&self, progress: Slot) -> Duration {
-        let first_missing = self.entries.partition_point(|(_, end)| *end <= progress);
-        self.entries.get(first_missing).map_or(self.updated_at, |(time, _)| *time)
+        let first_missing = self.entries.partition_point(|entry| entry.end <= progress);
+        self.entries.get(first_missing).map_or(self.updated_at, |entry| entry.chosen_after)
     }
 }
 
@@ -110,6 +117,7 @@ impl LagTracker {
         self.up_to_date_at.map(|up_to_date_at| now - up_to_date_at)
     }
 
+    /// Returns the lag if the node can vote, and otherwise the reason why it can't.
     pub(super) fn verdict(&self, now: Duration, max_lag: Duration) -> Verdict {
         match self.lag_at(now) {
             Some(lag) if lag <= max_lag => Ok(lag),
@@ -122,7 +130,8 @@ impl LagTracker {
 
 /// The resolution of a timeline: updates within this interval share one entry.
 const MERGE_INTERVAL: Duration = Duration::from_millis(10);
-/// With entries at least [`MERGE_INTERVAL`] apart, a timeline of this length covers far more than [`max_lag`].
+/// The maximum length of a timeline. With entries at least [`MERGE_INTERVAL`] apart, it covers far more than
+/// [`max_lag`].
 const MAX_TIMELINE_ENTRIES: usize = 4_096;
 
 #[cfg(test)]
@@ -161,16 +170,20 @@ mod tests {
     fn the_verdict_depends_on_time_rather_than_the_number_of_slots() {
         let [unmeasured, behind, silent] = [Obstacle::Unmeasured, Obstacle::Behind, Obstacle::Silent].map(Some);
 
+        // The node is at least 50,000 slots behind, but that is only one to two seconds.
         let distant_and_busy =
             obstacle_changes(|tick| 500 * tick, |tick| (tick % 100 == 1).then(|| 500 * (tick - 100)));
         assert_eq!(distant_and_busy, [(101, unmeasured), (201, None)]);
 
+        // The node is missing at most three slots, but fetches only one every five seconds.
         let returning_node = obstacle_changes(|tick| tick.min(3), |tick| Some(tick / 500));
         assert_eq!(returning_node, [(101, unmeasured), (401, behind), (1_500, None)]);
 
+        // The node is up to date until three slots are chosen at once, which it fetches just as slowly.
         let burst = obstacle_changes(|tick| if tick <= 200 { 0 } else { 3 }, |tick| Some(tick / 500));
         assert_eq!(burst, [(101, None), (501, behind), (1_500, None)]);
 
+        // The node has every slot, but stops reporting.
         let hangs_while_idle = obstacle_changes(|_| 7, |tick| (tick <= 200).then_some(7));
         assert_eq!(hangs_while_idle, [(101, None), (501, silent)]);
     }

@@ -1,9 +1,12 @@
-//! Measures the lag of a running node and, on the leader, the lag of each follower. In a leaderless protocol, every
-//! node measures all the others.
+//! Measures the *lag* (how far a log is behind, in time) of a running node and, on the leader, the lag of each
+//! follower. In a leaderless protocol, every node measures all the others.
 //!
 //! The protocols have no clock, so the node records when their messages arrive. This needs no extra messages and works
-//! with peers of any version. For each batch of the process, the driver calls [`ReadinessMeter::start_batch`], reports
-//! what happens through the `on_` methods, and then calls [`ReadinessMeter::end_batch`].
+//! with peers of any version.
+//!
+//! The *driver* feeds events to the *process*, the protocol's state machine, in batches. For each batch, it calls
+//! [`ReadinessMeter::start_batch`], reports what happens through the `on_` methods, and then calls
+//! [`ReadinessMeter::end_batch`].
 
 use alloc::collections::BTreeMap;
 use core::time::Duration;
@@ -33,11 +36,19 @@ pub struct ReadinessMeter {
     is_recovering: bool,
     leader: Option<NodeId>,
     configuration: Option<Configuration>,
-    applied: Slot,
+    first_unapplied: Slot,
+    /// When the slots were chosen.
     timeline: Timeline,
     own_lag: LagTracker,
-    /// The connection number and the lag of each connected peer.
-    peers: BTreeMap<NodeId, (u64, LagTracker)>,
+    /// The connected peers.
+    peers: BTreeMap<NodeId, Peer>,
+}
+
+/// The measurement of a peer over one connection.
+struct Peer {
+    /// The peer's number in [`LinkStats::connections`].
+    connection: u64,
+    lag: LagTracker,
 }
 
 /// A node's connections and the delays that it has measured.
@@ -71,17 +82,19 @@ impl ReadinessMeter {
             is_recovering: false,
             leader: None,
             configuration: None,
-            applied: Slot(0),
+            first_unapplied: Slot(0),
             timeline: Timeline::new(now),
             own_lag: LagTracker::new(now),
             peers: BTreeMap::new(),
         }
     }
 
-    /// Returns the node's current readiness. The driver has to fill in `unconfirmed` and `last_write`.
+    /// Returns the node's current readiness. The driver has to fill in [`Readiness::unconfirmed`] and
+    /// [`Readiness::last_write`].
     pub fn readiness(&mut self, now: Duration, links: &LinkStats) -> Readiness {
         self.refresh_links(now, links);
 
+        // Only a leader measures other nodes, unless the protocol is leaderless.
         let measured_nodes = match self.leaderless_quorums {
             Some(quorums) => self.knows_chosen_slots().then_some(quorums.members()),
             None => self.configuration.as_ref().filter(|_| self.is_leader()).map(Configuration::nodes),
@@ -92,7 +105,7 @@ impl ReadinessMeter {
             node: self.node,
             leader: self.leader,
             obstacle: self.obstacle(now),
-            applied: self.applied,
+            applied: self.first_unapplied,
             unconfirmed: 0,
             age: self.own_lag.lag_at(now),
             running: Some(now - self.started_at),
@@ -120,16 +133,16 @@ impl ReadinessMeter {
         self.last_active_at = now;
     }
 
-    /// Records that the node has applied all slots below `upto`.
-    pub const fn on_applied(&mut self, upto: Slot) {
-        self.applied = upto;
+    /// Records that the node has applied all slots below `end`.
+    pub const fn on_applied(&mut self, end: Slot) {
+        self.first_unapplied = end;
     }
 
     /// Records that the node has sent a report of its own progress. This is the only way in which Egalitarian Paxos
     /// reveals how much it has applied.
     pub const fn on_own_report(&mut self, progress: Slot) {
         if self.leaderless_quorums.is_some() {
-            self.applied = progress;
+            self.first_unapplied = progress;
         }
     }
 
@@ -138,13 +151,14 @@ impl ReadinessMeter {
         self.is_recovering = is_recovering;
     }
 
-    /// Records which node, if any, this node now considers the leader.
+    /// Records which node, if any, this node now considers the leader. If that is this node, it restarts the
+    /// measurements of its peers. Leaderless protocols ignore this call.
     pub fn on_leader(&mut self, leader: Option<NodeId>) {
         self.leader = leader.filter(|_| self.leaderless_quorums.is_none());
         if self.is_leader() {
-            self.timeline.record_chosen(self.last_active_at, self.applied);
-            for (_, lag) in self.peers.values_mut() {
-                *lag = LagTracker::new(self.last_active_at);
+            self.timeline.record_chosen(self.last_active_at, self.first_unapplied);
+            for peer in self.peers.values_mut() {
+                peer.lag = LagTracker::new(self.last_active_at);
             }
         }
     }
@@ -152,28 +166,39 @@ impl ReadinessMeter {
     /// Records that node `from` has reported all slots below `chosen` as chosen.
     pub fn on_chosen(&mut self, from: NodeId, chosen: Slot) {
         // In a leaderless protocol, ignore reports while in a minority, where the peers know no more than this node.
-        if from != self.node && self.leaderless_quorums.is_none_or(|quorums| quorums.is_phase2(self.connected_nodes()))
+        let has_quorum = || self.leaderless_quorums.is_none_or(|quorums| quorums.is_phase2(self.connected_nodes()));
+        if from == self.node || !has_quorum() {
+            return;
+        }
+
+        self.timeline.record_chosen(self.last_active_at, chosen.max(self.first_unapplied));
+
+        // In a leaderless protocol, the report also shows the sender's own progress.
+        if self.leaderless_quorums.is_some()
+            && let Some(peer) = self.peers.get_mut(&from)
         {
-            self.timeline.record_chosen(self.last_active_at, chosen.max(self.applied));
-            if let Some((_, lag)) = self.peers.get_mut(&from).filter(|_| self.leaderless_quorums.is_some()) {
-                lag.record_progress(&self.timeline, chosen);
-            }
+            peer.lag.record_progress(&self.timeline, chosen);
         }
     }
 
     /// Records that follower `from` has reported having all slots below `progress`.
     pub fn on_progress(&mut self, from: NodeId, progress: Slot) {
         if self.is_leader()
-            && let Some((_, lag)) = self.peers.get_mut(&from)
+            && let Some(peer) = self.peers.get_mut(&from)
         {
-            self.timeline.record_chosen(self.last_active_at, self.applied);
-            lag.record_progress(&self.timeline, progress);
+            self.timeline.record_chosen(self.last_active_at, self.first_unapplied);
+            peer.lag.record_progress(&self.timeline, progress);
         }
     }
 
-    /// Records that the process has handled its batch and now uses `configuration`. `links` can be expensive, so it is
-    /// called only occasionally.
-    pub fn end_batch(&mut self, now: Duration, configuration: Option<&Configuration>, links: &dyn Fn() -> LinkStats) {
+    /// Records that the process has handled its batch and now uses `configuration`. `fetch_links` can be expensive, so
+    /// it is called only occasionally.
+    pub fn end_batch(
+        &mut self,
+        now: Duration,
+        configuration: Option<&Configuration>,
+        fetch_links: &dyn Fn() -> LinkStats,
+    ) {
         if self.configuration.as_ref() != configuration {
             self.configuration = configuration.cloned();
         }
@@ -181,22 +206,22 @@ impl ReadinessMeter {
         // A leader normally updates its timeline when its followers reply. If it is a quorum on its own, it needs no
         // replies.
         if self.is_leader() && self.can_choose(NodeSet::only(self.node)) {
-            self.timeline.record_chosen(self.last_active_at, self.applied);
+            self.timeline.record_chosen(self.last_active_at, self.first_unapplied);
         }
-        self.own_lag.record_progress(&self.timeline, self.applied);
+        self.own_lag.record_progress(&self.timeline, self.first_unapplied);
 
         self.last_active_at = now;
         if now - self.links_checked_at >= LINK_CHECK_INTERVAL {
-            self.refresh_links(now, &links());
+            self.refresh_links(now, &fetch_links());
         }
     }
 
     /// Updates the connected peers and the lag limit. A peer that has reconnected may have restarted, possibly with an
     /// empty disk, so its measurement starts over.
     fn refresh_links(&mut self, now: Duration, links: &LinkStats) {
-        self.peers.retain(|node, (connection, _)| links.connections.get(node) == Some(connection));
-        for (node, connection) in &links.connections {
-            self.peers.entry(*node).or_insert((*connection, LagTracker::new(now)));
+        self.peers.retain(|node, peer| links.connections.get(node) == Some(&peer.connection));
+        for (&node, &connection) in &links.connections {
+            self.peers.entry(node).or_insert(Peer { connection, lag: LagTracker::new(now) });
         }
 
         self.max_lag = max_lag(self.heartbeat_interval.unwrap_or_default(), links.round_trip, links.sync);
@@ -219,7 +244,9 @@ impl ReadinessMeter {
 
     /// Whether `nodes` are enough to choose a value in the next slot.
     fn can_choose(&self, nodes: NodeSet) -> bool {
-        self.configuration.as_ref().is_none_or(|configuration| configuration.voters(self.applied).is_phase2(nodes))
+        self.configuration
+            .as_ref()
+            .is_none_or(|configuration| configuration.voters(self.first_unapplied).is_phase2(nodes))
     }
 
     /// Why this node can't vote now, if it can't.
@@ -236,7 +263,8 @@ impl ReadinessMeter {
                 Some(Obstacle::Unmeasured)
             } else {
                 // The lag counts only if this node is missing slots that it knows to be chosen.
-                lag_obstacle.filter(|_| self.timeline.last_up_to_date(self.applied) < self.timeline.updated_at)
+                let is_missing_slots = self.timeline.last_up_to_date(self.first_unapplied) < self.timeline.updated_at;
+                lag_obstacle.filter(|_| is_missing_slots)
             };
         }
 
@@ -245,13 +273,15 @@ impl ReadinessMeter {
             Some(_) if self.is_leader() && !self.can_choose(connected) => Some(Obstacle::NoQuorum(connected)),
             Some(leader) if !connected.contains(leader) => Some(Obstacle::Unconnected(leader)),
             Some(_) if lag_obstacle != Some(Obstacle::Silent) => lag_obstacle,
+            // A leader that has been silent for too long counts as no leader.
             Some(_) | None => Some(Obstacle::NoLeader),
         }
     }
 
+    /// The follower's lag if it can vote, and otherwise the reason why it can't.
     fn verdict(&self, follower: NodeId, now: Duration) -> Verdict {
-        let (_, lag) = self.peers.get(&follower).ok_or(Obstacle::Silent)?;
-        lag.verdict(now, self.max_lag)
+        let peer = self.peers.get(&follower).ok_or(Obstacle::Silent)?;
+        peer.lag.verdict(now, self.max_lag)
     }
 }
 

@@ -1,4 +1,5 @@
-//! A node's report on whether it can vote and on how stale its state may be.
+//! A node's report on whether it can vote and on how stale its state may be, and the text in which an operator sees
+//! that report.
 
 use alloc::{
     collections::BTreeMap,
@@ -50,7 +51,8 @@ pub struct Readiness {
     pub followers: BTreeMap<NodeId, Verdict>,
 }
 
-/// The result of measuring a node: its lag if it can vote, and otherwise the reason why it can't.
+/// The result of measuring a node: its lag (how far its log is behind, in time) if it can vote, and otherwise the
+/// reason why it can't.
 pub type Verdict = Result<Duration, Obstacle>;
 
 /// The reason why a node can't vote now.
@@ -107,8 +109,8 @@ impl Readiness {
     /// Returns the nodes that can vote now. A follower knows this only about itself.
     #[must_use]
     pub fn can_vote(&self) -> NodeSet {
-        let followers = self.followers.iter().filter(|(_, verdict)| verdict.is_ok()).map(|(node, _)| *node);
-        followers.chain(self.obstacle.is_none().then_some(self.node)).collect()
+        let ready_followers = self.followers.iter().filter(|(_, verdict)| verdict.is_ok()).map(|(node, _)| *node);
+        ready_followers.chain(self.obstacle.is_none().then_some(self.node)).collect()
     }
 
     /// Returns the other voters that can vote now, to which this node could transfer leadership if it is the leader.
@@ -118,20 +120,19 @@ impl Readiness {
     #[doc(hidden)]
     pub fn possible_successors(&self, last_sync: impl Fn(NodeId) -> Option<Duration>) -> Vec<Follower> {
         let voters = self.members.as_ref().map(|configuration| configuration.members.voters()).unwrap_or_default();
-        let follower = |node| {
+        let as_successor = |node| {
             let lag = self.followers.get(&node)?.ok()?;
             Some(Follower { node, lag, last_sync: last_sync(node).unwrap_or(SLOW_SYNC_THRESHOLD) })
         };
-        voters.iter().filter_map(follower).collect()
+        voters.iter().filter_map(as_successor).collect()
     }
 
     /// Corrects this report with the `leader`'s measurement of the node. If messages to the node have been waiting in a
-    /// queue, the node underestimates its own age.
+    /// queue, the node underestimates how stale its state is.
     #[doc(hidden)]
     pub fn add_verdict_of(&mut self, leader: &Self) {
-        if let (None, Some(Err(Obstacle::Behind | Obstacle::Silent))) =
-            (self.obstacle, leader.followers.get(&self.node))
-        {
+        let leader_verdict = leader.followers.get(&self.node);
+        if self.obstacle.is_none() && matches!(leader_verdict, Some(Err(Obstacle::Behind | Obstacle::Silent))) {
             self.obstacle = Some(Obstacle::Behind);
             self.age = None;
             self.running = None;
@@ -162,8 +163,8 @@ impl fmt::Display for Readiness {
                      ago.",
                     roughly(uptime)
                 )?;
-                if let Some(time) = self.last_write {
-                    write!(f, " Before that start, its log was last written {} ago.", roughly(time))?;
+                if let Some(time_since_write) = self.last_write {
+                    write!(f, " Before that start, its log was last written {} ago.", roughly(time_since_write))?;
                 }
             }
         }

@@ -14,10 +14,12 @@ use paxos_quorums::{Quorums, Rule};
 #[must_use]
 pub fn tolerated(configuration: &Configuration, can_vote: NodeSet) -> Option<usize> {
     let all_quorums = configuration.old.iter().chain([&configuration.members.quorums]);
-    all_quorums.map(|quorums| min_fatal_failures(quorums, can_vote)).min()?.checked_sub(1)
+    let fatal_failures = all_quorums.map(|quorums| min_fatal_failures(quorums, can_vote)).min()?;
+    fatal_failures.checked_sub(1)
 }
 
-/// The smallest number of failures that can leave the nodes in `can_vote` without a quorum.
+/// The smallest number of failures that can leave the nodes in `can_vote` without a quorum for phase 1 (elections) or
+/// phase 2 (choosing values).
 fn min_fatal_failures(quorums: &Quorums, can_vote: NodeSet) -> usize {
     let voters = quorums.members().intersection(can_vote);
     let loses_quorum = |failed: &NodeSet| {
@@ -29,11 +31,12 @@ fn min_fatal_failures(quorums: &Quorums, can_vote: NodeSet) -> usize {
         Rule::Grid(columns) => {
             // One failure in each complete row, or in each complete column, is enough.
             let width = usize::from(columns);
-            let cells: Vec<_> = quorums.members().iter().map(|node| voters.contains(node)).collect();
-            let full_rows = cells.chunks(width).filter(|row| !row.contains(&false));
-            let full_columns = (0..width).filter(|column| cells.chunks(width).all(|row| row[*column]));
+            let cell_can_vote: Vec<_> = quorums.members().iter().map(|node| voters.contains(node)).collect();
+            let full_rows = cell_can_vote.chunks(width).filter(|row| !row.contains(&false));
+            let full_columns = (0..width).filter(|column| cell_can_vote.chunks(width).all(|row| row[*column]));
             Some(full_rows.count().min(full_columns.count()))
         }
+        // Weights differ between nodes, so try every set of failures.
         Rule::Weighted(..) => voters.subsets().filter(loses_quorum).map(NodeSet::len).min(),
         // Under the other rules, only the number of failures matters.
         _ => (0..=voters.len()).find(|count| loses_quorum(&voters.iter().take(*count).collect())),

@@ -19,7 +19,8 @@ pub trait Address: Clone + PartialEq + Display + FromStr {
 
     /// The port, if the text has one.
     fn port(&self) -> Option<u16> {
-        self.text().rsplit_once(':')?.1.parse().ok()
+        let (_host, port) = self.text().rsplit_once(':')?;
+        port.parse().ok()
     }
 }
 

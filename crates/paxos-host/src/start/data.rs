@@ -10,7 +10,7 @@
 //! any other record, so it continues to recover after a restart. Only an empty log needs the marker.
 //!
 //! There are two points at which a crash changes the outcome. Both leave the same files as an operator who deletes
-//! `known-nodes`, so the next start can't repair them:
+//! `known-nodes` (the file that identifies this node's and its peers' data), so the next start can't repair them:
 //!
 //! - After [`Change::WriteMarker`] but before `known-nodes` exists. The node then no longer waits for a peer to confirm
 //!   that it is new. With the opposite order, a crash would make a new node look as if it had lost its log.
@@ -104,14 +104,14 @@ pub fn change_before_opening_log(has_marker: bool, has_log: bool) -> Option<Chan
 }
 
 /// Returns the changes that the directory needs, and the origin of its data once they have been applied.
-pub fn open(beginning: Beginning, mut files: Files) -> (Vec<Change>, Origin) {
-    if beginning == Beginning::Lost {
+pub fn open(startup_mode: Beginning, mut files: Files) -> (Vec<Change>, Origin) {
+    if startup_mode == Beginning::Lost {
         // Remove the marker first. Otherwise, a crash could leave it next to the empty log, and the node would appear
         // never to have voted. `known-nodes` stays until it is replaced, because it shows that this node isn't new.
         return ([Change::RemoveMarker, Change::ClearLog].into(), Origin::Lost);
     }
 
-    let may_be_new = beginning == Beginning::NewCluster;
+    let may_be_new = startup_mode == Beginning::NewCluster;
     let mut changes = Vec::new();
     // The operator forgot `--new-cluster` on the first start and has now added it.
     if may_be_new && files.records == Records::RecoveryOnly && files.known == KnownFile::LossUnproved {

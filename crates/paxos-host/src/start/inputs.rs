@@ -74,7 +74,7 @@ pub fn assumed_initial_members(
     stored.map_or_else(|| rule.of(listed_nodes), |stored| Ok(stored.initial_members))
 }
 
-/// Formats the initial members as they appear in a node's identity.
+/// Formats the initial members as they appear in a node's identity, which it stores in its log and sends to its peers.
 pub fn membership_text(quorums: &Quorums) -> String {
     format!("{} {quorums}", quorums.members())
 }
@@ -139,8 +139,17 @@ pub struct StepResults {
     pub opened: Option<OpenedData>,
     /// Whether a peer showed during the last run that this node isn't new and has lost its earlier data.
     is_loss_proved: bool,
-    /// A peer whose initial members differ from those of the last run, and whether that run's log has been removed.
-    pub(super) contradiction: Option<(PeerStatus, bool)>,
+    /// Set if the last run ended because its initial members were wrong.
+    pub(super) contradiction: Option<Contradiction>,
+}
+
+/// The evidence that a run had the wrong initial members.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Contradiction {
+    /// A peer whose initial members differ from those of the run.
+    pub(super) peer: PeerStatus,
+    /// Whether the run's log has been removed.
+    pub(super) is_log_removed: bool,
 }
 
 impl StepResults {
@@ -156,11 +165,13 @@ impl StepResults {
         self.opened = None;
     }
 
-    /// Prepares for the restart that follows [`NextAction::RemoveLog`](super::NextAction::RemoveLog).
+    /// Prepares for the restart that follows [`NextAction::RemoveLog`](super::NextAction::RemoveLog), discarding all
+    /// earlier results.
     pub fn note_contradiction(&mut self, peer: PeerStatus, is_log_removed: bool) {
-        *self = Self { contradiction: Some((peer, is_log_removed)), ..Self::default() };
+        *self = Self { contradiction: Some(Contradiction { peer, is_log_removed }), ..Self::default() };
     }
 
+    /// Chooses how to interpret an empty log. A proved data loss overrides `may_be_new`.
     pub(super) const fn startup_mode(&self, may_be_new: bool) -> Beginning {
         match (self.is_loss_proved, may_be_new) {
             (true, _) => Beginning::Lost,
@@ -194,6 +205,7 @@ impl PeerStatus {
         self.configuration.members.number > 0
     }
 
+    /// Whether the peer's cluster has removed `node` and no longer needs it.
     pub(super) fn has_removed(&self, node: NodeId) -> bool {
         self.configuration.may_stop().contains(node)
     }

@@ -5,6 +5,7 @@
 //! data must have lost it.
 
 use paxos_members::Report;
+use paxos_messages::Slot;
 use paxos_quorums::Quorums;
 
 use crate::start::{
@@ -27,6 +28,7 @@ pub(super) fn start_with_mismatched_peer(options: &Options, results: &StepResult
         return start_via_leader(options, results, Some((peer.node, peer.address.clone())));
     }
 
+    // The cluster doesn't expect this node, so choose the advice for the operator.
     let remedy = if peer.configuration.nodes().contains(node) && !peer.has_changed_membership() {
         Remedy::UseSameOptions
     } else if peer.configuration.all_voters().contains(node) && !options.can_recover {
@@ -56,6 +58,7 @@ pub(super) fn start_via_leader(
         let configuration = &report.configuration;
         configuration.nodes().union(configuration.removed).contains(options.node)
     };
+    // The responses so far determine the next request.
     match results.leader_responses.as_slice() {
         [.., FixedMembership] => Step::Refuse(Refusal::FixedMembership),
         [.., Failed(reason)] => Step::Wait(WaitReason::NoLeader(reason.clone())),
@@ -90,7 +93,7 @@ fn wait_or_refuse(options: &Options, protocol: &str, report: &Report) -> Option<
         Refusal::OtherProtocol(protocol.into())
     } else if configuration.may_stop().contains(options.node) {
         Refusal::Removed
-    } else if is_learner && progress.is_some_and(|slot| slot.0 > 0) {
+    } else if is_learner && progress.is_some_and(|first_missing| *first_missing > Slot(0)) {
         // The leader could promote this node to a voter before it has fetched these slots again. Recovery isn't an
         // option, because it needs all voters and a learner is often waiting to replace a dead one.
         Refusal::LostLearner(configuration.clone())
@@ -104,6 +107,7 @@ fn wait_or_refuse(options: &Options, protocol: &str, report: &Report) -> Option<
     Some(Step::Refuse(refusal))
 }
 
+/// Starts a node that the leader's `report` lists as a member. It may be new only if it is a learner.
 fn start_with_report(
     options: &Options,
     results: &StepResults,
@@ -111,7 +115,10 @@ fn start_with_report(
     report: &Report,
     discovered_peer: Option<DiscoveredPeer>,
 ) -> Step {
-    let startup_mode = results.startup_mode(report.configuration.members.learners.contains(options.node));
+    let is_learner = report.configuration.members.learners.contains(options.node);
+    let startup_mode = results.startup_mode(is_learner);
     let plan = OpenPlan { initial_members, startup_mode, discovered_peer, report: Some(report.clone()) };
-    open_and_run(options, results, plan, true)
+
+    let has_members_file = true; // the report is stored before the log is created
+    open_and_run(options, results, plan, has_members_file)
 }

@@ -1,4 +1,4 @@
-//! Decides whether a node exits or restarts after a run has ended.
+//! Decides whether a node exits or restarts after a run has ended, or when it can't listen on its address.
 
 use alloc::string::String;
 use core::time::Duration;
@@ -13,7 +13,8 @@ pub struct RunOutcome {
     pub is_removed: bool,
     /// An explanation, if a peer has shown that the node has lost its data.
     pub data_loss_reason: Option<String>,
-    /// The peer that caused a [`Verdict::Contradiction`](super::Verdict::Contradiction).
+    /// The peer, if any, that has shown that the node's initial members are wrong. See
+    /// [`Verdict::Contradiction`](super::Verdict::Contradiction).
     pub contradiction: Option<PeerStatus>,
 }
 
@@ -40,8 +41,8 @@ pub fn after_run(options: &Options, run: &RunPlan, outcome: RunOutcome) -> NextA
     match outcome {
         RunOutcome { is_removed: true, .. } => NextAction::Refuse(Refusal::Removed),
         // The cluster grew from a single node, which then lost its disk but is still configured with `--new-cluster` or
-        // its backup. However, the caller could also belong to another cluster with the same name, key and initial
-        // member. No data is removed, so that the operator can overrule this decision.
+        // its backup. However, the peer that reported the loss could also belong to another cluster with the same name,
+        // key and initial member. No data is removed, so that the operator can overrule this decision.
         RunOutcome { data_loss_reason: Some(reason), .. } if run.is_sole_founder => {
             NextAction::MarkSecondCluster(reason)
         }

@@ -12,8 +12,8 @@ use crate::{
     start::{PeerStatus, data::Beginning},
 };
 
-/// The next action of a starting node. The driver performs it and adds any result to the
-/// [`StepResults`](super::StepResults).
+/// The next action of a starting node. The code that starts the node performs it and adds any result to the
+/// [`StepResults`](super::StepResults), whose fields and methods the variants refer to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Run as an initial member of a new cluster.
@@ -76,10 +76,10 @@ pub struct OpenPlan {
 pub struct RunPlan {
     /// The initial members to create the process with.
     pub initial_members: Quorums,
-    /// The origin with which to open the `known-nodes` file.
+    /// The origin with which to open the `known-nodes` file, which stores the IDs of this node's and its peers' data.
     pub origin: Origin,
-    /// Whether this run creates a single-node cluster. The node has no peers to connect to, so a caller's evidence is
-    /// enough to show that it has lost its data.
+    /// Whether this run creates a single-node cluster. The node has no peers to connect to, so it believes any node
+    /// that connects to it and reports that it has lost its data.
     pub founds_alone: bool,
     /// Whether the options describe a new cluster of only this node, and no file lists later members. Unlike
     /// `founds_alone`, this remains true after a restart. Such a node accepts writes without any peer, so its log is
@@ -108,7 +108,8 @@ pub enum Refusal {
     Removed,
     /// An earlier run found that the nodes disagree about a chosen value, and left this message.
     Disagreement(String),
-    /// The node created a single-node cluster, but a caller remembers its earlier data. The string gives the details.
+    /// The node created a single-node cluster, but a node that connected to it remembers its earlier data. The string
+    /// gives the details.
     SecondCluster(String),
     /// The node was started with `--expect-data` but has no log.
     DataExpected,

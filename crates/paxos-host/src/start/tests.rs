@@ -1,11 +1,10 @@
 //! Fixtures for the startup tests. The node under test is always n3, and the fixtures describe its options, its disk
 //! and the clusters that it can find.
 
-mod scenarios;
-
 mod data;
 mod exhaustive;
 mod running;
+mod scenarios;
 
 use alloc::{format, vec::Vec};
 
@@ -22,6 +21,7 @@ use super::{
 /// The role of n3 in a cluster. With every role except `Founder`, the membership has changed.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Role {
+    /// An initial member of a cluster whose membership has never changed.
     Founder,
     Voter,
     /// A voter that the cluster expects at a different address.
@@ -40,6 +40,7 @@ fn majority_of(count: u8) -> Quorums {
     Quorums::majority(NodeSet::first(count)).unwrap()
 }
 
+/// The options of a Multi-Paxos node, which can recover from a lost disk.
 fn multi_paxos(intent: Intent) -> Options {
     Options {
         node: N3,
@@ -54,6 +55,7 @@ fn multi_paxos(intent: Intent) -> Options {
     }
 }
 
+/// The options of a Raft node, which can't recover from a lost disk.
 fn raft(intent: Intent) -> Options {
     Options { can_recover: false, ..multi_paxos(intent) }
 }
@@ -62,6 +64,7 @@ fn leaderless(intent: Intent) -> Options {
     Options { has_leader: false, ..raft(intent) }
 }
 
+/// Makes n3 the only initial member.
 fn single_node(options: Options) -> Options {
     Options { initial_members: Quorums::majority(NodeSet::only(N3)).unwrap(), knows_peers: false, ..options }
 }
@@ -73,19 +76,17 @@ fn disk_with_log(initial_members: Quorums) -> DiskState {
 /// A cluster configuration in which n3 has this role.
 fn configuration_with(role: Role) -> Configuration {
     let n3_if = |condition| if condition { NodeSet::only(N3) } else { NodeSet::EMPTY };
-    let mut configuration =
-        Configuration::first(majority_of(if matches!(role, Founder | Voter | MovedVoter) { 3 } else { 2 }), 1);
+    let voter_count = if matches!(role, Founder | Voter | MovedVoter) { 3 } else { 2 };
+    let mut configuration = Configuration::first(majority_of(voter_count), 1);
 
     configuration.members.number = u64::from(role != Founder);
     configuration.members.learners = n3_if(role == Learner);
     configuration.old = (role == OutgoingVoter).then(|| majority_of(3));
     configuration.removed = n3_if(matches!(role, OutgoingVoter | Removed));
 
-    configuration.members.addresses = configuration
-        .nodes()
-        .iter()
-        .map(|node| (node, format!("{node}:{}", 1 + u8::from(role == MovedVoter))))
-        .collect();
+    let port = if role == MovedVoter { 2 } else { 1 };
+    configuration.members.addresses =
+        configuration.nodes().iter().map(|node| (node, format!("{node}:{port}"))).collect();
     configuration
 }
 
@@ -102,9 +103,9 @@ fn peer_status(initial_count: u8, role: Role) -> PeerStatus {
     }
 }
 
-/// A report from a leader that believes that n3 has this many slots.
-fn leader_report(configuration: Configuration, slots: Option<u64>) -> LeaderResponse {
-    let progress = slots.map(|slots| (N3, Slot(slots))).into_iter().collect();
+/// A report from a leader that believes that n3 has `slot_count` slots, or doesn't know its progress.
+fn leader_report(configuration: Configuration, slot_count: Option<u64>) -> LeaderResponse {
+    let progress = slot_count.map(|count| (N3, Slot(count))).into_iter().collect();
     LeaderResponse::Members(Report {
         node: NodeId(1),
         configuration,

@@ -29,7 +29,7 @@ pub struct QueryRound {
     pub has_applied: bool,
     /// Whether the node already knows that it was removed.
     pub is_removed: bool,
-    /// The peers whose data IDs the node has stored.
+    /// The peers that the node has been connected to, and whose data IDs it has therefore stored.
     pub known_peers: NodeSet,
     /// The number of addresses that the node queried.
     pub address_count: usize,
@@ -95,24 +95,25 @@ impl LeaderWatchdog {
     /// Decides what the node should do, given its peers' responses.
     pub fn evaluate(&mut self, round: &QueryRound) -> Verdict {
         let peers = self.options.compatible_peers(&round.peers);
-        let (own_peers, foreign_peers): (Vec<_>, Vec<_>) =
+        let (matching_peers, foreign_peers): (Vec<_>, Vec<_>) =
             peers.partition(|peer| peer.initial_members == self.run.initial_members);
 
+        // The initial members can still be replaced only if neither this node nor a matching peer has used them.
         let may_be_misconfigured =
-            self.run.is_unused && !round.has_applied && !own_peers.iter().any(|peer| peer.has_chosen_slot);
+            self.run.is_unused && !round.has_applied && !matching_peers.iter().any(|peer| peer.has_chosen_slot);
         // A peer that has been connected to this node had the same initial members at the time. If they differ now,
         // another cluster may have taken over the peer's address.
-        let is_witness = |peer: &&PeerStatus| peer.has_chosen_slot && !round.known_peers.contains(peer.node);
-        if may_be_misconfigured && let Some(peer) = foreign_peers.into_iter().find(is_witness) {
+        let is_credible = |peer: &&PeerStatus| peer.has_chosen_slot && !round.known_peers.contains(peer.node);
+        if may_be_misconfigured && let Some(peer) = foreign_peers.into_iter().find(is_credible) {
             return Verdict::Contradiction(peer.clone());
         }
 
-        if own_peers.iter().any(|peer| peer.proves_removal(self.options.node)) {
+        if matching_peers.iter().any(|peer| peer.proves_removal(self.options.node)) {
             return Verdict::Removed;
         }
 
         let may_warn = self.ticks_without_leader > TICKS_BEFORE_QUERY && !round.is_removed;
-        match self.diagnose(&own_peers, round) {
+        match self.diagnose(&matching_peers, round) {
             Some(warning) if may_warn && self.last_warning.as_ref() != Some(&warning) => {
                 self.last_warning = Some(warning.clone());
                 Verdict::Warn(warning)
@@ -121,12 +122,13 @@ impl LeaderWatchdog {
         }
     }
 
-    /// Looks for a reason why there is no leader. `own_peers` are the peers with the same initial members as this node.
-    fn diagnose(&self, own_peers: &[&PeerStatus], round: &QueryRound) -> Option<Warning> {
+    /// Looks for a reason why there is no leader. `matching_peers` are the peers with the same initial members as this
+    /// node.
+    fn diagnose(&self, matching_peers: &[&PeerStatus], round: &QueryRound) -> Option<Warning> {
         let Options { node, protocol, .. } = &self.options;
 
         // A node that has lost its disk has no cluster ID to compare, so it can only suspect that it was removed.
-        if let Some(peer) = own_peers.iter().filter(|peer| peer.has_removed(*node)).min_by_key(|peer| peer.node) {
+        if let Some(peer) = matching_peers.iter().filter(|peer| peer.has_removed(*node)).min_by_key(|peer| peer.node) {
             return Some(Warning::MayBeRemoved(peer.node, peer.address.clone()));
         }
 
@@ -135,7 +137,8 @@ impl LeaderWatchdog {
             rejections.insert(Rejection::Protocol(peer.node, peer.address.clone(), peer.protocol.clone()));
         }
 
-        let has_silent_peers = own_peers.len() + rejections.len() < round.address_count.max(1);
+        // A node that has no address to query counts as having a silent peer.
+        let has_silent_peers = matching_peers.len() + rejections.len() < round.address_count.max(1);
         (has_silent_peers || !rejections.is_empty()).then_some(Warning::MissingPeers { rejections, has_silent_peers })
     }
 }

@@ -1,4 +1,5 @@
-//! Ends a client's session, and the writes in flight in it, when the client switches to another cluster.
+//! Numbers the periods, called *eras*, in which a client talks to one cluster. When the client switches to another
+//! cluster, its session and the writes in flight end with the era.
 //!
 //! Every cluster numbers its sessions from 1. In another cluster, the same session number belongs to a different
 //! client, so a write could receive the response that was stored for that client.
@@ -7,6 +8,13 @@
 /// one era.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Era(pub(super) u64);
+
+impl Era {
+    /// The era that follows this one.
+    pub(super) const fn next(self) -> Self {
+        Self(self.0 + 1)
+    }
+}
 
 /// What a client does with a write that hasn't received a response yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,5 +43,5 @@ impl WriteAction {
     }
 }
 
-/// The error for a request whose era ended before it had a result.
+/// The error message for a request whose era ended before it had a result.
 pub const CLUSTER_REPLACED_ERROR: &str = "the cluster that received the request has been replaced by another one";

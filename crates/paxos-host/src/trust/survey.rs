@@ -1,4 +1,5 @@
-//! Collects the handshake results from the configured addresses, and decides how long a client or tool waits for them.
+//! A *survey* connects to all configured addresses to find out which cluster to trust. This module collects the cluster
+//! ID that each node claims in its handshake, and decides how long a client or tool waits for the results.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -21,11 +22,13 @@ pub struct Survey<K> {
     pending: BTreeSet<K>,
     /// The addresses whose results the caller needs, even if the cluster can be chosen without them.
     required: BTreeSet<K>,
+    /// The cluster ID that was sent from each address whose handshake succeeded.
     claims: BTreeMap<K, ClusterClaim>,
     first_response_at: Option<Duration>,
     timeouts: Timeouts,
 }
 
+/// The time limits of a survey. Deadlines are points in time, and waits are lengths of time.
 #[derive(Clone, Debug)]
 struct Timeouts {
     /// When the survey ends if no node responds.
@@ -42,7 +45,7 @@ struct Timeouts {
 
 impl<K: Clone + Ord> Survey<K> {
     /// Starts a survey for a client that needs a connection to `target`. `attempt_timeout` is the client's timeout for
-    /// a single node.
+    /// a single node, and `deadline` is when its whole operation times out.
     pub fn for_client(
         addresses: impl IntoIterator<Item = K>,
         target: K,
@@ -64,7 +67,8 @@ impl<K: Clone + Ord> Survey<K> {
 
     /// Starts a survey for a tool that only needs to identify its cluster.
     pub fn for_tool(addresses: impl IntoIterator<Item = K>, now: Duration, deadline: Duration) -> Self {
-        Self { required: BTreeSet::new(), ..Self::for_discovery(addresses, deadline.min(now + 2 * SLOW_NODE_TIMEOUT)) }
+        let survey_deadline = deadline.min(now + 2 * SLOW_NODE_TIMEOUT);
+        Self { required: BTreeSet::new(), ..Self::for_discovery(addresses, survey_deadline) }
     }
 
     /// Starts a survey for a tool that also needs to find out which node is at each address.
@@ -98,8 +102,11 @@ impl<K: Clone + Ord> Survey<K> {
         self.timeouts.handshake_deadline
     }
 
-    /// Records the result of the handshake at `address`, where `None` means that it failed. Call this at most once per
-    /// address.
+    /// Records the result of the handshake at `address`, where `None` means that it failed.
+    ///
+    /// # Panics
+    ///
+    /// Panics if `address` isn't part of the survey or already has a result.
     pub fn record_result(&mut self, address: K, claim: Option<ClusterClaim>, now: Duration) {
         assert!(self.pending.remove(&address), "each given address is reported only once");
         if let Some(claim) = claim {

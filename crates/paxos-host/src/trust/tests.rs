@@ -1,4 +1,7 @@
 //! Tests of how clients and tools choose the cluster to trust.
+//!
+//! Each node claims a cluster ID, which is a set of random numbers called *marks*. The tests write these claims in the
+//! notation of `parse_claim`.
 
 use core::time::Duration;
 
@@ -18,7 +21,9 @@ fn parse_claim(text: &str) -> ClusterClaim {
     let mut id = ClusterId::default();
     for part in text.split('+').map(str::as_bytes) {
         for &digit in part.iter().filter(|byte| byte.is_ascii_digit()) {
-            let mark = if part[0].is_ascii_uppercase() { [part[0]; 8] } else { [part[0], digit, 0, 0, 0, 0, 0, 0] };
+            // All nodes share a backup's mark. Any other mark is unique to its cluster and node.
+            let letter = part[0];
+            let mark = if letter.is_ascii_uppercase() { [letter; 8] } else { [letter, digit, 0, 0, 0, 0, 0, 0] };
             id.merge(&ClusterId::with_shared_mark(NodeSet::only(NodeId(digit - b'0')), mark));
         }
     }
@@ -29,7 +34,7 @@ fn parse_claims(text: &str) -> Vec<ClusterClaim> {
     text.split_whitespace().map(parse_claim).collect()
 }
 
-fn trusting(text: &str) -> TrustedCluster {
+fn trusted_cluster(text: &str) -> TrustedCluster {
     TrustedCluster::from_claim(&parse_claim(text))
 }
 
@@ -51,7 +56,7 @@ fn a_new_client_trusts_the_majority_in_any_order() {
     ] {
         let mut claims = parse_claims(responses);
         for _ in 0..2 {
-            assert_eq!(TrustedCluster::choose_initial(&claims), expected.map(trusting), "{responses}");
+            assert_eq!(TrustedCluster::choose_initial(&claims), expected.map(trusted_cluster), "{responses}");
             claims.reverse();
         }
     }
@@ -91,6 +96,7 @@ fn a_client_waits_until_a_majority_of_addresses_agrees() {
         assert_eq!(TrustedCluster::needs_long_wait(&parse_claims(responses), pending_count), expected, "{responses}");
     }
 
+    // The message names all three backups, whose marks in hexadecimal start with 41, 42 and 43.
     assert_eq!(TrustedCluster::tie_error(&parse_claims("A123 B123 C123")).matches("the backup 4").count(), 3);
 }
 
@@ -110,13 +116,13 @@ fn a_node_is_accepted_only_if_it_may_belong_to_the_trusted_cluster() {
         ("old", "a123", true, true),
         ("a", "a123", true, true),
     ] {
-        let trusted = trusting(trusted_marks);
+        let trusted = trusted_cluster(trusted_marks);
         let claim = parse_claim(node_marks);
         let actual = (trusted.check_for_client(&claim).is_ok(), trusted.check_for_operator(&claim).is_ok());
         assert_eq!(actual, (client_accepts, operator_accepts), "{trusted_marks} {node_marks}");
     }
 
-    let reason = trusting("A123").check_for_client(&parse_claim("B123")).unwrap_err();
+    let reason = trusted_cluster("A123").check_for_client(&parse_claim("B123")).unwrap_err();
     assert!(reason.contains("backup 4242424242424242") && reason.contains("backup 4141414141414141"), "{reason}");
 }
 
@@ -131,8 +137,8 @@ fn a_replacement_cluster_needs_a_majority_of_the_addresses() {
         ("B123 a123 B123", Some("B123")),
     ] {
         assert_eq!(
-            trusting("a123").find_replacement(&parse_claims(responses), 3),
-            expected.map(trusting),
+            trusted_cluster("a123").find_replacement(&parse_claims(responses), 3),
+            expected.map(trusted_cluster),
             "{responses}"
         );
     }
@@ -146,16 +152,16 @@ fn adopting_the_first_marks_ends_sessions_except_after_an_upgrade() {
         ("a1", "a12", "a1", false),
         ("a", "a", "a", false),
     ] {
-        let mut trusted = trusting(marks_before);
+        let mut trusted = trusted_cluster(marks_before);
         assert_eq!(
             (trusted.adopt_first_marks(&parse_claim(node_marks)), trusted),
-            (ends_sessions, trusting(marks_after)),
+            (ends_sessions, trusted_cluster(marks_after)),
             "{node_marks}"
         );
     }
 }
 
-/// The era that follows a client's first one.
+/// The era that a client enters when it first switches to another cluster.
 pub(crate) const NEXT_ERA: Era = Era(1);
 
 /// Builds a report from n1 in which n1, n2 and so on have these space-separated addresses.
@@ -179,20 +185,30 @@ fn with_results(results: &str, mut survey: Survey<NodeId>) -> Survey<NodeId> {
     survey
 }
 
-fn survey(results: &str) -> Survey<NodeId> {
+/// A survey of three addresses that has received these `results`.
+fn discovery_survey(results: &str) -> Survey<NodeId> {
     with_results(results, Survey::for_discovery(NodeSet::first(3), Duration::from_secs(60)))
 }
 
 /// The view of a client whose first survey got `results` from the addresses `a`, `b` and `c`.
 fn client_view(results: &str) -> ClusterView<String> {
     let mut view = ClusterView::new(report("a b c").configuration.members.addresses);
-    view.choose_cluster(&survey(results)).unwrap();
+    view.choose_cluster(&discovery_survey(results)).unwrap();
     view
 }
 
-/// Admits a connection to n2 that was opened in the first era. The error says whether a survey must follow.
-fn admit(view: &mut ClusterView<String>, address: &str, claim: &str) -> Result<(), bool> {
-    view.admit(NodeId(2), &address.into(), &parse_claim(claim), Era(0)).map_err(|rejection| rejection.needs_survey)
+/// Why a connection wasn't admitted.
+#[derive(Debug, PartialEq)]
+enum Rejected {
+    /// The client must run a survey to find out whether its cluster has been replaced.
+    WithSurvey,
+    WithoutSurvey,
+}
+
+/// Asks `view` to admit a connection to n2 that was opened in the first era.
+fn admit(view: &mut ClusterView<String>, address: &str, claim: &str) -> Result<(), Rejected> {
+    view.admit(NodeId(2), &address.into(), &parse_claim(claim), Era(0))
+        .map_err(|rejection| if rejection.needs_survey { Rejected::WithSurvey } else { Rejected::WithoutSurvey })
 }
 
 #[test]
@@ -227,21 +243,21 @@ fn switching_clusters_resets_sessions_connections_and_members() {
     view.update_members(&report("a b c d"), Era(0));
 
     // The other cluster responds at only one of the three addresses, so the client stays.
-    assert_eq!(admit(&mut view, "x", "b123"), Err(false));
-    assert_eq!(admit(&mut view, "b", "b123"), Err(true));
-    assert!(!view.switch_if_replaced(&survey("- b123 -"), Era(0)));
+    assert_eq!(admit(&mut view, "x", "b123"), Err(Rejected::WithoutSurvey));
+    assert_eq!(admit(&mut view, "b", "b123"), Err(Rejected::WithSurvey));
+    assert!(!view.switch_if_replaced(&discovery_survey("- b123 -"), Era(0)));
     assert_eq!(WriteAction::decide(Era(0), view.era(), true), WriteAction::Send);
 
     // Once the other cluster has a majority, the client switches.
-    assert!(view.switch_if_replaced(&survey("b123 b123"), Era(0)));
+    assert!(view.switch_if_replaced(&discovery_survey("b123 b123"), Era(0)));
     assert_eq!(
         [false, true].map(|may_have_executed| WriteAction::decide(Era(0), view.era(), may_have_executed)),
         [WriteAction::RetryInNewSession, WriteAction::ReportUnknown]
     );
 
     // Connections, surveys and reports from the old era no longer count.
-    assert_eq!(admit(&mut view, "b", "b123"), Err(false));
-    assert!(!view.switch_if_replaced(&survey("a123 a123"), Era(0)));
+    assert_eq!(admit(&mut view, "b", "b123"), Err(Rejected::WithoutSurvey));
+    assert!(!view.switch_if_replaced(&discovery_survey("a123 a123"), Era(0)));
     view.update_members(&report("a b c d"), Era(0));
     assert_eq!(view.nodes(), NodeSet::first(3));
 }
@@ -250,19 +266,21 @@ fn switching_clusters_resets_sessions_connections_and_members() {
 fn the_first_marks_start_a_new_era_but_keep_the_members() {
     let mut view = client_view("a");
     view.update_members(&report("a b c d"), Era(0));
-    assert_eq!(admit(&mut view, "b", "a123"), Err(false));
+    assert_eq!(admit(&mut view, "b", "a123"), Err(Rejected::WithoutSurvey));
     assert_eq!((view.era(), view.nodes()), (NEXT_ERA, NodeSet::first(4)));
 }
 
 #[test]
 fn an_alternative_address_is_accepted_only_from_a_node_that_knows_its_own() {
     let mut view = client_view("a123");
+    // n1 reports the wrong address for itself, so only the address of the unknown n4 is adopted.
     view.update_members(&report("x y z d"), Era(0));
     assert_eq!([2, 4].map(|node| view.addresses(NodeId(node))), [["b"], ["d"]]);
 
     view.update_members(&report("a y z d"), Era(0));
     assert_eq!(view.addresses(NodeId(2)), ["b", "y"]);
 
+    // The address that last worked is tried first.
     view.on_connect_failure(NodeId(2), &"b".into(), Era(0));
     assert_eq!(admit(&mut view, "y", "a123"), Ok(()));
     assert_eq!(view.addresses(NodeId(2)), ["y", "b"]);
@@ -281,7 +299,7 @@ fn a_stale_report_does_not_bring_back_a_removed_node() {
 
 #[test]
 fn a_tool_accepts_a_second_address_but_rejects_foreign_and_duplicate_nodes() {
-    let mut discovered = tool::DiscoveredNodes::new(&survey("a123 a123 b123"));
+    let mut discovered = tool::DiscoveredNodes::new(&discovery_survey("a123 a123 b123"));
     let mut admit = |address, claim, run_id| discovered.admit(NodeId(1), &address, &parse_claim(claim), Some(run_id));
 
     assert_eq!(admit("a", "a123", 1), Ok(()));
@@ -293,9 +311,9 @@ fn a_tool_accepts_a_second_address_but_rejects_foreign_and_duplicate_nodes() {
 #[test]
 fn pinning_prevents_a_switch_even_if_a_survey_is_already_running() {
     let mut view = client_view("a123");
-    assert_eq!(admit(&mut view, "b", "b123"), Err(true));
+    assert_eq!(admit(&mut view, "b", "b123"), Err(Rejected::WithSurvey));
 
     view.pin_cluster();
-    assert!(!view.switch_if_replaced(&survey("b123 b123"), Era(0)));
-    assert_eq!(admit(&mut view, "b", "b123"), Err(false));
+    assert!(!view.switch_if_replaced(&discovery_survey("b123 b123"), Era(0)));
+    assert_eq!(admit(&mut view, "b", "b123"), Err(Rejected::WithoutSurvey));
 }

@@ -20,9 +20,16 @@ use super::{ClusterClaim, Survey, TrustedCluster};
 /// The nodes that a tool has found at the addresses that its user gave. `A` is the address type.
 #[derive(Clone, Debug)]
 pub struct DiscoveredNodes<A> {
+    /// The cluster that won the survey, or the reason why none did.
     trusted_cluster: Result<TrustedCluster, String>,
-    /// Each node's address and run ID.
-    nodes: BTreeMap<NodeId, (A, Option<u64>)>,
+    nodes: BTreeMap<NodeId, DiscoveredNode<A>>,
+}
+
+/// The address at which a node responded, and the run ID that it sent.
+#[derive(Clone, Debug)]
+struct DiscoveredNode<A> {
+    address: A,
+    run_id: Option<u64>,
 }
 
 /// Why a tool doesn't use a node that has responded. Each variant holds a message for the user.
@@ -46,7 +53,8 @@ impl<A: Clone + Display> DiscoveredNodes<A> {
     ///
     /// # Errors
     ///
-    /// Fails if the tool must not use the node.
+    /// Fails if the node may belong to another cluster, if the survey chose no cluster, or if another process has
+    /// already responded as the same node.
     pub fn admit(
         &mut self,
         node: NodeId,
@@ -59,18 +67,22 @@ impl<A: Clone + Display> DiscoveredNodes<A> {
             .and_then(|trusted| trusted.check_for_operator(claim))
             .map_err(Rejection::ForeignCluster)?;
 
-        match self.nodes.insert(node, (address.clone(), run_id)) {
-            Some((other_address, other_run_id)) if other_run_id != run_id => Err(Rejection::DuplicateNode(format!(
-                "{node} is running at {other_address}, and a copy of it is running at {address}. Specify the \
+        // One process may be reachable at several addresses, so only a different run ID reveals a copy.
+        match self.nodes.insert(node, DiscoveredNode { address: address.clone(), run_id }) {
+            Some(DiscoveredNode { address: other_address, run_id: other_run_id }) if other_run_id != run_id => {
+                Err(Rejection::DuplicateNode(format!(
+                    "{node} is running at {other_address}, and a copy of it is running at {address}. Specify the \
                  addresses of only one cluster"
-            ))),
+                )))
+            }
             _ => Ok(()),
         }
     }
 }
 
-/// Returns the newest of the configurations that the nodes report. A change has the same number while it is in progress
-/// and once it has settled, so the settled configuration wins a tie.
+/// Returns the newest of the configurations that the nodes report. A membership change has the same number while it is
+/// in progress and once it has settled (the `old` voters are no longer needed), so the settled configuration wins a
+/// tie.
 pub fn newest_configuration(configurations: impl IntoIterator<Item = Configuration>) -> Option<Configuration> {
     configurations.into_iter().max_by_key(|configuration| (configuration.members.number, configuration.old.is_none()))
 }
@@ -90,8 +102,8 @@ pub fn adopt_address<A>(
     should_adopt
 }
 
-/// Returns the node with the highest ballot among those that claim to lead. The other claimants haven't heard of its
-/// election yet.
+/// Returns the node with the highest ballot among the `(ballot, node)` pairs of those that claim to lead. The other
+/// claimants haven't heard of its election yet.
 pub fn newest_leader<B: Ord>(claimants: impl IntoIterator<Item = (B, NodeId)>) -> Option<NodeId> {
     claimants.into_iter().max().map(|(_, node)| node)
 }

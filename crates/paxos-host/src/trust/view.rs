@@ -1,4 +1,7 @@
 //! Tracks what a client knows about its cluster: the cluster's identity, its members and their addresses.
+//!
+//! The client chooses its cluster with a [`Survey`], a round of handshakes with all configured addresses. Whenever it
+//! may have switched to another cluster, it starts a new [`Era`].
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
 use core::str::FromStr;
@@ -47,7 +50,9 @@ pub struct ConnectionRejection {
 /// How the client decides whether a node belongs to its cluster.
 #[derive(Clone, Debug)]
 enum Trust {
+    /// No survey has chosen a cluster yet.
     Undecided,
+    /// The node's cluster ID must match this cluster's.
     Cluster(TrustedCluster),
     /// The client's key is bound to a cluster and checks each handshake itself.
     BoundKey,
@@ -105,7 +110,8 @@ impl<A: Clone + PartialEq + FromStr> ClusterView<A> {
     /// Returns a member's addresses in the order in which to try them.
     pub fn addresses(&self, node: NodeId) -> Vec<A> {
         let Some(route) = self.members.get(&node) else { return Vec::new() };
-        let mut addresses: Vec<_> = self.configured.get(&node).into_iter().chain(&route.reported).cloned().collect();
+        let candidates = self.configured.get(&node).into_iter().chain(&route.reported);
+        let mut addresses: Vec<_> = candidates.cloned().collect();
         addresses.dedup();
         if route.prefers_reported {
             addresses.reverse();
@@ -123,6 +129,10 @@ impl<A: Clone + PartialEq + FromStr> ClusterView<A> {
     /// # Errors
     ///
     /// Fails if [`Survey::trusted_cluster`] does.
+    ///
+    /// # Panics
+    ///
+    /// Panics unless the view [`needs_survey`](Self::needs_survey).
     pub fn choose_cluster(&mut self, survey: &Survey<NodeId>) -> Result<(), String> {
         assert!(self.needs_survey(), "a client chooses its first cluster only once");
         self.trust = Trust::Cluster(survey.trusted_cluster()?);
@@ -133,7 +143,7 @@ impl<A: Clone + PartialEq + FromStr> ClusterView<A> {
     ///
     /// # Errors
     ///
-    /// Returns the reason if the node may belong to another cluster.
+    /// Returns the reason if the node may belong to another cluster, or if no cluster has been chosen yet.
     pub fn check(&self, claim: &ClusterClaim) -> Result<(), String> {
         match &self.trust {
             Trust::Undecided => Err(NO_CLUSTER_ERROR.into()),
@@ -154,9 +164,9 @@ impl<A: Clone + PartialEq + FromStr> ClusterView<A> {
         claim: &ClusterClaim,
         era: Era,
     ) -> Result<(), ConnectionRejection> {
-        let era_ended = || ConnectionRejection { reason: NEW_ERA_ERROR.into(), needs_survey: false };
+        let era_ended_rejection = || ConnectionRejection { reason: NEW_ERA_ERROR.into(), needs_survey: false };
         if era != self.era {
-            return Err(era_ended());
+            return Err(era_ended_rejection());
         }
 
         let verdict = self.check(claim);
@@ -166,15 +176,16 @@ impl<A: Clone + PartialEq + FromStr> ClusterView<A> {
             needs_survey: !self.is_pinned && self.is_configured(node, address),
         })?;
 
+        // If this is the first non-empty cluster ID, the earlier nodes may have belonged to another cluster.
         if let Trust::Cluster(trusted) = &mut self.trust
             && trusted.adopt_first_marks(claim)
         {
             // Keep the members, because the client may not know of any other running node.
-            self.era.0 += 1;
+            self.era = self.era.next();
             for route in self.members.values_mut() {
                 route.prefers_reported = false;
             }
-            return Err(era_ended());
+            return Err(era_ended_rejection());
         }
         Ok(())
     }
@@ -196,11 +207,12 @@ impl<A: Clone + PartialEq + FromStr> ClusterView<A> {
             return false;
         }
 
-        *self = Self { era: Era(era.0 + 1), trust: Trust::Cluster(replacement), ..Self::new(self.configured.clone()) };
+        *self = Self { era: era.next(), trust: Trust::Cluster(replacement), ..Self::new(self.configured.clone()) };
         true
     }
 
-    /// Adds the new members in `report`, records their addresses and forgets the removed members.
+    /// Adds the new members in `report`, records their addresses and forgets the removed members. A report from an
+    /// earlier `era` is ignored.
     pub fn update_members(&mut self, report: &Report, era: Era) {
         if era != self.era {
             return;
@@ -215,9 +227,8 @@ impl<A: Clone + PartialEq + FromStr> ClusterView<A> {
         for node in configuration.nodes().without(report.node) {
             let Some(address) = reported_address(node) else { continue };
             let route = self.members.entry(node).or_insert(Route::NEW);
-            if (reports_own_address || !self.configured.contains_key(&node))
-                && route.reported.as_ref() != Some(&address)
-            {
+            let trusts_report = reports_own_address || !self.configured.contains_key(&node);
+            if trusts_report && route.reported.as_ref() != Some(&address) {
                 route.reported = Some(address);
             }
         }
@@ -235,7 +246,7 @@ impl<A: Clone + PartialEq + FromStr> ClusterView<A> {
     fn record_attempt(&mut self, node: NodeId, address: &A, succeeded: bool) {
         let is_configured = self.is_configured(node, address);
         if let Some(route) = self.members.get_mut(&node) {
-            route.prefers_reported = is_configured != succeeded;
+            route.prefers_reported = if is_configured { !succeeded } else { succeeded };
         }
     }
 }

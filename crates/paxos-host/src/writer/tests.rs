@@ -1,5 +1,5 @@
-//! Tests of when the writer starts its work. `exhaustive.rs` checks the order of that work in all short sequences of
-//! events.
+//! Tests of when the writer starts its disk jobs, how long the node waits for them, and what the writer advises about a
+//! slow disk. `exhaustive.rs` checks the order of the jobs in all short sequences of events.
 
 mod exhaustive;
 
@@ -16,6 +16,7 @@ const THIS_NODE: NodeSet = NodeSet::only(NodeId(1));
 const PEER: NodeSet = NodeSet::only(NodeId(2));
 /// A sync on a fast disk that no other node is waiting for.
 const SYNC: Action = RunJob(Job::Sync, Some(Duration::from_millis(2)));
+/// The job that writes one chunk of a new log, with the same timeout.
 const WRITE_CHUNK: Action = RunJob(Job::WriteChunk, Some(Duration::from_millis(2)));
 /// The outcome of writing a chunk that isn't the last one.
 const CHUNK_WRITTEN: JobOutcome = JobOutcome::ChunkWritten { is_complete: false, wants_snapshot: false };
@@ -54,14 +55,15 @@ impl Node {
         if bytes > 0 {
             self.writer.add_records(self.now, bytes);
         }
-        for to in votes {
-            self.writer.add_vote(self.now, *to);
+        for recipients in votes {
+            self.writer.add_vote(self.now, *recipients);
         }
 
         self.writer.end_batch(activity);
         self.take_actions()
     }
 
+    /// Finishes the running job, and returns the resulting actions.
     fn finish_job(&mut self, outcome: JobOutcome) -> Vec<Action> {
         self.writer.on_job_finished(self.now, outcome);
         self.take_actions()
@@ -118,6 +120,7 @@ fn a_slow_disk_pauses_until_the_next_vote_or_for_a_fraction_of_a_sync() {
     };
 
     let append_and_sync = [Append, RunJob(Job::Sync, Some(Duration::ZERO))];
+    // The pause is a quarter of the average sync duration, which is now 2.5 ms.
     assert_eq!(paused_node().writer.next_wakeup(32 * MS), Some(32 * MS + 5 * MS / 8));
     assert_eq!(paused_node().run_batch(Busy, 0, &[THIS_NODE]), append_and_sync);
     assert_eq!(paused_node().at_ms(33).run_batch(Idle, 0, &[]), append_and_sync);
@@ -131,6 +134,7 @@ fn the_process_waits_without_a_timeout_only_when_stopping_or_without_a_disk_thre
     assert_eq!(single_threaded.run_batch(Busy, 1, &[THIS_NODE]), [Append, RunJob(Job::Sync, None)]);
     assert_eq!(Node::new().run_batch(Stopping, 1, &[]), [Append, RunJob(Job::Sync, None)]);
 
+    // Otherwise, the process has to wait only once a job has taken two seconds, or once it is stopping.
     let mut node = Node::syncing();
     assert!(!node.writer.must_wait(1_999 * MS) && node.writer.must_wait(2_000 * MS));
     node.writer.end_batch(Stopping);

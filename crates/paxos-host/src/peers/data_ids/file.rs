@@ -1,4 +1,6 @@
-//! Parses and formats the `known-nodes` file, which stores the data IDs next to the log:
+//! Parses and formats the `known-nodes` file, which stores the data IDs (the random numbers that identify data
+//! directories) next to the log. After the header, one line holds the node's own ID and its [`Origin`]. Each further
+//! line holds a peer's ID and flags:
 //!
 //! ```text
 //! paxos-known-nodes/1
@@ -22,10 +24,10 @@ impl DataIds {
         let mut lines = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
         let header = lines.next()?;
         let own_line = lines.next()?;
-        let (["paxos-known-nodes/1"], ["own", own_id, keyword]) = (&header[..], &own_line[..]) else { return None };
+        let (["paxos-known-nodes/1"], ["own", own_id, origin_word]) = (&header[..], &own_line[..]) else { return None };
         let origin = [Origin::NewCluster, Origin::Lost, Origin::Earlier]
             .into_iter()
-            .find(|origin| origin_keyword(*origin) == *keyword)?;
+            .find(|origin| origin_keyword(*origin) == *origin_word)?;
 
         let mut peers = BTreeMap::new();
         for line in lines {
@@ -52,6 +54,7 @@ impl DataIds {
     }
 }
 
+/// How the file spells `origin`.
 const fn origin_keyword(origin: Origin) -> &'static str {
     match origin {
         Origin::NewCluster => "new",

@@ -1,9 +1,11 @@
-//! Tests how two nodes compare their data IDs.
+//! Tests how two nodes compare their data IDs, the random numbers that identify their data directories.
 
 use super::*;
 
 const N1: NodeId = NodeId(1);
 const N2: NodeId = NodeId(2);
+/// The length at which the rejected node truncates a reason (`MAX_REASON_CHARS` in `paxos-node`).
+const MAX_REASON_LEN: usize = 400;
 
 /// The IDs of a node that knows no peers yet. Its own ID consists of `id_byte`, repeated.
 fn new_ids(id_byte: u8, origin: Origin) -> DataIds {
@@ -15,6 +17,7 @@ fn connect(n1: &mut DataIds, n2: &mut DataIds) -> bool {
     let from_n1 = n1.introduction_for(N2);
     let from_n2 = n2.introduction_for(N1);
 
+    // `&` rather than `&&`, so that n1 runs its check even if n2 rejects it.
     let both_accept = n2.check_peer(N2, N1, Some(&from_n1)).is_ok() & n1.check_peer(N1, N2, Some(&from_n2)).is_ok();
     if both_accept {
         n1.mark_introduced(N2);
@@ -59,7 +62,9 @@ fn peer_accepts_only_the_new_id_after_data_loss() {
     assert!(!connect(&mut n1, &mut old_n2), "the lost data must not come back");
     let Err(Rejection::Mismatch(reason)) = n1.check_peer(N1, N2, Some(&old_n2.introduction_for(N1))) else { panic!() };
     assert!(
-        reason.contains("must never be used again") && !reason.contains("remove the line") && reason.len() < 400,
+        reason.contains("must never be used again")
+            && !reason.contains("remove the line")
+            && reason.len() < MAX_REASON_LEN,
         "{reason}"
     );
 }
@@ -89,7 +94,10 @@ fn rejections_during_a_normal_recovery_do_not_ask_for_a_restart() {
 
     let assert_harmless_advice = |result| match result {
         Err(Rejection::Mismatch(reason)) => {
-            assert!(!reason.contains("Start ") && !reason.contains("known-nodes") && reason.len() < 400, "{reason}");
+            assert!(
+                !reason.contains("Start ") && !reason.contains("known-nodes") && reason.len() < MAX_REASON_LEN,
+                "{reason}"
+            );
         }
         other => panic!("{other:?}"),
     };
@@ -117,10 +125,11 @@ fn new_member_waits_until_a_peer_confirms_that_it_is_new() {
             else {
                 panic!("{origin:?}: n2 believes n1")
             };
-            assert!(reason.contains("n2 is waiting for a node that can") && reason.len() < 400, "{reason}");
+            assert!(reason.contains("n2 is waiting for a node that can") && reason.len() < MAX_REASON_LEN, "{reason}");
             assert!(!connect(&mut unsure_n1, &mut new_n2), "the first contact proves nothing at the next one");
         }
 
+        // n3 is new too, so it can confirm that it has never met n2.
         let from_n3 = new_ids(3, Origin::NewCluster).introduction_for(N2);
         assert_eq!(new_n2.check_peer(N2, NodeId(3), Some(&from_n3)), Ok(()));
         assert!(connect(&mut unsure_n1, &mut new_n2) && connect(&mut unsure_n1, &mut new_n2));
@@ -142,7 +151,8 @@ fn peer_without_a_data_id_can_get_one_later() {
         panic!("the old ID is forgotten")
     };
     assert!(
-        reason.contains("remove the line for n2 from `known-nodes` on each other node") && reason.len() < 400,
+        reason.contains("remove the line for n2 from `known-nodes` on each other node")
+            && reason.len() < MAX_REASON_LEN,
         "{reason}"
     );
     assert!(connect(&mut n1, &mut n2));
@@ -151,6 +161,7 @@ fn peer_without_a_data_id_can_get_one_later() {
 #[test]
 fn file_format_matches_released_versions() {
     let mut ids = new_ids(1, Origin::Lost);
+    // n2 loses its data once, which sets every flag.
     for id_byte in [2, 3] {
         assert!(connect(&mut ids, &mut new_ids(id_byte, Origin::Lost)));
     }

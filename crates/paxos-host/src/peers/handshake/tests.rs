@@ -1,4 +1,4 @@
-//! Tests complete handshakes, which also covers the order of their checks.
+//! Tests complete handshakes between nodes, including the order of their checks.
 
 use alloc::string::String;
 
@@ -31,11 +31,13 @@ fn only_its_own_cluster_can_remove_a_node() {
 
 #[test]
 fn only_a_member_of_its_own_cluster_can_mark_a_node_as_an_old_copy() {
-    for (id_base, removed, is_believed) in
+    // The witness knows that n1 has proposed command 5, which n1 doesn't remember. It belongs to another cluster, has
+    // been removed, or is a member.
+    for (cluster_seed, removed, is_believed) in
         [(20, NodeSet::EMPTY, false), (10, NodeSet::only(N2), false), (10, NodeSet::EMPTY, true)]
     {
         let [original, _] = connected_pair(10);
-        let [_, mut witness] = connected_pair(id_base);
+        let [_, mut witness] = connected_pair(cluster_seed);
         witness.pasts.on_receive(N1, Past::proposed(5));
         let mut node = Node { known_ids: original.known_ids, ..Node::new(1, Origin::Earlier, 0) };
         node.roster.apply_change([], removed);
@@ -106,9 +108,9 @@ fn messages_from_released_versions_are_recognised() {
 #[test]
 fn rejection_suggests_recovery_only_for_multi_paxos() {
     let [mut original, mut peer] = connected_pair(10);
-    let started_as_new = Node::new(1, Origin::NewCluster, 30).expect_rejection_by(&mut peer);
+    let started_as_new_reason = Node::new(1, Origin::NewCluster, 30).expect_rejection_by(&mut peer);
     Node::new(1, Origin::Lost, 40).connect_to(&mut peer).unwrap();
-    let rejections = [started_as_new, original.expect_rejection_by(&mut peer)];
+    let rejections = [started_as_new_reason, original.expect_rejection_by(&mut peer)];
 
     let sentences = rejections.iter().flat_map(|reason| reason.split(". "));
     let suggestions: Vec<_> =
@@ -143,6 +145,7 @@ impl Node {
         }
     }
 
+    /// Lends this node's state to one step of a handshake.
     fn handshake(&mut self) -> Handshake<'_, String, InMemoryDirectory> {
         Handshake {
             identity: self.identity,
@@ -166,10 +169,10 @@ impl Node {
     }
 }
 
-/// Creates n1 and n2 and connects them in both directions. Their data IDs are derived from `id_base`, so different
+/// Creates n1 and n2 and connects them in both directions. Their data IDs are derived from `cluster_seed`, so different
 /// values give different clusters.
-fn connected_pair(id_base: u8) -> [Node; 2] {
-    let [mut n1, mut n2] = [1, 2].map(|id| Node::new(id, Origin::NewCluster, id_base + id));
+fn connected_pair(cluster_seed: u8) -> [Node; 2] {
+    let [mut n1, mut n2] = [1, 2].map(|id| Node::new(id, Origin::NewCluster, cluster_seed + id));
     n1.connect_to(&mut n2).unwrap();
     n2.connect_to(&mut n1).unwrap();
     [n1, n2]

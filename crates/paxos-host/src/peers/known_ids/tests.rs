@@ -1,4 +1,7 @@
 //! Tests how clusters form and stay separate when their nodes connect in various orders.
+//!
+//! Nodes named `a1`, `a2` and so on belong to one cluster, and `b1`, `b2` and so on to another with the same name. A
+//! node that joins later starts without data, so it has `Origin::Lost`.
 
 use core::{
     array,
@@ -9,6 +12,10 @@ use core::{
 use super::*;
 use crate::peers::InMemoryDirectory;
 
+/// The length at which the rejected node truncates a reason (`MAX_REASON_CHARS` in `paxos-node`).
+const MAX_REASON_LEN: usize = 400;
+
+/// A node's IDs, in a `RefCell` so that a test can hold several references to the node.
 struct Node {
     known_ids: RefCell<KnownIds<InMemoryDirectory>>,
     /// Whether the node runs a version with cluster IDs.
@@ -46,14 +53,22 @@ impl Node {
     }
 
     /// This node as `peer` sees it in a handshake. `is_outgoing` is from the point of view of `peer`.
-    fn contact_for(&self, peer: &Self, is_outgoing: bool) -> Contact {
+    fn contact_for(&self, peer: &Self, is_outgoing: bool) -> PeerContact {
         let ids = self.known_ids.borrow();
         let introduction = Some(ids.data_ids.introduction_for(peer.id()));
         let cluster_id = self.is_upgraded.then(|| ids.cluster_id.clone());
-        Contact { peer: self.id(), introduction, cluster_id, is_outgoing, has_address: true, uptime: Duration::ZERO }
+        PeerContact {
+            peer: self.id(),
+            introduction,
+            cluster_id,
+            is_outgoing,
+            has_address: true,
+            uptime: Duration::ZERO,
+        }
     }
 
-    fn check_peer(&self, contact: &Contact) -> Result<(), HandshakeError> {
+    /// Checks a peer as this node's version would. An old version compares only the data IDs.
+    fn check_peer(&self, contact: &PeerContact) -> Result<(), HandshakeError> {
         if self.is_upgraded {
             return self.known_ids.borrow_mut().check_peer(contact, &mut Vec::new());
         }
@@ -112,7 +127,10 @@ fn assert_reject_each_other(first: &Node, second: &Node) {
     };
     let state_before = state();
     for result in [first.connect_to(second), second.connect_to(first)] {
-        assert!(matches!(&result, Err(HandshakeError::Rejected(reason)) if reason.len() < 400), "{result:?}");
+        assert!(
+            matches!(&result, Err(HandshakeError::Rejected(reason)) if reason.len() < MAX_REASON_LEN),
+            "{result:?}"
+        );
     }
     assert_eq!(state(), state_before);
 }
@@ -128,6 +146,7 @@ fn later_member_rejects_another_cluster() {
     connect_all(&[&a1, &a2, &a4]);
     a4.restart(Origin::Earlier);
     assert_reject_each_other(&a4, &b3);
+    // Neither cluster was restored from a backup, so empty IDs produce the same message.
     let empty_id = &ClusterId::default();
     assert_eq!(
         a4.connect_to(&b3),
@@ -182,6 +201,7 @@ fn node_detects_data_loss_only_after_the_peer_rejects_it() {
         wiped_n3.connect_to(&n2).is_err() && n2.connect_to(&wiped_n3).is_err(),
         "n2 has never met n3, but has its mark"
     );
+    // n1's evidence counts only after n1 has rejected a connection from the wiped node.
     assert!(n1.connect_to(&wiped_n3).is_err() && wiped_n3.connect_to(&n1).is_err() && !wiped_n3.has_detected_loss());
     assert!(n1.connect_to(&wiped_n3).is_err() && wiped_n3.has_detected_loss());
 
@@ -197,10 +217,14 @@ fn node_with_a_lost_disk_and_no_reachable_peer_accepts_a_later_member() {
 
     for origin in [Origin::NewCluster, Origin::Lost] {
         let wiped_n1 = Node::new(1, origin);
-        let hello = |has_address, uptime| Contact { has_address, uptime, ..n4.contact_for(&wiped_n1, false) };
-        assert_eq!(wiped_n1.check_peer(&hello(false, Duration::ZERO)), Err(HandshakeError::TooEarly));
-        assert_eq!(wiped_n1.check_peer(&hello(true, OWN_PEERS_ONLY_PERIOD)), Err(HandshakeError::TooEarly));
-        assert_eq!(wiped_n1.check_peer(&hello(false, OWN_PEERS_ONLY_PERIOD)).is_ok(), origin == Origin::Lost);
+        let check_n4 = |has_address, uptime| {
+            wiped_n1.check_peer(&PeerContact { has_address, uptime, ..n4.contact_for(&wiped_n1, false) })
+        };
+
+        // n4 has to wait at first, and for as long as n1 has an address at which to connect to it.
+        assert_eq!(check_n4(false, Duration::ZERO), Err(HandshakeError::TooEarly));
+        assert_eq!(check_n4(true, OWN_PEERS_ONLY_PERIOD), Err(HandshakeError::TooEarly));
+        assert_eq!(check_n4(false, OWN_PEERS_ONLY_PERIOD).is_ok(), origin == Origin::Lost);
     }
 }
 

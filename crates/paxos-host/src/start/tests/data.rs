@@ -1,4 +1,5 @@
-//! Tests opening every possible data directory in every startup mode.
+//! Tests opening every possible data directory in every startup mode, including after a crash partway through a start.
+//! `has_mark` refers to the founding marker, the file that shows that an empty log is intact.
 
 use alloc::string::String;
 
@@ -10,16 +11,17 @@ use crate::{
 
 #[test]
 fn only_a_node_without_history_is_new() {
-    let forgotten_flag = Files { records: Records::RecoveryOnly, has_mark: false, known: KnownFile::LossUnproved };
+    let started_without_new_cluster_flag =
+        Files { records: Records::RecoveryOnly, has_mark: false, known: KnownFile::LossUnproved };
     for (mode, files) in all_modes_and_directories() {
-        let is_new = mode == Beginning::NewCluster && [NO_FILES, forgotten_flag].contains(&files);
+        let is_new = mode == Beginning::NewCluster && [NO_FILES, started_without_new_cluster_flag].contains(&files);
         let has_data = mode != Beginning::Lost && (files.has_mark || files.records != Records::None);
 
         let (changes, origin) = open(mode, files);
         assert_eq!(origin == Origin::NewCluster, is_new, "{mode:?} {files:?}");
         assert_eq!(origin == Origin::Earlier, has_data && !is_new, "{mode:?} {files:?}");
 
-        let origin_after_restart = open(Beginning::Member, apply_changes(files, &changes)).1;
+        let (_, origin_after_restart) = open(Beginning::Member, apply_changes(files, &changes));
         assert_eq!(
             origin_after_restart == Origin::Lost,
             origin == Origin::Lost,
@@ -30,8 +32,10 @@ fn only_a_node_without_history_is_new() {
 
 #[test]
 fn founding_marker_does_not_outlive_its_log() {
-    assert_eq!(change_before_opening_log(true, false), Some(Change::RemoveMarker));
-    assert_eq!(change_before_opening_log(true, true), None);
+    let has_marker = true;
+    for (has_log, expected) in [(false, Some(Change::RemoveMarker)), (true, None)] {
+        assert_eq!(change_before_opening_log(has_marker, has_log), expected);
+    }
 }
 
 #[test]
@@ -56,6 +60,7 @@ fn crash_never_lets_a_node_resume_without_its_votes() {
 /// The module documentation in `start/data.rs` explains both cases.
 #[test]
 fn only_two_crash_points_change_the_outcome_of_a_start() {
+    // Only the node's own line in `known-nodes`, which holds its data ID and origin, is compared.
     let final_state = |states: &[(Files, Option<DataIds>)]| {
         let (files, ids) = states.last().unwrap();
         let own_line = ids.as_ref().unwrap().to_text().lines().nth(1).map(String::from);
@@ -69,9 +74,8 @@ fn only_two_crash_points_change_the_outcome_of_a_start() {
     {
         let without_crash = startup_states(mode, files, data_ids_for(files.known));
         for (after_crash, ids) in without_crash.clone() {
-            if final_state(&startup_states(mode, after_crash, ids)) != final_state(&without_crash)
-                && !crash_points.contains(&after_crash)
-            {
+            let after_restart = startup_states(mode, after_crash, ids);
+            if final_state(&after_restart) != final_state(&without_crash) && !crash_points.contains(&after_crash) {
                 crash_points.push(after_crash);
             }
         }
@@ -119,6 +123,7 @@ fn all_modes_and_directories() -> impl Iterator<Item = (Beginning, Files)> {
         .flat_map(|files| [Beginning::NewCluster, Beginning::Member, Beginning::Lost].map(|mode| (mode, files)))
 }
 
+/// Returns the state of the directory after `changes`.
 pub(super) fn apply_changes(files: Files, changes: &[Change]) -> Files {
     changes.iter().fold(files, |files, change| match change {
         Change::RemoveKnownFile => Files { known: KnownFile::Absent, ..files },

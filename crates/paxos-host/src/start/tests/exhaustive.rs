@@ -5,22 +5,30 @@ use alloc::{collections::BTreeSet, string::String, vec};
 
 use super::*;
 
+/// The number of steps at which a start counts as endless.
+const MAX_DEPTH: usize = 12;
+
 #[test]
 fn every_start_is_safe() {
     let mut outcomes = BTreeSet::new();
     for options in all_options() {
         for disk in all_disks(options.initial_members) {
-            let case = Case { options: options.clone(), disk, results: StepResults::default(), files: None };
-            case.explore(&mut outcomes, 0);
+            let state = StartupState { options: options.clone(), disk, results: StepResults::default(), files: None };
+            state.explore(&mut outcomes, 0);
         }
 
-        // A contradiction discards all earlier results, so it doesn't matter how the first run started.
+        // A contradiction (a peer that shows the initial members to be wrong) discards all earlier results, so it
+        // doesn't matter how the first run started.
         for role in ROLES {
             for is_log_removed in [false, true] {
-                let mut case =
-                    Case { options: options.clone(), disk: EMPTY_DISK, results: StepResults::default(), files: None };
-                case.results.note_contradiction(peer_status(2, role), is_log_removed);
-                case.explore(&mut outcomes, 0);
+                let mut state = StartupState {
+                    options: options.clone(),
+                    disk: EMPTY_DISK,
+                    results: StepResults::default(),
+                    files: None,
+                };
+                state.results.note_contradiction(peer_status(2, role), is_log_removed);
+                state.explore(&mut outcomes, 0);
             }
         }
     }
@@ -31,7 +39,7 @@ fn every_start_is_safe() {
 
 /// One state in the search: a node partway through its startup.
 #[derive(Clone, Debug)]
-struct Case {
+struct StartupState {
     options: Options,
     disk: DiskState,
     results: StepResults,
@@ -39,10 +47,10 @@ struct Case {
     files: Option<Files>,
 }
 
-impl Case {
+impl StartupState {
     /// Follows every path from this state, and adds the name of each path's final step to `outcomes`.
     fn explore(&self, outcomes: &mut BTreeSet<String>, depth: usize) {
-        assert!(depth < 12, "each start ends: {self:?}");
+        assert!(depth < MAX_DEPTH, "each start ends: {self:?}");
 
         let step = next_step(&self.options, &self.disk, &self.results);
         self.check_safety(&step);
@@ -76,6 +84,7 @@ impl Case {
                 next.results.leader_responses.push(response);
             }),
             Step::Open(plan) => {
+                // Without a log, there are no records and no founding marker.
                 let matches_disk = |files: &Files| {
                     self.disk.log != LogState::Absent || (files.records == Records::None && !files.has_mark)
                 };
@@ -88,7 +97,7 @@ impl Case {
         }
     }
 
-    /// Returns one copy of this case for each of `choices`, modified by `apply`.
+    /// Returns one copy of this state for each of `choices`, modified by `apply`.
     fn branch<T>(&self, choices: impl IntoIterator<Item = T>, apply: impl Fn(&mut Self, T)) -> Vec<Self> {
         let successor = |choice| {
             let mut next = self.clone();
@@ -98,6 +107,7 @@ impl Case {
         choices.into_iter().map(successor).collect()
     }
 
+    /// The responses that the leader can give to `request`. For the first report, it only matters whether n3 is listed.
     fn possible_leader_responses(&self, request: LeaderRequest) -> Vec<LeaderResponse> {
         let mut responses = vec![LeaderResponse::FixedMembership, LeaderResponse::Failed("silence".into())];
         match request {
@@ -105,7 +115,7 @@ impl Case {
                 responses.extend([NonMember, Learner].map(|role| leader_report(configuration_with(role), Some(0))));
             }
             LeaderRequest::Members => responses.extend(ROLES.iter().flat_map(|role| {
-                [None, Some(0), Some(1)].map(|slots| leader_report(configuration_with(*role), slots))
+                [None, Some(0), Some(1)].map(|slot_count| leader_report(configuration_with(*role), slot_count))
             })),
             LeaderRequest::AnyCommand => responses.push(LeaderResponse::Chosen),
             LeaderRequest::InitialMembers => {
@@ -116,13 +126,14 @@ impl Case {
         responses
     }
 
+    /// Asserts the safety rules for `step`, which the node takes in this state.
     fn check_safety(&self, step: &Step) {
         let Self { options, disk, results, files } = self;
         let require = |holds: bool, rule: &str| assert!(holds, "{rule}: {step:?} in {self:?}");
 
         let is_removed = disk.members.is_some_and(|stored| stored.removed.contains(N3));
-        let keeps_log = matches!(results.contradiction, Some((_, false)));
-        if is_removed || keeps_log || disk.disagreement.is_some() || disk.second_cluster.is_some() {
+        let has_conflicting_log = matches!(results.contradiction, Some(Contradiction { is_log_removed: false, .. }));
+        if is_removed || has_conflicting_log || disk.disagreement.is_some() || disk.second_cluster.is_some() {
             require(matches!(step, Step::Refuse(_)), "a banned node does nothing");
         }
 
@@ -158,6 +169,7 @@ impl Case {
             _ => {}
         }
 
+        // The remaining rules apply to the steps that run the node.
         let Some(run) = run_plan_of(step) else { return };
         if files.unwrap().records == Records::Used {
             require(matches!(step, Step::Resume(_)) && !run.is_unused, "votes are kept");
@@ -194,6 +206,7 @@ impl Case {
     }
 }
 
+/// Returns the plan if `step` runs the node.
 pub(super) const fn run_plan_of(step: &Step) -> Option<RunPlan> {
     match step {
         Step::FoundCluster(run) | Step::Resume(run) | Step::Join(run) | Step::Recover(run) => Some(*run),
@@ -201,6 +214,7 @@ pub(super) const fn run_plan_of(step: &Step) -> Option<RunPlan> {
     }
 }
 
+/// Every intent for every kind of protocol, with and without other nodes and `--expect-data`.
 fn all_options() -> impl Iterator<Item = Options> {
     let base_options = [Member, NewCluster, Join, FromBackup]
         .into_iter()
@@ -210,6 +224,7 @@ fn all_options() -> impl Iterator<Item = Options> {
         .flat_map(|options| [Options { expects_data: true, ..options.clone() }, options])
 }
 
+/// Every combination of log, marker files and members file.
 fn all_disks(initial_members: Quorums) -> impl Iterator<Item = DiskState> {
     let logs =
         [LogState::Absent, LogState::Unreadable, disk_with_log(initial_members).log, disk_with_log(majority_of(2)).log];

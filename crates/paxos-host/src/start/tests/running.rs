@@ -1,4 +1,4 @@
-//! Tests the watchdog of a running node, and what happens after a run ends.
+//! Tests the watchdog, which looks for the reason why a running node has no leader, and what happens after a run ends.
 
 use super::{exhaustive::run_plan_of, scenarios::final_step, *};
 
@@ -44,11 +44,8 @@ fn only_its_own_cluster_can_remove_a_node() {
         for is_same_cluster in [false, true] {
             let peers = [PeerStatus { is_same_cluster, ..peer_status(3, role) }];
             let is_removed = is_same_cluster && role == Removed;
-            assert_eq!(
-                new_watchdog(disk_with_log(majority_of(3))).evaluate(&round_with(&peers)) == Verdict::Removed,
-                is_removed,
-                "{peers:?}"
-            );
+            let verdict = new_watchdog(disk_with_log(majority_of(3))).evaluate(&round_with(&peers));
+            assert_eq!(verdict == Verdict::Removed, is_removed, "{peers:?}");
             assert_eq!(is_replaced(&multi_paxos(Member), || peers), is_removed, "{role:?}");
         }
     }
@@ -58,11 +55,11 @@ fn only_its_own_cluster_can_remove_a_node() {
 fn only_an_unused_node_gives_up_its_initial_members() {
     // Each bit of `case` enables one reason to keep the initial members.
     for case in 0..32 {
-        let [has_votes, has_applied, own_has_chosen_slot, foreign_is_new, knows_foreign_peer] =
+        let [has_votes, has_applied, own_peer_has_chosen_slot, foreign_peer_is_new, knows_foreign_peer] =
             [1, 2, 4, 8, 16].map(|bit| case & bit != 0);
 
-        let own_peer = PeerStatus { has_chosen_slot: own_has_chosen_slot, ..peer_status(3, Founder) };
-        let foreign_peer = PeerStatus { has_chosen_slot: !foreign_is_new, ..peer_status(2, Voter) };
+        let own_peer = PeerStatus { has_chosen_slot: own_peer_has_chosen_slot, ..peer_status(3, Founder) };
+        let foreign_peer = PeerStatus { has_chosen_slot: !foreign_peer_is_new, ..peer_status(2, Voter) };
         let round = QueryRound {
             has_applied,
             known_peers: knows_foreign_peer.then_some(foreign_peer.node).into_iter().collect(),
@@ -78,6 +75,7 @@ fn only_an_unused_node_gives_up_its_initial_members() {
 fn watchdog_warns_once_per_cause_and_per_leaderless_period() {
     let mut watchdog = new_watchdog(EMPTY_DISK);
     let silence_warning = Verdict::Warn(Warning::MissingPeers { rejections: [].into(), has_silent_peers: true });
+    // The leader is lost twice. Each time, the watchdog queries from the second tick on and warns at the third.
     for _ in 0..2 {
         let verdicts = [true, false, false, false, false]
             .map(|knows_leader| watchdog.tick(knows_leader).then(|| watchdog.evaluate(&round_with(&[]))));
@@ -87,6 +85,7 @@ fn watchdog_warns_once_per_cause_and_per_leaderless_period() {
         );
     }
 
+    // A different cause gets its own warning.
     let mut verdict_for = |peer| watchdog.evaluate(&round_with(&[peer]));
     assert_eq!(verdict_for(peer_status(3, Voter)), Verdict::Continue);
     assert_eq!(verdict_for(peer_status(3, Removed)), Verdict::Warn(Warning::MayBeRemoved(NodeId(1), "n1:1".into())));
@@ -99,6 +98,7 @@ fn watchdog_warns_once_per_cause_and_per_leaderless_period() {
     );
 }
 
+/// The plan with which a node runs after starting with this disk and no running peers.
 fn run_plan_for(options: &Options, disk: DiskState) -> RunPlan {
     run_plan_of(&final_step(options, disk, &[])).unwrap()
 }
@@ -107,6 +107,7 @@ fn new_watchdog(disk: DiskState) -> LeaderWatchdog {
     LeaderWatchdog::new(multi_paxos(Member), run_plan_for(&multi_paxos(Member), disk))
 }
 
+/// A round in which the node queried one address and got these responses.
 fn round_with(peers: &[PeerStatus]) -> QueryRound {
     QueryRound { address_count: 1, peers: peers.into(), ..QueryRound::default() }
 }

@@ -1,8 +1,13 @@
-//! Tests the startup scenarios that an operator can encounter. The options list three initial members.
+//! Tests the startup scenarios that an operator can encounter. The node under test is n3, and its options list three
+//! initial members. `peer_status(count, role)` is a running peer whose cluster started with `count` members, and in
+//! which n3 has this role.
 
 use paxos_quorums::Rule;
 
 use super::*;
+
+/// The number of steps at which a start counts as endless.
+const MAX_STEPS: usize = 20;
 
 #[test]
 fn node_without_data_or_running_peers_follows_its_options() {
@@ -60,12 +65,27 @@ fn only_a_joining_node_ignores_its_quorum_rule() {
 
 #[test]
 fn irrelevant_responses_do_not_prevent_founding_a_cluster() {
-    let foreign = || peer_status(2, NonMember);
-    assert_start(multi_paxos(NewCluster), EMPTY_DISK, &[PeerStatus { has_chosen_slot: false, ..foreign() }], "Found");
-    assert_start(multi_paxos(NewCluster), EMPTY_DISK, &[PeerStatus { protocol: "other".into(), ..foreign() }], "Found");
-    assert_start(multi_paxos(NewCluster), EMPTY_DISK, &[PeerStatus { address: "n3:1".into(), ..foreign() }], "Found");
-    assert_start(multi_paxos(NewCluster), EMPTY_DISK, &[PeerStatus { node: N3, ..foreign() }], "Found");
-    assert_start(multi_paxos(NewCluster), EMPTY_DISK, &[peer_status(3, Founder), foreign()], "Found");
+    let foreign_peer = || peer_status(2, NonMember);
+    assert_start(
+        multi_paxos(NewCluster),
+        EMPTY_DISK,
+        &[PeerStatus { has_chosen_slot: false, ..foreign_peer() }],
+        "Found",
+    );
+    assert_start(
+        multi_paxos(NewCluster),
+        EMPTY_DISK,
+        &[PeerStatus { protocol: "other".into(), ..foreign_peer() }],
+        "Found",
+    );
+    assert_start(
+        multi_paxos(NewCluster),
+        EMPTY_DISK,
+        &[PeerStatus { address: "n3:1".into(), ..foreign_peer() }],
+        "Found",
+    );
+    assert_start(multi_paxos(NewCluster), EMPTY_DISK, &[PeerStatus { node: N3, ..foreign_peer() }], "Found");
+    assert_start(multi_paxos(NewCluster), EMPTY_DISK, &[peer_status(3, Founder), foreign_peer()], "Found");
 }
 
 #[test]
@@ -73,6 +93,7 @@ fn node_with_data_resumes_unless_its_own_files_forbid_it() {
     for intent in [Member, NewCluster, Join, FromBackup] {
         assert_start(raft(intent), disk_with_log(majority_of(3)), &[peer_status(2, Removed)], "Resume");
     }
+    // The options list other initial members than the log, but a peer confirms those in the log.
     assert_start(
         raft(Member),
         disk_with_log(majority_of(2)),
@@ -83,6 +104,7 @@ fn node_with_data_resumes_unless_its_own_files_forbid_it() {
     // The log fails to open because it has a different identity.
     assert_start(raft(Member), disk_with_log(majority_of(4)), &[peer_status(4, Founder)], "Open");
 
+    // A disagreement takes priority over a removal, and a removal over a second cluster.
     let second_cluster_disk = DiskState { second_cluster: Some("why".into()), ..disk_with_log(majority_of(3)) };
     let removed_disk = DiskState {
         members: Some(StoredMembers { initial_members: majority_of(3), removed: NodeSet::only(N3) }),
@@ -109,7 +131,7 @@ fn assert_start(options: Options, disk: DiskState, peers: &[PeerStatus], expecte
 /// log is assumed to contain votes.
 pub(super) fn final_step(options: &Options, mut disk: DiskState, peers: &[PeerStatus]) -> Step {
     let mut results = StepResults::default();
-    for _ in 0..20 {
+    for _ in 0..MAX_STEPS {
         match next_step(options, &disk, &results) {
             Step::Restore => {
                 results.note_restore(&disk);
