@@ -136,7 +136,7 @@ impl<V: Value> Acceptor<V> {
     ///
     /// `promised` must be at least as high as every ballot in which a lost promise may count towards a quorum. Every
     /// slot in which a lost vote may count towards a quorum must be below `chosen_below`, and this node must know the
-    /// chosen values of all those slots.
+    /// chosen values of all slots below `chosen_below`.
     pub fn recall(&mut self, promised: Option<Ballot>, chosen_below: Slot, out: &mut Effects<V>) {
         if self.mute {
             out.persist(Record::Recalled(promised, chosen_below));

@@ -42,8 +42,8 @@ impl Syncs {
     }
 
     /// How long to delay the next sync if votes are already waiting when a sync ends: a quarter of an average sync on a
-    /// slow disk, and no time on a fast one. That sync starts as soon as another vote arrives, or after this time at
-    /// the latest.
+    /// slow disk, and no time on a fast one. The delayed sync starts as soon as another vote arrives, or after this
+    /// time at the latest.
     ///
     /// The clients served by the first sync are receiving their responses at this point and sending their next
     /// requests. Without the pause, those requests would narrowly miss the second sync. The clients would remain split

@@ -30,7 +30,7 @@ pub trait Log:
     /// # Errors
     ///
     /// [`Refusal::NotLeader`] if this node isn't the leader, or [`Refusal::Busy`] if the membership can change and the
-    /// leader doesn't have promises from the next slot's voters yet.
+    /// leader doesn't know the next slot's voters yet or lacks promises from a quorum of them.
     fn append(&mut self, value: Entry<Self::Command>, out: &mut Effects<Self::Command>) -> Result<Slot, Refusal>;
 }
 

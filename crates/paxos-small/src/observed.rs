@@ -123,9 +123,9 @@ impl<V: Value> Observed for Changing<V> {
         self.memory_of(Slot(0), Slot::END)
     }
 
-    /// Like the replica's `memory_of`, but reports the slots whose chosen values are stored in place of their votes. A
-    /// vote for `Settle`, which lets the old voters stop, requires the earlier values to be on disk, so the checkers
-    /// must see how much of the log is stored.
+    /// Like the replica's `memory_of`, but `from` is the first slot whose chosen value isn't stored, and earlier votes
+    /// are omitted. A vote for `Settle`, which lets the old voters stop, requires the earlier values to be on disk, so
+    /// the checkers must see how much of the log is stored.
     fn memory_of(&self, first_slot: Slot, last_slot: Slot) -> Memory<Entry<V>> {
         let log = self.replica();
         let first_missing = log.delivered.and_later().find(|slot| !log.chosen.contains_key(slot)).unwrap_or(Slot::END);

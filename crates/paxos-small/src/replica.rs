@@ -195,7 +195,7 @@ impl<V: Value> Replica<V> {
 
     // ---- Decide: phase 2b ----
 
-    /// Votes unless a higher ballot is promised. The reply waits for the disk, as later leaders rely on it (§2.5).
+    /// Votes unless a higher ballot is promised. Later leaders rely on the vote, so it is synced first (§2.5).
     fn on_accept(&mut self, from: NodeId, slot: Slot, vote: Vote<Entry<V>>, out: &mut Effects<V>) {
         if self.promise_or_refuse(from, vote.ballot, out) {
             out.persist(Record::Accepted(slot, vote.clone()));
@@ -268,7 +268,7 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Passes the chosen values to the application in slot order, up to the first gap (§3).
+    /// Delivers the chosen values in slot order, up to the first gap. Slots can be chosen in any order (§3).
     fn deliver(&mut self, out: &mut Effects<V>) {
         while let Some(value) = self.chosen.get(&self.delivered) {
             out.emit(Output::Chosen { slot: self.delivered, value: value.clone() });

@@ -154,22 +154,22 @@ impl<V: Value> Log<V> {
     ) {
         let to = NodeSet::only(receiver);
         if first_slot < self.first
-            // A transfer may have to start with a single short part: see `transfers.rs`.
             && let Some((upto, state, offset)) = self.snapshots.select(partial)
         {
+            // A transfer may have to start with a single short part: see `transfers.rs`.
             match self.transfers.opening_part(receiver, upto, state, offset) {
                 Some(part) => out.send(to, make_message(part)),
                 None => {
                     for part in next_parts(upto, state, offset) {
                         out.send(to, make_message(part));
                     }
-                    // Note that a node is receiving this snapshot.
                 }
             }
+            // Record that a node is receiving this snapshot, so that a newer one doesn't replace it too early.
             return self.snapshots.read(upto);
-            // Note which slots a node is receiving, so that they aren't removed.
         }
 
+        // Record which slots a node is receiving, so that they aren't removed.
         self.snapshots.read_log(first_slot);
         for slot in (first_slot.0..self.page_end(first_slot, partial).0).map(Slot) {
             if let Some(value) = self.value(slot) {

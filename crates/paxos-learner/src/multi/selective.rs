@@ -21,8 +21,8 @@ impl<V: Value> Learner<V> {
         self
     }
 
-    /// Starts requesting the missing values from `targets`. If these include the current *source*, the nodes from which
-    /// the learner is already fetching, it only retries the lost requests.
+    /// Starts requesting the missing values from `targets`. If the learner is already waiting for replies, and
+    /// `targets` includes its *source* (the nodes from which it is fetching), it retries only the lost requests.
     pub(super) fn fetch_selectively(&mut self, targets: NodeSet, out: &mut Effects<V>) {
         if self.requests.source.is_subset(targets) {
             self.retry_lost(targets, out);

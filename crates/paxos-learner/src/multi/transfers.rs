@@ -97,8 +97,7 @@ fn first_length(state: &Bytes) -> usize {
     1 + (hash >> 32) as usize % (PART - 1)
 }
 
-/// Whether this is an opening part: a short or empty first part that is the entire reply to a request, under rule 2 or
-/// 3.
+/// Whether this is an opening part: a short or empty first part that is the entire reply to a request (rules 2 and 3).
 pub(super) fn is_opening_part(part: &SnapshotPart) -> bool {
     part.offset == 0 && part.part.len() < PART && part.total > PART as u64
 }

@@ -1,7 +1,7 @@
 //! Membership changes (reconfiguration) using Lamport's window (*Paxos Made Simple*, §3, last paragraph).
 //!
 //! A membership change is a command. If it is chosen in slot i, it determines the voters from slot i + α on, where α is
-//! the log's window. That slot is called the *switch*. A leader proposes at most α slots ahead of what it has learned,
+//! the log's window. Slot i + α is called the *switch*. A leader proposes at most α slots ahead of what it has learned,
 //! so it always knows the voters of a slot in which it proposes. Each slot has a single set of voters and runs ordinary
 //! Paxos. The acceptor therefore stays as it is, and the new voters don't have to overlap with the old ones.
 //!

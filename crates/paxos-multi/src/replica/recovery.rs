@@ -296,7 +296,8 @@ impl<V: Value> Replica<V> {
         self.recall = Status::recovering(incarnation);
     }
 
-    /// Replays the record that marks the end of a recovery, which allows the acceptor to vote from slot `from` on.
+    /// Replays the record that allows the acceptor to vote from slot `from` on. It is written at the end of a recovery,
+    /// and in a checkpoint.
     pub(crate) fn replay_recalled(&mut self, promised: Option<Ballot>, from: Slot) {
         assert!(from <= self.learner.learned(), "cannot resume voting at {from}: an earlier chosen value is missing");
         self.acceptor.replay(Record::Recalled(promised, from));

@@ -125,9 +125,9 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Whether this node replies to a `Fetch`, in which case it also starts waiting for a receipt. A follower can't see
-    /// its leader's send queue and asks again while the reply is still waiting there, so the leader resends the same
-    /// values only after it has a receipt.
+    /// Whether this node replies to a `Fetch`. A follower can't see its leader's send queue and asks again while the
+    /// reply is still waiting there. A leader with receipts therefore records the values that it is about to send, and
+    /// resends them only after it has a receipt.
     pub(crate) fn may_send_page(&mut self, to: NodeId, first_slot: Slot, partial: Option<(Slot, u64)>) -> bool {
         let receives_heartbeats = self.proposer.leads().is_some() && self.others().contains(to);
         if !self.has_receipts() || !receives_heartbeats {

@@ -334,7 +334,7 @@ impl<V: Value> Proposer<V> {
             lead.propose_all(commands.by_ref().take(free_slots).map(Entry::Command), &terms, out);
         }
 
-        // The remaining commands don't fit, so `on_propose` rejects each of them.
+        // The remaining commands can't be proposed now, so `on_propose` rejects each of them.
         for command in commands {
             self.on_propose(command, out);
         }

@@ -474,8 +474,8 @@ fn tolerates_extreme_slots_in_promises() {
             sent_count += mark_chosen_below(&mut proposer, 5).len();
             sent_count += step(&mut proposer, Event::Timeout(Timer::Heartbeat)).sends.len();
 
-            // A loose bound: three page requests and one command, two windows of recovered slots, and one
-            // retransmission.
+            // A loose bound: three page requests and one command, two windows of recovered slots, and one batch of
+            // retransmissions.
             assert!(
                 sent_count <= 4 + 2 * WINDOW as usize + MAX_RETRANSMITTED_SLOTS,
                 "{slot} {chosen} {until:?}: {sent_count}"
