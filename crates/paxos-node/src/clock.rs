@@ -218,8 +218,8 @@ mod tests {
             clock.apply_awaiting(TimerOp::Set(timer), awaited_senders, start + elapsed_ms * MS);
         }
 
-        // Timer `a` was restarted after 9 ms of silence from n1, so it now runs for three times as long as that gap, 27
-        // ms. Losing the connection to n2 changes nothing.
+        // Timer `a` was restarted after 9 ms of silence from n1, so it now runs for three times as long as that gap
+        // (27 ms). Losing the connection to n2 changes nothing.
         clock.hurry(NodeId(2), awaited_senders, start + 10 * MS);
         assert_eq!(clock.deadlines, [('a', start + 36 * MS), ('b', start + 29 * MS)].into());
 

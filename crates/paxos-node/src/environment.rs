@@ -145,9 +145,9 @@ pub trait Outbox<M> {
         self.send(to, message);
     }
 
-    /// Reports how much durable state the next messages prove the sender to have, including the messages to itself.
-    /// `past` summarises that state (see [`Process::past_in`]), and is used to detect a node that restarts from an old
-    /// copy of its data. The default does nothing.
+    /// Notifies the outbox of what the sender has stored, as proved by the messages that it is about to send, including
+    /// those to itself. `past` summarises that state (see [`Process::past_in`]), and is used to detect a node that
+    /// restarts from an old copy of its data. The default does nothing.
     fn proves(&mut self, past: Past) {
         let _ = past;
     }

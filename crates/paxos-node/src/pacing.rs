@@ -36,7 +36,8 @@ impl Pacing {
         Self { node, stats, last_warning: None, is_warning_active: false }
     }
 
-    /// Records that a timer expired before `wait` was satisfied, which lets repeatedly failing elections back off.
+    /// Records that a timer expired before `wait` was satisfied. A failed ballot increases the backoff, and any other
+    /// timeout decreases it.
     pub(crate) fn record_timeout(&self, wait: Wait) {
         self.stats.pace().fired(wait);
     }

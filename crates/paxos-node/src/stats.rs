@@ -128,8 +128,8 @@ impl Stats {
         self.pace().slowest()
     }
 
-    /// Returns the connected peers whose last syncs took less than half of [`Syncs::LONG`], the threshold for a slow
-    /// sync.
+    /// Returns the connected peers whose last syncs took less than half of [`Syncs::LONG`], the duration at which a
+    /// disk counts as falling behind.
     #[must_use]
     pub fn peers_with_working_disks(&self) -> NodeSet {
         self.pace().syncing_within(Syncs::LONG / 2)

@@ -34,8 +34,7 @@ pub(super) struct Writer<'a, 'd, P: Process, D, E> {
     checkpoint: Option<Vec<P::Record>>,
     /// The new log, from its last chunk until the [`Job::ReplaceLog`] starts.
     completed_log: Option<CompletedLog<P::Record>>,
-    /// How many times the process's checkpoint has shrunk ([`Process::reported_shrink_count`]), as last reported to the
-    /// disk.
+    /// How many times the process's checkpoint has shrunk ([`Process::times_shrunk`]), as last reported to the disk.
     reported_shrink_count: u64,
 }
 

@@ -41,9 +41,9 @@ pub(crate) struct Outbound {
     authenticator: Authenticator,
     /// The buffered frames. Only the last one can still be open.
     buffer: Vec<u8>,
-    /// The offset in `bytes` of the frame that is still open for more values, if there is one.
+    /// The offset in `buffer` of the frame that is still open for more values, if there is one.
     open_frame_start: Option<usize>,
-    /// The number of bytes at the start of `bytes` that have already been written to the connection.
+    /// The number of bytes at the start of `buffer` that have already been written to the connection.
     written_len: usize,
 }
 

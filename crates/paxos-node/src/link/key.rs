@@ -6,8 +6,8 @@
 //!
 //! A [`Key`] can also carry certificates, so that a single value holds everything that a program needs to connect. For
 //! the same reason, a client's or tool's key can be *bound* to one cluster, so that it rejects the nodes of any other
-//! (see `paxos_host::trust`). Both live in the key because adding fields to a public configuration struct would break
-//! downstream code. It also means that any code that passes a key along supports them automatically.
+//! (see `paxos_host::trust`). The certificates and the binding live in the key because adding fields to a public
+//! configuration struct would break downstream code. Any code that passes a key along also supports both automatically.
 
 use std::{
     error::Error,

@@ -197,7 +197,7 @@ impl Tls {
         let read_contents = |file| if can_reread(file) { fs::read(file).ok() } else { None };
         let contents = self.options().files().map(|(_, file)| read_contents(file)).collect();
 
-        // The first call has no old configuration to fall back on, so an error is returned.
+        // Until the files have loaded once, there is no configuration to fall back on, so a failure is returned.
         let Some(loaded) = &mut *loaded else {
             let config = Arc::new((self.0.load_config)(self.options())?);
             *loaded = Some(LoadedFiles { contents, config: Arc::clone(&config), rejected_renewal: None });

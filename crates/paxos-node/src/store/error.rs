@@ -63,8 +63,8 @@ impl fmt::Display for StoreError {
     }
 }
 
-/// Builds an error message that says how the identity `found` in the log differs from the `expected` one, and how to
-/// fix the mismatch.
+/// Builds an error message that says how the log's `stored` identity differs from the `expected` one, and how to fix
+/// the mismatch.
 fn describe_identity_mismatch(file: &Path, stored: &Identity, expected: &Identity) -> String {
     let file = file.display();
     let Identity { node, cluster, protocol, .. } = stored;

@@ -48,8 +48,8 @@ impl MockIo {
         self.call_recorded.notify_all();
     }
 
-    /// Blocks until `call` has been recorded, or for at most twice [`Syncs::LONG`], the duration at which a sync counts
-    /// as slow.
+    /// Blocks until `call` has been recorded, or for at most twice [`Syncs::LONG`], the duration at which a disk counts
+    /// as falling behind.
     fn wait_for(&self, call: &str) {
         let is_missing = |calls: &mut Vec<String>| calls.iter().all(|recorded| recorded != call);
         drop(self.call_recorded.wait_timeout_while(self.calls.lock().unwrap(), 2 * Syncs::LONG, is_missing));
@@ -141,7 +141,7 @@ impl Disk<u8> for &MockIo {
         Ok((*remaining_chunks == 0).then_some(0))
     }
 
-    /// A full disk has always abandoned its new log.
+    /// Returns false if the disk is full, because it then abandons the new log.
     fn has_checkpoint(&self) -> bool {
         !self.is_full
     }

@@ -101,7 +101,7 @@ impl Chain {
         // A trusted CA completes the chain.
         chains.extend(trusted_cas.iter().filter(is_next_issuer).map(|root| completed_with(root, true)));
 
-        // So does a self-signed candidate. Any other issuer becomes an intermediate certificate.
+        // A self-signed candidate completes the chain too. Any other issuer becomes an intermediate certificate.
         let unused_candidates =
             candidates.iter().filter(|candidate| self.presented().all(|used| used.der != candidate.der));
         for issuer in unused_candidates.filter(is_next_issuer) {
