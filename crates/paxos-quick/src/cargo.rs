@@ -10,20 +10,23 @@ use serde_json::Value;
 /// every crate that depends on it would be rebuilt whenever the user also ran cargo directly.
 #[must_use]
 pub fn cargo() -> Command {
-    let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    let names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    for name in names.filter(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {
-        cargo.env_remove(name);
+    let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    let variable_names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    for name in variable_names.filter(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {
+        command.env_remove(name);
     }
-    cargo
+    command
 }
 
-/// Extracts the path of the built executable from cargo's JSON messages. The path can't be hard-coded, because cargo's
-/// configuration can change the target directory.
+/// Extracts the path of the last executable that cargo's JSON messages report, if any. The path can't be hard-coded,
+/// because cargo's configuration can change the target directory.
 #[must_use]
 pub fn built_executable(messages: &str) -> Option<PathBuf> {
-    let executable_in = |line| Some(serde_json::from_str::<Value>(line).ok()?.get("executable")?.as_str()?.into());
-    messages.lines().rev().find_map(executable_in)
+    let parse_executable = |line| {
+        let message: Value = serde_json::from_str(line).ok()?;
+        Some(message.get("executable")?.as_str()?.into())
+    };
+    messages.lines().rev().find_map(parse_executable)
 }
 
 #[cfg(test)]

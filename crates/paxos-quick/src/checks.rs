@@ -1,4 +1,5 @@
-//! Collects the results of the checks at the end of a run on real nodes, and turns them into a verdict.
+//! Collects the results of the checks at the end of a run on real nodes, and turns them into a verdict. Also provides
+//! [`counted`], which formats counts in messages.
 
 use std::fmt::Display;
 
@@ -19,11 +20,20 @@ pub fn counted(count: impl Display, noun: &str) -> String {
     }
 }
 
+/// The result of one check.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Passed,
+    Failed,
+    /// The client history was too hard to check.
+    Undecided,
+}
+
 /// The results of all the checks on one run.
 #[derive(Default)]
 pub struct Checks {
-    /// Each check's outcome and description. The outcome is `None` if the history was too hard to check.
-    results: Vec<(Option<bool>, String)>,
+    /// Each check's outcome and description.
+    results: Vec<(Outcome, String)>,
     /// Explanations of the checks that didn't pass. Each one can span several lines.
     pub reasons: Vec<String>,
 }
@@ -31,33 +41,34 @@ pub struct Checks {
 impl Checks {
     /// Records the result of a check.
     pub fn add(&mut self, passed: bool, description: impl Into<String>) {
-        self.results.push((Some(passed), description.into()));
+        let outcome = if passed { Outcome::Passed } else { Outcome::Failed };
+        self.results.push((outcome, description.into()));
     }
 
-    /// Checks that a client history is linearizable and records the result.
+    /// Checks that a client history is linearizable and records the result. A malformed history counts as a failure.
     pub fn check_history(&mut self, history: &[Call]) {
         use paxos_judge::Verdict::{Linearizable, Undecided};
 
         let result = judge(history).map_err(|error| error.to_string());
-        let (passed, details) = match &result {
+        let (outcome, details) = match &result {
             Ok(Linearizable { calls, keys }) => {
-                (Some(true), format!(" ({} on {})", counted(calls, "operation"), counted(keys, "key")))
+                (Outcome::Passed, format!(" ({} on {})", counted(calls, "operation"), counted(keys, "key")))
             }
-            Ok(Undecided { .. }) => (None, " (undecided: too hard to check)".to_owned()),
-            _ => (Some(false), String::new()),
+            Ok(Undecided { .. }) => (Outcome::Undecided, " (undecided: too hard to check)".to_owned()),
+            _ => (Outcome::Failed, String::new()),
         };
 
-        if passed != Some(true) {
+        if outcome != Outcome::Passed {
             self.reasons.push(result.map_or_else(|error| error, |verdict| verdict.to_string()));
         }
-        self.results.push((passed, format!("the client history is linearizable{details}")));
+        self.results.push((outcome, format!("the client history is linearizable{details}")));
     }
 
     /// Returns the exit code: 0 if all checks passed, 1 if any failed, or 3 if the history was too hard to check.
     #[must_use]
     pub fn exit_code(&self) -> u8 {
-        let any_failed = self.results.iter().any(|(passed, _)| *passed == Some(false));
-        let any_undecided = self.results.iter().any(|(passed, _)| passed.is_none());
+        let any_failed = self.results.iter().any(|(outcome, _)| *outcome == Outcome::Failed);
+        let any_undecided = self.results.iter().any(|(outcome, _)| *outcome == Outcome::Undecided);
         match (any_failed, any_undecided) {
             (true, _) => 1,
             (false, true) => UNDECIDED,
@@ -65,7 +76,7 @@ impl Checks {
         }
     }
 
-    /// Returns the overall verdict as a single word.
+    /// Returns the overall verdict as a single word: `held` if all checks passed, `undecided` or `VIOLATED`.
     #[must_use]
     pub fn verdict(&self) -> &'static str {
         match self.exit_code() {
@@ -77,12 +88,12 @@ impl Checks {
 
     /// Formats each check as a line of text.
     pub fn lines(&self) -> impl Iterator<Item = String> {
-        let label = |passed: Option<bool>| match passed {
-            Some(true) => "yes",
-            Some(false) => "NO",
-            None => "?",
+        let label = |outcome: Outcome| match outcome {
+            Outcome::Passed => "yes",
+            Outcome::Failed => "NO",
+            Outcome::Undecided => "?",
         };
-        self.results.iter().map(move |(passed, description)| format!("  {:<3}  {description}", label(*passed)))
+        self.results.iter().map(move |(outcome, description)| format!("  {:<3}  {description}", label(*outcome)))
     }
 
     /// Formats each check as a JSON object.
@@ -90,7 +101,7 @@ impl Checks {
     pub fn to_json(&self) -> Vec<Value> {
         self.results
             .iter()
-            .map(|(passed, description)| json!({ "check": description, "held": *passed == Some(true) }))
+            .map(|(outcome, description)| json!({ "check": description, "held": *outcome == Outcome::Passed }))
             .collect()
     }
 
@@ -99,13 +110,13 @@ impl Checks {
     ///
     /// # Panics
     ///
-    /// If another check didn't pass, or if one of the expected checks did.
+    /// If another check didn't pass, if one of the expected checks did, or if the overall verdict is undecided.
     #[track_caller]
     pub fn assert_failures(&self, expected: &[&str]) {
         let failed = self
             .results
             .iter()
-            .filter(|(passed, _)| *passed != Some(true))
+            .filter(|(outcome, _)| *outcome != Outcome::Passed)
             .map(|(_, description)| description.as_str());
         let failed: Vec<&str> = failed.collect();
         let all_match = failed.iter().zip(expected).all(|(description, fragment)| description.contains(fragment));
@@ -127,7 +138,8 @@ mod tests {
 
     #[test]
     fn an_undecided_check_is_not_shown_as_failed() {
-        let results = [Some(true), Some(false), None].map(|passed| (passed, "check".to_owned())).to_vec();
+        let outcomes = [Outcome::Passed, Outcome::Failed, Outcome::Undecided];
+        let results = outcomes.map(|outcome| (outcome, "check".to_owned())).to_vec();
         let lines: Vec<String> = Checks { results, reasons: Vec::new() }.lines().collect();
         assert_eq!(lines, ["  yes  check", "  NO   check", "  ?    check"]);
     }

@@ -17,7 +17,7 @@ use serde_json::json;
 
 use crate::output::{self, Reported, invalid, tell};
 
-/// A client of a single-decree node, whose cluster chooses one [`Decree`].
+/// A client of a single-decree node, whose cluster chooses one text value, the [`Decree`].
 pub(crate) type DecreeClient = paxos_node::Client<Request<Decree>, Output<Decree>>;
 
 /// This text appears in the reason whenever a node rejects a connection because of the cluster key.
@@ -47,7 +47,7 @@ pub(crate) struct Propose {
 pub(crate) struct Learn {
     /// Address of the node to contact, as HOST:PORT
     #[arg(long = "to", alias = "from", value_name = "ADDR")]
-    from: Address,
+    from: Address, // set with `--to`
     #[command(flatten)]
     options: RequestOptions,
 }
@@ -89,6 +89,7 @@ Exit code: 0 the node replied with a value, or reported that none has been chose
 reply, so it is unknown whether a value has been chosen; 4 the command failed and the request was not sent.";
 
 impl Propose {
+    /// Sends the proposal and prints the chosen value, which may be another client's.
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
         let text = if self.value == "-" { read_value_from_stdin()? } else { self.value };
         let value: Decree = text.try_into().map_err(invalid)?;
@@ -103,7 +104,7 @@ impl Propose {
             Output::Learned(chosen) => chosen,
             other => bail!(output::failed(
                 format!("the node sent the unexpected response `{other}`, so {unknown_outcome}"),
-                true,
+                true, // the outcome is unknown
                 self.options.json
             )),
         };
@@ -121,6 +122,7 @@ impl Propose {
 }
 
 impl Learn {
+    /// Asks the node for the chosen value and prints it, or reports that there is none yet.
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
         let unknown_outcome = "it is unknown whether a value has been chosen";
         let (fields, text) = match self.options.send(&self.from, &Request::Learn, unknown_outcome)? {
@@ -145,20 +147,24 @@ impl RequestOptions {
     ///
     /// # Errors
     ///
-    /// Returns an error, which has already been printed, if no response arrives.
+    /// Returns an error, which has already been printed, if the key or the TLS files can't be loaded or no response
+    /// arrives.
     fn send(
         &self,
         node: &Address,
         request: &Request<Decree>,
         unknown_outcome: &str,
     ) -> Result<Output<Decree>, Reported> {
-        let report_failure = |message: String, is_unknown| output::failed(message, is_unknown, self.json);
-        let key =
-            self.key.as_ref().map(Key::read).transpose().map_err(|error| report_failure(error.to_string(), false))?;
-        let key = self.tls.added_to(key).map_err(|error| report_failure(error.to_string(), false))?;
+        let report_not_executed = |message: String| output::failed(message, false, self.json);
+        let report_unknown = |message: String| output::failed(message, true, self.json);
 
+        let key =
+            self.key.as_ref().map(Key::read).transpose().map_err(|error| report_not_executed(error.to_string()))?;
+        let key = self.tls.added_to(key).map_err(|error| report_not_executed(error.to_string()))?;
+
+        // Connect. If this fails, the request has certainly not been executed.
         let deadline = Instant::now() + self.timeout;
-        let store_note = format!(
+        let wrong_command_note = format!(
             "\nnote: this command works only with `{0} node basic`. For a key-value store, use `{0} kv`",
             output::called()
         );
@@ -173,7 +179,7 @@ impl RequestOptions {
                     output::called()
                 ),
                 _ if error.mismatch() == Some(Mismatch::Name) => {
-                    format!("\nhelp: specify the cluster's name with --name{store_note}")
+                    format!("\nhelp: specify the cluster's name with --name{wrong_command_note}")
                 }
                 ClientError::Refused(reason) if reason.contains(KEY_REJECTION_TEXT) => match self.key {
                     Some(_) => "\nhelp: pass --key with the node's key file, or omit it if the node has none".into(),
@@ -183,7 +189,7 @@ impl RequestOptions {
                         output::called()
                     ),
                 },
-                _ => store_note.clone(),
+                _ => wrong_command_note.clone(),
             };
             let cause = match &error {
                 ClientError::Refused(reason) if reason.contains(KEY_REJECTION_TEXT) && self.key.is_none() => {
@@ -192,24 +198,22 @@ impl RequestOptions {
                 ClientError::Refused(reason) => format!("the handshake failed: {reason}"),
                 _ => error.to_string(),
             };
-            report_failure(format!("the request was not sent to {node}: {cause}{help}"), false)
+            report_not_executed(format!("the request was not sent to {node}: {cause}{help}"))
         })?;
 
+        // Send the request. From here on, most errors leave its outcome unknown.
         let id = client.node();
         client.ask(request, deadline).map_err(|error| match error {
             ClientError::TimedOut => {
                 let help =
                     format!("help: check that enough nodes for a quorum are running and that {id} can reach them");
-                report_failure(
-                    format!("{id} did not respond within {:?}, so {unknown_outcome}\n{help}", self.timeout),
-                    true,
-                )
+                report_unknown(format!("{id} did not respond within {:?}, so {unknown_outcome}\n{help}", self.timeout))
             }
             ClientError::Dismissed(_) => {
-                report_failure(format!("{id}: {error}, so {unknown_outcome}{store_note}"), true)
+                report_unknown(format!("{id}: {error}, so {unknown_outcome}{wrong_command_note}"))
             }
-            error if error.is_unknown() => report_failure(format!("{id}: {error}, so {unknown_outcome}"), true),
-            error => report_failure(format!("the request was not executed: {id}: {error}"), false),
+            error if error.is_unknown() => report_unknown(format!("{id}: {error}, so {unknown_outcome}")),
+            error => report_not_executed(format!("the request was not executed: {id}: {error}")),
         })
     }
 }

@@ -1,5 +1,7 @@
 //! `paxos cluster`: runs a cluster of node processes on this machine. This file validates the options and reports what
 //! happens to the nodes, while `paxos_server::cluster` manages the processes.
+//!
+//! `paxos etcd` runs its cluster through this file too, with the extra settings in [`etcd::NodeSettings`].
 
 use std::{net::SocketAddr, path::PathBuf, process::ExitCode};
 
@@ -104,29 +106,32 @@ impl Cluster {
         existing.iter().try_for_each(LocalCluster::check_data)?;
         self.check_options(existing.as_ref()).map_err(invalid)?;
         let protocol = self.protocol.unwrap_or_default();
-        let node_count = self.nodes.unwrap_or(3);
-        let rule = self.quorums.unwrap_or(protocol.quorums());
-        protocol.entry().allows(rule).map_err(invalid)?;
+        let node_count = self.nodes.unwrap_or(DEFAULT_NODE_COUNT);
+        let quorum_rule = self.quorums.unwrap_or(protocol.quorums());
+        protocol.entry().allows(quorum_rule).map_err(invalid)?;
 
         let is_new = existing.is_none();
         if is_new {
-            rule.of(NodeSet::first(node_count))
-                .map_err(|problem| invalid(format_args!("cannot use --quorums '{rule}': {problem}")))?;
+            quorum_rule
+                .of(NodeSet::first(node_count))
+                .map_err(|problem| invalid(format_args!("cannot use --quorums '{quorum_rule}': {problem}")))?;
             if let Some(port) = self.port {
                 LocalCluster::check_ports(node_count, port)?;
             }
         }
         let tls = self.tls_settings(existing.as_ref()).map_err(invalid)?;
-        let program = self.etcd.as_ref().map_or(Ok(None), |etcd| etcd.prepare(existing.as_ref(), node_count))?;
+        let etcd_program = self.etcd.as_ref().map_or(Ok(None), |etcd| etcd.prepare(existing.as_ref(), node_count))?;
 
         // Open or create the cluster, and save its options.
         let events = Events::with_signals(self.stop_with_stdin)?;
         let _lock = LocalCluster::lock(&self.data)?;
         let mut cluster = match existing {
             Some(cluster) => cluster,
-            None => LocalCluster::create_for(self.machine_name(), &self.data, protocol, rule, node_count, self.port)?,
+            None => {
+                LocalCluster::create_for(self.machine_name(), &self.data, protocol, quorum_rule, node_count, self.port)?
+            }
         };
-        cluster.find_later_members()?;
+        cluster.find_later_members()?; // `cluster.toml` may have missed a membership change
         let flags = [(self.metrics, "--metrics=127.0.0.1:0"), (self.thrifty, "--thrifty"), (self.leases, "--leases")];
         cluster.options = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag.to_owned()).collect();
         cluster.options.extend(self.etcd.iter().flat_map(etcd::NodeSettings::node_options));
@@ -142,18 +147,19 @@ impl Cluster {
         // Run the nodes, restarting any that fail.
         self.print_introduction(&cluster, is_new);
         let mut supervisor = Supervisor::new(cluster, events)?;
-        supervisor.program = program.unwrap_or(supervisor.program);
+        supervisor.program = etcd_program.unwrap_or(supervisor.program);
+        // If this program contains the etcd nodes itself, it runs them through its `etcd` subcommand.
         supervisor.subcommand = self.etcd.as_ref().and_then(|etcd| etcd.location.is_linked().then_some("etcd"));
-        let mut nodes = Restarter::start(supervisor)?;
+        let mut restarter = Restarter::start(supervisor)?;
         loop {
-            match nodes.next_event()? {
+            match restarter.next_event()? {
                 NodeEvent::Interrupted => break,
-                event => self.report_event(&event, &nodes.supervisor),
+                event => self.report_event(&event, &restarter.supervisor),
             }
         }
 
         // Shut down.
-        let shutdown = nodes.stop();
+        let shutdown = restarter.stop();
         for (node, reason) in &shutdown.failed {
             self.print_event(
                 "failed",
@@ -218,8 +224,9 @@ impl Cluster {
     fn check_unchanged(&self, cluster: &LocalCluster) -> Result<(), String> {
         let size = cluster.members.len();
         let protocol = cluster.protocol;
-        let rule = cluster.rule;
+        let quorum_rule = cluster.rule;
         let alternative = "or use another directory for --cluster";
+        // `--nodes` may give either the current size or the size that the cluster was created with.
         let initial_size = cluster.quorums().map_or(size, |quorums| quorums.members().len());
 
         let problem = if cluster.machine.as_deref() != self.machine_name() {
@@ -241,8 +248,8 @@ impl Cluster {
         } else if self.protocol.is_some_and(|requested| requested != protocol) {
             let current_protocol = format!("uses --protocol {}", protocol.name());
             format!("{current_protocol}, and other protocols can't read its data\nhelp: omit --protocol, {alternative}")
-        } else if self.quorums.is_some_and(|requested| requested != rule) {
-            format!("was created with the quorum rule `{rule}`\nhelp: omit --quorums, {alternative}")
+        } else if self.quorums.is_some_and(|requested| requested != quorum_rule) {
+            format!("was created with the quorum rule `{quorum_rule}`\nhelp: omit --quorums, {alternative}")
         } else if self.port.is_some() {
             "already has its ports\nhelp: omit --port, or change the addresses in cluster.toml".to_owned()
         } else {
@@ -281,7 +288,7 @@ impl Cluster {
             NodeEvent::Ready { node, records, metrics } => {
                 let address = cluster.members[node];
                 let pid = supervisor.pid(*node).unwrap_or(0);
-                let replayed = if *records == 0 {
+                let replay_note = if *records == 0 {
                     "empty write-ahead log".into()
                 } else {
                     counted(records, "record") + " replayed"
@@ -298,7 +305,7 @@ impl Cluster {
                 }
 
                 let address = client_address.unwrap_or(address);
-                let text = format!("{node} is ready at {address}, process {pid}, {replayed}{metrics_note}");
+                let text = format!("{node} is ready at {address}, process {pid}, {replay_note}{metrics_note}");
                 self.print_event("ready", fields, &text);
             }
             NodeEvent::Stopped(node) if cluster.removed().contains(*node) => {
@@ -312,6 +319,7 @@ impl Cluster {
                 let text = format!("{node} was stopped on request and won't be restarted");
                 self.print_event("stopped on purpose", json!({ "node": node.to_string() }), &text);
             }
+            // The node can't be restarted. Unrecoverable data loss gets its own advice, in the next arm.
             NodeEvent::MustStayDown { node, why: reason } if cluster.cause(*node) != Cause::NoRecovery => {
                 let text = format!("{node} has stopped and won't be restarted: {reason}");
                 self.print_event("stays away", json!({ "node": node.to_string(), "why": reason }), &text);
@@ -324,11 +332,11 @@ impl Cluster {
                 // If another program has taken the node's port, only the user can free it.
                 let advice = (*failures >= MAX_REPORTED_FAILURES && cluster.cause(*node) == Cause::PortTaken).then(|| {
                     let address = cluster.members[node];
-                    let file = cluster.description();
+                    let config_file = cluster.description(); // `cluster.toml`
                     format!(
                         "another program is using {address}. Stop that program, or stop this cluster and change the \
                          address of {node} in {}",
-                        file.display()
+                        config_file.display()
                     )
                 });
 
@@ -339,7 +347,7 @@ impl Cluster {
                     let advice = advice.as_deref().unwrap_or(reason);
                     format!("{node} keeps failing to start, and further attempts won't be reported: {advice}")
                 } else {
-                    String::new()
+                    String::new() // an empty text isn't printed
                 };
 
                 let fields = json!({
@@ -368,7 +376,8 @@ fn data_loss_message(cluster: &LocalCluster, node: NodeId) -> String {
     let problem = format!("{node} has lost its data and must stay down permanently, because {title} can't recover it");
     let availability_note = "note: the cluster remains available as long as the other nodes form a quorum";
 
-    match (cluster.protocol.has_leader(), cluster.members.len()) {
+    let supports_membership_changes = cluster.protocol.has_leader();
+    match (supports_membership_changes, cluster.members.len()) {
         (true, 1) => format!(
             "{problem}\nhelp: it was the only member, so restore a backup as a new cluster (see `{} restore --help`)",
             called()
@@ -386,6 +395,8 @@ fn data_loss_message(cluster: &LocalCluster, node: NodeId) -> String {
         (false, _) => format!("{problem}\n{availability_note}"),
     }
 }
+
+const DEFAULT_NODE_COUNT: u8 = 3;
 
 /// The number of consecutive failures with the same error after which a node is assumed to need the user's help. That
 /// failure is reported with its reason, and later ones are reported only with `--json`.

@@ -1,6 +1,6 @@
 //! `paxos demo`: shows that a cluster of real processes can lose nodes without losing data.
 //!
-//! `log.rs` kills the leader of a replicated store under load, and `basic.rs` follows a single decision message by
+//! `log.rs` kills the leader of a replicated store under load, and `basic.rs` follows single-decree Paxos message by
 //! message. This file selects the demo and contains the error handling that both share.
 
 use std::process::{ExitCode, ExitStatus};
@@ -28,35 +28,39 @@ mod screen;
 #[command(after_help = include_str!("demo/multi.txt"), args_conflicts_with_subcommands = true)]
 pub(crate) struct Demo {
     #[command(subcommand)]
-    protocol: Option<Protocol>,
+    protocol: Option<DemoCommand>,
     #[command(flatten)]
-    log: log::Log,
+    log: log::StoreDemo, // the options of the default demo, which has no subcommand
 }
 
 #[derive(clap::Subcommand)]
-enum Protocol {
+enum DemoCommand {
     #[command(about = "Run the same demo with Raft", after_help = include_str!("demo/raft.txt"))]
-    Raft(log::Log),
+    Raft(log::StoreDemo),
     Basic(basic::Basic),
 }
 
 impl Demo {
+    /// Runs the selected demo, which by default uses Multi-Paxos.
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
         let result = match self.protocol {
-            Some(Protocol::Basic(basic)) => basic.run(),
-            Some(Protocol::Raft(log)) => log.run(paxos_server::Protocol::Raft),
+            Some(DemoCommand::Basic(demo)) => demo.run(),
+            Some(DemoCommand::Raft(demo)) => demo.run(paxos_server::Protocol::Raft),
             None => self.log.run(paxos_server::Protocol::Multi),
         };
 
         match result {
             Err(error) if error.is::<Interrupted>() => {
                 on_stderr(format_args!("{Interrupted}: all nodes have been stopped"));
-                Ok(ExitCode::from(130))
+                Ok(ExitCode::from(SIGINT_EXIT_CODE))
             }
             result => result,
         }
     }
 }
+
+/// The exit code that shells report for a program terminated by Ctrl-C.
+const SIGINT_EXIT_CODE: u8 = 130;
 
 /// The error for a node that can't start because another program is using its port.
 const PORT_TAKEN_ERROR: &str = "another program is using one of this cluster's ports";
@@ -73,7 +77,8 @@ fn has_started(result: anyhow::Result<()>) -> anyhow::Result<bool> {
     }
 }
 
-/// Returns the error for a node that has exited unexpectedly. `log_tail` is the end of its log.
+/// Returns the error for a node that has exited unexpectedly. `log_tail` is the end of its log. A port conflict becomes
+/// [`PORT_TAKEN_ERROR`], so that [`has_started`] can recognise it.
 fn unexpected_exit(node: NodeId, status: ExitStatus, cause: Cause, log_tail: &str) -> anyhow::Error {
     if cause == Cause::PortTaken {
         return anyhow::Error::msg(PORT_TAKEN_ERROR);

@@ -1,5 +1,5 @@
-//! `paxos etcd`: runs a local cluster of coordination service nodes from the `paxos-etcd` crate. This file translates
-//! the options, and `cluster.rs` runs the cluster just as it does for `paxos cluster`.
+//! `paxos etcd`: runs a local cluster of the etcd-compatible coordination service in the `paxos-etcd` crate. This file
+//! translates the options, and `cluster.rs` runs the cluster just as it does for `paxos cluster`.
 
 use std::{net::Ipv4Addr, path::PathBuf, process::ExitCode};
 
@@ -73,7 +73,8 @@ const EXAMPLES_HELP: &str = "Examples:
 Exit code: 0 stopped on request; 2 invalid arguments; 4 the command failed.";
 
 impl Etcd {
-    /// Runs the subcommand if there is one, and the cluster otherwise.
+    /// Runs the subcommand if there is one, and the cluster otherwise. `location` says which program contains the
+    /// nodes.
     pub(crate) fn run(self, location: EtcdLocation) -> anyhow::Result<ExitCode> {
         let Self {
             command,
@@ -95,15 +96,17 @@ impl Etcd {
         }
 
         // Combine the flags with the options that were saved when the cluster last ran.
-        let (clients, saved_keep_history) = stored_options(&data).map_err(invalid)?;
+        let (saved_addresses, saved_keep_history) = stored_options(&data).map_err(invalid)?;
         let keep_history = keep_history || saved_keep_history;
-        let mut options = compaction.for_nodes(&data, keep_history).map_err(invalid)?;
-        options.extend(progress.for_nodes(&data).map_err(invalid)?);
-        let clients = port.map_or(clients, |port| Clients::From((Ipv4Addr::LOCALHOST, port).into()));
+        let mut node_options = compaction.for_nodes(&data, keep_history).map_err(invalid)?;
+        node_options.extend(progress.for_nodes(&data).map_err(invalid)?);
+        let client_addresses = port.map_or(saved_addresses, |port| Clients::From((Ipv4Addr::LOCALHOST, port).into()));
+        // `--release` has no effect if the nodes are linked into this program, because nothing is built then.
         let is_optimised = IS_OPTIMISED || (release && !location.is_linked());
 
         let mut cluster = Cluster::default();
-        cluster.etcd = Some(NodeSettings { clients, keep_history, options, location, is_optimised });
+        cluster.etcd =
+            Some(NodeSettings { client_addresses, keep_history, options: node_options, location, is_optimised });
         cluster.data = data;
         cluster.nodes = nodes;
         cluster.metrics = metrics;

@@ -1,6 +1,7 @@
-//! Flag definitions for the laboratory commands, including their help texts and the checks for invalid combinations.
+//! Flag definitions for the commands of the *laboratory*, the tools that test and compare the protocols, and for `lab`
+//! and `play`. They include the help texts and the checks for invalid combinations.
 //!
-//! The flags are defined here so that the quick program can reject an invalid command line without first building the
+//! The flags are defined here so that `cargo paxos` can reject an invalid command line without first building the
 //! laboratory. The only exception is the keys of `bench --set`, which the laboratory validates itself. The commands are
 //! implemented in the laboratory's crates, mostly in the `paxos-lenses` files of the same name.
 
@@ -23,6 +24,9 @@ pub mod sim;
 pub mod sweep;
 pub mod torture;
 pub mod trace;
+
+/// The upper limit of several flags that take a number of seconds.
+pub(crate) const SECONDS_PER_DAY: u64 = 86_400;
 
 /// A command of the laboratory.
 #[derive(Subcommand)]
@@ -66,6 +70,7 @@ pub(crate) fn insert_protocol_names(text: &str) -> String {
     text.replace("PROTOCOLS", &either(&names))
 }
 
+/// Checks that `file` exists. The error is a message for the user.
 fn check_exists(file: &Path) -> Result<(), String> {
     fs::metadata(file).map(drop).map_err(|error| format!("cannot read {}: {error}", file.display()))
 }

@@ -28,10 +28,11 @@ Exit code: 0 all checks passed; 1 a check failed, or the answer is no; 2 invalid
 stopped or reached a limit, or the outcome of a write is unknown; 4 the command could not finish, for example because \
 a file cannot be written or too few nodes are running.";
 
-/// Returns the clap definition of the `paxos` command line, including all subcommands.
+/// Returns the clap definition of the `paxos` command line, including all subcommands. `laboratory` supplies the
+/// heading for the testing and benchmarking commands.
 #[must_use]
 pub fn command(laboratory: &Laboratory) -> Command {
-    let command = crate::Command::augment_subcommands(Command::new("paxos"))
+    let root = crate::Command::augment_subcommands(Command::new("paxos"))
         .bin_name("paxos")
         .about("Run, test and compare Paxos and related protocols")
         .version(VERSION)
@@ -52,14 +53,16 @@ pub fn command(laboratory: &Laboratory) -> Command {
         sections.concat()
     );
 
-    adapted(command.help_template(template).mut_subcommands(protocol::add_protocol_option))
+    let root = root.help_template(template).mut_subcommands(protocol::add_protocol_option);
+    adapted(root) // applies the command-line conventions that the project's programs share
 }
 
 /// Formats one section of the help page: the title, followed by a line for each subcommand in `S`.
 fn format_section<S: Subcommand>(title: &str) -> String {
-    let commands = S::augment_subcommands(Command::new("paxos"));
+    // clap can list subcommands only once they belong to a command, so add them to a throwaway one.
+    let parent = S::augment_subcommands(Command::new("paxos"));
     let mut text = format!("{title}:\n");
-    for command in commands.get_subcommands() {
+    for command in parent.get_subcommands() {
         let summary = command.get_about().map(|summary| summary.ansi().to_string()).unwrap_or_default();
         let _ = writeln!(text, "  {:<10} {summary}", command.get_name());
     }

@@ -1,5 +1,8 @@
 //! `paxos judge`: checks a client history for linearizability, or a trace against the Paxos specification. The verdict
 //! depends only on the contents of the file.
+//!
+//! A *history* lists the clients' requests and responses. A *trace* lists the nodes' promises, proposals, votes and
+//! learned values. Both have one JSON object per line.
 
 use std::{
     fs::File,
@@ -31,9 +34,10 @@ pub(crate) struct Judge {
 }
 
 impl Judge {
+    /// Detects the file's format, checks the file and prints the verdict.
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
-        let name = self.file.display();
-        let cannot_read = |error: io::Error| invalid(format_args!("cannot read {name}: {error}"));
+        let file_name = self.file.display();
+        let cannot_read = |error: io::Error| invalid(format_args!("cannot read {file_name}: {error}"));
         let file = File::open(&self.file).and_then(|file| as_utf8(BufReader::new(file)));
         let mut file = file.map_err(cannot_read)?;
         let (head, format) = detect_format(&mut file).map_err(cannot_read)?;
@@ -50,20 +54,21 @@ impl Judge {
             Format::Trace => ("paxos-trace/1", trace_outcome(judge_trace(contents))),
             Format::History => ("paxos-history/1", check_history(read_history(contents))),
             Format::Run => {
-                let name = name.to_string();
-                let paxos = called();
-                let file = quoted(&name);
+                let file_name = file_name.to_string();
+                let program = called();
+                let quoted_name = quoted(&file_name);
                 let problem = format!(
-                    "{name} is a recorded run (paxos-run/1), not a history or a trace\nhelp: check it with `{paxos} \
-                     trace {file}`, or add `--format tla` to that command to convert it to a trace"
+                    "{file_name} is a recorded run (paxos-run/1), not a history or a trace\nhelp: check it with \
+                     `{program} trace {quoted_name}`, or add `--format tla` to that command to convert it to a trace"
                 );
                 return Err(invalid(problem).into());
             }
         };
 
-        let (verdict, text, exit_code) = outcome
-            .map_err(|problem| invalid(format_args!("{name} is not a valid {format_name} file: {problem}{help}")))?;
-        tell(self.json, &json!({ "verdict": verdict, "format": format_name, "text": text }), &text);
+        let Outcome { verdict, explanation, exit_code } = outcome.map_err(|problem| {
+            invalid(format_args!("{file_name} is not a valid {format_name} file: {problem}{help}"))
+        })?;
+        tell(self.json, &json!({ "verdict": verdict, "format": format_name, "text": explanation }), &explanation);
         Ok(ExitCode::from(exit_code))
     }
 }
@@ -73,6 +78,7 @@ impl Judge {
 enum Format {
     History,
     Trace,
+    /// A recorded run, which this command rejects because it needs `paxos trace`.
     Run,
 }
 
@@ -81,42 +87,51 @@ enum Format {
 fn detect_format(file: &mut impl BufRead) -> io::Result<(Vec<u8>, Format)> {
     let mut head = Vec::new();
     let mut line_start = 0;
+    // Skip blank lines, reading at most `MAX_LINE + 1` bytes in total.
     while json_value(&head[line_start..]).is_empty() && head.len() <= MAX_LINE {
         line_start = head.len();
-        if file.take((MAX_LINE + 1 - line_start) as u64).read_until(b'\n', &mut head)? == 0 {
+        let remaining_bytes = (MAX_LINE + 1 - line_start) as u64;
+        if file.take(remaining_bytes).read_until(b'\n', &mut head)? == 0 {
             break;
         }
     }
 
     let format = match serde_json::from_slice::<serde_json::Value>(json_value(&head[line_start..])) {
         Ok(line) if line["format"] == "paxos-run/1" => Format::Run,
-        Ok(line) if !line["ev"].is_null() => Format::Trace,
+        Ok(line) if !line["ev"].is_null() => Format::Trace, // `ev` is a trace line's event type
         _ => Format::History,
     };
     Ok((head, format))
 }
 
-/// The verdict, its explanation and the exit code, or an error that says why the file couldn't be checked.
-type Outcome = anyhow::Result<(&'static str, String, u8)>;
+/// The result of checking a valid file.
+struct Outcome {
+    /// A short label, such as `linearizable`.
+    verdict: &'static str,
+    explanation: String,
+    exit_code: u8,
+}
 
-/// Converts the result of checking a trace into the command's outcome.
-fn trace_outcome(result: Result<TraceVerdict, LineError>) -> Outcome {
+/// Converts the result of checking a trace into the command's outcome. An empty or malformed trace is an error.
+fn trace_outcome(result: Result<TraceVerdict, LineError>) -> anyhow::Result<Outcome> {
     Ok(match result? {
         TraceVerdict::Allowed { lines: 0, .. } => bail!("it contains no steps"),
         TraceVerdict::Allowed { lines, runs, chosen } => {
             let steps = counted(lines, "step");
             let runs = counted(runs, "run");
             let slots = counted(chosen, "slot");
-            ("allowed", format!("allowed: the trace follows the specification ({steps} in {runs}, {slots} chosen)"), 0)
+            let explanation =
+                format!("allowed: the trace follows the specification ({steps} in {runs}, {slots} chosen)");
+            Outcome { verdict: "allowed", explanation, exit_code: 0 }
         }
         TraceVerdict::Forbidden { line, what: reason } => {
-            ("not allowed", format!("not allowed: line {line}: {reason}"), 1)
+            Outcome { verdict: "not allowed", explanation: format!("not allowed: line {line}: {reason}"), exit_code: 1 }
         }
     })
 }
 
-/// Checks a client history for linearizability.
-fn check_history(parsed: Result<Vec<paxos_judge::Call>, LineError>) -> Outcome {
+/// Checks a client history for linearizability. An empty or malformed history is an error.
+fn check_history(parsed: Result<Vec<paxos_judge::Call>, LineError>) -> anyhow::Result<Outcome> {
     let history = parsed?;
     ensure!(!history.is_empty(), "it contains no operations");
 
@@ -126,7 +141,7 @@ fn check_history(parsed: Result<Vec<paxos_judge::Call>, LineError>) -> Outcome {
         Verdict::NotLinearizable(_) => ("not linearizable", 1),
         Verdict::Undecided { .. } => ("undecided", UNDECIDED),
     };
-    Ok((label, verdict.to_string(), exit_code))
+    Ok(Outcome { verdict: label, explanation: verdict.to_string(), exit_code })
 }
 
 #[cfg(test)]
@@ -150,6 +165,7 @@ mod tests {
         assert_eq!(format_of("\n\n{\"ev\":\"meta\"}\n{\"ev\":\"1a\"}\n"), Format::Trace);
         assert_eq!(format_of("\u{feff}\r\n {\"ev\":\"meta\"},\r\n{\"ev\":\"1a\"},\r\n"), Format::Trace);
 
+        // The first line of a trace can be very long.
         let quorums = vec![["n1", "n2", "n3"]; 1_000];
         let meta = json!({"ev": "meta", "format": "paxos-trace/1", "quorums": quorums}).to_string();
         assert_eq!(format_of(&meta), Format::Trace);

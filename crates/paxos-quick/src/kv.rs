@@ -2,7 +2,7 @@
 //!
 //! This file implements the single-key operations. `range.rs` reads a range of keys, `stale.rs` supports reads without
 //! a leader, `status.rs` shows the nodes' status and transfers leadership, and `load.rs` runs many concurrent clients.
-//! They all locate the nodes with `tools/target.rs` in `paxos-server`.
+//! They all take a [`Target`], the flags that select the cluster and the output format.
 //!
 //! A client can send a request to any node, and a follower redirects it to the leader. The client may have to retry a
 //! request, but each write is executed only once.
@@ -152,7 +152,9 @@ arguments; 3 the outcome is unknown: the write may have been applied, or may be 
 nothing was written.";
 
 impl Kv {
+    /// Runs the subcommand and prints its result.
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
+        // Once a write may have been sent, a failure to print must not exit with the code for "nothing was written".
         if matches!(
             self.command,
             KvCommand::Put { .. } | KvCommand::Cas { .. } | KvCommand::Append { .. } | KvCommand::Delete { .. }
@@ -181,6 +183,7 @@ impl Kv {
             }
             KvCommand::Cas { key, value, expect, absent: _, target } => {
                 run_request(&target, Purpose::Write, async |client: Client| {
+                    // With `--absent`, `expect` is `None`, which requires the key to have no value.
                     let expected = expect.as_deref().map(to_bytes);
                     let operation =
                         Operation::CompareAndSwap { key: to_bytes(&key), expected, value: to_bytes(&value) };
@@ -208,7 +211,8 @@ impl Kv {
     }
 }
 
-/// Creates a client for `target`, runs `request` with it and prints the response.
+/// Creates a client for `target`, runs `request` with it and prints the response. `purpose` selects the advice to print
+/// if the request fails.
 fn run_request(
     target: &Target,
     purpose: Purpose,
@@ -220,7 +224,8 @@ fn run_request(
     Ok(response.print(target.json()))
 }
 
-/// Runs `kv get --stale`, which reads the key from a single node without involving the leader.
+/// Runs `kv get --stale`, which reads the key from a single node without involving the leader. The node's `readiness`
+/// report says how out of date it may be.
 fn read_stale(key: &str, raw: bool, target: &Target) -> anyhow::Result<ExitCode> {
     let (config, readiness) = stale::pick_node(target)?;
     let client = client(config);
@@ -247,10 +252,12 @@ pub(crate) struct Response {
 }
 
 impl Response {
+    /// Builds a response with exit code 0 and a trailing newline.
     fn success(text: impl Into<Vec<u8>>, json: Value) -> Self {
         Self { text: text.into(), raw: false, json, exit_code: 0 }
     }
 
+    /// Builds the response to a compare-and-swap. The exit code is 1 if the value wasn't swapped.
     fn for_compare_and_swap(swapped: bool, existed: bool) -> Self {
         let (text, exit_code) = match (swapped, existed) {
             (true, _) => ("swapped", 0),
@@ -273,12 +280,14 @@ impl Response {
     /// Prints the response, either verbatim or as JSON, and returns the exit code. In plain-text mode, a missing value
     /// is reported on stderr.
     fn print(self, as_json: bool) -> ExitCode {
+        let is_value_missing = self.exit_code == 1 && self.text.is_empty();
         if as_json {
             say(self.json);
-        } else if self.exit_code == 1 && self.text.is_empty() {
+        } else if is_value_missing {
             output::on_stderr("absent: the key has no value");
         } else if !self.text.is_empty() {
-            output::say_bytes(&[&self.text[..], if self.raw { b"" } else { b"\n" }].concat());
+            let terminator: &[u8] = if self.raw { b"" } else { b"\n" };
+            output::say_bytes(&[&self.text[..], terminator].concat());
         }
         ExitCode::from(self.exit_code)
     }
@@ -292,7 +301,8 @@ fn to_bytes(text: &str) -> Bytes {
 /// replaced. In that case, an additional field with the suffix `_hex` holds the exact bytes.
 fn insert_bytes(object: &mut Value, name: &str, bytes: &Bytes) {
     let text = String::from_utf8_lossy(bytes.as_slice());
-    if matches!(text, Cow::Owned(_)) {
+    let is_lossy = matches!(text, Cow::Owned(_)); // the text is copied only if bytes had to be replaced
+    if is_lossy {
         let hex: String = bytes.as_slice().iter().map(|byte| format!("{byte:02x}")).collect();
         object[format!("{name}_hex")] = hex.into();
     }

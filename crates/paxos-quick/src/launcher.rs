@@ -1,5 +1,8 @@
-//! Launches other programs for the commands that the quick program doesn't contain. Each program is built with cargo if
-//! it is missing or out of date, and then takes the place of this process.
+//! Launches other programs for the commands that `cargo paxos` doesn't contain. Each program is built with cargo if it
+//! is missing or out of date, and then takes the place of this process.
+//!
+//! The constants at the end describe the programs. Most belong to the *laboratory*, the tools that test and compare the
+//! protocols.
 
 use std::{
     env,
@@ -27,7 +30,8 @@ pub fn run(program: &Program) -> anyhow::Result<ExitCode> {
     replace_with(&build(program)?, env::args_os().skip(1))
 }
 
-/// Runs another program in place of this one.
+/// Runs another program in place of this one. On Unix, this returns only on an error. Elsewhere, the program runs as a
+/// child process.
 pub(crate) fn replace_with(program: &Path, arguments: impl Iterator<Item = OsString>) -> anyhow::Result<ExitCode> {
     let mut command = Command::new(program);
     command.args(arguments);
@@ -53,18 +57,18 @@ pub fn replay(options: &Run, text: &str) -> anyhow::Result<ExitCode> {
         return run(&PLAY);
     }
 
-    let mut copy = tempfile::NamedTempFile::new().context("cannot create a temporary file for the script")?;
-    copy.write_all(text.as_bytes()).context("cannot copy the script to a temporary file")?;
+    let mut script_copy = tempfile::NamedTempFile::new().context("cannot create a temporary file for the script")?;
+    script_copy.write_all(text.as_bytes()).context("cannot copy the script to a temporary file")?;
 
     let mut command = Command::new(build(&PLAY)?);
     let is_script = |argument: &OsString| *argument == options.file;
-    command
-        .args(env::args_os().skip(1).map(|argument| if is_script(&argument) { copy.path().into() } else { argument }));
+    let substitute_copy = |argument: OsString| if is_script(&argument) { script_copy.path().into() } else { argument };
+    command.args(env::args_os().skip(1).map(substitute_copy));
     run_to_completion(command)
 }
 
-/// Runs `command` to completion and returns its exit code. Ctrl-C reaches both processes, so this one ignores it and
-/// lets the child decide what to do.
+/// Runs `command` to completion and returns its exit code, or 1 if a signal killed it. Ctrl-C reaches both processes,
+/// so this one ignores it and lets the child decide what to do.
 pub(crate) fn run_to_completion(mut command: Command) -> anyhow::Result<ExitCode> {
     ctrlc::set_handler(|| {}).context("cannot install a handler for Ctrl-C")?;
     let status = command.status().with_context(|| format!("cannot start {}", command.get_program().display()))?;
@@ -80,9 +84,11 @@ pub(crate) fn build(program: &Program) -> anyhow::Result<PathBuf> {
          help: run `cargo paxos` in a clone of the repository",
     )?;
 
-    // Warn the user if this is the first build, which takes a while.
-    let expected_path =
-        env::current_exe().ok().and_then(|executable| Some(executable.parent()?.parent()?.join(program.path)));
+    // Warn the user if this is the first build, which takes a while. This executable is in `TARGET/PROFILE/`, so the
+    // target directory is two levels up.
+    let expected_path = env::current_exe()
+        .ok()
+        .and_then(|executable| Some(executable.parent()?.parent()?.join(program.executable_path)));
     if !expected_path.is_some_and(|path| path.with_extension(env::consts::EXE_EXTENSION).exists()) {
         on_stderr(program.build_notice);
     }
@@ -90,10 +96,10 @@ pub(crate) fn build(program: &Program) -> anyhow::Result<PathBuf> {
     let mut command = cargo();
     command.args(["build", "--profile", program.profile, "--package", program.package, "--manifest-path"]);
     command.arg(root.join("Cargo.toml"));
-    if let Some(config) = program.config {
+    if let Some(config) = program.cargo_config {
         command.arg("--config").arg(root.join(config));
     }
-    command.args(program.options).env("PAXOS_WITHOUT_COMMIT", "1"); // see `version.rs`
+    command.args(program.build_options).env("PAXOS_WITHOUT_COMMIT", "1"); // a compiled-in commit would force rebuilds
     command.arg("--message-format=json-render-diagnostics").stdin(Stdio::null()).stderr(Stdio::inherit());
 
     let output = command.output().with_context(|| format!("cannot start cargo to build {}", program.package))?;
@@ -109,11 +115,11 @@ pub struct Program {
     package: &'static str,
     profile: &'static str,
     /// Extra options for `cargo build`.
-    options: &'static [&'static str],
+    build_options: &'static [&'static str],
     /// A file with extra cargo configuration, relative to the workspace root.
-    config: Option<&'static str>,
+    cargo_config: Option<&'static str>,
     /// The path of the executable, relative to the target directory.
-    path: &'static str,
+    executable_path: &'static str,
     /// The message to print before the first build.
     build_notice: &'static str,
 }
@@ -123,9 +129,9 @@ pub struct Program {
 pub const FULL: Program = Program {
     package: "paxos-cli",
     profile: "laboratory",
-    options: &["--no-default-features"],
-    config: None,
-    path: "laboratory/paxos",
+    build_options: &["--no-default-features"],
+    cargo_config: None,
+    executable_path: "laboratory/paxos",
     build_notice: LABORATORY_BUILD_NOTICE,
 };
 
@@ -133,19 +139,20 @@ pub const FULL: Program = Program {
 pub const BENCH: Program = Program {
     package: "paxos-compare",
     profile: "quick",
-    options: &[],
-    config: Some("laboratory/paxos-compare/optimised.toml"),
-    path: "quick/paxos-compare",
+    build_options: &[],
+    cargo_config: Some("laboratory/paxos-compare/optimised.toml"),
+    executable_path: "quick/paxos-compare",
     build_notice: "Building the benchmark with optimisation. The first build takes a few minutes.",
 };
 
-/// The program for the mutants, their scripts and the `play` command. It is small and doesn't need optimisation.
+/// The program for the `play` command, and for mutants (protocols with one deliberate bug) and their scripts. It is
+/// small and doesn't need optimisation.
 pub const PLAY: Program = Program {
     package: "paxos-play",
     profile: "quick",
-    options: &[],
-    config: None,
-    path: "quick/paxos-play",
+    build_options: &[],
+    cargo_config: None,
+    executable_path: "quick/paxos-play",
     build_notice: "Building the program for mutants, `play` and store scripts. The first build takes about a minute.",
 };
 
@@ -153,9 +160,9 @@ pub const PLAY: Program = Program {
 pub const LABS: Program = Program {
     package: "paxos-course",
     profile: "quick",
-    options: &[],
-    config: None,
-    path: "quick/paxos-course",
+    build_options: &[],
+    cargo_config: None,
+    executable_path: "quick/paxos-course",
     build_notice: "Building the program for the labs. The first build takes a few seconds.",
 };
 
@@ -163,9 +170,9 @@ pub const LABS: Program = Program {
 pub const PROBLEMS: Program = Program {
     package: "paxos-problems",
     profile: "quick",
-    options: &[],
-    config: None,
-    path: "quick/paxos-problems",
+    build_options: &[],
+    cargo_config: None,
+    executable_path: "quick/paxos-problems",
     build_notice: "Building the program for `problems`. The first build takes a few seconds.",
 };
 
@@ -173,9 +180,9 @@ pub const PROBLEMS: Program = Program {
 pub(crate) const ETCD: Program = Program {
     package: "paxos-etcd",
     profile: "quick",
-    options: &["--no-default-features"],
-    config: None,
-    path: "quick/paxos-etcd",
+    build_options: &["--no-default-features"],
+    cargo_config: None,
+    executable_path: "quick/paxos-etcd",
     build_notice: "Building the etcd-compatible server. The first build takes about a minute.",
 };
 
@@ -183,9 +190,9 @@ pub(crate) const ETCD: Program = Program {
 pub(crate) const OPTIMISED_ETCD: Program = Program {
     package: "paxos-etcd",
     profile: "fastest",
-    options: &[],
-    config: None,
-    path: "fastest/paxos-etcd",
+    build_options: &[],
+    cargo_config: None,
+    executable_path: "fastest/paxos-etcd",
     build_notice: "Building the etcd-compatible server with optimisation. The first build takes several minutes.",
 };
 

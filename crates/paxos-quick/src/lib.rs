@@ -1,5 +1,6 @@
 //! The `paxos` command line: the introductory commands, a replicated store, and the flag definitions for all other
-//! commands.
+//! commands. Most of those belong to the *laboratory*, the tools that test and compare the protocols. The *labs* are
+//! something else: the exercises for students.
 //!
 //! Several programs use this crate:
 //!
@@ -86,6 +87,7 @@ enum StoreCommand {
     Judge(judge::Judge),
 }
 
+// Every subcommand, in the three groups that `--help` shows.
 #[derive(Subcommand)]
 #[allow(clippy::large_enum_variant, reason = "a process has only one value of this type")]
 enum Command {
@@ -105,8 +107,8 @@ pub struct Laboratory {
     pub run_command: fn(LaboratoryCommand) -> anyhow::Result<ExitCode>,
     /// Runs the `play` command, which serves a web page.
     pub play: fn(&flags::play::Play) -> anyhow::Result<ExitCode>,
-    /// Replays a script that involves a mutant, a store or a single node's disk. The second argument is the script's
-    /// text.
+    /// Replays a script that involves a mutant (a protocol with one deliberate bug), a store or a single node's disk.
+    /// The second argument is the script's text.
     pub replay: fn(&replay::Run, &str) -> anyhow::Result<ExitCode>,
 }
 
@@ -139,22 +141,24 @@ pub fn run_with_labs(laboratory: &Laboratory, run_lab: LabRunner) -> ExitCode {
 /// Like [`run_with_labs`], but for a program that may also include the nodes that the `etcd` command runs.
 #[must_use]
 pub fn run_with_labs_and_etcd(laboratory: &Laboratory, run_lab: LabRunner, etcd: EtcdLocation) -> ExitCode {
-    ending::not_with_the_terminal();
+    ending::not_with_the_terminal(); // respects `nohup`, and must run before any thread starts
 
-    let parse_args = |mut program| parse(&mut program, env::args_os().collect());
+    let parse_args = |mut definition| parse(&mut definition, env::args_os().collect());
     let mut matches = parse_args(command(laboratory));
     // Looking up the commit may require running git, so do it only for `--version`.
     if matches.as_ref().is_err_and(|error| error.kind() == ErrorKind::DisplayVersion) {
-        matches = parse_args(command(laboratory).version(&*version::with_commit().leak()));
+        let full_version: &'static str = version::with_commit().leak();
+        matches = parse_args(command(laboratory).version(full_version));
     }
 
+    // `refuse` prints the error, or the help that the user requested, and exits.
     let matches = matches.unwrap_or_else(|error| logging::refuse(&error));
     let command = Command::from_arg_matches(&matches).unwrap_or_else(|error| logging::refuse(&error));
     exit_code(execute(command, laboratory, run_lab, etcd))
 }
 
 /// Parses a command line using `program`, the definition that [`command`] returns. The first element of `args` is the
-/// program's name.
+/// program's name. Subcommands may be in any case, and a protocol may be given as a subcommand or with `--protocol`.
 ///
 /// # Errors
 ///
@@ -187,11 +191,13 @@ fn execute(
         Command::Intro(IntroCommand::Run(command)) => command.run(laboratory),
         Command::Store(StoreCommand::Cluster(command)) => command.run(),
         Command::Store(StoreCommand::Node(command)) => {
-            ending::collect_orphans();
+            ending::collect_orphans(); // in a container, the node may be the init process
             command.run()
         }
         Command::Store(StoreCommand::Kv(command)) => command.run(),
         Command::Store(StoreCommand::Members(command)) => command.run(),
+        // Only `paxos-etcd` can read a backup of the coordination service. It gets all arguments except the first,
+        // which is this program's name.
         Command::Store(StoreCommand::Backup(command)) if command.needs_etcd() => {
             etcd.run(Commands::Backup(command.into()), 1)
         }

@@ -53,7 +53,8 @@ pub struct Load {
 /// The state that the clients share with each other and with the [`Load`] handle.
 struct SharedState {
     plan: Plan,
-    start_time: Instant,
+    /// The time at which the history starts, which can be before this load started.
+    history_start_time: Instant,
     should_stop: AtomicBool,
     /// Wakes all clients that are waiting for a response, so that they give up.
     cancelled: Notify,
@@ -102,9 +103,10 @@ impl Load {
     ///
     /// If the clients' thread can't be started.
     pub fn start(plan: Plan) -> io::Result<Self> {
+        let (history_start_time, earlier_clients) = plan.history_start;
         let shared = Arc::new(SharedState {
-            client_count: AtomicU64::new(plan.history_start.1),
-            start_time: plan.history_start.0,
+            client_count: AtomicU64::new(earlier_clients),
+            history_start_time,
             plan,
             should_stop: AtomicBool::new(false),
             cancelled: Notify::new(),
@@ -118,6 +120,7 @@ impl Load {
             client_runtime()?.block_on(async {
                 let start_time = Instant::now();
                 let plan = &state.plan;
+                // Spread the clients over the connections in turn, and run each one as a task.
                 let connections: Vec<_> =
                     (0..plan.connections.max(1)).map(|_| target::client(plan.config.clone())).collect();
                 let clients = connections.iter().cycle().take(usize::try_from(plan.clients)?).cloned();
@@ -180,8 +183,9 @@ impl Load {
 }
 
 impl SharedState {
+    /// Returns the time since the start of the history, in nanoseconds.
     fn now(&self) -> u64 {
-        u64::try_from(self.start_time.elapsed().as_nanos()).unwrap_or(u64::MAX)
+        u64::try_from(self.history_start_time.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 
     /// Runs one client until there are no more operations. After an unknown outcome, it continues under a new ID.
@@ -233,6 +237,7 @@ impl SharedState {
         Some(FinishedOperation { client_id, step, result, invoked_at, returned_at })
     }
 
+    /// Allocates an ID for a client in the history. IDs start at 1.
     fn next_client_id(&self) -> u64 {
         self.client_count.fetch_add(1, Relaxed) + 1
     }
@@ -241,7 +246,7 @@ impl SharedState {
 impl Default for LoadResults {
     fn default() -> Self {
         Self {
-            latency: Histogram::new_with_bounds(1, MAX_LATENCY_MICROS, 3)
+            latency: Histogram::new_with_bounds(1, MAX_LATENCY_MICROS, LATENCY_SIGNIFICANT_DIGITS)
                 .expect("the bounds and the precision are valid"),
             completed: 0,
             acknowledged_writes: 0,
@@ -255,8 +260,11 @@ impl Default for LoadResults {
 }
 
 impl LoadResults {
+    /// Adds an operation to the statistics, and also to the history if `record_history` is set.
     fn record(&mut self, operation: FinishedOperation, record_history: bool) {
-        self.latency.saturating_record((operation.returned_at - operation.invoked_at) / 1_000);
+        let latency_micros = (operation.returned_at - operation.invoked_at) / 1_000;
+        self.latency.saturating_record(latency_micros);
+
         match &operation.result {
             Ok(action) => {
                 self.completed += 1;
@@ -281,7 +289,7 @@ impl LoadResults {
         }
     }
 
-    /// Merges in the results of other clients, or later results of the same clients.
+    /// Merges in the results of a later load. The elapsed times are added together.
     pub fn merge(&mut self, other: Self) {
         self.latency.add(&other.latency).expect("both histograms have the same bounds");
         self.completed += other.completed;
@@ -295,7 +303,7 @@ impl LoadResults {
 
     /// Returns the number of completed operations per second.
     pub fn throughput(&self) -> f64 {
-        self.completed as f64 / self.elapsed.as_secs_f64().max(1e-9)
+        self.completed as f64 / self.elapsed.as_secs_f64().max(1e-9) // avoids dividing by zero
     }
 
     /// Returns the latency at the given percentile (0 to 100), or zero if there were no operations.
@@ -311,6 +319,8 @@ const fn is_write(action: &Action) -> bool {
 
 /// The histogram's upper bound, one hour. Longer latencies are recorded as one hour.
 const MAX_LATENCY_MICROS: u64 = 3_600_000_000;
+/// The histogram's precision, in decimal digits.
+const LATENCY_SIGNIFICANT_DIGITS: u8 = 3;
 
 /// Creates a single-threaded runtime for clients.
 ///

@@ -1,5 +1,5 @@
-//! The quick program, which `cargo paxos` runs. It leaves out the laboratory, so for a laboratory command it builds and
-//! launches a program that contains that command.
+//! The program that `cargo paxos` runs. To keep its first build short, it leaves out the *laboratory*, the tools that
+//! test and compare the protocols. For those commands, it builds and launches another program that contains them.
 
 use std::process::ExitCode;
 
@@ -8,8 +8,9 @@ use paxos_quick::{Laboratory, LaboratoryCommand, launcher};
 fn main() -> ExitCode {
     let laboratory = Laboratory {
         title: "The laboratory (built when you first use it, which takes several minutes)",
+        // Each command goes to a small program that contains it, if there is one, and otherwise to the full binary.
         run_command: |command| match command {
-            // Testing a single mutant doesn't need an optimised build.
+            // Testing a single mutant (a protocol with one deliberate bug) doesn't need an optimised build.
             LaboratoryCommand::Mutants(flags) if flags.mutant.is_some() => launcher::run(&launcher::PLAY),
             LaboratoryCommand::Bench(flags) if !flags.runs_on_threads() => launcher::run(&launcher::BENCH),
             LaboratoryCommand::Problems(_) => launcher::run(&launcher::PROBLEMS),
@@ -19,5 +20,6 @@ fn main() -> ExitCode {
         replay: launcher::replay,
     };
 
+    // The closure handles `paxos lab`, the exercises for students.
     paxos_quick::run_with_labs(&laboratory, |_| launcher::run(&launcher::LABS))
 }

@@ -1,7 +1,8 @@
 //! `paxos members`: shows and changes the membership of a store.
 //!
 //! This file defines the options. `show.rs` prints the members, `change.rs` adds, promotes, replaces and removes nodes,
-//! and `moving.rs` changes their addresses. The `paxos-kv` client performs the changes themselves.
+//! and `moving.rs` changes their addresses. The `paxos-kv` client performs the changes themselves, given a [`Goal`]
+//! that says which nodes should join and leave.
 
 use std::{process::ExitCode, time::Duration};
 
@@ -129,28 +130,30 @@ Exit code: 0 done; 1 the change was rejected, or there is no leader to show; 2 i
 unknown, and it is safe to run the command again; 4 the command failed: nothing has changed.";
 
 impl Members {
+    /// Runs the subcommand. Without one, this changes the quorums if `--quorums` is set, and shows the members
+    /// otherwise.
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
         if self.command.is_none() && self.options.quorums.is_none() {
             return show::run(&self.options.target);
         }
 
+        // From here on, a failure to print must not exit with the code for "nothing has changed".
         output::may_change_cluster();
         let (options, new_node, leaving_node, stays_learner) = match self.command {
             None => (self.options, None, None, false),
             Some(MembersCommand::Add { new, learner, options }) => (options, Some(new), None, learner),
             Some(MembersCommand::Promote { node, options }) => {
-                return change::run(&options, Goal::default(), Some((node, None)), true);
+                let must_be_member = true;
+                return change::run(&options, Goal::default(), Some((node, None)), must_be_member);
             }
             Some(MembersCommand::Replace { old, new, options }) => (options, Some(new), Some(old), false),
             Some(MembersCommand::Move { members, options }) => return moving::run(&options, &members),
             Some(MembersCommand::Remove { node, options }) => (options, None, Some(node), false),
         };
-        change::run(
-            &options,
-            Goal { only_learns: stays_learner, leaves: leaving_node, ..Goal::default() },
-            new_node,
-            false,
-        )
+
+        let goal = Goal { only_learns: stays_learner, leaves: leaving_node, ..Goal::default() };
+        let must_be_member = false;
+        change::run(&options, goal, new_node, must_be_member)
     }
 }
 

@@ -1,5 +1,8 @@
 //! Discovers a store's membership and describes it as text or JSON, including how many failures it tolerates. Used by
 //! `paxos members` and `paxos kv status`.
+//!
+//! A [`Configuration`] is a membership, including any change in progress. An [`Overview`] says which nodes can vote
+//! right now, and gives the reason (an *obstacle*) for each one that can't.
 
 use std::{
     collections::BTreeMap,
@@ -22,34 +25,39 @@ use serde_json::{Value, json};
 use crate::{checks::counted, knowledge};
 
 /// Discovers the current members by querying the nodes in `config`, then the members that those nodes know about, and
-/// so on. Even a node that has missed membership changes therefore leads to the current members.
+/// so on. Even a node that has missed membership changes therefore leads to the current members, which are added to
+/// `config`.
 ///
 /// Returns each node's reply, the latest chosen membership, the nodes found at unexpected addresses (see [`strays`]),
 /// and an overview of which nodes can vote.
 pub(crate) fn discover(config: &mut Config) -> (Inspected, Option<Configuration>, BTreeMap<NodeId, String>, Overview) {
-    let mut queried = NodeSet::EMPTY;
-    let mut relocated = NodeSet::EMPTY;
+    let mut queried_nodes = NodeSet::EMPTY;
+    let mut relocated_nodes = NodeSet::EMPTY;
     loop {
-        queried = queried.union(config.nodes.keys().copied().collect());
-        let (mut inspected, chosen) = inspect_members(config, Instant::now() + config.deadline);
+        queried_nodes = queried_nodes.union(config.nodes.keys().copied().collect());
+        let (mut inspections, chosen_membership) = inspect_members(config, Instant::now() + config.deadline);
         let (overview, moved_nodes) = in_parallel(
-            || Overview::of(config, &inspected),
-            || strays(config, &inspected, Instant::now() + config.deadline),
+            || Overview::of(config, &inspections),
+            || strays(config, &inspections, Instant::now() + config.deadline),
         );
 
-        let unresponsive: NodeSet =
-            inspected.iter().filter(|(_, reply)| reply.is_err()).map(|(node, _)| *node).collect();
-        if let Some(mut membership) = chosen.clone().map(|chosen| effective_membership(chosen, &overview)) {
+        // Try the members that haven't responded yet, at their latest known addresses.
+        let unresponsive_nodes: NodeSet =
+            inspections.iter().filter(|(_, reply)| reply.is_err()).map(|(node, _)| *node).collect();
+        if let Some(mut membership) = chosen_membership.clone().map(|chosen| effective_membership(chosen, &overview)) {
             membership.members.addresses.extend(moved_nodes.clone());
-            inspect_others(config, &mut inspected, &membership, Instant::now() + config.deadline);
+            inspect_others(config, &mut inspections, &membership, Instant::now() + config.deadline);
         }
 
         // A node that has just been found at another address is missing from the overview, so run another round. This
         // happens at most once per node.
-        let newly_found = unresponsive.difference(relocated).iter().filter(|node| inspected[node].is_ok()).collect();
-        relocated = relocated.union(newly_found);
-        if newly_found.is_empty() && inspected.iter().all(|(node, reply)| reply.is_err() || queried.contains(*node)) {
-            return (inspected, chosen, moved_nodes, overview);
+        let newly_found =
+            unresponsive_nodes.difference(relocated_nodes).iter().filter(|node| inspections[node].is_ok()).collect();
+        relocated_nodes = relocated_nodes.union(newly_found);
+        let has_unqueried_node =
+            inspections.iter().any(|(node, reply)| reply.is_ok() && !queried_nodes.contains(*node));
+        if newly_found.is_empty() && !has_unqueried_node {
+            return (inspections, chosen_membership, moved_nodes, overview);
         }
     }
 }
@@ -57,8 +65,8 @@ pub(crate) fn discover(config: &mut Config) -> (Inspected, Option<Configuration>
 /// Runs two queries in parallel, because each can take seconds if the nodes are far away.
 pub(crate) fn in_parallel<A, B: Send>(first: impl FnOnce() -> A, second: impl FnOnce() -> B + Send) -> (A, B) {
     thread::scope(|scope| {
-        let handle = scope.spawn(second);
-        (first(), handle.join().expect("asking does not panic"))
+        let second_thread = scope.spawn(second);
+        (first(), second_thread.join().expect("asking does not panic"))
     })
 }
 
@@ -67,6 +75,7 @@ pub(crate) fn in_parallel<A, B: Send>(first: impl FnOnce() -> A, second: impl Fn
 pub(crate) fn overview_after_change(mut config: Config, membership: &Configuration) -> Overview {
     let deadline = Instant::now() + config.deadline;
     config.nodes.retain(|node, _| membership.nodes().contains(*node));
+    // If none of the known nodes is still a member, start from the addresses in the new membership.
     if config.nodes.is_empty() {
         config.nodes = resolved(membership, NodeSet::EMPTY, deadline);
     }
@@ -76,7 +85,7 @@ pub(crate) fn overview_after_change(mut config: Config, membership: &Configurati
         if overview.leader.is_some() || Instant::now() >= deadline {
             return overview;
         }
-        thread::sleep(Duration::from_millis(50));
+        thread::sleep(LEADER_POLL_INTERVAL);
     }
 }
 
@@ -85,6 +94,7 @@ pub(crate) fn overview_after_change(mut config: Config, membership: &Configurati
 /// This is normally `chosen`, but while there is no leader, a Raft node's log can hold a newer membership. That change
 /// can still be undone, so it doesn't make any more nodes safe to stop.
 pub(crate) fn effective_membership(chosen: Configuration, overview: &Overview) -> Configuration {
+    // Memberships are ordered by their number. For the same number, a completed change is newer than one in progress.
     let version = |membership: &Configuration| (membership.members.number, membership.old.is_none());
     let newest_in_logs =
         overview.nodes.values().filter_map(|node| node.members.as_ref()).max_by_key(|membership| version(membership));
@@ -120,8 +130,8 @@ pub(crate) fn summary(membership: &Configuration, overview: &Overview) -> String
             text.push_str(", the same as with one voter fewer.");
         }
         Rule::Majority => text.push('.'),
-        Rule::Flexible(first, second) => {
-            _ = write!(text, ", with quorums of {first} in phase 1 and {second} in phase 2.");
+        Rule::Flexible(phase1_size, phase2_size) => {
+            _ = write!(text, ", with quorums of {phase1_size} in phase 1 and {phase2_size} in phase 2.");
         }
         rule => _ = write!(text, ", with the quorum system `{rule}`."),
     }
@@ -129,11 +139,11 @@ pub(crate) fn summary(membership: &Configuration, overview: &Overview) -> String
     if !membership.members.learners.is_empty() {
         _ = write!(text, " Learners: {}.", names(membership.members.learners));
     }
-    if let Some(old) = membership.old {
+    if let Some(old_quorums) = membership.old {
         _ = write!(
             text,
             " A membership change is in progress, so the old voters ({}) are still needed.",
-            names(old.members())
+            names(old_quorums.members())
         );
     }
     if overview.leader.is_none() {
@@ -145,19 +155,19 @@ pub(crate) fn summary(membership: &Configuration, overview: &Overview) -> String
 /// Describes the membership as a JSON object.
 pub(crate) fn to_json(membership: &Configuration, overview: &Overview) -> Value {
     let [tolerated_now, tolerated_at_best] = tolerated_failures(membership, overview);
-    let list = |nodes: NodeSet| nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>();
+    let node_names = |nodes: NodeSet| nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>();
     let addresses = membership.members.addresses.iter().filter(|(node, _)| membership.nodes().contains(**node));
 
     json!({
         "changes": membership.members.number,
-        "voters": list(membership.members.voters()),
-        "learners": list(membership.members.learners),
-        "leaving": list(membership.nodes().difference(membership.members.nodes())),
-        "may_stop": list(membership.may_stop()),
+        "voters": node_names(membership.members.voters()),
+        "learners": node_names(membership.members.learners),
+        "leaving": node_names(membership.nodes().difference(membership.members.nodes())),
+        "may_stop": node_names(membership.may_stop()),
         "quorums": membership.members.quorums.rule().to_string(),
         "tolerates": tolerated_now,
         "tolerates_at_best": tolerated_at_best,
-        "can_vote": list(overview.can_vote(membership.all_voters())),
+        "can_vote": node_names(overview.can_vote(membership.all_voters())),
         "confirmed": overview.leader.is_some(),
         "addresses": addresses.map(|(node, address)| (node.to_string(), json!(address))).collect::<Value>(),
     })
@@ -166,8 +176,9 @@ pub(crate) fn to_json(membership: &Configuration, overview: &Overview) -> Value 
 /// Extends the JSON `fields` of `node` with whether it can vote, the reason if it can't, and what it knows of the log.
 pub(crate) fn with_voting_status(mut fields: Value, node: NodeId, overview: &Overview) -> Value {
     let reason = overview.obstacle(node).map(|obstacle| format!("{node} {obstacle}"));
-    let membership = overview.leader.and_then(|leader| overview.nodes.get(&leader)?.members.as_ref());
-    let reason = reason.or_else(|| membership?.members.learners.contains(node).then(|| format!("{node} is a learner")));
+    let leader_membership = overview.leader.and_then(|leader| overview.nodes.get(&leader)?.members.as_ref());
+    let learner_reason = || leader_membership?.members.learners.contains(node).then(|| format!("{node} is a learner"));
+    let reason = reason.or_else(learner_reason);
 
     fields["can_vote"] = reason.is_none().into();
     fields["why"] = reason.into();
@@ -175,7 +186,8 @@ pub(crate) fn with_voting_status(mut fields: Value, node: NodeId, overview: &Ove
     fields
 }
 
-/// Returns how many voters may fail now, and how many could fail if all of them were able to vote.
+/// Returns how many voters may fail now, and how many could fail if all of them were able to vote. Without a leader,
+/// the first number is 0.
 fn tolerated_failures(membership: &Configuration, overview: &Overview) -> [usize; 2] {
     let able_to_vote = overview.leader.map_or(NodeSet::EMPTY, |_| overview.can_vote(membership.nodes()));
     [able_to_vote, membership.nodes()].map(|nodes| tolerated(membership, nodes).unwrap_or(0))
@@ -185,3 +197,6 @@ fn tolerated_failures(membership: &Configuration, overview: &Overview) -> [usize
 pub(crate) fn format_slots(count: u64) -> String {
     counted(count, "slot")
 }
+
+/// How often to check whether a leader has been elected after a membership change.
+const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -1,4 +1,10 @@
 //! Output shared by all commands: printing, exit codes, history files and output directories.
+//!
+//! The printing functions are re-exported from `paxos-server`. The most common ones are:
+//!
+//! - [`say`] prints a line to stdout, and [`tell`] prints either JSON or text.
+//! - [`invalid`] and [`failed`] print an error and return [`Reported`], which carries the exit code.
+//! - [`called`] returns the command that starts this program: `paxos` or `cargo paxos`.
 
 use std::{
     fs::{self, File},
@@ -38,7 +44,7 @@ pub struct OutputDirectory {
 }
 
 impl OutputDirectory {
-    /// Creates the directory at `path`, which must be new or empty. `option` is the flag that the user set it with, for
+    /// Creates the directory at `path`, which must be new or empty. `option` names the flag that supplied the path, for
     /// use in error messages.
     ///
     /// If `path` is `None`, this creates a temporary directory whose name starts with `prefix`. It is deleted on drop
@@ -62,8 +68,8 @@ impl OutputDirectory {
         Ok(Self { path: path.to_owned(), cleanup_guard: None })
     }
 
-    /// Checks that `path`, which the user set with the flag `option`, is an empty directory or doesn't exist. Call this
-    /// before writing any files, so that a rejected command leaves nothing behind.
+    /// Checks that `path` is an empty directory or doesn't exist. `option` names the flag that supplied the path. Call
+    /// this before writing any files, so that a rejected command leaves nothing behind.
     ///
     /// # Errors
     ///

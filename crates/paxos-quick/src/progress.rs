@@ -42,7 +42,7 @@ pub fn styled_bar(template: &str, total: u64, quiet: bool) -> ProgressBar {
     ProgressBar::new(total).with_style(style(template))
 }
 
-/// Creates a style from an `indicatif` template.
+/// Creates a style from an `indicatif` template. Panics if the template is invalid.
 pub(crate) fn style(template: &str) -> ProgressStyle {
     ProgressStyle::with_template(template).expect("a valid template")
 }
@@ -54,13 +54,14 @@ pub(crate) fn style(template: &str) -> ProgressStyle {
 ///
 /// If the process already has a Ctrl-C handler.
 pub fn stop_on_interrupt() -> anyhow::Result<Arc<AtomicBool>> {
-    let stop = Arc::new(AtomicBool::new(false));
-    let flag = Arc::clone(&stop);
+    let interrupted = Arc::new(AtomicBool::new(false));
+    let handler_flag = Arc::clone(&interrupted);
     let handler = move || {
-        if flag.swap(true, Ordering::Relaxed) {
+        let was_already_interrupted = handler_flag.swap(true, Ordering::Relaxed);
+        if was_already_interrupted {
             exit(SIGINT_EXIT_CODE);
         }
     };
     ctrlc::set_handler(handler).context("cannot install a handler for Ctrl-C")?;
-    Ok(stop)
+    Ok(interrupted)
 }

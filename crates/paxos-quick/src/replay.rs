@@ -1,4 +1,8 @@
 //! `paxos run`: replays a script in a simulated cluster and draws the run as a space-time diagram.
+//!
+//! A *script* lists the steps of a run, and a [`World`] is the simulated cluster. Scripts that need more than the
+//! correct protocols, such as those of *mutants* (protocols with one deliberate bug), are passed on to the
+//! [`Laboratory`].
 
 use std::{hash::Hash, io, path::PathBuf, process::ExitCode};
 
@@ -40,38 +44,40 @@ pub struct Run {
 impl Run {
     /// Replays the script, or hands it to the `laboratory` if this crate doesn't contain the code that it needs.
     pub(crate) fn run(self, laboratory: &Laboratory) -> anyhow::Result<ExitCode> {
-        let name = self.file.display();
-        let text =
-            read_file(&self.file, MAX_TEXT).map_err(|error| invalid(format_args!("cannot read {name}: {error}")))?;
+        let file_name = self.file.display();
+        let text = read_file(&self.file, MAX_TEXT)
+            .map_err(|error| invalid(format_args!("cannot read {file_name}: {error}")))?;
         if text.starts_with('{') && text.contains("\"paxos-run/1\"") {
-            let name = name.to_string();
-            let help = format!("help: replay it with `{} trace {}`", called(), quoted(&name));
-            return Err(invalid(format_args!("{name} is a recorded run, not a script\n{help}")).into());
+            let file_name = file_name.to_string();
+            let help = format!("help: replay it with `{} trace {}`", called(), quoted(&file_name));
+            return Err(invalid(format_args!("{file_name} is a recorded run, not a script\n{help}")).into());
         }
 
         if is_disk_script(&text) {
             if self.correct {
                 let reason = "it describes a single disk (`protocol store`), and --correct only applies to a cluster";
-                return Err(invalid(format_args!("cannot use --correct with {name}: {reason}")).into());
+                return Err(invalid(format_args!("cannot use --correct with {file_name}: {reason}")).into());
             }
             return (laboratory.replay)(&self, &text);
         }
 
-        let script =
-            Script::parse(&text).map_err(|error| invalid(format_args!("{name} is not a valid script: {error}")))?;
+        let script = Script::parse(&text)
+            .map_err(|error| invalid(format_args!("{file_name} is not a valid script: {error}")))?;
 
         // Mutants are part of the laboratory. With `--correct`, most of their scripts can run here, because they then
         // need only the correct protocols. The exceptions are the mutants of the store (`kv`), whose scripts use a
         // different request type. The log that the labs use (`lab`) also exists only in the laboratory.
         let is_lab_script = script.header.protocol == "lab";
-        if is_lab_script || (script.header.mutant.is_some() && (!self.correct || script.header.protocol == "kv")) {
+        let needs_mutant_support = script.header.mutant.is_some() && (!self.correct || script.header.protocol == "kv");
+        if is_lab_script || needs_mutant_support {
             return (laboratory.replay)(&self, &text);
         }
 
         let header = Header { mutant: None, ..script.header.clone() };
         let replay = Replay { command: &self, script: &script };
         let replayed = run_in_world(&header, WithoutStores(replay))
-            .map_err(|problem| invalid(format_args!("{name}: {problem}")))?;
+            .map_err(|problem| invalid(format_args!("{file_name}: {problem}")))?;
+        // `None` means that the script is for a key-value store.
         replayed.unwrap_or_else(|| (laboratory.replay)(&self, &text))
     }
 
@@ -92,7 +98,8 @@ impl Run {
         })
     }
 
-    /// Runs `replay` on the script, prints the outcome and returns the exit code.
+    /// Runs `replay` on the script, prints the outcome and returns the exit code, which is 1 if an invariant is
+    /// violated or the run's result isn't the expected one.
     fn replay_and_print(
         &self,
         script: &Script,
@@ -100,8 +107,8 @@ impl Run {
         replay: &dyn Fn(&Script, &mut Diagram) -> Result<Replayed, ScriptError>,
     ) -> anyhow::Result<ExitCode> {
         if !script.has_commands() {
-            let name = self.file.display();
-            let problem = format!("{name} has no commands\nhelp: add a line such as `request n1 propose a`");
+            let file_name = self.file.display();
+            let problem = format!("{file_name} has no commands\nhelp: add a line such as `request n1 propose a`");
             return Err(invalid(problem).into());
         }
 
@@ -152,11 +159,12 @@ impl Run {
 /// and the parser skips this line because it starts with `held:`.
 pub const HELD_MESSAGE: &str = "held: every invariant was satisfied after every command";
 
-/// Adds the command that couldn't be executed to the error from replaying `script`.
+/// Adds the command that couldn't be executed to the error from replaying `script`. An error that doesn't belong to a
+/// command is returned unchanged.
 #[must_use]
 pub fn with_failed_command(script: &Script, error: ScriptError) -> ScriptError {
-    let prefix = script.before(error.line + 1);
-    let (_, commands) = prefix.texts();
+    let script_up_to_error = script.before(error.line + 1);
+    let (_, commands) = script_up_to_error.texts();
     let Some(command) = commands.last() else { return error };
     ScriptError {
         line: error.line,
@@ -185,7 +193,9 @@ pub fn invariant_note(invariant: Invariant) -> String {
 
 /// A [`paxos_sim::Replayed`] without its world, whose type depends on the protocol.
 struct Replayed {
+    /// The script as it was replayed.
     text: String,
+    /// Each violated invariant, with the line at which the violation starts.
     violated: Vec<(Invariant, usize)>,
 }
 
@@ -206,6 +216,7 @@ pub struct Replay<'a> {
 impl WorldTask for Replay<'_> {
     type Output = anyhow::Result<ExitCode>;
 
+    /// Replays the script. With `--correct`, it is first adapted to the correct protocol.
     fn run<P>(self, new_world: impl Fn() -> World<P>, spec: &ProcessSpec) -> Self::Output
     where
         P: Scriptable<Message: Serialize + DeserializeOwned> + Hash,
@@ -217,8 +228,8 @@ impl WorldTask for Replay<'_> {
     }
 }
 
-/// Wraps [`Replay`] and returns `None` for the scripts of stores, which are left to the laboratory whose tools write
-/// them. This saves the first build of `cargo paxos` from compiling a simulated cluster of stores.
+/// Wraps [`Replay`] and returns `None` for the scripts of key-value stores, which only the laboratory replays. This
+/// saves the first build of `cargo paxos` from compiling a simulated cluster of stores.
 struct WithoutStores<'a>(Replay<'a>);
 
 impl WorldTask for WithoutStores<'_> {
@@ -228,7 +239,8 @@ impl WorldTask for WithoutStores<'_> {
     where
         P: Scriptable<Message: Serialize + DeserializeOwned> + Hash,
     {
-        Some(self.0.run(new_world, spec))
+        let Self(replay) = self;
+        Some(replay.run(new_world, spec))
     }
 
     fn run_stores<P: StoreNode>(self, _: impl Fn() -> World<P>, _: &ProcessSpec) -> Self::Output {

@@ -7,7 +7,7 @@ use std::{env, sync::OnceLock};
 
 mod git;
 
-/// Records the commit that the build script found.
+/// Records the commit that the build script found, for [`commit`] to return. Only the first call has any effect.
 pub fn set_commit(commit: &'static str) {
     BUILD_COMMIT.get_or_init(|| commit);
 }
@@ -20,7 +20,7 @@ pub fn commit() -> Option<String> {
         return Some(commit.to_owned());
     }
 
-    // Only a program that cargo has just built and started is known to match the checkout.
+    // Only a program that cargo has just built and started is known to match the checkout. Cargo sets this variable.
     env::var_os("CARGO")?;
     git::commit(&crate::workspace::root()?, &git::SOURCES)
 }
@@ -32,6 +32,7 @@ pub(crate) fn with_commit() -> String {
 
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
+/// The commit that was compiled into this program, if any.
 static BUILD_COMMIT: OnceLock<&str> = OnceLock::new();
 
 #[cfg(test)]
@@ -50,12 +51,14 @@ mod tests {
             fs::write(root.join(path), text).unwrap();
         };
 
+        // The directory isn't a checkout yet.
         let files = ["README.md", "crates/a/tests/a.rs", "crates/a/tests/scripts/a.script"];
         for path in files {
             write(path, "old");
         }
         assert_eq!(commit(root, &SOURCES), None);
 
+        // Commit the files. A subdirectory still doesn't count as a checkout.
         let commit_command =
             "-c user.name=a -c user.email=a -c commit.gpgsign=false commit --no-verify --message=first";
         for command in ["init", "add --force .", commit_command] {

@@ -17,5 +17,6 @@ pub fn root() -> Option<PathBuf> {
     let build_time_dir = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
     let is_root = |directory: &&Path| directory.join("crates/paxos-quick/Cargo.toml").is_file();
     let mut candidates = [run_time_dir, env::current_exe().ok(), Some(build_time_dir)].into_iter().flatten();
+    // Search upwards from each candidate for the directory that contains this crate.
     candidates.find_map(|candidate| candidate.ancestors().find(is_root).map(Path::to_owned))
 }

@@ -1,7 +1,11 @@
 //! Creates the simulated cluster (`World`) that the header of a script or recorded run describes.
 //!
 //! The cluster's type depends on a protocol name that is known only at run time, so callers pass in a generic
-//! [`WorldTask`] to run on it.
+//! [`WorldTask`] to run on it. The *catalogue* of protocols (`paxos-catalogue`) resolves the name and calls a
+//! [`Visitor`] with the right type.
+//!
+//! The rest of this file generates Rust source code that creates the same nodes, or *processes*, so that a run can be
+//! exported as a test.
 
 use std::hash::Hash;
 
@@ -63,19 +67,20 @@ impl ProcessSpec {
 ///
 /// # Errors
 ///
-/// If `header` specifies a mutant, an unknown protocol or option, or quorums or acceptors that don't suit the protocol.
+/// If `header` specifies a mutant (a protocol with a deliberate bug), an unknown protocol or option, or quorums or
+/// acceptors that don't suit the protocol.
 pub fn run_in_world<W: WorldTask>(header: &Header, task: W) -> Result<W::Output, String> {
     let setting = header.setting();
-    let name = header.protocol.as_str();
+    let protocol_name = header.protocol.as_str();
     if let Some(mutant) = &header.mutant {
         return Err(format!("{mutant} is a mutant, which only the laboratory can run"));
     }
     let options = Options::of(header)?;
-    if name == "fast" && !setting.quorums.is_fast(setting.quorums.members()) {
+    if protocol_name == "fast" && !setting.quorums.is_fast(setting.quorums.members()) {
         return Err("Fast Paxos needs larger quorums\nhelp: add `quorums fast` to the script's header".to_owned());
     }
-    let Some((entry, is_store)) = find(name) else {
-        return Err(format!("invalid protocol {name:?}: expected {}", protocol_list()));
+    let Some((entry, is_store)) = find(protocol_name) else {
+        return Err(format!("invalid protocol {protocol_name:?}: expected {}", protocol_list()));
     };
     let quorums = acceptors(header)?;
 
@@ -87,16 +92,22 @@ pub fn run_in_world<W: WorldTask>(header: &Header, task: W) -> Result<W::Output,
         Rule::Majority => format!("Quorums::majority(NodeSet::first({acceptor_count})).expect(\"a majority\")"),
         _ => format!("quorums.rule().of(NodeSet::first({acceptor_count})).expect(\"quorums\")"),
     };
-    let changeable = match (header.options.contains_key("members"), is_store) {
+    // The `members` option enables membership changes.
+    let changeable_call = match (header.options.contains_key("members"), is_store) {
         (false, _) => "",
         (true, false) => ".changeable(paxos_members::Commands::text())",
         (true, true) => ".changeable(Batch::CHANGES)",
     };
-    let replica = replica_constructor(entry, &options, &quorums_expression) + changeable;
-    let spec = if is_store { store_spec(entry, &replica, &options) } else { replica_spec(entry, replica) };
+    let replica_expression = replica_constructor(entry, &options, &quorums_expression) + changeable_call;
+    let spec = if is_store {
+        store_spec(entry, &replica_expression, &options)
+    } else {
+        replica_spec(entry, replica_expression)
+    };
 
     let runner = TaskRunner::new(header, task, quorums, spec);
-    Ok(paxos_catalogue::enter(name, &options, CorrectRunner(runner)).expect("the protocol is in the catalogue"))
+    Ok(paxos_catalogue::enter(protocol_name, &options, CorrectProtocolRunner(runner))
+        .expect("the protocol is in the catalogue"))
 }
 
 /// A catalogue visitor that builds a simulated cluster from the processes of any protocol and runs a task on it.
@@ -110,7 +121,8 @@ pub struct TaskRunner<W> {
 
 impl<W> TaskRunner<W> {
     /// Prepares to run `task` on the cluster that `header` describes, with processes that use `quorums`. `spec`
-    /// describes those processes without their tuning, which is added here.
+    /// describes those processes without their tuning (the optional optimisations that `header` enables), which is
+    /// added here.
     pub fn new(header: &Header, task: W, quorums: Quorums, mut spec: ProcessSpec) -> Self {
         let tuning = tuning(header);
         if tuning != Tuning::NONE {
@@ -129,6 +141,8 @@ impl<W: WorldTask> Visitor<String> for TaskRunner<W> {
         self.tuning
     }
 
+    /// Runs the task on a cluster of the processes that `make` creates, with membership changes enabled if the protocol
+    /// supports them.
     fn any<P: Subject>(self, make: impl Make<P>) -> W::Output {
         let Self { task, setting, quorums, spec, .. } = self;
         task.run(|| World::new(setting, |id| make(id, quorums).with_changes()), &spec)
@@ -136,17 +150,17 @@ impl<W: WorldTask> Visitor<String> for TaskRunner<W> {
 }
 
 /// Runs a task on one of the catalogue's correct protocols, as opposed to a mutant.
-struct CorrectRunner<W>(TaskRunner<W>);
+struct CorrectProtocolRunner<W>(TaskRunner<W>);
 
-impl<W: WorldTask> Visitor<String> for CorrectRunner<W> {
+impl<W: WorldTask> Visitor<String> for CorrectProtocolRunner<W> {
     type Output = W::Output;
 
     fn tuning(&self) -> Tuning {
         self.0.tuning
     }
 
-    /// A script can be arbitrarily long, so its registers list only their recent changes. The catalogue's own runs and
-    /// those on the web page are short, and list every change.
+    /// Runs the task on CASPaxos registers. A script can be arbitrarily long, so its registers list only their recent
+    /// changes. The catalogue's own runs and those on the web page are short, and list every change.
     fn registers<P: Registered>(self, make: impl Make<P>) -> W::Output {
         if cfg!(target_family = "wasm") {
             self.0.any(make)
@@ -155,6 +169,7 @@ impl<W: WorldTask> Visitor<String> for CorrectRunner<W> {
         }
     }
 
+    /// Runs the task on key-value stores, through [`WorldTask::run_stores`].
     fn store<P: StoreNode>(self, make: impl Make<P>) -> W::Output {
         let TaskRunner { task, setting, quorums, spec, .. } = self.0;
         task.run_stores(|| World::new(setting, |id| make(id, quorums).with_changes()), &spec)
@@ -197,19 +212,19 @@ fn replica_constructor(entry: &Entry, options: &Options, quorums: &str) -> Strin
     )
 }
 
-/// Describes a bare replica, without a store. `replica` is the expression that creates it.
-fn replica_spec(entry: &Entry, replica: String) -> ProcessSpec {
+/// Describes a bare replica, without a store.
+fn replica_spec(entry: &Entry, replica_expression: String) -> ProcessSpec {
     let process_type = match entry.purpose {
         Purpose::Registers => "Replica<char, Edit, Vec<Edit>>",
         Purpose::Graph => "Replica<Note>",
         Purpose::Log if entry.name == "small" => "Reads<Replica<String>>",
         Purpose::Decision | Purpose::Log | Purpose::LogWithoutLeader => "Replica<String>",
     };
-    ProcessSpec::new(vec![entry.replica], process_type, replica)
+    ProcessSpec::new(vec![entry.replica], process_type, replica_expression)
 }
 
-/// Describes a store that is built on a replica. `replica` is the expression that creates the replica.
-fn store_spec(entry: &Entry, replica: &str, options: &Options) -> ProcessSpec {
+/// Describes a store that is built on the replica that `replica_expression` creates.
+fn store_spec(entry: &Entry, replica_expression: &str, options: &Options) -> ProcessSpec {
     if entry.purpose == Purpose::Registers {
         return ProcessSpec::new(
             vec!["paxos_registers::Registers"],
@@ -220,20 +235,24 @@ fn store_spec(entry: &Entry, replica: &str, options: &Options) -> ProcessSpec {
 
     let mut imports = vec!["paxos_kv::{Batch, Options, Service}", entry.replica];
     imports.sort_unstable();
-    let changeable = if replica.contains(".changeable(") { ".changeable()" } else { "" };
+    let changeable_call = if replica_expression.contains(".changeable(") { ".changeable()" } else { "" };
     let spec = match entry.purpose {
+        // Egalitarian Paxos has its own store type. A pipeline of 0 needs no extra calls.
         Purpose::Graph => {
-            let limits = match (options.store.pipeline, options.store.batch_commands) {
+            let pipelining_calls = match (options.store.pipeline, options.store.batch_commands) {
                 (0, _) => String::new(),
                 (pipeline, batch) => format!(".pipelining({pipeline}, {batch}).sending_once(Egalitarian::LONG)"),
             };
-            let store = replica.replace("Replica", "Egalitarian") + &limits;
-            ProcessSpec::new(vec!["paxos_registers::Egalitarian"], "Egalitarian", store)
+            let store_expression = replica_expression.replace("Replica", "Egalitarian") + &pipelining_calls;
+            ProcessSpec::new(vec!["paxos_registers::Egalitarian"], "Egalitarian", store_expression)
         }
         _ => ProcessSpec::new(
             imports,
             "Service<Replica<Batch>>",
-            format!("Service::new({replica}.with_equal_snapshots(true), {:?}){changeable}", options.store),
+            format!(
+                "Service::new({replica_expression}.with_equal_snapshots(true), {:?}){changeable_call}",
+                options.store
+            ),
         ),
     };
 

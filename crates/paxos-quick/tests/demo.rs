@@ -1,5 +1,5 @@
-//! Runs `cargo paxos demo` with real processes. All other tests of a real cluster are in
-//! `laboratory/paxos-cluster-tests`.
+//! Runs `cargo paxos demo` with real processes. The demo kills the leader and checks its own run, so this test only has
+//! to confirm its verdict. All other tests of a real cluster are in `laboratory/paxos-cluster-tests`.
 
 use std::process::Command;
 

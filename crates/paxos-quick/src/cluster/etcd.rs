@@ -1,5 +1,5 @@
 //! The parts of running a local cluster that are specific to `paxos etcd`: client ports, node options, and finding the
-//! program that contains the coordination service.
+//! program that contains the etcd-compatible coordination service.
 
 use std::{
     env,
@@ -24,11 +24,13 @@ use crate::{launcher, output::called};
 /// The extra settings that coordination service nodes need, compared with key-value store nodes.
 pub(crate) struct NodeSettings {
     /// The addresses at which the nodes serve clients.
-    pub(crate) clients: Clients,
+    pub(crate) client_addresses: Clients,
+    /// Whether to compact the history only when a client requests it.
     pub(crate) keep_history: bool,
     /// The command-line options for compaction and progress notifications, including the flag names.
     pub(crate) options: Vec<String>,
     pub(crate) location: EtcdLocation,
+    /// Whether the nodes should be an optimised build.
     pub(crate) is_optimised: bool,
 }
 
@@ -55,18 +57,22 @@ impl NodeSettings {
 
     /// Returns the command-line options for every node. Their names are also the keys in `options.toml`.
     pub(crate) fn node_options(&self) -> impl Iterator<Item = String> {
-        let clients = (!matches!(self.clients, Clients::Examples)).then(|| format!("--clients={}", self.clients));
-        clients.into_iter().chain(self.keep_history.then(|| "--keep-history".into())).chain(self.options.clone())
+        // `Clients::Examples`, the ports from etcd's examples, needs no option.
+        let has_custom_addresses = !matches!(self.client_addresses, Clients::Examples);
+        let clients_option = has_custom_addresses.then(|| format!("--clients={}", self.client_addresses));
+        let history_option = self.keep_history.then(|| "--keep-history".into());
+        clients_option.into_iter().chain(history_option).chain(self.options.clone())
     }
 
     /// Returns the address at which `node` serves clients.
     pub(crate) fn client_address(&self, node: NodeId) -> SocketAddr {
-        self.clients.of(node)
+        self.client_addresses.of(node)
     }
 
     /// Returns an `etcdctl` command for the user to try, followed by a note if the nodes aren't optimised.
     pub(crate) fn example_command(&self, cluster: &LocalCluster) -> String {
-        let endpoint = self.client_address(cluster.members.keys().next().copied().unwrap_or(NodeId(1)));
+        let first_node = cluster.members.keys().next().copied().unwrap_or(NodeId(1));
+        let endpoint = self.client_address(first_node);
         let note = match self.location {
             _ if self.is_optimised => "",
             EtcdLocation::Linked(_) => "\nThese nodes are not optimised. For measurements, use a release build.",
@@ -86,8 +92,8 @@ pub enum EtcdLocation {
 }
 
 impl EtcdLocation {
-    /// Runs `command`. A separate program parses the command again, so it is given this process's arguments without the
-    /// first `skipped_arguments`, which come before the command's name.
+    /// Runs `command`, either in this process or in the separate program. That program parses the command again, so it
+    /// is given this process's arguments without the first `skipped_arguments`, which come before the command's name.
     pub(crate) fn run(self, command: Commands, skipped_arguments: usize) -> anyhow::Result<ExitCode> {
         // If the backup has already been read from a pipe, the separate program can't read it again.
         let consumed_backup = match (self, command) {
@@ -101,7 +107,8 @@ impl EtcdLocation {
         let arguments = env::args_os().skip(skipped_arguments);
         let Some(backup) = consumed_backup else { return launcher::replace_with(&program, arguments) };
 
-        // Pass the backup through a pipe, because a temporary file would leave it on disk unencrypted.
+        // Pass the backup through a pipe, because a temporary file would leave it on disk unencrypted. `PASSED_ON`
+        // tells the program to read it from stdin.
         let (reader, mut writer) = io::pipe().context("cannot pass the backup to paxos-etcd")?;
         thread::spawn(move || writer.write_all(&backup)); // if this fails, the reader finds an incorrect checksum
         let mut command = Command::new(program);
@@ -115,11 +122,11 @@ impl EtcdLocation {
 }
 
 /// Returns the path of the `paxos-etcd` program. If this program was started without cargo, it prefers the one in its
-/// own directory. Otherwise cargo builds it.
+/// own directory, provided that `is_optimised` matches this program's own build. Otherwise cargo builds it.
 fn find_or_build_program(is_optimised: bool) -> anyhow::Result<PathBuf> {
     let file_name = format!("paxos-etcd{}", env::consts::EXE_SUFFIX);
     if let Ok(sibling) = env::current_exe().map(|path| path.with_file_name(file_name))
-        && called() == "paxos"
+        && called() == "paxos" // as opposed to `cargo paxos`
         && is_optimised == IS_OPTIMISED
         && sibling.exists()
     {

@@ -63,13 +63,15 @@ pub(crate) struct Basic {
 }
 
 impl Basic {
+    /// Sets up the cluster, runs the demo and prints the verdict.
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
         let values = self.proposals().map_err(invalid)?;
         if self.delay > MAX_MESSAGE_DELAY {
             return Err(invalid(format_args!("--delay must be at most {MAX_MESSAGE_DELAY:?}")).into());
         }
 
-        let events = Events::with_signals(false)?;
+        let stop_with_stdin = false;
+        let events = Events::with_signals(stop_with_stdin)?;
         let directory = OutputDirectory::new(self.data.as_deref(), "--data", "paxos-demo-", self.keep)?;
         let (sender, receiver) = channel();
         let cluster = Cluster {
@@ -91,7 +93,7 @@ impl Basic {
         drop(demo); // the processes must exit before their directory is removed
         let verdict = verdict?;
 
-        let mut screen = Screen::new(false);
+        let mut screen = Screen::new(false); // the verdict is printed even with `--quiet`
         if self.json {
             screen.print_line(&verdict.to_json().to_string())?;
         } else {
@@ -125,12 +127,19 @@ impl Basic {
     }
 }
 
+/// What a node has logged that would explain an unexpected exit.
+#[derive(Default)]
+struct ErrorLog {
+    cause: Cause,
+    /// The log lines that aren't events.
+    text: String,
+}
+
 /// The state of a running demo.
 struct BasicDemo {
     supervisor: Supervisor<Cluster>,
     responses: Receiver<ClientResponse>,
-    /// For each node, the cause of its failure and the log lines that aren't events. They explain an unexpected exit.
-    error_logs: BTreeMap<NodeId, (Cause, String)>,
+    error_logs: BTreeMap<NodeId, ErrorLog>,
     tally: Tally,
     screen: Screen,
 }
@@ -138,24 +147,26 @@ struct BasicDemo {
 impl BasicDemo {
     /// Runs the demo from start to finish, with one client for each of the `values`.
     fn run_steps(&mut self, values: &[Decree]) -> anyhow::Result<Verdict> {
-        let clients = values.len();
+        let client_count = values.len();
         self.screen.print_heading(
             "Three nodes start",
             "Each node is a separate process with its own data directory. None of them has a special role.",
         )?;
         self.start_nodes(&NODES)?;
 
-        let title = if clients == 1 { "A client proposes a value" } else { "Clients propose values at the same time" };
+        let title =
+            if client_count == 1 { "A client proposes a value" } else { "Clients propose values at the same time" };
         self.screen.print_heading(
             title,
             "A proposer first asks for promises, and retries with a higher ballot if it is refused. If the\n   \
              promises report votes, it must propose the value of the highest-ballot vote instead of its own.\n   \
              Each message is shown with its phase, sender and receiver. b1.2 is n2's ballot in round 1.",
         )?;
-        for (client, value) in values.iter().enumerate() {
-            let number = client + 1;
-            let node = proposer_for(client);
-            self.screen.print_line(&format!("  client {number} asks {node} to propose {:?}", value.to_string()))?;
+        for (client_index, value) in values.iter().enumerate() {
+            let client_number = client_index + 1;
+            let node = proposer_for(client_index);
+            self.screen
+                .print_line(&format!("  client {client_number} asks {node} to propose {:?}", value.to_string()))?;
         }
         self.supervisor.cluster.propose(values);
 
@@ -168,14 +179,14 @@ impl BasicDemo {
             "The demo sends it SIGKILL. The other two nodes are a majority, so they can still choose a value.",
         )?;
         self.supervisor.kill(N3);
-        self.wait_for("the clients to get their responses", |progress| progress.responses.len() == clients)?;
+        self.wait_for("the clients to get their responses", |progress| progress.responses.len() == client_count)?;
         self.wait_for("n1 and n2 to learn the chosen value", |progress| {
             [N1, N2].iter().all(|node| progress.learn_counts.contains_key(node))
         })?;
-        for (client, output) in &self.tally.progress.responses {
-            let number = client + 1;
-            let node = proposer_for(*client);
-            self.screen.print_line(&format!("  client {number} gets a response from {node}: {output}"))?;
+        for (client_index, output) in &self.tally.progress.responses {
+            let client_number = client_index + 1;
+            let node = proposer_for(*client_index);
+            self.screen.print_line(&format!("  client {client_number} gets a response from {node}: {output}"))?;
         }
 
         self.screen.print_heading(
@@ -184,19 +195,20 @@ impl BasicDemo {
              asks each node which value is chosen.",
         )?;
         self.start_nodes(&[N3])?;
-        let learned = self.learn_from([N1, N2, N3])?;
+        let learned_before_restart = self.learn_from([N1, N2, N3])?;
 
         self.screen.print_heading(
             "All nodes are stopped and restarted from disk",
             "No node has stored which value was chosen, but a majority of them have stored their votes. Any\n   \
              node can therefore recover the value by asking a majority. n3 goes first.",
         )?;
+        // `stop` returns the nodes that didn't stop in time.
         if let Some(node) = self.supervisor.stop().first() {
             bail!("timed out waiting for {node} to stop");
         }
         self.start_nodes(&NODES)?;
-        let relearned = self.learn_from([N3, N1, N2])?;
-        Ok(self.tally.check(values, &learned, &relearned))
+        let learned_after_restart = self.learn_from([N3, N1, N2])?;
+        Ok(self.tally.check(values, &learned_before_restart, &learned_after_restart))
     }
 
     /// Starts `nodes` and waits until they are ready, retrying if one of their ports is taken. If all nodes are
@@ -240,6 +252,7 @@ impl BasicDemo {
             self.screen.print_line(&format!("  {node} at {address}, {recovery_note}"))?;
         }
 
+        // Each node opens a connection to every other node.
         let expected_links = NODES.len() * (NODES.len() - 1);
         self.wait_for("the nodes to connect to each other", |progress| progress.links.len() == expected_links)
     }
@@ -287,22 +300,25 @@ impl BasicDemo {
         match self.supervisor.next_event(Instant::now() + POLL_INTERVAL)? {
             None | Some(Event::Ready { .. }) => {}
             Some(Event::Interrupted) => return Err(Interrupted.into()),
+            // A line that isn't JSON.
             Some(Event::Printed { node, line: Value::String(line), .. }) => {
-                let (_, log) = self.error_logs.entry(node).or_default();
-                *log += &(line + "\n");
+                let error_log = self.error_logs.entry(node).or_default();
+                error_log.text += &(line + "\n");
             }
+            // An error that states why the node has failed.
             Some(Event::Printed { node, line, .. }) if line.get("cause").is_some() => {
-                let (cause, log) = self.error_logs.entry(node).or_default();
-                *cause = Cause::in_line(&line);
-                log.extend([line["message"].as_str().unwrap_or_default(), "\n"]);
+                let error_log = self.error_logs.entry(node).or_default();
+                error_log.cause = Cause::in_line(&line);
+                error_log.text.extend([line["message"].as_str().unwrap_or_default(), "\n"]);
             }
+            // An ordinary event, such as a message that the node has sent.
             Some(Event::Printed { node, process, line }) => {
                 self.screen.print_event(node, &line)?;
                 self.tally.record_log_line(node, process, &line);
             }
             Some(Event::Ended { node, status }) => {
-                let (cause, log) = self.error_logs.remove(&node).unwrap_or_default();
-                return Err(unexpected_exit(node, status, cause, &log));
+                let error_log = self.error_logs.remove(&node).unwrap_or_default();
+                return Err(unexpected_exit(node, status, error_log.cause, &error_log.text));
             }
         }
         Ok(())

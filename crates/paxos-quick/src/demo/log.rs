@@ -40,7 +40,7 @@ fn parse_in_range<T: Copy + Display + FromStr + PartialOrd>(text: &str, min: T, 
 
 /// The options of the demonstration.
 #[derive(clap::Args)]
-pub(super) struct Log {
+pub(super) struct StoreDemo {
     /// File of client commands, one per line; - reads them from stdin. Once these are done, the clients run generated
     /// commands. The clients share the file, so neighbouring commands may run concurrently; use --clients 1 to run them
     /// in order. You can put quotes around a value that contains spaces, and ` # ` starts a comment
@@ -69,20 +69,23 @@ pub(super) struct Log {
     quiet: bool,
 }
 
-impl Log {
+impl StoreDemo {
+    /// Sets up a cluster that uses `protocol`, runs the demo and prints the verdict.
     pub(super) fn run(self, protocol: Protocol) -> anyhow::Result<ExitCode> {
         let user_commands = self.read_commands().map_err(invalid)?;
-        let events = Events::with_signals(false)?;
+        let stop_with_stdin = false;
+        let events = Events::with_signals(stop_with_stdin)?;
         let directory = OutputDirectory::new(self.data.as_deref(), "--data", "paxos-demo-", self.keep)?;
         let quiet = self.quiet || self.json;
-        let cluster = LocalCluster::create(directory.path(), protocol, protocol.quorums(), self.nodes, None)?;
+        let first_port = None; // use free ports
+        let cluster = LocalCluster::create(directory.path(), protocol, protocol.quorums(), self.nodes, first_port)?;
 
         let mut scenario = Scenario::new(Supervisor::new(cluster, events)?, quiet);
         let report = scenario.run(self.clients, self.kills, user_commands)?;
         drop(scenario); // the processes must exit before their directory is removed
 
         let verdict = Verdict::check(&report);
-        let mut screen = Screen::new(false);
+        let mut screen = Screen::new(false); // the verdict is printed even with `--quiet`
         if let Some(path) = directory.path_if_kept() {
             save_history(&report.history, &path.join("history.ndjson"))?;
         }
@@ -93,11 +96,11 @@ impl Log {
             verdict.show(&report, &mut screen)?;
             if let Some(path) = directory.path_if_kept() {
                 let location = path.display().to_string();
-                let paxos = called();
+                let program = called();
                 screen
                     .print_line(&format!("The nodes' data and logs, and the client history, are kept in {location}"))?;
                 screen.print_line(&format!(
-                    "To run this cluster again: {paxos} cluster --cluster {}",
+                    "To run this cluster again: {program} cluster --cluster {}",
                     quoted(&location)
                 ))?;
             }
@@ -105,24 +108,25 @@ impl Log {
         Ok(ExitCode::from(verdict.checks.exit_code()))
     }
 
-    /// Reads and parses the user's command file. Returns no commands if no file was specified.
+    /// Reads and parses the user's command file, skipping empty lines and comments. Returns no commands if no file was
+    /// specified, and an error if the file contains none.
     fn read_commands(&self) -> Result<Vec<Step>, String> {
         let Some(file) = &self.commands else { return Ok(Vec::new()) };
-        let (name, text) = if file.as_os_str() == "-" {
+        let (source_name, text) = if file.as_os_str() == "-" {
             ("stdin".to_owned(), read_stdin(io::stdin().lock()))
         } else {
             (file.display().to_string(), read_file(file, u64::MAX))
         };
-        let text = text.map_err(|error| format!("cannot read {name}: {error}"))?;
+        let text = text.map_err(|error| format!("cannot read {source_name}: {error}"))?;
 
         let mut commands = Vec::new();
         for (line_number, line) in lines(&text).filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
-            commands.push(line.parse().map_err(|error| format!("{name}: line {line_number}: {error}"))?);
+            commands.push(line.parse().map_err(|error| format!("{source_name}: line {line_number}: {error}"))?);
         }
 
         if commands.is_empty() {
             return Err(format!(
-                "{name} contains no commands\nhelp: write one command per line, such as `put colour blue`"
+                "{source_name} contains no commands\nhelp: write one command per line, such as `put colour blue`"
             ));
         }
         Ok(commands)
@@ -139,4 +143,5 @@ fn read_stdin(stdin: impl Read) -> io::Result<String> {
     })
 }
 
+/// The size limit for commands read from stdin, 16 MiB.
 const MAX_STDIN_BYTES: u64 = 16 << 20;

@@ -27,6 +27,7 @@ impl Screen {
         Self { quiet, coloured: colours(&io::stdout()), start_time: Instant::now(), heading_count: 0 }
     }
 
+    /// Prints a line, unless the screen is quiet.
     pub(super) fn print_line(&mut self, line: &str) -> anyhow::Result<()> {
         if self.quiet {
             return Ok(());
@@ -49,17 +50,18 @@ impl Screen {
 
     /// Prints an event from `node`'s log if it is a message, a timer or an output, and ignores it otherwise.
     pub(super) fn print_event(&mut self, node: NodeId, line: &Value) -> anyhow::Result<()> {
-        let text = |field: &str| line[field].as_str().unwrap_or_default();
-        let message = text("message");
+        let field_text = |field: &str| line[field].as_str().unwrap_or_default();
+        let message = field_text("message");
 
-        match text("target") {
+        match field_text("target") {
             "paxos::message" => {
-                let phase = self.styled(phase_colour(text("phase")), &format!("{:<7}", text("phase")));
-                self.print_timed(&format!("{phase}  {node} → {}  {message}", text("to")))
+                let phase = self.styled(phase_colour(field_text("phase")), &format!("{:<7}", field_text("phase")));
+                self.print_timed(&format!("{phase}  {node} → {}  {message}", field_text("to")))
             }
             "paxos::timer" | "paxos::output" => {
-                let label = self.styled(DIM, &format!("{:<7}", ""));
-                self.print_timed(&format!("{label}  {node}       {message}"))
+                // These events have no phase, so leave that column empty.
+                let blank_phase = self.styled(DIM, &format!("{:<7}", ""));
+                self.print_timed(&format!("{blank_phase}  {node}       {message}"))
             }
             _ => Ok(()),
         }
@@ -92,7 +94,7 @@ fn phase_colour(phase: &str) -> &'static str {
         "propose" => "36", // cyan
         "decide" => "32",  // green
         "learn" => "35",   // magenta
-        _ => "0",
+        _ => "0",          // the default style
     }
 }
 

@@ -1,4 +1,7 @@
 //! Flags for `paxos bench`, which measures and compares the protocols' performance.
+//!
+//! A *scenario* is a named experiment, and a *data point* is one combination of its settings. The doc comments on the
+//! flags are their `--help` text.
 
 use std::path::PathBuf;
 
@@ -113,6 +116,7 @@ pub enum BenchCommand {
     #[command(after_help = COMPARE_HELP)]
     Compare {
         /// Protocols to compare, separated by commas
+        // An element is `None` if it was left empty, as after a trailing comma.
         #[arg(long, alias = "protocol", value_delimiter = ',', required = true, value_name = "NAMES")]
         #[arg(value_parser = listed(name_parser("protocol")))]
         protocols: Vec<Option<String>>,
@@ -197,6 +201,7 @@ pub struct Run {
     #[command(flatten)]
     pub how: ScenarioOptions,
     /// Run only these protocols, separated by commas. This skips the check for expected results
+    // An element is `None` if it was left empty, as after a trailing comma.
     #[arg(long, alias = "protocol", value_delimiter = ',', value_name = "NAMES", value_parser = listed(name_parser("protocol")))]
     pub protocols: Option<Vec<Option<String>>>,
     /// Directory for the report. It is created if it does not exist
@@ -265,6 +270,7 @@ impl Bench {
 
     /// Checks that the flags are compatible and that any input files exist.
     pub(super) fn check(&self) -> Result<(), String> {
+        // Only `run` and `compare` have scenario options. The other subcommands are checked on the spot.
         let (options, scenarios) = match &self.command {
             BenchCommand::Run(Run { how: options, scenarios, .. }) => (options, scenarios.as_slice()),
             BenchCommand::Compare { how: options, scenario, .. } => (options, std::slice::from_ref(scenario)),
@@ -275,7 +281,7 @@ impl Bench {
                 ));
             }
             BenchCommand::Place(place)
-                if place.figure.extension().is_some_and(|suffix| !suffix.eq_ignore_ascii_case("svg")) =>
+                if place.figure.extension().is_some_and(|extension| !extension.eq_ignore_ascii_case("svg")) =>
             {
                 return Err("the figure is written as SVG, so the file name given to --out must end in .svg".to_owned());
             }
@@ -283,15 +289,17 @@ impl Bench {
             BenchCommand::List { .. } | BenchCommand::Report { .. } | BenchCommand::Reproduce { .. } => return Ok(()),
         };
 
-        let all_use_processes =
+        // Without `--on`, the scenarios decide where they run.
+        let defaults_to_processes =
             !scenarios.is_empty() && scenarios.iter().all(|name| uses_real_processes("scenario", name));
         let runs_on_processes =
-            options.on.map_or(all_use_processes, |environment| environment == Environment::Processes);
+            options.on.map_or(defaults_to_processes, |environment| environment == Environment::Processes);
         if options.not_durable && !runs_on_processes {
             return Err("--not-durable applies only to real processes\nhelp: add --on processes".to_owned());
         }
 
-        options.faults.iter().chain(&options.baseline).try_for_each(|file| super::check_exists(file))
+        let mut input_paths = options.faults.iter().chain(&options.baseline);
+        input_paths.try_for_each(|path| super::check_exists(path))
     }
 }
 

@@ -1,4 +1,7 @@
 //! Flags for `paxos check`, which runs the model checker on a protocol.
+//!
+//! A *mutant* is a version of a protocol with one deliberate bug. A *claim* is a search whose result and state count
+//! are recorded in the book. The doc comments on the flags are their `--help` text.
 
 mod epaxos;
 
@@ -108,7 +111,7 @@ Exit code: 0 all invariants hold in every run; 1 an invariant is violated; 2 inv
 was reached first; 4 the command could not finish.";
 
 impl Check {
-    /// Checks that the flags are compatible.
+    /// Checks that the flags are compatible. For a protocol, this builds the cluster's configuration and discards it.
     pub(super) fn check(&self) -> Result<(), String> {
         match &self.what {
             CheckCommand::Basic(flags) => flags.setting("basic").map(drop),
@@ -201,8 +204,8 @@ impl Multi {
 
         names::check_mutant_protocol(self.mutant, protocol)?;
         if self.losses > 0 && protocol != "multi" {
-            let title = if protocol == "raft" { "Raft" } else { "paxos-small" };
-            return Err(format!("{title} can't recover from a lost disk\nhelp: remove --losses"));
+            let protocol_title = if protocol == "raft" { "Raft" } else { "paxos-small" };
+            return Err(format!("{protocol_title} can't recover from a lost disk\nhelp: remove --losses"));
         }
         if self.leaders > self.nodes {
             return Err("--leaders must not be larger than --nodes, because each leader is a node".to_owned());
@@ -260,9 +263,11 @@ pub struct SearchOptions {
 impl SearchOptions {
     /// Builds the configuration for a simulated cluster of the given size. It uses `default_quorums` unless the user
     /// passed `--quorums`.
-    fn setting(&self, nodes: u8, default_quorums: Rule) -> Result<Setting, String> {
-        let quorums =
-            self.quorums.unwrap_or(default_quorums).of(NodeSet::first(nodes)).map_err(|error| error.to_string())?;
+    fn setting(&self, node_count: u8, default_quorums: Rule) -> Result<Setting, String> {
+        let rule = self.quorums.unwrap_or(default_quorums);
+        let quorums = rule.of(NodeSet::first(node_count)).map_err(|error| error.to_string())?;
+
+        // Syncing the disk needs to be a separate step only if a node can crash before it.
         let disk = if self.crashes > 0 { Disk::Manual } else { Disk::AtOnce };
         let loopback = match self.own {
             SelfDelivery::InFlight => Loopback::InFlight,
@@ -276,7 +281,7 @@ impl SearchOptions {
 fn parse_invariant(text: &str) -> Result<Invariant, String> {
     match Invariant::ALL.into_iter().find(|candidate| candidate.name().eq_ignore_ascii_case(text)) {
         Some(known_invariant) => Ok(known_invariant),
-        None => text.parse(),
+        None => text.parse(), // produces the error message
     }
 }
 
@@ -389,7 +394,8 @@ pub struct Threads {
 }
 
 impl Threads {
-    /// Returns the number of threads that the user requested, or one per core by default.
+    /// Returns the number of threads that the user requested. The default is one per core, or a single thread if the
+    /// number of cores is unknown.
     #[must_use]
     pub fn count(&self) -> NonZero<usize> {
         let requested = self.threads.and_then(|threads| NonZero::new(threads.into()));

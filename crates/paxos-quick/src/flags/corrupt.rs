@@ -1,4 +1,7 @@
 //! Flags for `paxos corrupt`, which tests that a node detects corrupted files on its disk.
+//!
+//! The doc comments are the command's `--help` text. Here, a *store* is a node's files on disk: its log of records and
+//! its checkpoint.
 
 /// Corrupt each byte of a node's data on disk and check that the damage is detected
 ///

@@ -1,4 +1,7 @@
 //! Flags for `paxos fuzz`, which feeds random inputs to the code that parses external data.
+//!
+//! A *target* is one piece of code under test, together with its checks. The doc comments on the flags are their
+//! `--help` text.
 
 use std::path::PathBuf;
 
@@ -6,6 +9,8 @@ use clap::Args;
 use paxos_server::args::seconds;
 
 use super::names::name_parser;
+
+const SECONDS_PER_WEEK: u64 = 604_800;
 
 const FUZZ_HELP: &str = "\
 Examples:
@@ -29,7 +34,7 @@ pub struct Fuzz {
     #[arg(value_parser = name_parser("target"))]
     pub target: Option<String>,
     /// Time to spend on each target, in seconds
-    #[arg(long, default_value_t = 5, value_parser = seconds(1..=604_800))]
+    #[arg(long, default_value_t = 5, value_parser = seconds(1..=SECONDS_PER_WEEK))]
     pub seconds: u64,
     /// Seed for the random number generator
     #[arg(long, default_value_t = 1)]

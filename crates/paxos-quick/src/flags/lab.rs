@@ -1,11 +1,15 @@
 //! Flags for `paxos lab`, which students use to work through the exercises and teachers use to grade them.
+//!
+//! A *lab* is one exercise, and an *answer* is the file that a student writes for it, usually one rule of Paxos. Lab
+//! 13, in which the student writes a whole node, is also called the *project*. The doc comments on the flags are their
+//! `--help` text.
 
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use paxos_server::args::seconds;
 
-use super::play::PageOptions;
+use super::{SECONDS_PER_DAY, play::PageOptions};
 
 const LAB_HELP: &str = "\
 Examples:
@@ -195,8 +199,8 @@ pub struct Cluster {
     #[arg(long)]
     pub project: bool,
     /// End the run if a request gets no reply within this time
-    #[arg(long = "deadline", alias = "patience", value_name = "TIME", default_value = "20s", value_parser = seconds(1..=86_400))]
-    pub patience: u64,
+    #[arg(long = "deadline", alias = "patience", value_name = "TIME", default_value = "20s", value_parser = seconds(1..=SECONDS_PER_DAY))]
+    pub patience: u64, // the request timeout, in seconds
     /// Print the result as one JSON object
     #[arg(long)]
     pub json: bool,

@@ -1,10 +1,13 @@
-//! Flags for `paxos maelstrom`, which runs a store node under Jepsen's Maelstrom test harness or a built-in substitute.
+//! Flags for `paxos maelstrom`, which runs a store node under Jepsen's Maelstrom test harness.
+//!
+//! With `--drive`, the command plays the part of the harness instead, and the flags from `--nodes` onwards apply only
+//! then. The doc comments on the flags are their `--help` text.
 
 use std::path::PathBuf;
 
 use paxos_server::args::seconds;
 
-use super::names::Mutant;
+use super::{SECONDS_PER_DAY, names::Mutant};
 
 const MAELSTROM_HELP: &str = "\
 Examples:
@@ -70,7 +73,7 @@ pub struct Maelstrom {
     #[arg(long, requires = "drive", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     pub runs: u64,
     /// How long to inject faults in each run, in seconds
-    #[arg(long, requires = "drive", default_value_t = 5, value_parser = seconds(1..=86_400))]
+    #[arg(long, requires = "drive", default_value_t = 5, value_parser = seconds(1..=SECONDS_PER_DAY))]
     pub seconds: u64,
     /// Write the client history of the last run to this file, in the paxos-history/1 format
     #[arg(long, requires = "drive", value_name = "FILE")]
@@ -84,12 +87,12 @@ impl Maelstrom {
     /// Checks that the nodes can run the selected mutant, if any.
     pub(super) fn check(&self) -> Result<(), String> {
         // Each node runs the key-value store on Multi-Paxos, so the mutant must replace one of those two.
-        match self.mutant.filter(|mutant| !["kv", "multi"].contains(&mutant.protocol())) {
-            Some(unsupported) => Err(format!(
+        match self.mutant {
+            Some(unsupported) if !["kv", "multi"].contains(&unsupported.protocol()) => Err(format!(
                 "{unsupported} is a mutant of {}, but this command can run only mutants of kv or multi",
                 unsupported.protocol()
             )),
-            None => Ok(()),
+            _ => Ok(()),
         }
     }
 }

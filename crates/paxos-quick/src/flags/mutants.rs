@@ -1,4 +1,7 @@
 //! Flags for `paxos mutants`, which checks that the tests catch deliberately introduced bugs.
+//!
+//! A *mutant* is a version of a protocol with one such bug, and has a short name such as `M16`. A *layer* is one kind
+//! of test. The doc comments on the flags are their `--help` text.
 
 use clap::{Args, ValueEnum};
 

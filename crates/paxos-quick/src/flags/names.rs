@@ -1,7 +1,8 @@
-//! Validates the names of mutants, claims, scenarios and other items that the laboratory commands accept.
+//! Validates the names that the testing and benchmarking commands accept, such as those of mutants, claims (documented
+//! model checker searches) and benchmark scenarios.
 //!
-//! The valid names are listed in `names.txt`, so that the quick program can reject an unknown name without first
-//! building the laboratory. A test in `paxos-lenses` fails if the list is out of date. To regenerate it, run
+//! The valid names are listed in `names.txt`, so that `cargo paxos` can reject an unknown name without first building
+//! those commands. A test in `paxos-lenses` fails if the list is out of date. To regenerate it, run
 //! `UPDATE_GOLDEN=1 cargo test -p paxos-lenses`.
 
 use std::{fmt, str::FromStr};
@@ -10,10 +11,13 @@ use crate::output::called;
 
 /// The valid names, one per line in the form `KIND NAME [DETAIL]`.
 ///
-/// - A mutant's detail is its protocol. Its kind is `mutant`, or `undone` if it is available only in sweeps.
+/// - A mutant's detail is its protocol. Its kind is `mutant`, or [`SWEEP_ONLY_KIND`].
 /// - The detail `unlisted` marks a valid name that error messages omit.
 /// - The detail `measured` marks a scenario or figure that uses real processes.
 const NAMES: &str = include_str!("names.txt");
+
+/// The kind of the mutants that only `paxos sweep` can run.
+const SWEEP_ONLY_KIND: &str = "undone";
 
 /// Identifies a mutant: a version of a protocol with one deliberately broken rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +41,7 @@ impl Mutant {
 
     /// Parses a mutant's name. Unlike [`FromStr`], this also accepts the mutants that are available only in sweeps.
     pub(super) fn parse_for_sweep(text: &str) -> Result<Self, String> {
-        lookup("undone", text).map(|(name, protocol)| Self { name, protocol }).or_else(|_| text.parse())
+        lookup(SWEEP_ONLY_KIND, text).map(|(name, protocol)| Self { name, protocol }).or_else(|_| text.parse())
     }
 }
 
@@ -50,8 +54,9 @@ impl fmt::Display for Mutant {
 impl FromStr for Mutant {
     type Err = String;
 
+    /// Parses a mutant's name, ignoring case. A sweep-only mutant is rejected with a hint on how to run it.
     fn from_str(text: &str) -> Result<Self, String> {
-        if let Ok((name, _)) = lookup("undone", text) {
+        if let Ok((name, _)) = lookup(SWEEP_ONLY_KIND, text) {
             let command = format!("{} sweep --mutant {name} --seeds 0..1000", called());
             return Err(format!("the mutant {name} is available only in sweeps\nhelp: run `{command}`"));
         }
@@ -70,7 +75,7 @@ pub(super) fn check_mutant_protocol(mutant: Option<Mutant>, protocol: &str) -> R
     }
 
     let program = called();
-    let is_sweep_only = lookup("undone", mutant.name).is_ok();
+    let is_sweep_only = lookup(SWEEP_ONLY_KIND, mutant.name).is_ok();
     let help_command = if is_sweep_only { "sweep --help".to_owned() } else { format!("mutants {mutant}") };
     Err(format!(
         "{mutant} is a mutant of protocol {actual_protocol}, not {protocol}\nhelp: see `{program} {help_command}`"
@@ -90,8 +95,8 @@ pub(super) fn name_parser(kind: &'static str) -> impl Fn(&str) -> Result<String,
 /// Looks up `text` among the names of the given kind, ignoring case. Returns the canonical name and its detail, which
 /// may be empty. If there is no match, the error lists the valid names.
 fn lookup(kind: &str, text: &str) -> Result<(&'static str, &'static str), String> {
-    let lines = NAMES.lines().filter_map(|line| line.strip_prefix(kind)?.strip_prefix(' '));
-    let entries = lines.map(|line| line.split_once(' ').unwrap_or((line, "")));
+    let lines_of_kind = NAMES.lines().filter_map(|line| line.strip_prefix(kind)?.strip_prefix(' '));
+    let entries = lines_of_kind.map(|line| line.split_once(' ').unwrap_or((line, "")));
     if let Some(entry) = entries.clone().find(|(name, _)| name.eq_ignore_ascii_case(text.trim())) {
         return Ok(entry);
     }

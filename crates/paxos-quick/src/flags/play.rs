@@ -1,9 +1,13 @@
 //! Flags for `paxos play`, which serves a web page for stepping through a simulated run.
+//!
+//! A *script* is a text file that lists the steps of a run. `paxos lab play` shares [`PageOptions`]. The doc comments
+//! on the flags are their `--help` text.
 
 use std::path::PathBuf;
 
 use clap::Args;
 
+/// The end of the help page. `PROTOCOLS` is a placeholder for the list of protocol names.
 const PLAY_HELP: &str = "\
 Examples:
   cargo paxos play                                               a running cluster: crash its leader

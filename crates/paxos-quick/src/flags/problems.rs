@@ -1,4 +1,6 @@
 //! Flags for `paxos problems`, which generates problem sheets and their answers.
+//!
+//! The doc comments on the flags are their `--help` text.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,7 @@
 //! Flags for `paxos sim`, which runs deterministic simulations of a protocol or of the key-value store.
+//!
+//! Each protocol is a subcommand. Basic and Fast Paxos share the flags in [`Basic`], and Multi-Paxos and Raft share
+//! those in [`Log`]. The doc comments on the flags are their `--help` text.
 
 use std::path::PathBuf;
 
@@ -93,6 +96,7 @@ pub struct Basic {
 }
 
 impl Basic {
+    /// Checks that the flags are compatible with each other and with `protocol`, which is `basic` or `fast`.
     fn check(&self, protocol: &str) -> Result<(), String> {
         if self.proposers > self.options.nodes {
             return Err("--proposers must not be larger than --nodes, because each proposer is a node".to_owned());
@@ -132,6 +136,7 @@ pub struct SimOptions {
 }
 
 impl SimOptions {
+    /// Checks that `protocol` matches the mutant and supports any requested trace, and that the seeds don't overflow.
     fn check(&self, mutant: Option<Mutant>, protocol: &str) -> Result<(), String> {
         names::check_mutant_protocol(mutant, protocol)?;
         check_trace_and_seeds(self.seed, self.runs, self.trace.is_some(), protocol)
@@ -245,14 +250,16 @@ pub struct Kv {
 }
 
 impl Kv {
+    /// Checks that the store supports any requested trace, and that the seeds don't overflow.
     fn check(&self) -> Result<(), String> {
-        check_trace_and_seeds(self.seed, self.runs, self.trace.is_some(), self.protocol.world())
+        let store_name = self.protocol.world(); // such as `kv-raft`
+        check_trace_and_seeds(self.seed, self.runs, self.trace.is_some(), store_name)
     }
 }
 
 /// Checks that the protocol supports traces if one was requested, and that the range of seeds doesn't overflow.
-fn check_trace_and_seeds(first_seed: u64, runs: u64, wants_trace: bool, protocol: &str) -> Result<(), String> {
-    if wants_trace && !supports_traces(protocol) {
+fn check_trace_and_seeds(first_seed: u64, runs: u64, is_trace_requested: bool, protocol: &str) -> Result<(), String> {
+    if is_trace_requested && !supports_traces(protocol) {
         return Err(NO_TRACES_ERROR.to_owned());
     }
     if first_seed.checked_add(runs).is_none() {

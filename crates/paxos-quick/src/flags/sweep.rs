@@ -1,5 +1,8 @@
 //! Flags for `paxos sweep`, which simulates many seeds in parallel, and for `paxos merge`, which combines the results
 //! of several sweeps.
+//!
+//! A sweep can simulate a bare protocol, a key-value store or one of the [`SERVICES`]. In the help text, the *host* is
+//! the service that simulates whole nodes, including their startup.
 
 use std::{path::PathBuf, str::FromStr, time::Duration};
 
@@ -96,7 +99,7 @@ pub struct Sweep {
     /// How long to inject faults, such as 500ms [default and maximum: 2s for single-decree protocols, 8s for etcd, up
     /// to 20s for the host, 4s for all others]
     #[arg(long, value_name = "TIME", value_parser = args::duration)]
-    pub failing: Option<Duration>,
+    pub failing: Option<Duration>, // the length of the fault injection period
     #[arg(help = format!("Write the client history to this file, in the paxos-history/1 format. Only for {}", list_protocols_where(records_history)))]
     #[arg(long, value_name = "FILE")]
     pub history: Option<PathBuf>,
@@ -135,6 +138,7 @@ impl Sweep {
             ));
         }
 
+        // Spare nodes exist only to take part in membership changes, which not every run supports.
         if has_spare_nodes && !protocol.is_empty() && !is_leader_based(protocol) {
             return Err(format!(
                 "cannot use --spare with {protocol}: spare nodes are for membership changes, which this protocol \
@@ -166,16 +170,21 @@ impl Sweep {
     }
 }
 
-/// Returns the name and description of everything that `--protocol` accepts: protocols, stores and services.
+/// Returns the name and description of everything that `--protocol` accepts: protocols (except the leaderless logs),
+/// stores and services.
 ///
 /// The store on Egalitarian Paxos isn't listed separately, because `epaxos` already selects it. With a mutant, however,
 /// `epaxos` runs the bare protocol, which has only the commands that scripts use.
 fn protocol_choices() -> Vec<(&'static str, String)> {
-    let entries = ENTRIES.iter().filter(|entry| entry.purpose != Purpose::LogWithoutLeader);
+    let protocols = ENTRIES.iter().filter(|entry| entry.purpose != Purpose::LogWithoutLeader);
+    let protocols = protocols.map(|entry| (entry.name, entry.about.into()));
+
+    // `world` is a store's name in scripts, such as `kv-raft`. `Purpose::Graph` is Egalitarian Paxos.
     let stores = Protocol::ALL.into_iter().filter(|store| store.entry().purpose != Purpose::Graph);
     let stores = stores.map(|store| (store.world(), format!("A key-value store on {}", store.title())));
+
     let services = SERVICES.map(|(name, description)| (name, description.into()));
-    entries.map(|entry| (entry.name, entry.about.into())).chain(stores).chain(services).collect()
+    protocols.chain(stores).chain(services).collect()
 }
 
 /// The name and description of each service that a sweep can simulate.
@@ -211,6 +220,7 @@ pub struct Features(pub Vec<String>);
 impl FromStr for Features {
     type Err = String;
 
+    /// Parses a comma-separated list of known features, or `none`.
     fn from_str(text: &str) -> Result<Self, String> {
         let parse_feature = names::name_parser("feature");
         let features = split_list(text, "features")?.into_iter().map(parse_feature).collect::<Result<_, _>>()?;
@@ -218,24 +228,26 @@ impl FromStr for Features {
     }
 }
 
-/// The value of `--faults`: the random faults to allow, and the faults that target rare situations.
+/// The value of `--faults`: the random faults to allow ([`Kind`]), and the faults that target rare situations
+/// ([`Aim`]).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Faults(pub Vec<Kind>, pub Vec<Aim>);
 
 impl FromStr for Faults {
     type Err = String;
 
+    /// Parses a comma-separated list that mixes both sorts of fault, or `none`.
     fn from_str(text: &str) -> Result<Self, String> {
         let mut random_faults = Vec::new();
         let mut targeted_faults = Vec::new();
 
         // The error from parsing a `Kind` lists only the random faults, so add the targeted ones.
-        let append_targeted =
-            |error| Aim::ALL.iter().fold(error, |error: String, aim| format!("{error}, {}", aim.word()));
+        let append_targeted_names =
+            |error| Aim::ALL.iter().fold(error, |error: String, fault| format!("{error}, {}", fault.word()));
         for fault_name in split_list(text, "fault types")? {
-            match Aim::ALL.iter().find(|aim| aim.word() == fault_name) {
-                Some(aim) => targeted_faults.push(*aim),
-                None => random_faults.push(fault_name.parse().map_err(append_targeted)?),
+            match Aim::ALL.iter().find(|fault| fault.word() == fault_name) {
+                Some(fault) => targeted_faults.push(*fault),
+                None => random_faults.push(fault_name.parse().map_err(append_targeted_names)?),
             }
         }
 
@@ -303,7 +315,8 @@ mod tests {
     #[test]
     fn lists_allow_spaces_and_a_trailing_comma() {
         let faults: Faults = "lost,one-way".parse().expect("two kinds");
-        assert_eq!(faults.0.len(), 2);
+        let Faults(random_faults, _) = &faults;
+        assert_eq!(random_faults.len(), 2);
         assert_eq!(" lost, one-way,".parse(), Ok(faults));
 
         assert_eq!("none".parse(), Ok(Faults(Vec::new(), Vec::new())));

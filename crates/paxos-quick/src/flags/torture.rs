@@ -1,4 +1,7 @@
 //! Flags for `paxos torture`, which injects faults into a cluster of real processes and checks the results.
+//!
+//! The seed picks whatever the user leaves open, including the protocol, so this file also works out which protocols
+//! support the requested faults and features. The doc comments on the flags are their `--help` text.
 
 use std::path::PathBuf;
 
@@ -10,6 +13,8 @@ use paxos_server::{
     args::{listed, seconds},
     tools::command_line::{any_case, needs_leader, protocols},
 };
+
+use super::SECONDS_PER_DAY;
 
 /// Inject faults into a cluster of real processes and check what its clients observed
 ///
@@ -35,7 +40,7 @@ pub struct Torture {
     #[command(flatten)]
     pub features: Features,
     /// How long to inject faults, in seconds
-    #[arg(long, default_value_t = 60, value_parser = seconds(1..=86_400))]
+    #[arg(long, default_value_t = 60, value_parser = seconds(1..=SECONDS_PER_DAY))]
     pub seconds: u64,
     /// Seed that selects the features and faults [default: random]. The same seed injects the same faults at the same
     /// times, but the result can differ because the timing of real processes varies
@@ -43,7 +48,7 @@ pub struct Torture {
     pub seed: Option<u64>,
     /// Inject all of these fault types. Without this option, the seed selects a random subset of all types except `lie`
     #[arg(long, value_delimiter = ',', value_parser = listed(EnumValueParser::<Fault>::new()))]
-    pub faults: Vec<Option<Fault>>,
+    pub faults: Vec<Option<Fault>>, // `None` is an empty element, as after a trailing comma
     /// Number of clients that read and write concurrently
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=10))]
     pub clients: u64,
@@ -55,11 +60,11 @@ pub struct Torture {
     /// with five nodes takes about 300 MB. This option disables data corruption and log compaction, because a recording
     /// doesn't show which data was lost or what a compacted log contains
     #[arg(long = "record", alias = "trace", value_name = "DIR")]
-    pub trace: Option<PathBuf>,
+    pub trace: Option<PathBuf>, // the directory for the recordings
     /// With --record, stop the faults early and check the run once the recordings exceed this many MiB. Replaying them
     /// takes nine times as much memory
     #[arg(long = "max-record", alias = "trace-most", default_value_t = 512, value_name = "MIB", requires = "trace", value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
-    pub trace_most: u64,
+    pub trace_most: u64, // the recordings' size limit
     /// Keep the nodes' data and logs, the client history and the list of faults in this new or empty directory. Without
     /// this option, they are deleted if all checks pass
     #[arg(long = "data", alias = "keep", value_name = "DIR")]
@@ -107,10 +112,11 @@ impl Torture {
     /// Returns the protocols from which the seed picks one. The list is never empty if the flags are valid.
     #[must_use]
     pub fn candidate_protocols(&self) -> Vec<Protocol> {
-        let is_unconstrained =
+        // With `--record` or `--faults`, the seed doesn't pick the protocol: it is the given one, or else the default.
+        let seed_picks_protocol =
             self.protocol.is_none() && self.trace.is_none() && self.faults.iter().all(Option::is_none);
         let candidates =
-            if is_unconstrained { Protocol::ALL.to_vec() } else { vec![self.protocol.unwrap_or_default()] };
+            if seed_picks_protocol { Protocol::ALL.to_vec() } else { vec![self.protocol.unwrap_or_default()] };
         candidates.into_iter().filter(|protocol| self.check_protocol(*protocol).is_ok()).collect()
     }
 
@@ -142,7 +148,8 @@ impl Torture {
         }
     }
 
-    /// Checks that at least one protocol is compatible with the flags.
+    /// Checks that at least one protocol is compatible with the flags. If none is, the error explains what rules out
+    /// the requested or default protocol.
     pub(super) fn check(&self) -> Result<(), String> {
         if self.candidate_protocols().is_empty() {
             self.check_protocol(self.protocol.unwrap_or_default())
@@ -162,6 +169,7 @@ impl Torture {
                 .map_err(|problem| format!("cannot use --quorums '{rule}': {problem}"))?;
         }
 
+        // A feature is `Some(true)` only if the user has turned it on. The seed decides if it is `None`.
         let problem = if leases == Some(true) && !protocol.has_leader() {
             &format!(
                 "--leases requires --protocol {}, because the other protocols have no leader",

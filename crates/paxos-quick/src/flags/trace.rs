@@ -1,4 +1,7 @@
 //! Flags for `paxos trace`, which replays a recorded run and converts it to a diagram, script, test or trace.
+//!
+//! A *recorded run* holds enough to replay every step. A *trace* lists only the promises, proposals, votes and learned
+//! values, for checking against the Paxos specification. This file also defines which protocols support traces.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,6 @@
 //! `paxos kv load`, which runs many concurrent clients against a store and measures their throughput and latency.
+//!
+//! This file handles the flags, the progress bar and the report. The clients themselves are in [`crate::load`].
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -16,6 +18,7 @@ use serde_json::json;
 use super::Target;
 use crate::{
     checks::counted,
+    flags::SECONDS_PER_DAY,
     load::{ALL_WRITE_KINDS, Load, LoadResults, Mix, Plan, Workload},
     output::{on_stderr, save_history, say},
     progress::{stop_on_interrupt, styled_bar},
@@ -33,7 +36,7 @@ pub(super) struct LoadCommand {
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=4096))]
     connections: Option<u64>,
     /// How long to generate load, in seconds
-    #[arg(long, default_value_t = 5, value_parser = seconds(1..=86_400))]
+    #[arg(long, default_value_t = 5, value_parser = seconds(1..=SECONDS_PER_DAY))]
     seconds: u64,
     /// Size of each value, in bytes
     #[arg(long, default_value_t = 256, value_parser = clap::value_parser!(u32).range(1..=262_144))]
@@ -56,6 +59,7 @@ pub(super) struct LoadCommand {
 }
 
 impl LoadCommand {
+    /// Runs the load and prints the results. The exit code is 1 if any operation failed or has an unknown outcome.
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let plan = Plan {
             config: self.target.unbound_config()?,
@@ -63,7 +67,7 @@ impl LoadCommand {
             connections: self.connection_count(),
             workload: Workload::generated(self.operation_mix()),
             record_history: self.history.is_some(),
-            history_start: (Instant::now(), 0),
+            history_start: (Instant::now(), 0), // a new history, with no earlier clients
         };
         let interrupted = stop_on_interrupt()?;
 
@@ -87,7 +91,7 @@ impl LoadCommand {
             } else if remaining.is_zero() {
                 load.stop();
             }
-            progress_bar.set_position(load.now() / 1_000_000_000);
+            progress_bar.set_position(load.now() / NANOS_PER_SECOND);
             progress_bar.set_message(counted(load.finished_operations(), "operation"));
             thread::sleep(if remaining.is_zero() { DRAIN_POLL_INTERVAL } else { POLL_INTERVAL.min(remaining) });
         }
@@ -99,6 +103,7 @@ impl LoadCommand {
             save_history(&results.history, file)?;
         }
 
+        // If operations failed without the user interrupting them, describe the state of the nodes.
         let has_failures = results.failed + results.unknown > 0;
         if has_failures && !interrupted.load(Ordering::Relaxed) {
             for advice in self.target.trouble() {
@@ -134,10 +139,12 @@ impl LoadCommand {
         self.connections.unwrap_or(self.clients.div_ceil(DEFAULT_CLIENTS_PER_CONNECTION))
     }
 
+    /// Prints the throughput, the latency percentiles and the failure counts, as JSON or as text.
     fn print_results(&self, results: &LoadResults) {
         // Latencies in milliseconds, or `None` if none were recorded.
-        let [median, p99, p999, max] = [50.0, 99.0, 99.9, 100.0]
-            .map(|percent| (!results.latency.is_empty()).then(|| results.percentile(percent).as_secs_f64() * 1e3));
+        let latency_ms =
+            |percent| (!results.latency.is_empty()).then(|| results.percentile(percent).as_secs_f64() * 1e3);
+        let [median, p99, p999, max] = [50.0, 99.0, 99.9, 100.0].map(latency_ms);
 
         if self.target.json() {
             return say(json!({
@@ -188,6 +195,8 @@ impl LoadCommand {
         }
     }
 }
+
+const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
 /// How many clients share a connection if the user doesn't pass `--connections`.
 const DEFAULT_CLIENTS_PER_CONNECTION: u64 = 256;

@@ -51,28 +51,30 @@ pub(super) struct RangeCommand {
 }
 
 impl RangeCommand {
+    /// Reads and prints the range page by page. With `--stale`, it then warns if the node may be out of date.
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        // A stale read uses a single node, whose readiness report says how out of date it may be.
         let (config, readiness) = if self.stale {
             let (config, readiness) = stale::pick_node(&self.target)?;
             (config, Some(readiness))
         } else {
             (self.target.config()?, None)
         };
-        let client = client(config).stay();
+        let client = client(config).stay(); // all pages must come from the same cluster
         let runtime = client_runtime()?;
         let purpose = if self.stale { Purpose::Other } else { Purpose::Read };
 
         let mut next_start = Some(to_bytes(&self.start));
-        let mut remaining = self.limit.unwrap_or(u32::MAX); // `MAX_STORE` keeps the number of keys below this
+        let mut remaining_keys = self.limit.unwrap_or(u32::MAX); // `MAX_STORE` keeps the number of keys below this
         let mut is_first_page = true;
         while let Some(start) = next_start {
-            let result = runtime.block_on(self.read_page(&client, start, remaining));
+            let result = runtime.block_on(self.read_page(&client, start, remaining_keys));
             let page = result.map_err(|error| self.target.unanswered_for(purpose, &error, client.mismatch()))?;
 
             let text = if self.target.json() { format_json(&page, is_first_page) } else { format_lines(&page) };
             is_first_page = false;
-            remaining = remaining.saturating_sub(page.entries.len() as u32);
-            next_start = if remaining > 0 { page.next } else { None };
+            remaining_keys = remaining_keys.saturating_sub(page.entries.len() as u32);
+            next_start = if remaining_keys > 0 { page.next } else { None };
 
             let terminator = if self.target.json() && next_start.is_none() { "]\n" } else { "" };
             match io::stdout().lock().write_all((text + terminator).as_bytes()) {
@@ -136,7 +138,9 @@ fn escape(bytes: &[u8]) -> String {
     for chunk in bytes.utf8_chunks() {
         for character in chunk.valid().chars() {
             if character == '\\' || character.is_control() {
-                text.extend(character.encode_utf8(&mut [0; 4]).as_bytes().escape_ascii().map(char::from));
+                let mut buffer = [0; 4];
+                let utf8_bytes = character.encode_utf8(&mut buffer).as_bytes();
+                text.extend(utf8_bytes.escape_ascii().map(char::from));
             } else {
                 text.push(character);
             }

@@ -12,25 +12,29 @@ use super::{Purpose, Target};
 use crate::{knowledge::backup, membership::names, output::Reported};
 
 /// Picks the first node that responds. Returns a client configuration that contains only that node, together with the
-/// node's readiness report. If no node responds, this keeps retrying until the deadline.
+/// node's readiness report, which says how up to date it is. If no node responds, this keeps retrying until the
+/// deadline.
 pub(super) fn pick_node(target: &Target) -> Result<(Config, Readiness), Reported> {
     let mut config = target.config()?;
     let deadline = target.deadline();
-    let mut attempt_timeout = Duration::from_secs(1);
+    let mut attempt_timeout = FIRST_ATTEMPT_TIMEOUT;
 
     loop {
+        // Identify the cluster at these addresses. If that fails, it gives an error for each node.
         let mut errors = bind(&mut config, deadline).err().unwrap_or_default();
         let mut untried_nodes = NodeSet::EMPTY;
         for node in config.nodes.clone().into_keys() {
             if errors.contains_key(&node) {
                 continue;
             }
+            // Once the time is up, skip the remaining nodes, but always try at least one.
             if !errors.is_empty() && Instant::now() >= deadline {
                 untried_nodes.insert(node);
                 continue;
             }
 
-            match readiness(&config, node, deadline.min(Instant::now() + attempt_timeout)) {
+            let attempt_deadline = deadline.min(Instant::now() + attempt_timeout);
+            match readiness(&config, node, attempt_deadline) {
                 Ok(report) => {
                     config.nodes.retain(|other, _| *other == node);
                     return Ok((config, report));
@@ -43,7 +47,8 @@ pub(super) fn pick_node(target: &Target) -> Result<(Config, Readiness), Reported
 
         // Give up if there is too little time for another round, whose timeouts would hide the real errors.
         if Instant::now() + 2 * RETRY_DELAY >= deadline {
-            let mut details = each_node(&errors.iter().map(|(node, error)| (*node, Some(error))).collect::<Vec<_>>());
+            let node_errors: Vec<_> = errors.iter().map(|(node, error)| (*node, Some(error))).collect();
+            let mut details = each_node(&node_errors);
             if !untried_nodes.is_empty() {
                 details = format!("{details}; the deadline left no time to try {}", names(untried_nodes));
             }
@@ -55,20 +60,26 @@ pub(super) fn pick_node(target: &Target) -> Result<(Config, Readiness), Reported
             ));
         }
 
+        // Later rounds give each node half of the client's request timeout.
         attempt_timeout = config.deadline / 2;
         std::thread::sleep(RETRY_DELAY);
     }
 }
 
-/// Returns the warning to print with a stale read, or `None` if the node is keeping up with its cluster.
+/// Returns the warning to print with a stale read, or `None` if the node is keeping up with its cluster. If there is no
+/// leader and the node stores entries that it doesn't know to be chosen, the warning also says how to back them up.
 pub(super) fn staleness_warning(report: &Readiness, target: &Target) -> Option<String> {
     let help = if report.unconfirmed > 0 && report.leader.is_none() {
         format!("\nhelp: to save the unconfirmed entries too, run {}", target.advice(backup(report)))
     } else {
         String::new()
     };
+    // An obstacle is a reason why the node can't vote, such as lagging behind or having no leader.
     report.obstacle.map(|_| format!("warning: {report}{help}"))
 }
+
+/// How long to wait for each node in the first round.
+const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long to wait before trying all the nodes again.
 const RETRY_DELAY: Duration = Duration::from_millis(100);

@@ -1,4 +1,8 @@
 //! `paxos kv status`, which shows the state of every node, and `paxos kv transfer`, which transfers leadership.
+//!
+//! The status combines three sources: each node's *inspection* (its own status and statistics), an *overview* of which
+//! nodes can vote, and a *comparison* of their state digests. [`Named`] is the cluster that the user selected, and its
+//! `silent` addresses are those at which no node has reported its ID.
 
 use std::{
     process::ExitCode,
@@ -83,11 +87,13 @@ pub(super) struct TransferCommand {
 }
 
 impl StatusCommand {
+    /// Queries all nodes and prints their status. The exit code is 1 if the store is unavailable or states have
+    /// diverged.
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let mut cluster = self.target.find()?;
         let deadline = self.target.deadline();
         let (mut inspections, members) = inspect_members(&mut cluster.config, deadline);
-        merge_silent_nodes(&mut cluster, &mut inspections);
+        merge_unresponsive_addresses(&mut cluster, &mut inspections);
         let config = &cluster.config;
         let running_nodes = inspections.iter().filter(|(_, result)| result.is_ok()).map(|(node, _)| *node).collect();
 
@@ -106,10 +112,11 @@ impl StatusCommand {
         let members = members.map(|chosen| membership::effective_membership(chosen, &overview));
         let lagging_nodes = find_lagging_nodes(config, &mut inspections, &overview, self.target.deadline());
         let leader = leader(&inspections);
-        warnings.splice(..0, divergence_alarm(&inspections, &comparison));
+        warnings.splice(..0, divergence_alarm(&inspections, &comparison)); // an alarm goes first
 
         if self.target.json() {
-            let silent_node_json = |(address, reason)| json!({ "node": null, "address": address, "error": reason });
+            let unresponsive_address_json =
+                |(address, reason)| json!({ "node": null, "address": address, "error": reason });
             let known_nodes = inspections.iter().map(|(node, result)| {
                 let mut fields =
                     membership::with_voting_status(node_to_json(*node, config, result, &comparison), *node, &overview);
@@ -118,19 +125,20 @@ impl StatusCommand {
                 }
                 fields
             });
-            let nodes: Vec<_> = known_nodes.chain(cluster.silent.iter().map(silent_node_json)).collect();
+            let nodes: Vec<_> = known_nodes.chain(cluster.silent.iter().map(unresponsive_address_json)).collect();
             say(json!({
                 "cluster": config.cluster, "leader": leader.map(|leader| leader.to_string()), "nodes": nodes,
-                "members": members.as_ref().map(|current| membership::to_json(current, &overview)),
+                "members": members.as_ref().map(|configuration| membership::to_json(configuration, &overview)),
                 "behind": lagging_nodes.iter().map(LaggingNode::to_json).collect::<Vec<_>>(),
                 "warnings": warnings.iter().map(Warning::to_json).collect::<Vec<_>>(),
             }));
         } else {
             print_status(&cluster, &inspections, &comparison, leader, &warnings);
-            if let Some(current) = &members {
+            if let Some(configuration) = &members {
                 // Mention the members only if they have ever changed, or if some of them can't vote.
-                if current.members.number > 0 || overview.can_vote(current.nodes()) != current.nodes() {
-                    say(membership::summary(current, &overview));
+                let has_changed = configuration.members.number > 0;
+                if has_changed || overview.can_vote(configuration.nodes()) != configuration.nodes() {
+                    say(membership::summary(configuration, &overview));
                 }
             }
             print_nodes_unable_to_vote(&overview, &warnings);
@@ -156,11 +164,13 @@ impl StatusCommand {
 
 /// Removes the unresponsive addresses that turn out to belong to known members, so that they aren't listed twice. If
 /// such a member rejected the connection, this keeps the reason from the first attempt, which is more informative.
-fn merge_silent_nodes(cluster: &mut Named, inspections: &mut Inspected) {
+fn merge_unresponsive_addresses(cluster: &mut Named, inspections: &mut Inspected) {
     for (node, result) in inspections {
         let address = cluster.config.nodes[node];
-        for name in [address.to_string(), Address::behind(address).to_string()] {
-            if let (Some(first_error), Err(ClientError::Refused(reason))) = (cluster.silent.remove(&name), &mut *result)
+        // The address may be listed either as an IP address or under the host name that resolved to it.
+        for address_text in [address.to_string(), Address::behind(address).to_string()] {
+            if let (Some(first_error), Err(ClientError::Refused(reason))) =
+                (cluster.silent.remove(&address_text), &mut *result)
             {
                 // `first_error` is already formatted. Strip its prefix, or displaying the error would repeat it.
                 let prefix = ClientError::Refused(String::new()).to_string();
@@ -226,6 +236,7 @@ fn print_nodes_unable_to_vote(overview: &Overview, warnings: &[Warning]) {
     }
 }
 
+/// Returns the average duration of a disk sync, or zero if there have been none.
 fn mean_sync_time(inspection: &Inspection) -> Duration {
     inspection.sync_time.div_f64((inspection.syncs as f64).max(1.0))
 }
@@ -245,8 +256,8 @@ fn node_to_json(
     };
 
     let status = &inspection.status;
-    let compared = comparison.compared.get(&node);
-    let compared = compared.map(|(slot, digest)| json!({ "slot": slot.0, "digest": format!("{digest:016x}") }));
+    let compared_digest = comparison.compared.get(&node);
+    let compared = compared_digest.map(|(slot, digest)| json!({ "slot": slot.0, "digest": format!("{digest:016x}") }));
     let peers = inspection.peers.iter().map(|peer| {
         json!({
             "node": peer.node.to_string(), "connected": peer.connected, "queued_bytes": peer.queued_bytes,
@@ -272,7 +283,10 @@ fn node_to_json(
 }
 
 impl TransferCommand {
+    /// Asks the cluster to make the requested node its leader, and prints the result.
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        // A mismatch means that a node and this client disagree about a setting such as the cluster's name. It selects
+        // the advice in error messages.
         let (mut cluster, discovery_mismatch) = self.target.find_with_mismatch()?;
         let deadline = self.target.deadline();
         let (inspections, members) = inspect_members(&mut cluster.config, deadline);
@@ -309,12 +323,13 @@ impl TransferCommand {
         members: Option<&Configuration>,
     ) -> Reported {
         let node = self.node;
-        if let Some(current) = members
-            && current.nodes().contains(node)
-            && let Some(address) = current.members.addresses.get(&node)
+        if let Some(configuration) = members
+            && configuration.nodes().contains(node)
+            && let Some(address) = configuration.members.addresses.get(&node)
         {
             return self.target.failed(format_args!("cannot resolve {address}, the address of {node}"), false);
         }
+        // The node certainly doesn't exist if the membership is known, or if every node in the configuration file is.
         if members.is_some() || (!cluster.by_address && cluster.silent.is_empty()) {
             return invalid(format_args!("{node} is not a member of this cluster"));
         }

@@ -34,6 +34,7 @@ impl Step {
             Operation::Read(Query::Get { key }) => Outcome::Found(Found::Value(client.get(key).await?)),
             operation => client.execute(operation).await?,
         };
+        // `answered` fills the outcome into the action, and returns `None` if their kinds don't match.
         answered(&self.action, &outcome)
             .ok_or_else(|| Error::Unknown("the response does not match the request".to_owned()))
     }
@@ -75,15 +76,15 @@ impl FromStr for Step {
 
         let Some(verb) = first_word(without_comment(line)) else { return parse_error("it is empty") };
         let Some(key) = first_word(verb.rest) else { return parse_error("the key is missing") };
-        let rest = key.rest;
+        let arguments = key.rest;
         let key = key.text.to_owned();
 
         let action = match verb.text {
-            "put" | "append" | "cas" if rest.is_empty() => return parse_error("the value is missing"),
-            "put" => Action::put(parse_value(rest)),
-            "append" => Action::append(parse_value(rest)),
+            "put" | "append" | "cas" if arguments.is_empty() => return parse_error("the value is missing"),
+            "put" => Action::put(parse_value(arguments)),
+            "append" => Action::append(parse_value(arguments)),
             "cas" => {
-                let Some(expected) = first_word(rest).filter(|expected| !expected.rest.is_empty()) else {
+                let Some(expected) = first_word(arguments).filter(|expected| !expected.rest.is_empty()) else {
                     return parse_error("cas requires an expected value and a new value");
                 };
                 let expects_no_value = expected.text == "-" && !expected.is_quoted;
@@ -92,7 +93,7 @@ impl FromStr for Step {
                     parse_value(expected.rest),
                 )
             }
-            "delete" | "get" if !rest.is_empty() => return parse_error("unexpected text after the key"),
+            "delete" | "get" if !arguments.is_empty() => return parse_error("unexpected text after the key"),
             "delete" => Action::delete(),
             "get" => Action::get(),
             _ => return parse_error("unknown command"),
@@ -114,6 +115,7 @@ fn parse_value(rest: &str) -> String {
 /// The operations either come from a fixed list, in order, or are generated until the clients are stopped.
 pub struct Workload(Mutex<Source>);
 
+/// Where a workload's operations come from.
 enum Source {
     Fixed(VecDeque<Step>),
     Generated(MixGenerator),
@@ -154,7 +156,9 @@ impl Mix {
 /// The state of a generated workload.
 struct MixGenerator {
     mix: Mix,
+    /// Gives each write a unique value, and renames keys as they are retired.
     generator: Generator,
+    /// The sequence number of the next operation.
     next_index: u64,
     unknown_outcomes: u64,
 }
@@ -183,7 +187,8 @@ impl Workload {
         }
     }
 
-    /// Records that an operation had an unknown outcome.
+    /// Records that an operation had an unknown outcome. A generated workload may then replace its keys, as described
+    /// for [`Mix::retire_after`].
     pub(super) fn record_unknown_outcome(&self) {
         if let Source::Generated(generated) = &mut *self.lock() {
             generated.unknown_outcomes += 1;
@@ -195,24 +200,26 @@ impl Workload {
 }
 
 impl MixGenerator {
+    /// Generates the next operation. Its kind and its choice of key are derived from its sequence number.
     fn next_step(&mut self) -> Step {
         let Mix { key_prefix, keys, write_percent, write_kinds, .. } = &self.mix;
         let index = self.next_index;
-        let bits = scramble(self.next_index);
+        let random_bits = scramble(self.next_index);
         self.next_index += 1;
 
         // Different parts of the random number pick the kind of write, whether to write at all, and the key.
-        let write_kind = write_kinds[(bits >> 16) as usize % write_kinds.len()];
-        let kind = if bits % 100 < *write_percent { write_kind } else { Kind::Get };
-        let group = if kind == Kind::Append { "log" } else { "key" };
-        let key = format!("{key_prefix}{group}-{:03}", (bits >> 32) % keys);
+        let write_kind = write_kinds[(random_bits >> 16) as usize % write_kinds.len()];
+        let kind = if random_bits % 100 < *write_percent { write_kind } else { Kind::Get };
+        // Appends use their own keys, which no other write overwrites.
+        let key_group = if kind == Kind::Append { "log" } else { "key" };
+        let key = format!("{key_prefix}{key_group}-{:03}", (random_bits >> 32) % keys);
 
         let (key, action) = self.generator.next(&key, kind, index);
         Step { key, action }
     }
 }
 
-/// All kinds of write, weighted so that most are puts.
+/// All kinds of write, weighted as 80% puts, 10% appends, 5% deletes and 5% compare-and-swaps.
 pub const ALL_WRITE_KINDS: &[Kind] = &{
     let mut kinds = [Kind::Put; 20];
     kinds[0] = Kind::Delete;
@@ -273,6 +280,7 @@ mod tests {
         });
         let next_key = || workload.next_step().unwrap().key;
 
+        // The number after the dot counts how often the key has been replaced.
         for _ in 1..50 {
             assert_eq!(next_key(), "key-000.0");
         }

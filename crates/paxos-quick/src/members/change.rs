@@ -1,4 +1,7 @@
 //! Performs a membership change for `paxos members`, and reports its progress and errors to the user.
+//!
+//! A [`Goal`] says which nodes should join and leave, and an [`Objection`] is a reason why a step is rejected or has to
+//! wait. [`Target`] holds the flags that select the cluster, and its `description` is the path of `cluster.toml`.
 
 use std::{
     collections::BTreeMap,
@@ -46,61 +49,70 @@ pub(super) fn run(
     let target = &options.target;
     let config = options.target.config()?;
     let runtime = crate::load::client_runtime()?;
-    let client = client(config.clone()).stay();
+    let client = client(config.clone()).stay(); // all requests must reach the same cluster
+
+    // Fetch the members that the cluster was created with, and the current ones.
     let response = runtime.block_on(async { Ok((client.founding().await?, client.members().await?.configuration)) });
-    let ((initial_members, protocol), before) =
+    let ((initial_members, protocol_identity), old_membership) =
         response.map_err(|error| report_first_request_error(&error, &client, target))?;
 
     // Reject requests that can't succeed.
-    if let (Some(old), Some((node, _))) = (goal.leaves, &new_node)
-        && before.members.nodes().contains(old)
-        && (old == *node || before.members.voters().contains(*node))
+    if let (Some(leaving_node), Some((node, _))) = (goal.leaves, &new_node)
+        && old_membership.members.nodes().contains(leaving_node)
+        && (leaving_node == *node || old_membership.members.voters().contains(*node))
     {
-        let advice =
-            target.advice(format!("to remove {old} without replacing it, run `paxos members remove {}`", old.0));
+        let advice = target.advice(format!(
+            "to remove {leaving_node} without replacing it, run `paxos members remove {}`",
+            leaving_node.0
+        ));
         return Err(invalid(format_args!(
-            "{node} cannot replace {old}, because the new node needs a new ID\n\
+            "{node} cannot replace {leaving_node}, because the new node needs a new ID\n\
              help: give the new node an ID that this cluster has never used\n\
              help: {advice}"
         ))
         .into());
     }
     if let Some((node, Some(address))) = &new_node
-        && let Some(other) = member_at(address, &before, target).filter(|other| other != node)
+        && let Some(address_owner) = member_at(address, &old_membership, target).filter(|owner| owner != node)
     {
-        let rejection = Objection::Address(other, address.to_string());
+        let rejection = Objection::Address(address_owner, address.to_string());
         let joins = Some((*node, address.to_string()));
-        return Err(
-            report_failed_change(&ChangeError::Refused(rejection), &Goal { joins, ..goal }, &before, target).into()
-        );
+        return Err(report_failed_change(
+            &ChangeError::Refused(rejection),
+            &Goal { joins, ..goal },
+            &old_membership,
+            target,
+        )
+        .into());
     }
 
     // Complete the goal with the new node's address.
     let joins = match new_node {
-        Some((node, _)) if must_be_member && !before.members.nodes().contains(node) => {
+        Some((node, _)) if must_be_member && !old_membership.members.nodes().contains(node) => {
             return Err(report_error(&ChangeError::Refused(Objection::Unknown(node)), target).into());
         }
         Some((node, Some(address))) => Some((node, address.to_string())),
-        Some((node, None)) => Some((node, stored_or_free_address(node, &before, target)?)),
+        Some((node, None)) => Some((node, stored_or_free_address(node, &old_membership, target)?)),
         None => None,
     };
     let goal = Goal { joins, rule: options.quorums, ..goal };
 
     // If the user has corrected a learner's address, store the new address first.
-    let moved_learner = corrected_learner_address(&goal, &before, &config, target);
-    if let Some(addresses) = &moved_learner {
+    let corrected_address = corrected_learner_address(&goal, &old_membership, &config, target);
+    if let Some(addresses) = &corrected_address {
         runtime.block_on(client.move_members(addresses, options.wait)).map_err(|error| report_error(&error, target))?;
         if let Some(Err(error)) = target.description().map(|file| update_addresses(&file, addresses)) {
             on_stderr(format_args!("warning: {error:#}\nhelp: correct the learner's address in that file"));
         }
     }
 
+    // Perform the change, printing its progress.
     let mut reporter = ProgressReporter {
         target,
         config: config.clone(),
-        protocol,
+        protocol_identity,
         initial_quorums: initial_members.quorums,
-        membership: before.clone(),
+        membership: old_membership.clone(),
         last_reminder: None,
     };
     let result = runtime.block_on(
@@ -123,14 +135,19 @@ pub(super) fn run(
     if let Err(error) = result {
         let error = match error {
             // The learner has already been moved, so it would be wrong to report that nothing has changed.
-            ChangeError::Unanswered(Error::NotDone(reason)) if moved_learner.is_some() => Error::Unknown(reason).into(),
+            ChangeError::Unanswered(Error::NotDone(reason)) if corrected_address.is_some() => {
+                Error::Unknown(reason).into()
+            }
             error => error,
         };
         return Err(report_failed_change(&error, &goal, membership, target).into());
     }
 
-    print_warnings(membership, &[].into(), true, target);
-    let has_changed = *membership != before;
+    let no_moved_nodes = BTreeMap::new();
+    let has_leader = true;
+    print_warnings(membership, &no_moved_nodes, has_leader, target);
+
+    let has_changed = *membership != old_membership;
     let overview = overview_after_change(config, membership);
     reporter.print_result(&goal, has_changed, is_file_stale, &overview);
     Ok(ExitCode::SUCCESS)
@@ -157,8 +174,8 @@ fn responds_at(node: NodeId, address: &str, config: &Config, target: &Target) ->
     address.reach(target.deadline(), connect).is_ok_and(|operator| operator.node() == node)
 }
 
-/// Returns the member whose address resolves to the same socket address as `address`. The leader only compares
-/// addresses as text, so it would miss another name for the same host.
+/// Returns the member whose address resolves to the same socket address as `address`, ignoring nodes that are already
+/// leaving. The leader only compares addresses as text, so it would miss another name for the same host.
 fn member_at(address: &Address, membership: &Configuration, target: &Target) -> Option<NodeId> {
     let candidates = address.resolve(target.deadline()).ok()?;
     let leaving_nodes = membership.nodes().difference(membership.members.nodes());
@@ -175,7 +192,9 @@ fn stored_or_free_address(node: NodeId, membership: &Configuration, target: &Tar
     }
 
     let local_cluster = target.directory().and_then(|directory| LocalCluster::open(directory).ok());
-    if !local_cluster.is_some_and(|cluster| cluster.members.values().all(|address| address.ip().is_loopback())) {
+    let is_all_local =
+        local_cluster.is_some_and(|cluster| cluster.members.values().all(|address| address.ip().is_loopback()));
+    if !is_all_local {
         return Err(invalid(format_args!("{node} needs an address\nhelp: specify it as {}=HOST:PORT", node.0)).into());
     }
 
@@ -200,6 +219,7 @@ pub(super) fn report_failed_change(
         on_stderr(format_args!("help: {}", target.advice(remedy)));
     }
 
+    // If the new node is left as a learner, explain how to fix its address or remove it.
     let remains_learner =
         |node| membership.members.learners.contains(node) && *error != ChangeError::Refused(Objection::Votes(node));
     if let Some((node, address)) = goal.joins.as_ref().filter(|(node, _)| remains_learner(*node)) {
@@ -260,7 +280,7 @@ struct ProgressReporter<'a> {
     config: Config,
     /// The protocol's version as it appears in the nodes' identity, followed by the name of the state machine unless
     /// that is the key-value store.
-    protocol: String,
+    protocol_identity: String,
     /// The quorums of the cluster's initial members.
     initial_quorums: Quorums,
     /// The latest membership that has been reported to the user.
@@ -274,18 +294,19 @@ impl ProgressReporter<'_> {
     /// reason why the next step has to wait.
     fn on_report(&mut self, report: &Report, waiting_for: Option<&Objection>) {
         let membership = &report.configuration;
-        let before = std::mem::replace(&mut self.membership, membership.clone());
+        let previous = std::mem::replace(&mut self.membership, membership.clone());
 
-        if before.members.number == 0 && membership.members.number > 0 {
+        // `number` counts the membership changes, so this detects the cluster's first one.
+        if previous.members.number == 0 && membership.members.number > 0 {
             self.print_progress(NO_DOWNGRADE_NOTE);
         }
         if let Some(file) = self.target.description()
-            && *membership != before
+            && *membership != previous
         {
             let _ = update_members(&file, &self.initial_quorums, membership); // `run` reports errors at the end
         }
 
-        for node in membership.members.learners.difference(before.members.nodes()) {
+        for node in membership.members.learners.difference(previous.members.nodes()) {
             self.print_progress(&format!(
                 "{node} has been added as a learner. {}",
                 self.start_instructions(node, membership)
@@ -293,8 +314,9 @@ impl ProgressReporter<'_> {
             self.last_reminder = Some(Instant::now());
         }
 
+        // Announce a new change of voters. `old` holds the previous voters until the change is complete.
         if let Some(old_quorums) = membership.old
-            && before.members.number != membership.members.number
+            && previous.members.number != membership.members.number
         {
             let leaving = old_quorums.members().difference(membership.members.voters());
             let warning = if leaving.is_empty() {
@@ -305,6 +327,7 @@ impl ProgressReporter<'_> {
             self.print_progress(&format!("Changing the voters to {}.{warning}", names(membership.members.voters())));
         }
 
+        // While a learner is catching up, periodically say what the command is waiting for.
         if let Some(&Objection::Behind(node)) = waiting_for
             && self.last_reminder.is_none_or(|time| time.elapsed() >= REMINDER_INTERVAL)
         {
@@ -369,8 +392,9 @@ impl ProgressReporter<'_> {
 
     /// Returns instructions for starting the new node.
     fn start_instructions(&self, node: NodeId, membership: &Configuration) -> String {
-        let (protocol_version, machine) = self.protocol.split_once(' ').unwrap_or((&self.protocol, ""));
-        let program = program_of(Some(machine).filter(|name| !name.is_empty()));
+        let (protocol_version, state_machine) =
+            self.protocol_identity.split_once(' ').unwrap_or((&self.protocol_identity, ""));
+        let program = program_of(Some(state_machine).filter(|name| !name.is_empty()));
         let mut command = format!("{program} node --id {}", node.0);
 
         // With a cluster directory, the node can read its settings from the configuration file.
@@ -405,7 +429,8 @@ impl ProgressReporter<'_> {
         }
 
         if !self.target.tls_flags().is_empty() {
-            let prefix = if machine == paxos_server::etcd::MACHINE { "peer-" } else { "" };
+            // An etcd node has separate TLS flags for its connections to other nodes.
+            let prefix = if state_machine == paxos_server::etcd::MACHINE { "peer-" } else { "" };
             return format!(
                 "Start it on its machine, in a directory that contains its own certificate, and add any options that \
                  the other nodes use, such as --leases:\n  {command} --{prefix}cert-file node.pem --{prefix}key-file \

@@ -1,4 +1,5 @@
-//! `paxos members move`: changes the addresses that the cluster has stored for its members.
+//! `paxos members move`: changes the addresses that the cluster has stored for its members, and updates the local
+//! `cluster.toml` to match.
 
 use std::{collections::BTreeMap, process::ExitCode};
 
@@ -30,37 +31,46 @@ pub(super) fn run(options: &ChangeOptions, members: &[Member]) -> anyhow::Result
         );
     }
 
+    // Fetch the members that the cluster was created with, and the current ones.
     let target = &options.target;
     let runtime = crate::load::client_runtime()?;
     let mut config = target.config()?;
     discover(&mut config); // the leader may be one of the nodes that have moved
-    let client = client(config).stay();
-    let response = runtime.block_on(async { Ok((client.founding().await?.0, client.members().await?.configuration)) });
-    let (initial_members, before) = response.map_err(|error| report_first_request_error(&error, &client, target))?;
+    let client = client(config).stay(); // all requests must reach the same cluster
+    let response = runtime.block_on(async {
+        let (initial_members, _protocol) = client.founding().await?;
+        Ok((initial_members, client.members().await?.configuration))
+    });
+    let (initial_members, old_membership) =
+        response.map_err(|error| report_first_request_error(&error, &client, target))?;
 
+    // Store the new addresses in the cluster.
     let result = runtime.block_on(client.move_members(&addresses, options.wait));
     let membership = result
         .map_err(|error| match error {
-            ChangeError::Refused(Objection::Address(other, address)) => report_rejection(
-                &format!("{other} already has the address {address}"),
+            ChangeError::Refused(Objection::Address(address_owner, address)) => report_rejection(
+                &format!("{address_owner} already has the address {address}"),
                 "\nhelp: choose another address, or move both nodes in one command",
                 target,
             ),
-            error => report_failed_change(&error, &Goal::default(), &before, target),
+            error => report_failed_change(&error, &Goal::default(), &old_membership, target),
         })?
         .configuration;
 
+    // Update `cluster.toml`, if there is one. The move has already succeeded, so an error is only a warning.
     let mut is_file_stale = false;
-    if let Some(file) = target.description()
-        && let Err(error) = update_members(&file, &initial_members.quorums, &membership)
-            .and_then(|()| update_addresses(&file, &addresses))
+    if let Some(config_file) = target.description()
+        && let Err(error) = update_members(&config_file, &initial_members.quorums, &membership)
+            .and_then(|()| update_addresses(&config_file, &addresses))
     {
         on_stderr(format_args!("warning: {error:#}\nhelp: run this command again"));
         is_file_stale = true;
     }
 
+    // Report the result. With `--json`, stdout is reserved for the final object.
     let print_progress = |text: &str| if target.json() { on_stderr(text) } else { say(text) };
-    if before.members.number == 0 {
+    let is_first_change = old_membership.members.number == 0;
+    if is_first_change {
         print_progress(NO_DOWNGRADE_NOTE);
     }
     for (node, address) in &addresses {
@@ -77,8 +87,10 @@ pub(super) fn run(options: &ChangeOptions, members: &[Member]) -> anyhow::Result
     }
 
     if target.json() {
-        let current = membership.members.addresses.iter().filter(|(node, _)| membership.nodes().contains(**node));
-        let all_addresses: BTreeMap<_, _> = current.map(|(node, address)| (node.to_string(), address)).collect();
+        let member_addresses =
+            membership.members.addresses.iter().filter(|(node, _)| membership.nodes().contains(**node));
+        let all_addresses: BTreeMap<_, _> =
+            member_addresses.map(|(node, address)| (node.to_string(), address)).collect();
         say(
             json!({ "changes": membership.members.number, "addresses": all_addresses, "file_is_stale": is_file_stale }),
         );

@@ -1,4 +1,5 @@
-//! Starts the node processes and the client threads of `paxos demo basic`.
+//! Starts the node processes and the client threads of `paxos demo basic`. Each client sends one request, either to
+//! propose a value (a [`Decree`]) or to learn the chosen one.
 
 use std::{
     collections::BTreeMap,
@@ -26,7 +27,7 @@ pub(super) struct Cluster {
     /// The artificial delay of each message between nodes.
     pub(super) delay: Duration,
     pub(super) addresses: BTreeMap<NodeId, SocketAddr>,
-    /// The channel on which each client passes on its response.
+    /// The channel on which each client passes its response to the demo.
     pub(super) responses: Sender<ClientResponse>,
 }
 
@@ -39,14 +40,22 @@ impl Nodes for Cluster {
     /// reads.
     fn prepare(&self, node: NodeId, command: &mut Command) -> anyhow::Result<()> {
         let peers: Vec<_> = self.addresses.iter().map(|(id, address)| format!("{id}={address}")).collect();
-        let delay = self.delay.as_millis();
-        // A single proposer needs four message delays to reach a decision. Retrying any sooner would interrupt it
-        // needlessly.
-        let retry_range = format!("{}..{}", 100 + 5 * delay, 200 + 10 * delay);
+        let delay_ms = self.delay.as_millis();
+        // The range of a proposer's retry timeout, in milliseconds. A single proposer needs four message delays to
+        // reach a decision, so retrying any sooner would interrupt it needlessly.
+        let retry_range = format!("{}..{}", 100 + 5 * delay_ms, 200 + 10 * delay_ms);
 
         command
             .args(["node", "basic", "--id", &node.to_string(), "--peers", &peers.join(","), "--name", &self.name])
-            .args(["--retry", &retry_range, "--delay", &format!("{delay}ms"), "--json", "--stop-with-stdin", "--data"])
+            .args([
+                "--retry",
+                &retry_range,
+                "--delay",
+                &format!("{delay_ms}ms"),
+                "--json",
+                "--stop-with-stdin",
+                "--data",
+            ])
             .arg(self.directory.join(node.to_string()))
             .env("RUST_LOG", "info,paxos::received=debug")
             .stdout(Stdio::null())
@@ -59,8 +68,13 @@ impl Cluster {
     /// Starts one client for each value. The clients connect first and then all send their proposals at the same time.
     pub(super) fn propose(&self, values: &[Decree]) {
         let barrier = Arc::new(Barrier::new(values.len()));
-        for (client, value) in values.iter().cloned().enumerate() {
-            self.spawn_client(Some(client), proposer_for(client), Request::Propose(value), Arc::clone(&barrier));
+        for (client_index, value) in values.iter().cloned().enumerate() {
+            self.spawn_client(
+                Some(client_index),
+                proposer_for(client_index),
+                Request::Propose(value),
+                Arc::clone(&barrier),
+            );
         }
     }
 
@@ -70,7 +84,7 @@ impl Cluster {
     }
 
     /// Starts a thread that connects to `node`, waits for the other clients at `barrier`, and sends `request`.
-    fn spawn_client(&self, client: Option<usize>, node: NodeId, request: Request<Decree>, barrier: Arc<Barrier>) {
+    fn spawn_client(&self, client_index: Option<usize>, node: NodeId, request: Request<Decree>, barrier: Arc<Barrier>) {
         let address = self.addresses[&node];
         let cluster_name = self.name.clone();
         let responses = self.responses.clone();
@@ -79,14 +93,15 @@ impl Cluster {
             let connection = DecreeClient::connect(address, &cluster_name, None, step_deadline());
             barrier.wait(); // even if the connection failed, because the other clients are waiting
             let response = connection.and_then(|mut decree_client| decree_client.ask(&request, step_deadline()));
-            let _ = responses.send((client, response)); // the demo may already have finished
+            let _ = responses.send((client_index, response)); // the demo may already have finished
         });
     }
 }
 
-/// Returns the node to which `client` sends its proposal. This is never n3, which the demo kills.
-pub(super) const fn proposer_for(client: usize) -> NodeId {
-    NODES[client % 2]
+/// Returns the node to which a client sends its proposal. Clients alternate between n1 and n2, because the demo kills
+/// n3.
+pub(super) const fn proposer_for(client_index: usize) -> NodeId {
+    NODES[client_index % 2]
 }
 
 /// Returns the deadline for a step that starts now.

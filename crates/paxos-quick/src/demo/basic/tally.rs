@@ -19,8 +19,8 @@ use crate::checks::Checks;
 /// What has happened so far. Each step of the demo waits for a condition on this state.
 #[derive(Default)]
 pub(super) struct Progress {
-    /// The process number of each node's latest incarnation.
-    processes: BTreeMap<NodeId, u32>,
+    /// The number that the supervisor gave each node's latest process. It changes when the node restarts.
+    latest_processes: BTreeMap<NodeId, u32>,
     /// The nodes that are ready, with the number of records that each one replayed.
     pub(super) ready: BTreeMap<NodeId, u64>,
     /// The open connections between nodes, as the sender and the name of the receiver.
@@ -45,9 +45,9 @@ pub(super) struct Tally {
     opened_ballots: Vec<(String, u32)>,
     /// The values proposed in each ballot. Unlike on screen, they aren't truncated, because two values can share a
     /// prefix.
-    proposed: BTreeMap<String, BTreeSet<String>>,
+    values_by_ballot: BTreeMap<String, BTreeSet<String>>,
     /// The nodes that have voted for each pair of a ballot and a value.
-    votes: BTreeMap<(String, String), BTreeSet<NodeId>>,
+    voters: BTreeMap<(String, String), BTreeSet<NodeId>>,
 }
 
 impl Tally {
@@ -57,8 +57,8 @@ impl Tally {
             start_time: Instant::now(),
             message_counts: Phase::ALL.iter().map(|phase| (phase.to_string(), 0)).collect(),
             opened_ballots: Vec::new(),
-            proposed: BTreeMap::new(),
-            votes: BTreeMap::new(),
+            values_by_ballot: BTreeMap::new(),
+            voters: BTreeMap::new(),
         }
     }
 
@@ -73,39 +73,49 @@ impl Tally {
 
     /// Records that `node` has started as a new process, which is neither ready nor connected yet.
     pub(super) fn record_start(&mut self, node: NodeId, process: u32) {
-        self.progress.processes.insert(node, process);
+        self.progress.latest_processes.insert(node, process);
         self.progress.ready.remove(&node);
         let name = node.to_string();
         self.progress.links.retain(|(from, to)| *from != node && *to != name);
     }
 
-    /// Records an event from the log of one of `node`'s processes.
+    /// Records an event from the log of one of `node`'s processes. The line's `target` is the category of the event.
     pub(super) fn record_log_line(&mut self, node: NodeId, process: u32, line: &Value) {
-        let text = |field: &str| line[field].as_str().unwrap_or_default();
+        let field_text = |field: &str| line[field].as_str().unwrap_or_default();
         let progress = &mut self.progress;
-        let is_current = progress.processes.get(&node) == Some(&process);
+        let is_current = progress.latest_processes.get(&node) == Some(&process);
 
-        match (text("target"), text("message")) {
+        match (field_text("target"), field_text("message")) {
             // Ignore late status lines from an earlier process. The messages that it sent still count.
             ("paxos::node" | "paxos::link" | "paxos::output", _) if !is_current => {}
             ("paxos::node", "ready") => drop(progress.ready.insert(node, line["records"].as_u64().unwrap_or(0))),
-            ("paxos::link", "connected to a peer") => drop(progress.links.insert((node, text("to").to_owned()))),
-            ("paxos::link", "disconnected from a peer") => drop(progress.links.remove(&(node, text("to").to_owned()))),
+            ("paxos::link", "connected to a peer") => drop(progress.links.insert((node, field_text("to").to_owned()))),
+            ("paxos::link", "disconnected from a peer") => {
+                drop(progress.links.remove(&(node, field_text("to").to_owned())))
+            }
             ("paxos::output", output) if output.starts_with("learned ") => {
                 *progress.learn_counts.entry(node).or_default() += 1;
             }
             ("paxos::received", message) if message.starts_with("Promise ") => {
-                progress.promised_by.extend(node_id(text("from")).ok().filter(|from| *from != node));
+                let sender = node_id(field_text("from")).ok();
+                progress.promised_by.extend(sender.filter(|sender| *sender != node));
             }
             ("paxos::message", _) => {
-                *self.message_counts.entry(text("phase").to_owned()).or_default() += 1;
-                self.record_message(node, process, text("kind"), text("ballot").to_owned(), text("value").to_owned());
+                *self.message_counts.entry(field_text("phase").to_owned()).or_default() += 1;
+                self.record_message(
+                    node,
+                    process,
+                    field_text("kind"),
+                    field_text("ballot").to_owned(),
+                    field_text("value").to_owned(),
+                );
             }
             _ => {}
         }
     }
 
-    /// Records a protocol message that `node` has sent.
+    /// Records a protocol message that `node` has sent: a `Prepare` opens a ballot, an `Accept` proposes a value, and
+    /// an `Accepted` is a vote.
     fn record_message(&mut self, node: NodeId, process: u32, kind: &str, ballot: String, value: String) {
         match kind {
             "Prepare" => {
@@ -114,8 +124,8 @@ impl Tally {
                     self.opened_ballots.push(opened);
                 }
             }
-            "Accept" => drop(self.proposed.entry(ballot).or_default().insert(value)),
-            "Accepted" => drop(self.votes.entry((ballot, value)).or_default().insert(node)),
+            "Accept" => drop(self.values_by_ballot.entry(ballot).or_default().insert(value)),
+            "Accepted" => drop(self.voters.entry((ballot, value)).or_default().insert(node)),
             _ => {}
         }
     }
@@ -132,13 +142,14 @@ impl Tally {
             |output: &Output<Decree>| matches!(output, Output::Learned(value) if Some(value) == chosen.as_ref());
 
         // Work out from the votes which values were really chosen.
-        let majorities: Vec<_> = self.votes.iter().filter(|(_, voters)| voters.len() > NODES.len() / 2).collect();
+        let majorities: Vec<_> = self.voters.iter().filter(|(_, voters)| voters.len() > NODES.len() / 2).collect();
         let majority_values: BTreeSet<_> = majorities.iter().map(|((_, value), _)| value.as_str()).collect();
-        let first_majority = majorities.first().map(|((ballot, _), voters)| {
+        let majority_note = majorities.first().map(|((ballot, _), voters)| {
             let mut voters: Vec<_> = voters.iter().map(NodeId::to_string).collect();
             let last = voters.pop().unwrap_or_default(); // a majority has at least two nodes
             format!(" ({} and {last} in {ballot})", voters.join(", "))
         });
+        // A ballot appears twice in `opened_ballots` only if two different processes have opened it.
         let distinct_ballots: BTreeSet<_> = self.opened_ballots.iter().map(|(ballot, _)| ballot).collect();
 
         let mut checks = Checks::default();
@@ -150,11 +161,11 @@ impl Tally {
             majority_values.len() == 1 && majority_values.first().copied() == chosen.as_ref().map(Decree::as_str),
             format!(
                 "a majority voted for this value in one ballot{}, and for no other value (Agreement)",
-                first_majority.unwrap_or_default()
+                majority_note.unwrap_or_default()
             ),
         );
         checks.add(
-            self.proposed.values().all(|values| values.len() == 1),
+            self.values_by_ballot.values().all(|values| values.len() == 1),
             "no ballot had two values (OneValuePerBallot)",
         );
         checks.add(distinct_ballots.len() == self.opened_ballots.len(), "no node reused a ballot after a restart");
@@ -185,11 +196,13 @@ pub(super) struct Verdict {
     proposed: Vec<Decree>,
     pub(super) checks: Checks,
     message_counts: BTreeMap<String, u64>,
+    /// The ballots in the order in which they were opened.
     ballots: Vec<String>,
     elapsed: Duration,
 }
 
 impl Verdict {
+    /// Prints the verdict, the result of each check and the statistics.
     pub(super) fn show(&self, screen: &mut Screen) -> anyhow::Result<()> {
         let chosen = self.chosen.as_ref().map(Decree::to_string);
         screen.print_verdict(&self.checks, &format!(". Chosen value: {:?}", chosen.unwrap_or_default()))?;
@@ -230,8 +243,8 @@ mod tests {
         tally.record_log_line(node, 1, &line);
     }
 
-    /// Returns the invariants that fail, out of the first three checks, if n1 proposes both values in `proposals`, n1
-    /// and n2 cast one of the `votes` each, and all nodes report `chosen`.
+    /// Returns the violated invariants, out of Validity, Agreement and OneValuePerBallot. In the run, n1 proposes both
+    /// `proposals` in one ballot, n1 and n2 cast one of the `votes` each, and all nodes report `chosen`.
     fn violated_invariants(proposals: [&str; 2], votes: [&str; 2], chosen: &str) -> Vec<String> {
         let mut tally = Tally::new();
         for value in proposals {
@@ -247,11 +260,13 @@ mod tests {
 
         // Each description ends with the invariant's name in parentheses.
         let failed = verdict.checks.to_json().into_iter().take(3).filter(|check| check["held"] == false);
-        failed.map(|check| check["check"].as_str().unwrap().rsplit('(').next().unwrap().replace(')', "")).collect()
+        let invariant_name = |description: &str| description.rsplit('(').next().unwrap().replace(')', "");
+        failed.map(|check| invariant_name(check["check"].as_str().unwrap())).collect()
     }
 
     #[test]
-    fn values_that_look_the_same_on_screen_are_told_apart() {
+    fn checks_distinguish_values_that_look_the_same_on_screen() {
+        // Two values that differ only after the point at which the screen truncates them.
         let [a, b] = ["a", "b"].map(|suffix| "x".repeat(40) + suffix);
         let [a, b] = [a.as_str(), b.as_str()];
         let display = |value: &str| value.parse::<Decree>().unwrap().to_string();

@@ -17,7 +17,7 @@ use paxos_server::{
 
 use super::{
     super::{Interrupted, RUN_AGAIN_HELP, has_started, screen::Screen, unexpected_exit},
-    verdict::{Kill, RunReport, UserCommands},
+    verdict::{Failover, RunReport, UserCommands},
 };
 use crate::{
     checks::counted,
@@ -45,7 +45,12 @@ impl Scenario {
     }
 
     /// Runs the demo from start to finish. The user's commands complete before the first leader is killed.
-    pub(super) fn run(&mut self, clients: u64, kill_count: u8, user_steps: Vec<Step>) -> anyhow::Result<RunReport> {
+    pub(super) fn run(
+        &mut self,
+        client_count: u64,
+        kill_count: u8,
+        user_steps: Vec<Step>,
+    ) -> anyhow::Result<RunReport> {
         let protocol = self.supervisor.cluster.protocol.title();
         self.screen.print_heading(
             "The nodes start",
@@ -57,8 +62,11 @@ impl Scenario {
         self.start_all()?;
 
         let command_count = user_steps.len();
-        let clients_text =
-            if clients == 1 { "1 client reads and writes".into() } else { format!("{clients} clients read and write") };
+        let clients_text = if client_count == 1 {
+            "1 client reads and writes".into()
+        } else {
+            format!("{client_count} clients read and write")
+        };
         let commands_text = if command_count == 0 {
             String::new()
         } else {
@@ -70,19 +78,25 @@ impl Scenario {
              is recorded in a client history, which is checked at the end.",
         )?;
 
-        let keys: BTreeSet<String> = user_steps.iter().map(|step| step.key.clone()).collect();
-        let mix = Mix { key_prefix: unused_prefix(&keys), ..Mix::with_all_write_kinds(GENERATED_KEYS, 64) };
-        let (mut results, earlier_clients) = self.execute_steps(clients, 0, user_steps)?;
-        let user_commands = UserCommands { total: command_count, sent: results.history.len(), keys };
+        // Run the user's commands first. The generated commands that follow use different keys.
+        let user_keys: BTreeSet<String> = user_steps.iter().map(|step| step.key.clone()).collect();
+        let mix = Mix {
+            key_prefix: unused_prefix(&user_keys),
+            ..Mix::with_all_write_kinds(GENERATED_KEYS, GENERATED_VALUE_BYTES)
+        };
+        let (mut results, earlier_clients) = self.execute_steps(client_count, 0, user_steps)?;
+        let user_commands = UserCommands { total: command_count, sent: results.history.len(), keys: user_keys };
 
-        let load = self.start_load(clients, earlier_clients, Workload::generated(mix))?;
+        // Kill the leader under generated load, with a period of steady running before and after each kill.
+        let load = self.start_load(client_count, earlier_clients, Workload::generated(mix))?;
         self.run_for(&load, STEADY_PERIOD)?;
-        let mut kills = Vec::new();
+        let mut failovers = Vec::new();
         for _ in 0..kill_count {
-            kills.push(self.kill_leader(&load)?);
+            failovers.push(self.kill_leader(&load)?);
             self.run_for(&load, STEADY_PERIOD)?;
         }
 
+        // Stop the load and print its statistics.
         load.stop();
         self.wait_for_clients("the clients to finish", &load)?;
         let total_clients = load.client_count();
@@ -95,7 +109,7 @@ impl Scenario {
         self.screen.print_line(&format!(
             "  {operations} completed ({rate:.0} per second), with latencies of {p50:.1} ms (p50) and {p99:.1} ms (p99)"
         ))?;
-        self.restart_and_read(results, total_clients, user_commands, kills)
+        self.restart_and_read(results, total_clients, user_commands, failovers)
     }
 
     /// Runs the last step, in which all nodes are stopped and restarted and a client reads every key. Returns the
@@ -105,7 +119,7 @@ impl Scenario {
         results: LoadResults,
         earlier_clients: u64,
         user_commands: UserCommands,
-        kills: Vec<Kill>,
+        failovers: Vec<Failover>,
     ) -> anyhow::Result<RunReport> {
         self.screen.print_heading(
             "All nodes are stopped and restarted from disk",
@@ -116,19 +130,22 @@ impl Scenario {
         self.start_all()?;
 
         let reads = final_reads(&results.history);
-        let keys = counted(reads.len(), "key");
+        let keys_text = counted(reads.len(), "key");
         let (read_results, _) = self.execute_steps(1, earlier_clients, reads)?;
         self.progress_bar.finish_and_clear();
 
+        // Wait for the nodes to reach the same state. A timeout isn't an error here, because the verdict reports it.
         let final_state = self.poll_until(|| 0, |scenario| same_state(&scenario.inspect()))?;
         self.screen.print_line(&match final_state {
             Some((digest, slots)) => {
                 format!(
-                    "  {keys} read; all nodes report the state digest {digest:016x} after {}",
+                    "  {keys_text} read; all nodes report the state digest {digest:016x} after {}",
                     counted(slots, "slot")
                 )
             }
-            None => format!("  {keys} read; after {STALL_TIMEOUT:?}, the nodes still don't all report the same state"),
+            None => {
+                format!("  {keys_text} read; after {STALL_TIMEOUT:?}, the nodes still don't all report the same state")
+            }
         })?;
 
         self.supervisor.stop();
@@ -136,7 +153,7 @@ impl Scenario {
         history.extend(read_results.history);
         let unread_keys = read_results.failed + read_results.unknown;
         let elapsed = self.start_time.elapsed();
-        Ok(RunReport { results, unread_keys, history, kills, user_commands, final_state, elapsed })
+        Ok(RunReport { results, unread_keys, history, failovers, user_commands, final_state, elapsed })
     }
 
     /// Starts all nodes, waits until they are ready and have elected a leader, and prints the nodes and the leader. If
@@ -172,39 +189,43 @@ impl Scenario {
 
     /// Kills the leader, waits for a new leader to acknowledge a write, and then restarts the killed node and waits for
     /// it to catch up.
-    fn kill_leader(&mut self, load: &Load) -> anyhow::Result<Kill> {
-        let (victim, _) = self.wait_for_leader(None)?;
+    fn kill_leader(&mut self, load: &Load) -> anyhow::Result<Failover> {
+        let (old_leader, _) = self.wait_for_leader(None)?;
         self.screen.print_heading(
-            &format!("The leader, {victim}, is killed under load"),
+            &format!("The leader, {old_leader}, is killed under load"),
             "The demo sends it SIGKILL. The other nodes see its connections close and elect a new leader.\n   \
              Clients retry their requests, but no write is applied twice. The killed node is then\n   \
              restarted and catches up.",
         )?;
 
         let killed_at = load.now();
-        self.supervisor.kill(victim);
-        self.ready_nodes.remove(&victim);
-        self.screen.print_timed(&format!("{victim} is dead"))?;
+        self.supervisor.kill(old_leader);
+        self.ready_nodes.remove(&old_leader);
+        self.screen.print_timed(&format!("{old_leader} is dead"))?;
 
-        let (leader, ballot) = self.wait_for_leader(Some(victim))?;
+        let (new_leader, ballot) = self.wait_for_leader(Some(old_leader))?;
         let elected_at = load.now();
-        self.screen.print_timed(&format!("{leader} is the new leader (ballot {ballot})"))?;
+        self.screen.print_timed(&format!("{new_leader} is the new leader (ballot {ballot})"))?;
         self.wait_for("the new leader to acknowledge a write", |_| {
             (load.last_write_time() > elected_at).then_some(())
         })?;
 
-        self.restart_node(victim)?;
-        let leader_applied =
-            self.inspect().get(&leader).and_then(|reply| reply.as_ref().ok()).map_or(0, |reply| reply.status.applied.0);
+        // The killed node has caught up once it has applied as much as the leader had when it restarted.
+        self.restart_node(old_leader)?;
+        let leader_applied = self
+            .inspect()
+            .get(&new_leader)
+            .and_then(|reply| reply.as_ref().ok())
+            .map_or(0, |reply| reply.status.applied.0);
         let applied_slots = self.wait_for("the killed node to catch up", |scenario| {
-            let applied = scenario.inspect().get(&victim)?.as_ref().ok()?.status.applied.0;
+            let applied = scenario.inspect().get(&old_leader)?.as_ref().ok()?.status.applied.0;
             (applied >= leader_applied).then_some(applied)
         })?;
         self.screen.print_timed(&format!(
-            "{victim} is back and has caught up ({} applied)",
+            "{old_leader} is back and has caught up ({} applied)",
             counted(applied_slots, "log slot")
         ))?;
-        Ok(Kill { victim, new_leader: leader, ballot, killed_at, elected_at })
+        Ok(Failover { old_leader, new_leader, ballot, killed_at, elected_at })
     }
 
     /// Restarts `node` at its old address, where the other nodes expect it. If the port is taken, retries until
@@ -230,25 +251,32 @@ impl Scenario {
     /// Waits for a leader other than `excluded`, and returns it with its ballot.
     fn wait_for_leader(&mut self, excluded: Option<NodeId>) -> anyhow::Result<(NodeId, String)> {
         self.wait_for("a leader to be elected", |scenario| {
-            let inspected = scenario.inspect();
-            let leader = leader(&inspected).filter(|leader| Some(*leader) != excluded)?;
-            let status = inspected.get(&leader)?.as_ref().ok()?.status;
+            let inspections = scenario.inspect();
+            let leader = leader(&inspections).filter(|leader| Some(*leader) != excluded)?;
+            let status = inspections.get(&leader)?.as_ref().ok()?.status;
             Some((leader, status.ballot?.to_string()))
         })
     }
 
-    /// Starts `clients` new clients on `workload`. They are numbered after the `earlier_clients` that are already in
-    /// the history.
-    fn start_load(&self, clients: u64, earlier_clients: u64, workload: Workload) -> anyhow::Result<Load> {
+    /// Starts `client_count` new clients on `workload`. They are numbered after the `earlier_clients` that are already
+    /// in the history.
+    fn start_load(&self, client_count: u64, earlier_clients: u64, workload: Workload) -> anyhow::Result<Load> {
         let config = self.supervisor.cluster.config();
         let history_start = (self.start_time, earlier_clients);
-        Ok(Load::start(Plan { config, clients, connections: clients, workload, record_history: true, history_start })?)
+        Ok(Load::start(Plan {
+            config,
+            clients: client_count,
+            connections: client_count,
+            workload,
+            record_history: true,
+            history_start,
+        })?)
     }
 
     /// Runs `steps` to completion on new clients. Returns their results and the total number of clients in the history.
     fn execute_steps(
         &mut self,
-        clients: u64,
+        client_count: u64,
         earlier_clients: u64,
         steps: Vec<Step>,
     ) -> anyhow::Result<(LoadResults, u64)> {
@@ -256,7 +284,7 @@ impl Scenario {
         self.progress_bar.set_style(style("  {bar:30} {pos}/{len} commands"));
         self.progress_bar.set_length(steps.len() as u64);
 
-        let load = self.start_load(clients, earlier_clients, Workload::fixed(steps))?;
+        let load = self.start_load(client_count, earlier_clients, Workload::fixed(steps))?;
         self.wait_for_clients("the clients to run their commands", &load)?;
         let total_clients = load.client_count();
         Ok((load.join()?, total_clients))
@@ -275,7 +303,7 @@ impl Scenario {
 
     /// Asks every node for its status.
     fn inspect(&self) -> Inspected {
-        inspect(&self.supervisor.cluster.config(), Instant::now() + Duration::from_secs(1))
+        inspect(&self.supervisor.cluster.config(), Instant::now() + INSPECT_TIMEOUT)
     }
 
     /// Waits until `condition` returns a value. Fails on a timeout, on Ctrl-C, or if a node exits unexpectedly.
@@ -285,15 +313,16 @@ impl Scenario {
 
     /// Waits until all clients have finished. There is no time limit as long as they make progress.
     fn wait_for_clients(&mut self, description: &str, load: &Load) -> anyhow::Result<()> {
-        let finished = |scenario: &Self| {
+        let check_finished = |scenario: &Self| {
             scenario.progress_bar.set_position(load.finished_operations());
             load.is_finished().then_some(())
         };
-        self.poll_until(|| load.finished_operations(), finished)?.with_context(|| timeout_message(description))
+        self.poll_until(|| load.finished_operations(), check_finished)?.with_context(|| timeout_message(description))
     }
 
-    /// Like [`wait_for`](Self::wait_for), but restarts the timeout whenever the `progress` counter changes, and returns
-    /// `None` if it expires.
+    /// Polls `condition` until it returns a value, handling node events in the meantime. Returns `None` if the
+    /// `progress` counter stays the same for [`STALL_TIMEOUT`], so a constant counter gives a fixed timeout. Fails on
+    /// Ctrl-C, or if a node exits unexpectedly.
     fn poll_until<T>(
         &mut self,
         progress: impl Fn() -> u64,
@@ -337,6 +366,7 @@ impl StallTimer {
         Self { progress, deadline: now + STALL_TIMEOUT }
     }
 
+    /// Restarts the timer if `progress` has changed, and then returns whether it has expired.
     fn has_expired(&mut self, progress: u64, now: Instant) -> bool {
         if self.progress != progress {
             *self = Self::new(progress, now);
@@ -347,6 +377,7 @@ impl StallTimer {
 
 /// Returns a prefix for the generated keys that keeps them distinct from all of the user's keys.
 fn unused_prefix(user_keys: &BTreeSet<String>) -> String {
+    // After the prefix, every generated key starts with `key-` or `log-`.
     let is_unused = |prefix: &String| {
         let collides = |group: &str| user_keys.iter().any(|key| key.starts_with(&format!("{prefix}{group}")));
         !collides("key-") && !collides("log-")
@@ -359,6 +390,9 @@ fn unused_prefix(user_keys: &BTreeSet<String>) -> String {
 const STEADY_PERIOD: Duration = Duration::from_millis(800);
 /// The number of keys that generated commands use. It is small so that different clients use the same keys.
 const GENERATED_KEYS: u64 = 24;
+const GENERATED_VALUE_BYTES: usize = 64;
+/// How long to wait for the nodes to report their status.
+const INSPECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A step fails if it makes no progress for this long. This is much longer than any step takes, even on a busy machine.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often to check whether a step is complete while no node events arrive.

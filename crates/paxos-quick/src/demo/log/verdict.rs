@@ -1,5 +1,5 @@
-//! Checks a run of `paxos demo` and prints the verdict. The checks use only the clients' requests and responses and the
-//! nodes' final states.
+//! Checks a run of `paxos demo` and prints the verdict. The checks use only the client history, in which a *call* is
+//! one request with its response, and the nodes' final states.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,7 +25,7 @@ pub(super) struct RunReport {
     pub(super) unread_keys: u64,
     /// All client requests and responses, including the final reads.
     pub(super) history: Vec<Call>,
-    pub(super) kills: Vec<Kill>,
+    pub(super) failovers: Vec<Failover>,
     pub(super) user_commands: UserCommands,
     /// The state that all nodes ended in, as its digest and the first unapplied slot. `None` if their states differ or
     /// a node didn't respond.
@@ -44,9 +44,10 @@ pub(super) struct UserCommands {
 
 /// A leader that the demo killed, and the failover that followed. Times are in nanoseconds since the start of the
 /// history.
-pub(super) struct Kill {
-    pub(super) victim: NodeId,
+pub(super) struct Failover {
+    pub(super) old_leader: NodeId,
     pub(super) new_leader: NodeId,
+    /// The new leader's ballot.
     pub(super) ballot: String,
     pub(super) killed_at: u64,
     /// When the demo found out about the new leader.
@@ -58,16 +59,18 @@ pub(super) struct Verdict {
     pub(super) checks: Checks,
     /// The number of operations that were rejected for exceeding each of the store's limits.
     rejections: BTreeMap<Failure, u64>,
-    /// For each kill, the longest time without an acknowledged write.
+    /// For each failover, the longest time without an acknowledged write.
     write_gaps: Vec<Duration>,
 }
 
 impl Verdict {
     /// Runs all checks on `report`.
     pub(super) fn check(report: &RunReport) -> Self {
-        let write_gaps: Vec<_> = report.kills.iter().map(|kill| longest_write_gap(&report.history, kill)).collect();
-        let appends = check_appends(generated_calls(report));
+        let write_gaps: Vec<_> =
+            report.failovers.iter().map(|failover| longest_write_gap(&report.history, failover)).collect();
+        let append_check = check_appends(generated_calls(report));
         let rejections = count_rejections(&report.history);
+        // A failed operation is acceptable only if it exceeded one of the store's size limits.
         let unexplained_failures = report.results.failed.saturating_sub(rejections.values().sum());
         let UserCommands { total, sent, .. } = report.user_commands;
         let unread_keys = report.unread_keys;
@@ -78,7 +81,7 @@ impl Verdict {
             }
             None => "all nodes have the same state".into(),
         };
-        let exceptions_note = |count: u64, description: &str| {
+        let note_if_nonzero = |count: u64, description: &str| {
             if count == 0 { String::new() } else { format!(" ({count} {description})") }
         };
 
@@ -87,21 +90,24 @@ impl Verdict {
             unread_keys == 0,
             format!(
                 "every key could be read after all nodes had restarted{}",
-                exceptions_note(unread_keys, "could not")
+                note_if_nonzero(unread_keys, "could not")
             ),
         );
         checks.add(
-            appends.wrong.is_empty(),
-            format!("no acknowledged write was lost or applied twice ({} checked)", counted(appends.checked, "append")),
+            append_check.wrong.is_empty(),
+            format!(
+                "no acknowledged write was lost or applied twice ({} checked)",
+                counted(append_check.checked, "append")
+            ),
         );
         checks.check_history(&report.history);
-        checks.reasons.extend(appends.wrong.into_iter().take(MAX_LISTED_APPENDS));
+        checks.reasons.extend(append_check.wrong.into_iter().take(MAX_LISTED_APPENDS));
         checks.add(report.final_state.is_some(), state_description);
         checks.add(
             unexplained_failures == 0,
             format!(
                 "every operation got a response or was reported as having an unknown outcome{}",
-                exceptions_note(unexplained_failures, "not executed")
+                note_if_nonzero(unexplained_failures, "not executed")
             ),
         );
         if total > 0 {
@@ -111,6 +117,7 @@ impl Verdict {
         Self { checks, rejections, write_gaps }
     }
 
+    /// Prints the verdict, the reasons for any failed checks, the failover times and the totals.
     pub(super) fn show(&self, report: &RunReport, screen: &mut Screen) -> anyhow::Result<()> {
         screen.print_verdict(&self.checks, "")?;
         for (failure, count) in &self.rejections {
@@ -120,11 +127,11 @@ impl Verdict {
             screen.print_line(reason)?;
         }
 
-        for (kill, gap) in report.kills.iter().zip(&self.write_gaps) {
-            let Kill { victim, new_leader, ballot, .. } = kill;
-            let ms = gap.as_secs_f64() * 1e3;
+        for (failover, gap) in report.failovers.iter().zip(&self.write_gaps) {
+            let Failover { old_leader: victim, new_leader, ballot, .. } = failover;
+            let gap_ms = gap.as_secs_f64() * 1e3;
             screen.print_line(&format!(
-                "  Failover from {victim} to {new_leader} (ballot {ballot}): writes paused for {ms:.0} ms."
+                "  Failover from {victim} to {new_leader} (ballot {ballot}): writes paused for {gap_ms:.0} ms."
             ))?;
         }
 
@@ -141,10 +148,11 @@ impl Verdict {
 
     pub(super) fn to_json(&self, report: &RunReport) -> Value {
         let milliseconds = |time: Duration| time.as_secs_f64() * 1e3;
-        let kills = report.kills.iter().zip(&self.write_gaps).map(|(kill, gap)| {
+        let failovers = report.failovers.iter().zip(&self.write_gaps).map(|(failover, gap)| {
             json!({
-                "killed": kill.victim.to_string(), "leader": kill.new_leader.to_string(), "ballot": kill.ballot,
-                "at_seconds": kill.killed_at as f64 / 1e9, "without_acknowledged_write_ms": milliseconds(*gap),
+                "killed": failover.old_leader.to_string(), "leader": failover.new_leader.to_string(),
+                "ballot": failover.ballot, "at_seconds": failover.killed_at as f64 / 1e9,
+                "without_acknowledged_write_ms": milliseconds(*gap),
             })
         });
         let rejections =
@@ -156,7 +164,7 @@ impl Verdict {
             "checks": self.checks.to_json(),
             "why": self.checks.reasons.first(),
             "fail_over_ms": self.write_gaps.iter().map(|gap| milliseconds(*gap)).collect::<Vec<_>>(),
-            "kills": kills.collect::<Vec<_>>(),
+            "kills": failovers.collect::<Vec<_>>(),
             "acknowledged_writes": results.acknowledged_writes,
             "answered": results.completed,
             "unknown": results.unknown,
@@ -180,7 +188,7 @@ fn generated_calls(report: &RunReport) -> impl Iterator<Item = &Call> {
 
 /// Returns the longest gap between two acknowledged writes that overlaps the failover. Such a gap starts before the new
 /// leader was known and ends after the old leader was killed.
-fn longest_write_gap(history: &[Call], kill: &Kill) -> Duration {
+fn longest_write_gap(history: &[Call], failover: &Failover) -> Duration {
     let acknowledgement_time = |call: &Call| match (&call.action, call.end) {
         (Action::Get { .. }, _) | (_, End::Failed(_) | End::Unknown) => None,
         (_, End::Returned(time)) => Some(time),
@@ -188,8 +196,9 @@ fn longest_write_gap(history: &[Call], kill: &Kill) -> Duration {
     let mut times: Vec<u64> = history.iter().filter_map(acknowledgement_time).collect();
     times.sort_unstable();
 
-    let gaps = times.windows(2).filter(|pair| pair[1] > kill.killed_at && pair[0] <= kill.elected_at);
-    Duration::from_nanos(gaps.map(|pair| pair[1] - pair[0]).max().unwrap_or(0))
+    let gaps = times.windows(2).map(|pair| (pair[0], pair[1]));
+    let overlapping_gaps = gaps.filter(|&(start, end)| end > failover.killed_at && start <= failover.elected_at);
+    Duration::from_nanos(overlapping_gaps.map(|(start, end)| end - start).max().unwrap_or(0))
 }
 
 /// Counts the failed operations that each of the store's limits can explain. Operations that failed for any other
@@ -210,6 +219,7 @@ fn count_rejections(history: &[Call]) -> BTreeMap<Failure, u64> {
         store_bound += call.key.len() + bytes_written(call) + ENTRY_OVERHEAD_BYTES;
     }
 
+    // Attribute each failed operation to the first limit that it may have exceeded.
     let mut rejections = BTreeMap::new();
     for call in history.iter().filter(is_failed) {
         let key_size = call.key.len();
@@ -240,16 +250,18 @@ const MAX_LISTED_APPENDS: usize = 5;
 mod tests {
     use super::*;
 
-    fn call(key: &str, action: Action, invoke: u64, end: End) -> Call {
-        Call { client: 1, key: key.into(), action, invoke, end }
+    fn call(key: &str, action: Action, invoked_at: u64, end: End) -> Call {
+        Call { client: 1, key: key.into(), action, invoke: invoked_at, end }
     }
 
-    fn append(suffix: &str, invoke: u64, end: End) -> Call {
-        call("k", Action::append(suffix), invoke, end)
+    /// Returns an append to the key `k`.
+    fn append(suffix: &str, invoked_at: u64, end: End) -> Call {
+        call("k", Action::append(suffix), invoked_at, end)
     }
 
-    fn get(result: &str, invoke: u64) -> Call {
-        call("k", Action::Get { result: Some(result.into()) }, invoke, End::Returned(invoke + 1))
+    /// Returns a read of the key `k` that finds `result`.
+    fn get(result: &str, invoked_at: u64) -> Call {
+        call("k", Action::Get { result: Some(result.into()) }, invoked_at, End::Returned(invoked_at + 1))
     }
 
     /// Applies `change` to a run that passes all checks, and asserts that exactly the `expected` checks now fail.
@@ -268,7 +280,7 @@ mod tests {
             results,
             unread_keys: 0,
             history,
-            kills: Vec::new(),
+            failovers: Vec::new(),
             user_commands,
             final_state: Some((7, 2)),
             elapsed,
@@ -315,6 +327,7 @@ mod tests {
         let failed_put = |key_size: usize, value_size: usize| {
             call(&"k".repeat(key_size), Action::put("v".repeat(value_size)), 20, End::Failed(21))
         };
+        // Asserts that the one failed call counts as the `expected` rejection. With `None`, it must fail a check.
         let assert_rejection = |calls: Vec<Call>, expected: Option<Failure>| {
             assert_eq!(count_rejections(&calls), expected.into_iter().map(|failure| (failure, 1)).collect());
             let add_failure = |report: &mut RunReport| {
@@ -341,18 +354,23 @@ mod tests {
 
     #[test]
     fn the_write_gap_is_the_longest_one_that_overlaps_the_failover() {
+        // Writes are acknowledged at these times. The gap from 35 to 90 overlaps both failovers below.
         let history: Vec<_> =
             [10, 20, 35, 90, 95, 300].map(|time| append("1;", time - 1, End::Returned(time))).to_vec();
-        let kill = |killed_at, elected_at| Kill {
-            victim: NodeId(1),
+        let failover = |killed_at, elected_at| Failover {
+            old_leader: NodeId(1),
             new_leader: NodeId(2),
             ballot: String::new(),
             killed_at,
             elected_at,
         };
 
-        assert_eq!(longest_write_gap(&history, &kill(30, 80)), Duration::from_nanos(55));
-        assert_eq!(longest_write_gap(&history, &kill(36, 85)), Duration::from_nanos(55), "it began before the kill");
-        assert_eq!(longest_write_gap(&[], &kill(30, 80)), Duration::ZERO);
+        assert_eq!(longest_write_gap(&history, &failover(30, 80)), Duration::from_nanos(55));
+        assert_eq!(
+            longest_write_gap(&history, &failover(36, 85)),
+            Duration::from_nanos(55),
+            "it began before the kill"
+        );
+        assert_eq!(longest_write_gap(&[], &failover(30, 80)), Duration::ZERO);
     }
 }

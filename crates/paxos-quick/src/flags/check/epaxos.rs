@@ -1,4 +1,7 @@
 //! Flags for `paxos check epaxos`, which runs the model checker on Egalitarian Paxos.
+//!
+//! The doc comments on the flags are their `--help` text. In the examples, `n2` is a node and `c1.1` identifies a
+//! command.
 
 use std::path::PathBuf;
 
@@ -63,7 +66,8 @@ impl Epaxos {
     ///
     /// Returns a message for the user if the flags are incompatible.
     pub fn setting(&self) -> Result<Setting, String> {
-        Protocol::Epaxos.entry().allows(self.search.quorums.unwrap_or(Rule::Majority))?;
+        let quorum_rule = self.search.quorums.unwrap_or(Rule::Majority);
+        Protocol::Epaxos.entry().allows(quorum_rule)?;
         names::check_mutant_protocol(self.mutant, "epaxos")?;
 
         if self.commands > self.nodes {
@@ -82,8 +86,8 @@ impl Epaxos {
 /// Splits a `--request` argument such as `n2 recover c1.1` into the node's ID and the request's text.
 fn parse_request(text: &str) -> Result<(NodeId, String), String> {
     let parse = || {
-        let (number, request_text) = text.trim().strip_prefix(['n', 'N'])?.split_once(' ')?;
-        let node = NodeId::try_from(number.parse::<u8>().ok()?).ok()?;
+        let (id_text, request_text) = text.trim().strip_prefix(['n', 'N'])?.split_once(' ')?;
+        let node = NodeId::try_from(id_text.parse::<u8>().ok()?).ok()?;
         Some((node, request_text.to_owned()))
     };
     parse().ok_or_else(|| "expected a node and its request, such as 'n2 recover c1.1'".to_owned())

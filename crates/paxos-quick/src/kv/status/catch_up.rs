@@ -1,5 +1,5 @@
 //! Finds the nodes that are catching up after an outage, and estimates how far behind they are and how long they will
-//! take.
+//! take. The estimate comes from two samples of their progress.
 
 use std::{
     collections::BTreeMap,
@@ -48,10 +48,11 @@ pub(super) fn find_lagging_nodes(
     overview: &Overview,
     deadline: Instant,
 ) -> Vec<LaggingNode> {
+    // An obstacle is a reason why a node can't vote. Not knowing the leader counts only if there is one.
     let may_be_catching_up = |node: NodeId| match overview.obstacle(node) {
         Some(Obstacle::NoLeader) => overview.leader.is_some(),
         Some(_) => true,
-        // Without an age, the node's own report doesn't show whether it is up to date.
+        // A node reports an age once it has been up to date. Without one, it may still be behind.
         None => overview.nodes.get(&node).is_some_and(|readiness| readiness.age.is_none()),
     };
 
@@ -85,7 +86,8 @@ impl ProgressSample {
     /// Queries the nodes for their progress, and stores their new status in `inspections`.
     fn take(config: &Config, inspections: &mut Inspected, deadline: Instant) -> Self {
         let taken_at = Instant::now();
-        inspections.extend(inspect(config, deadline).into_iter().filter(|(_, result)| result.is_ok()));
+        let successful_inspections = inspect(config, deadline).into_iter().filter(|(_, result)| result.is_ok());
+        inspections.extend(successful_inspections);
         let applied = applied_slots(inspections);
 
         let max_applied = applied.values().max().copied().unwrap_or(0);
@@ -111,15 +113,16 @@ impl ProgressSample {
         for (&node, &applied) in self.applied.iter().filter(|(_, slot)| **slot < target_slot) {
             // Progress is measured in bytes while the node is receiving a snapshot, and otherwise in slots.
             let snapshot = self.snapshots.get(&node).copied();
-            let (current, previous, goal) = match snapshot {
+            let (current_position, previous_position, goal_position) = match snapshot {
                 Some((received, total)) => {
-                    (received, earlier.snapshots.get(&node).map_or(0, |(bytes, _)| *bytes), total)
+                    (received, earlier.snapshots.get(&node).map_or(0, |(earlier_bytes, _)| *earlier_bytes), total)
                 }
                 None => (applied, earlier.applied.get(&node).copied().unwrap_or(applied), max_applied),
             };
 
-            let progress = current.saturating_sub(previous);
-            let time_remaining = (progress > 0).then(|| elapsed.mul_f64((goal - current) as f64 / progress as f64));
+            let progress = current_position.saturating_sub(previous_position);
+            let remaining_intervals = || (goal_position - current_position) as f64 / progress as f64;
+            let time_remaining = (progress > 0).then(|| elapsed.mul_f64(remaining_intervals()));
             lagging_nodes.push(LaggingNode { node, missing_slots: max_applied - applied, snapshot, time_remaining });
         }
         lagging_nodes
@@ -127,6 +130,7 @@ impl ProgressSample {
 }
 
 impl LaggingNode {
+    /// Describes the node in the format of `kv status --json`.
     pub(super) fn to_json(&self) -> Value {
         let snapshot = self.snapshot.map(|(received, total)| json!({ "received": received, "total": total }));
         json!({
@@ -141,7 +145,7 @@ impl fmt::Display for LaggingNode {
         let Self { node, missing_slots, .. } = self;
         write!(f, "{node} is catching up: it is {} behind", crate::membership::format_slots(*missing_slots))?;
         if let Some((received, total)) = self.snapshot {
-            let [received, total] = [received, total].map(|bytes| bytes as f64 / 1e6);
+            let [received, total] = [received, total].map(|bytes| bytes as f64 / BYTES_PER_MB);
             write!(f, " and has received {received:.1} of {total:.1} MB of a snapshot")?;
         }
 
@@ -152,7 +156,10 @@ impl fmt::Display for LaggingNode {
     }
 }
 
-/// A node that is keeping up reaches the most advanced node's slot within this time.
+const BYTES_PER_MB: f64 = 1e6;
+
+/// How long to wait before the first sample. A node that is keeping up reaches the most advanced node's slot within
+/// this time.
 const GRACE_PERIOD: Duration = Duration::from_millis(50);
 /// The time between the two samples from which a node's rate of progress is estimated.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);

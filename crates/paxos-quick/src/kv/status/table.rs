@@ -8,18 +8,27 @@ use paxos_server::{Inspection, inspect::Inspected, states::Comparison};
 use super::mean_sync_time;
 use crate::kv::Named;
 
-/// A table row: the node's name, its address, and either its status cells or the reason why its status is unknown.
-struct Row(String, String, Result<[String; 8], String>);
+/// The number of columns from `ballot` to `digest`.
+const STATUS_COLUMNS: usize = 8;
 
-/// Formats the table as a header line followed by one line per node.
+/// One line of the table.
+struct Row {
+    name: String,
+    address: String,
+    /// The node's status cells, or the reason why its status is unknown.
+    status: Result<[String; STATUS_COLUMNS], String>,
+}
+
+/// Formats the table as a header line followed by one line per node. The leader is marked with `*`. An address at which
+/// no node has reported its ID gets a line with `?` as its name.
 pub(super) fn format_table(
-    Named { config, silent, .. }: &Named,
+    Named { config, silent: unresponsive_addresses, .. }: &Named,
     inspections: &Inspected,
     comparison: &Comparison,
     leader: Option<NodeId>,
 ) -> Vec<String> {
     let headers = ["ballot", "chosen", "applied", "keys", "queue", "sync", "log", "digest"].map(str::to_owned);
-    let mut rows = vec![Row("node".into(), "address".into(), Ok(headers))];
+    let mut rows = vec![Row { name: "node".into(), address: "address".into(), status: Ok(headers) }];
 
     for (node, result) in inspections {
         let leader_mark = if leader == Some(*node) { "*" } else { "" };
@@ -27,15 +36,18 @@ pub(super) fn format_table(
             Ok(inspection) => Ok(status_cells(inspection, format_digest(*node, inspection, comparison))),
             Err(error) => Err(error.to_string()),
         };
-        rows.push(Row(format!("{node}{leader_mark}"), config.nodes[node].to_string(), status));
+        rows.push(Row { name: format!("{node}{leader_mark}"), address: config.nodes[node].to_string(), status });
     }
-    rows.extend(silent.iter().map(|(address, reason)| Row("?".into(), address.to_string(), Err(reason.clone()))));
+    for (address, reason) in unresponsive_addresses {
+        rows.push(Row { name: "?".into(), address: address.to_string(), status: Err(reason.clone()) });
+    }
 
     align_rows(&rows)
 }
 
-/// Formats a node's state digest, followed by its slot if that isn't the node's current slot. If the digests in the
-/// nodes' status don't cover the whole state, this uses the digest from `comparison` instead.
+/// Formats a node's state digest, followed by its slot if that isn't the node's current slot, or `-` if there is no
+/// digest. If the digests in the nodes' status don't cover the whole state, this uses the digest from `comparison`
+/// instead.
 fn format_digest(node: NodeId, Inspection { status, .. }: &Inspection, comparison: &Comparison) -> String {
     let slot_and_digest = if comparison.is_status_partial {
         comparison.compared.get(&node).copied()
@@ -51,7 +63,7 @@ fn format_digest(node: NodeId, Inspection { status, .. }: &Inspection, compariso
 }
 
 /// Formats a node's status as one cell for each column from `ballot` to `digest`.
-fn status_cells(inspection: &Inspection, digest: String) -> [String; 8] {
+fn status_cells(inspection: &Inspection, digest: String) -> [String; STATUS_COLUMNS] {
     let status = &inspection.status;
     [
         status.ballot.map_or("-".into(), |ballot| ballot.to_string()),
@@ -68,17 +80,19 @@ fn status_cells(inspection: &Inspection, digest: String) -> [String; 8] {
 /// Pads the cells so that the columns line up. Numbers are right-aligned, and an error replaces all the status cells.
 fn align_rows(rows: &[Row]) -> Vec<String> {
     let max_width = |cell_width: &dyn Fn(&Row) -> usize| rows.iter().map(cell_width).max().unwrap_or(0);
-    let name_width = max_width(&|row| row.0.len());
-    let address_width = max_width(&|row| row.1.len());
-    let status_widths: [usize; 8] =
-        std::array::from_fn(|column| max_width(&|row| row.2.as_ref().map_or(0, |cells| cells[column].len())));
+    let name_width = max_width(&|row| row.name.len());
+    let address_width = max_width(&|row| row.address.len());
+    let status_widths: [usize; STATUS_COLUMNS] =
+        std::array::from_fn(|column| max_width(&|row| row.status.as_ref().map_or(0, |cells| cells[column].len())));
+    let [ballot_width, number_widths @ ..] = status_widths;
 
-    let format_row = |Row(node, address, status): &Row| {
+    let format_row = |Row { name: node, address, status }: &Row| {
         let status_text = match status {
             Err(reason) => reason.clone(),
             Ok([ballot, numbers @ .., digest]) => {
-                let numbers = numbers.iter().zip(&status_widths[1..]).map(|(cell, width)| format!("  {cell:>width$}"));
-                format!("{ballot:<0$}{1}  {digest}", status_widths[0], numbers.collect::<String>())
+                let numbers: String =
+                    numbers.iter().zip(&number_widths).map(|(cell, width)| format!("  {cell:>width$}")).collect();
+                format!("{ballot:<ballot_width$}{numbers}  {digest}")
             }
         };
         format!("{node:<name_width$}  {address:<address_width$}  {status_text}")
@@ -99,11 +113,13 @@ mod tests {
 
     #[test]
     fn columns_stay_aligned_with_long_addresses() {
+        // Each column's cell repeats the digit once more than the previous one.
         let cells = |digit: &str| std::array::from_fn(|column| digit.repeat(column + 1));
+        let row = |name: &str, address: &str, status| Row { name: name.into(), address: address.into(), status };
         let rows = [
-            Row("n1*".into(), "127.0.0.1:7001".into(), Ok(cells("1"))),
-            Row("n2".into(), "[2001:db8:85a3:8d3:1319:8a2e:370:7348]:7001".into(), Ok(cells("2"))),
-            Row("n3".into(), "10.0.0.1:7001".into(), Err("cannot connect".into())),
+            row("n1*", "127.0.0.1:7001", Ok(cells("1"))),
+            row("n2", "[2001:db8:85a3:8d3:1319:8a2e:370:7348]:7001", Ok(cells("2"))),
+            row("n3", "10.0.0.1:7001", Err("cannot connect".into())),
         ];
 
         let lines = align_rows(&rows);

@@ -1,5 +1,8 @@
 //! The warnings that `paxos kv status` prints when nodes have lost their data or their states have diverged. Each
 //! warning tells the operator what to do.
+//!
+//! A warning about diverged states is called an *alarm*. It is detected by comparing *digests*, which are hashes of the
+//! nodes' states.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,6 +36,7 @@ pub(super) struct Warning {
 }
 
 impl Warning {
+    /// Describes the warning in the format of `kv status --json`.
     pub(super) fn to_json(&self) -> Value {
         let kind = if self.is_alarm { "different states" } else { "lost data" };
         let nodes: Vec<_> = self.nodes.iter().map(NodeId::to_string).collect();
@@ -54,11 +58,12 @@ pub(super) fn data_loss_warnings(
     };
     let has_applied_slots = inspections.values().flatten().any(|inspection| inspection.status.applied.0 > 0);
 
-    let recovery_warning = match &find_recovering_nodes(cluster, inspections, deadline) {
-        nodes if nodes.len() > 1 => Some(deadlocked_recovery_warning(nodes, has_applied_slots)),
-        nodes => nodes.first().map(|node| {
-            single_recovery_warning(*node, &disconnected_peers(*node), members.map(|current| current.members.quorums))
-        }),
+    let recovering_nodes = find_recovering_nodes(cluster, inspections, deadline);
+    let recovery_warning = if recovering_nodes.len() > 1 {
+        Some(deadlocked_recovery_warning(&recovering_nodes, has_applied_slots))
+    } else {
+        let quorums = members.map(|configuration| configuration.members.quorums);
+        recovering_nodes.first().map(|node| single_recovery_warning(*node, &disconnected_peers(*node), quorums))
     };
 
     let unresponsive_nodes = inspections.iter().filter(|(_, result)| result.is_err()).map(|(node, _)| *node);
@@ -84,10 +89,12 @@ pub(super) fn divergence_alarm(inspections: &Inspected, comparison: &Comparison)
 }
 
 /// Returns a note that lists the running nodes whose state couldn't be compared, even though there were other nodes to
-/// compare it with.
+/// compare it with. The note is needed only for a custom state machine, whose status digest doesn't cover the whole
+/// state.
 pub(super) fn uncompared_nodes_note(inspections: &Inspected, comparison: &Comparison) -> Option<String> {
     let running_nodes = || inspections.iter().filter(|(_, result)| result.is_ok()).map(|(node, _)| *node);
-    let node_names = join_names(&running_nodes().filter(|node| !comparison.compared.contains_key(node)).collect());
+    let uncompared_nodes = running_nodes().filter(|node| !comparison.compared.contains_key(node)).collect();
+    let node_names = join_names(&uncompared_nodes);
     if !comparison.is_status_partial || running_nodes().count() <= 1 || node_names.is_empty() {
         return None;
     }
@@ -139,11 +146,12 @@ fn find_recovering_nodes(cluster: &Named, inspections: &Inspected, deadline: Ins
 
     // Nodes that run an older version don't respond to this request, so they get no warning.
     let replies = ask_all(&cluster.config, recipients, &Ask::Recovery, deadline).into_iter();
-    replies.filter(|(_, reply)| matches!(reply, Ok(Reply::Recovery { goes_on: true }))).map(|(node, _)| node).collect()
+    let recovering = replies.filter(|(_, reply)| matches!(reply, Ok(Reply::Recovery { goes_on: true })));
+    recovering.map(|(node, _)| node).collect()
 }
 
 /// Returns the warning for a single node that has lost its data and can't vote yet. `disconnected_peers` contains the
-/// nodes that it can't reach.
+/// nodes that it can't reach. If the `quorums` rule out a recovery, the warning advises restoring a backup.
 fn single_recovery_warning(node: NodeId, disconnected_peers: &BTreeSet<NodeId>, quorums: Option<Quorums>) -> Warning {
     if quorums.is_some_and(|quorums| !can_recover(node, &quorums)) {
         let text = format!(
@@ -162,8 +170,8 @@ fn single_recovery_warning(node: NodeId, disconnected_peers: &BTreeSet<NodeId>, 
     Warning { is_alarm: false, nodes: [node].into(), text }
 }
 
-/// Returns true if these quorums allow `node` to recover from a lost disk. `Recovery` in `paxos-multi` explains the
-/// conditions.
+/// Returns true if these quorums allow `node` to recover from a lost disk. The other nodes must form a quorum in both
+/// phases, and `node` must not be a phase 1 quorum on its own. `Recovery` in `paxos-multi` explains why.
 fn can_recover(node: NodeId, quorums: &Quorums) -> bool {
     let others = quorums.members().difference(NodeSet::only(node));
     quorums.is_phase1(others) && quorums.is_phase2(others) && !quorums.is_phase1(NodeSet::only(node))
@@ -198,7 +206,7 @@ fn stopped_node_warning(cluster: &LocalCluster, node: NodeId) -> Option<Warning>
         return Some(Warning {
             is_alarm: cause == Cause::Disagreement,
             nodes: [node].into(),
-            text: cluster.last_words(node),
+            text: cluster.last_words(node), // the last message in the node's log file
         });
     }
     if cause != Cause::NoRecovery {
@@ -207,7 +215,8 @@ fn stopped_node_warning(cluster: &LocalCluster, node: NodeId) -> Option<Warning>
 
     let directory = quoted(&cluster.directory.display().to_string());
     let quorum_note = "The other nodes keep working as long as they form a quorum";
-    let advice = match (cluster.protocol.has_leader(), cluster.members.len()) {
+    let supports_membership_changes = cluster.protocol.has_leader();
+    let advice = match (supports_membership_changes, cluster.members.len()) {
         (true, 1) => {
             format!("It was the only member, so restore a backup as a new cluster (see `{} restore --help`)", called())
         }
@@ -230,6 +239,7 @@ fn stopped_node_warning(cluster: &LocalCluster, node: NodeId) -> Option<Warning>
     Some(Warning { is_alarm: false, nodes: [node].into(), text })
 }
 
+/// Lists the nodes as text, such as `n1, n2 and n3`.
 fn join_names(nodes: &BTreeSet<NodeId>) -> String {
     membership::names(nodes.iter().copied().collect())
 }
@@ -260,7 +270,8 @@ mod tests {
             let nodes = (1..).map(NodeId).zip(states);
             let warning = digest_mismatch_alarm(nodes.map(|(node, &(applied, digest))| (node, Slot(applied), digest)));
             let text = warning.as_ref().map_or("", |warning| &warning.text);
-            assert!(text.contains(expected) && warning.is_some() != expected.is_empty(), "{states:?}: {text}");
+            let expects_alarm = !expected.is_empty();
+            assert!(text.contains(expected) && warning.is_some() == expects_alarm, "{states:?}: {text}");
             assert!(warning.is_none_or(|warning| warning.is_alarm));
         };
 
