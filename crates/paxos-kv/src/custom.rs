@@ -172,7 +172,7 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
         if is_valid { Ok(()) } else { Err(Failure::Unreadable) }
     }
 
-    /// Holds back a command that not all members can execute, and responds to a client's query about such a rejection.
+    /// Rejects a command that not all members can execute, and responds to a client's query about such a rejection.
     fn intercept(&self, operation: &Operation<&[u8]>, survey: &[u8]) -> Option<Reply> {
         match operation {
             Operation::Custom { command } => self.rejection_for(command, survey),

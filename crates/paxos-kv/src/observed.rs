@@ -78,7 +78,8 @@ impl<R: Log + Observed<Decree = Entry<Batch>>, S: State> Observed for Service<R,
         self.replica().memory_of(first, last)
     }
 
-    /// Returns whether the model checker may fire `timer`. Timers that don't belong to the replica always may.
+    /// Returns whether the model checker or a random run may fire `timer`. This is true for any timer that doesn't
+    /// belong to the replica.
     fn is_searched(timer: Self::Timer) -> bool {
         timer.try_into().map_or(true, R::is_searched)
     }

@@ -20,8 +20,8 @@ pub enum Step<T, Q> {
     /// An operator backs up a node's disk.
     Copy(NodeId),
     /// An operator replaces a crashed node's disk with its latest backup, so the node forgets its later promises and
-    /// votes. No protocol survives this, which is why a real node stops when a peer proves that its disk is out of
-    /// date.
+    /// votes. No protocol survives this, which is why a real node stops when a peer proves that the node's disk is
+    /// out of date.
     Restore(NodeId),
     /// A node with no unsynced records replaces its log with a checkpoint of its running process, as a real node does.
     /// This also persists state that has no record of its own, such as the application's snapshot.

@@ -1,7 +1,7 @@
 //! The client's methods for sending commands and queries to a custom [`StateMachine`].
 //!
-//! During a rolling upgrade, the leader rejects requests that some members don't support yet. The client then asks it
-//! for the reason, which is the inner [`Outdated`] error of the nested results in this file.
+//! During a rolling upgrade, the leader rejects requests that some members don't support yet. The client then asks the
+//! leader for the reason. Methods that return a nested `Result` report that reason as the inner error, [`Outdated`].
 
 use std::{boxed::Box, format, string::ToString};
 

@@ -2,8 +2,8 @@
 //! invariants are checked against, meaning that it exists only for verification.
 //!
 //! The history is built from [`Fact`]s, which say what a message or output means for safety. Some invariants are
-//! checked here, as each fact is recorded. They compare the fact with a [`Memory`], the acceptor state on the sender's
-//! disk, in which all slots below `from` are known to be chosen.
+//! checked here, as each fact is recorded. For example, `DurableBeforeVote` compares the fact with a [`Memory`], the
+//! acceptor state on the sender's disk, in which all slots below `from` are known to be chosen.
 
 mod graph;
 mod sorted_set;

@@ -2,9 +2,9 @@
 //! membership changes, regardless of what the processes believe.
 //!
 //! One rule covers both Multi-Paxos and Raft. In Multi-Paxos, a change in slot i determines the voters from slot i + α
-//! on, where α is the number of slots that a leader may have in flight. Raft behaves the same way with α = 1: a quorum
-//! of the old voters commits the change's entry, and a quorum of the new voters commits each entry after it. A Raft
-//! leader waits for both quorums only because it can't know which of them the next election will use.
+//! on, where α is the membership's [window](Members::window). Raft behaves the same way with α = 1: a quorum of the old
+//! voters commits the change's entry, and a quorum of the new voters commits each entry after it. A Raft leader waits
+//! for both quorums only because it can't know which of them the next election will use.
 
 use paxos_members::{Change, Configuration, Members};
 use paxos_messages::{Ballot, CommandId, Slot, Vote};

@@ -1,6 +1,6 @@
 //! Replays a script in a simulated cluster, checking the invariants along the way and writing each command's results
-//! below it. This file also adapts a script for a *mutant*, a deliberately broken protocol, so that it runs with the
-//! correct one.
+//! below it. This file also converts a script that was written for a *mutant*, a deliberately broken protocol, into one
+//! that runs with the correct protocol.
 
 use std::fmt::Write as _;
 

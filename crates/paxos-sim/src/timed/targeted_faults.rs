@@ -1,6 +1,6 @@
 //! Injects targeted faults, which use the state of the run (such as which node leads) to create rare situations.
-//! [`Aim`] describes each kind. Their durations are random multiples of [`time_scale`](Engine::time_scale), and a
-//! node's `position` is its index in the engine's list of nodes.
+//! [`Aim`] describes each kind. Their durations are proportional to [`time_scale`](Engine::time_scale), and a node's
+//! `position` is its index in the engine's list of nodes.
 
 use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
