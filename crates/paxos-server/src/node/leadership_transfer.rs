@@ -92,7 +92,7 @@ async fn transfer_leadership(monitor: &Monitor, store: &dyn StoreHandle, electio
             && Instant::now() >= next_attempt
         {
             info!(target: "paxos::node", %node, %to, "transferring leadership before stopping");
-            let _ = store.submit(Ask::Transfer(to).into()); // this request has no response
+            let _ = store.submit(Ask::Transfer(to).into()); // an accepted request gets no response
             tried_successors.insert(to);
             next_attempt = Instant::now() + election_timeout / 2;
         }

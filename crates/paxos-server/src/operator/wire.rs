@@ -21,8 +21,8 @@ use serde::{
     },
 };
 
-/// A request about a single node, which responds to it immediately. Unlike most [`Ask`] requests, these are also
-/// allowed on an operator tool's connection. A node closes the connection if it doesn't know the variant.
+/// A request about a single node, which responds to it immediately. Every such request is also allowed on an
+/// operator tool's connection. A node closes the connection if it doesn't know the variant.
 ///
 /// Add new variants at the end, because a variant's position is its number on the wire.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

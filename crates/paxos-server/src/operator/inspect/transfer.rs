@@ -1,8 +1,8 @@
 //! The client's side of a leadership transfer, as used by `paxos kv transfer`.
 //!
-//! A leader never responds to a transfer request, so the client repeats it and polls the nodes until the target leads.
-//! Before each request, it fetches the leader's *verdict* on the target, which is either the target's lag or an
-//! *obstacle*, the reason why it can't vote.
+//! A leader responds to a transfer request only to reject it, so the client repeats the request and polls the nodes
+//! until the target leads. Before each request, it fetches the leader's *verdict* on the target, which is either the
+//! target's lag or an *obstacle*, the reason why it can't vote.
 
 use std::{
     fmt, thread,
@@ -86,7 +86,7 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
             }
 
             previous_leader = Some(leader);
-            // A node never responds to this request. The short deadline only allows time for the request to arrive.
+            // An accepted request gets no response. The short deadline only allows time for the request to arrive.
             let _ = connect(config, leader, deadline)
                 .and_then(|mut client| client.ask(&Ask::Transfer(node).into(), Instant::now() + POLL_INTERVAL));
         } else {

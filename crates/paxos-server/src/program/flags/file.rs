@@ -67,7 +67,7 @@ pub(crate) struct Written {
     cert_file: Option<PathBuf>,
     key_file: Option<PathBuf>,
     trusted_ca_file: Option<PathBuf>,
-    // `tls_options` reads the keys whose fields start with `_`. They are listed here only so that they are accepted.
+    // `tls_options` reads the next five keys. They are listed here only so that they are accepted.
     #[serde(rename = "peer-cert-file")]
     _peer_cert_file: Option<IgnoredAny>,
     #[serde(rename = "peer-key-file")]
@@ -170,7 +170,7 @@ pub(crate) fn read(file: &Path) -> Result<Written, String> {
     let tls = tls_options(file, &text).map_err(|error| error.to_string())?;
     options.tls = (needs_certificates || !tls.is_empty()).then_some(tls);
 
-    // Only a `cluster.toml` can have a second file next to it, whose options take precedence.
+    // Only a `cluster.toml` can have an `options.toml` next to it, which overrides the options listed below.
     let overrides_file = file.with_file_name(OPTIONS_FILE);
     if file.file_name() != Some(DESCRIPTION_FILE.as_ref()) || !overrides_file.exists() {
         return Ok(options);
