@@ -1,4 +1,5 @@
-//! The etcd v3 API messages that the state machine reads and writes.
+//! The etcd v3 API messages that the state machine reads and writes, the values of their enums, and two functions for
+//! etcd's key ranges.
 //!
 //! Their names and field numbers follow `rpc.proto` and `kv.proto` in etcd 3.5, whose documentation explains each
 //! field. Fields are numbered consecutively, except where a `tag` sets the number.
@@ -276,6 +277,8 @@ pub fn contains(start: &[u8], end: &[u8], key: &[u8]) -> bool {
 /// Returns the `range_end` that selects all keys starting with `prefix`.
 #[must_use]
 pub fn end_of_prefix(prefix: &[u8]) -> Bytes {
+    // Increment the last byte that can be incremented, and drop the rest. If there is none, the range has no upper
+    // bound.
     let Some(last_index) = prefix.iter().rposition(|byte| *byte < u8::MAX) else { return Bytes::from_static(&[0]) };
     [&prefix[..last_index], &[prefix[last_index] + 1]].concat().into()
 }

@@ -1,5 +1,5 @@
-//! The requests that a node accepts, and the checks that they must pass. A request that changes the store also serves
-//! as the command in the log.
+//! The requests that a node accepts, and the checks that they must pass. A [`Request`] consists of an ID and a
+//! [`Call`], which is the operation to perform. A request that changes the store also serves as the command in the log.
 
 use alloc::{vec, vec::Vec};
 
@@ -38,13 +38,13 @@ messages! {
         leases: Vec<LeaseStatus> = [message, repeated],
         kvs: Vec<KeyValue> = [message, repeated],
     }
-    /// A leader's ballot.
+    /// Identifies a leader by its ballot. As a command, it announces that this leader times the leases from now on.
     Lead { round: u64 = [uint64], node: u32 = [uint32] }
-    /// A leader's decision that a lease has expired.
+    /// A leader's decision that the lease with this `id` has expired.
     Expire {
         leader: Option<Lead> = [message],
         id: i64 = [int64],
-        /// See [`Lease::number`](crate::Lease::number).
+        /// Distinguishes the lease from others that had the same ID. See [`Lease::number`](crate::Lease::number).
         number: u64 = [uint64],
     }
     /// Frees some of the memory used by the changes before `revision`.
@@ -79,6 +79,7 @@ oneof! {
         Publish(Member) = "16",
         /// Lists the published members.
         Published(Empty) = "17",
+        /// Loads one part of a backup.
         Load(Load) = "18",
         /// Announces that a leader times the leases from now on. Only a leader may propose this.
         Lead(Lead) = "19",
@@ -99,15 +100,16 @@ impl Call {
     #[must_use]
     pub fn without_effect() -> Self {
         // A transaction without conditions always succeeds, so its failure branch never runs.
-        let unused_delete = Operation::Delete(DeleteRangeRequest { key: vec![0].into(), ..Default::default() });
-        Self::Txn(TxnRequest { failure: vec![unused_delete.into()], ..Default::default() })
+        let unreachable_delete = Operation::Delete(DeleteRangeRequest { key: vec![0].into(), ..Default::default() });
+        Self::Txn(TxnRequest { failure: vec![unreachable_delete.into()], ..Default::default() })
     }
 
     /// Whether this node may serve the call from its own store, which may be stale.
     pub(crate) fn is_local_read(&self) -> bool {
         match self {
             Self::Range(range) => range.serializable,
-            // The second check excludes transactions that don't contain any range.
+            // A predicate that is always false is satisfied only if there are no ranges, so the second check excludes
+            // such transactions.
             Self::Txn(txn) => txn.only_reads(|range| range.serializable) && !txn.only_reads(|_| false),
             _ => matches!(self, Self::Hash(_) | Self::Published(_) | Self::Leases(_)),
         }
@@ -145,10 +147,10 @@ impl Request {
         Ok(request)
     }
 
-    /// Checks that `len` bytes are not too long for an encoding of this request.
+    /// Checks that `len`, the length of an encoding of this request, is within the limit.
     pub(crate) const fn check_length(&self, len: usize) -> Result<(), Error> {
-        // A key's version in a backup is a few bytes longer than the request that wrote it.
-        let max_overhead = if matches!(self.call, Some(Call::Load(_))) { 1_024 } else { MAX_REQUEST_OVERHEAD_BYTES };
+        let is_load = matches!(self.call, Some(Call::Load(_)));
+        let max_overhead = if is_load { MAX_LOAD_OVERHEAD_BYTES } else { MAX_REQUEST_OVERHEAD_BYTES };
         if len > MAX_CALL + max_overhead { Err(Error::TooLarge) } else { Ok(()) }
     }
 }
@@ -157,6 +159,7 @@ const fn check_key(key: &[u8]) -> Result<(), Error> {
     if key.is_empty() { Err(Error::EmptyKey) } else { Ok(()) }
 }
 
+/// Checks that a put has a key, and that it doesn't both supply and ignore a value or a lease.
 fn check_put(put: &PutRequest) -> Result<(), Error> {
     check_key(&put.key)?;
     if put.ignore_value && !put.value.is_empty() {
@@ -178,6 +181,7 @@ fn check_txn(txn: &TxnRequest, max_operations: usize) -> Result<Vec<&Operation>,
     let mut all_writes: Vec<&Operation> = Vec::new();
     for branch in [&txn.success, &txn.failure] {
         let branch_start = all_writes.len();
+        // For each write in this branch, the index of the operation that it came from.
         let mut origins = Vec::new();
         for (origin, operation) in branch.iter().enumerate() {
             let operation = operation.request.as_ref().ok_or(Error::KeyNotFound)?;
@@ -210,19 +214,23 @@ fn has_conflict(writes: &[&Operation], origins: &[usize]) -> bool {
         .filter_map(|(write, origin)| if let Operation::Put(put) = write { Some((&put.key, origin)) } else { None })
         .collect();
     puts.sort_unstable();
+    let key_at = |index: usize| puts[index].0;
+    let origin_at = |index: usize| puts[index].1;
 
-    // A run of sorted puts comes from more than one operation only if it spans one of these indexes.
-    let boundaries: Vec<_> = (1..puts.len()).filter(|index| puts[index - 1].1 != puts[*index].1).collect();
-    if boundaries.iter().any(|index| puts[index - 1].0 == puts[*index].0) {
+    // A boundary is an index in the sorted puts at which the origin changes. If two operations put the same key, that
+    // key appears on both sides of a boundary.
+    let boundaries: Vec<_> = (1..puts.len()).filter(|&index| origin_at(index - 1) != origin_at(index)).collect();
+    if boundaries.iter().any(|&index| key_at(index - 1) == key_at(index)) {
         return true;
     }
 
-    // For each deletion, it is enough to check the first put from its start key on and the put at the next boundary.
+    // For each deletion, it is enough to check two puts: the first one at or after its start key, and the one at the
+    // next boundary. They have different origins, so at least one of them comes from another operation.
     writes().any(|(write, origin)| {
         let Operation::Delete(delete) = write else { return false };
-        let first = puts.partition_point(|(key, _)| **key < delete.key);
-        let boundary = boundaries.get(boundaries.partition_point(|index| *index <= first));
-        let mut candidates = [first].into_iter().chain(boundary.copied()).filter_map(|index| puts.get(index));
+        let first_put = puts.partition_point(|(key, _)| **key < delete.key);
+        let next_boundary = boundaries.get(boundaries.partition_point(|index| *index <= first_put));
+        let mut candidates = [first_put].into_iter().chain(next_boundary.copied()).filter_map(|index| puts.get(index));
         candidates.any(|(key, put_origin)| *put_origin != origin && contains(&delete.key, &delete.range_end, key))
     })
 }
@@ -231,6 +239,9 @@ fn has_conflict(writes: &[&Operation], origins: &[usize]) -> bool {
 pub const MAX_CALL: usize = 3 << 19;
 /// The maximum number of bytes that a [`Request`] adds to the message inside its call.
 const MAX_REQUEST_OVERHEAD_BYTES: usize = 18;
+/// The larger allowance for a [`Load`]. A key's version in a backup is a few bytes longer than the request that wrote
+/// it.
+const MAX_LOAD_OVERHEAD_BYTES: usize = 1_024;
 /// The maximum length of a request that a [`Member`](crate::Member) sends as one command. It splits a larger write into
 /// two, because nodes exchange frames of up to 1 MiB, which must also hold ballots and slots.
 ///

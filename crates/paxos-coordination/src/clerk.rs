@@ -1,8 +1,10 @@
-//! The leader's time-based decisions: expiring client leases and freeing old history.
+//! The *clerk*, which makes the leader's time-based decisions: expiring client leases, compacting and freeing old
+//! history, and removing an abandoned *half* of a large write (see `halves.rs`). On every node, it also holds the
+//! writes in progress.
 //!
 //! Clocks differ between nodes, so time can't be part of the replicated store. Instead, only the leader counts ticks,
-//! and it writes its decisions to the log. Lease renewals aren't logged, so a new leader doesn't know the deadlines and
-//! restarts every lease with its full TTL.
+//! and it writes its decisions to the log, starting with a `Lead` command that announces its ballot. Lease renewals
+//! aren't logged, so a new leader doesn't know the deadlines and restarts every lease with its full TTL.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 
@@ -18,20 +20,27 @@ pub struct Clerk {
     ballot: Option<Lead>,
     /// The deadlines of all leases. `None` until this node is the leader and has applied its own `Lead` command.
     pub deadlines: Option<Deadlines>,
-    /// The revision of a compaction whose memory hasn't been freed yet, and the ticks since the leader noticed that
-    /// compaction or last freed a part of it.
-    pending_free: Option<(i64, u8)>,
+    /// The compaction whose memory is waiting to be freed, if any.
+    pending_free: Option<PendingFree>,
     /// Whether automatic compaction is disabled, so that only clients compact the history.
     pub(crate) keeps_history: bool,
     /// How many ticks this leader has seen each half of a large write waiting in the store, by request ID.
     half_ages: BTreeMap<u64, u8>,
-    /// The second halves, sent directly to the service by its clients, that haven't been joined with a first half. Maps
-    /// each one's token to its request ID.
+    /// The second halves that clients sent directly to the `paxos-kv` service and that haven't been joined with a first
+    /// half. Maps the client's token, which identifies where the reply goes, to the request ID.
     pub(crate) unmatched_halves: BTreeMap<u64, u64>,
     /// The writes that this node has decoded but not yet applied, by request ID.
     pub(crate) decoded_writes: BTreeMap<u64, DecodedWrite>,
     /// The responses to applied writes from this node's clients, with their request IDs.
     pub(crate) responses: Vec<(u64, Answer)>,
+}
+
+/// A compaction whose memory hasn't been freed yet.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct PendingFree {
+    revision: i64,
+    /// The ticks since the leader noticed the compaction or last freed a part of it.
+    age_ticks: u8,
 }
 
 /// A write that this node has already decoded in order to validate it. When the same `bytes` appear in the log, the
@@ -79,7 +88,7 @@ impl Clerk {
         Some(self.deadlines.as_ref()?.seconds_left(id).unwrap_or(-1))
     }
 
-    /// Handles a reading of the driver's clock.
+    /// Passes a clock reading from the driver (the program that runs this node) to the deadlines.
     pub(crate) fn on_clock(&mut self, now_ms: u64, store: &Store) {
         if let Some(deadlines) = &mut self.deadlines {
             deadlines.on_clock(now_ms, |id| Some(store.lease(id)?.ttl));
@@ -113,8 +122,9 @@ impl Clerk {
 
     /// Called after a `Free` command is applied. Returns the next one if there is more memory to free.
     pub(crate) fn next_free_command(&mut self, store: &Store) -> Option<Call> {
-        let (revision, _) = self.pending_free.take().filter(|(revision, _)| store.history.freed_below < *revision)?;
-        self.pending_free = Some((revision, 0));
+        let PendingFree { revision, .. } =
+            self.pending_free.take().filter(|pending| store.history.freed_below < pending.revision)?;
+        self.pending_free = Some(PendingFree { revision, age_ticks: 0 });
         Some(Call::Free(Free { revision }))
     }
 
@@ -122,24 +132,27 @@ impl Clerk {
     /// a command is returned again until the store shows its effect.
     pub(crate) fn tick(&mut self, store: &Store) -> Vec<Call> {
         let Some(deadlines) = &mut self.deadlines else {
+            // Either this node isn't the leader, or its `Lead` command hasn't been applied yet and is proposed again.
             return self.ballot.clone().map(Call::Lead).into_iter().collect();
         };
 
-        let mut expired_keys = 0;
+        // Limit the work in one tick. The remaining leases are still overdue at the next one.
+        let mut expired_key_count = 0;
         let expired_leases = deadlines.tick().take(MAX_EXPIRIES_PER_TICK).take_while(|id| {
-            let keys_before = expired_keys;
-            expired_keys += store.history.lease_key_count(*id);
+            let keys_before = expired_key_count;
+            expired_key_count += store.history.lease_key_count(*id);
             keys_before < MAX_EXPIRED_KEYS_PER_TICK
         });
 
-        let expiry = |id| Some(Expire { leader: self.ballot.clone(), id, number: store.lease(id)?.number });
-        let mut commands: Vec<_> = expired_leases.filter_map(expiry).map(Call::Expire).collect();
+        let expire_command = |id| Some(Expire { leader: self.ballot.clone(), id, number: store.lease(id)?.number });
+        let mut commands: Vec<_> = expired_leases.filter_map(expire_command).map(Call::Expire).collect();
         commands.extend(self.maintain_history(store));
         commands
     }
 
     /// Ages the waiting halves by one tick and returns the request IDs of those that the leader must remove.
     pub(crate) fn tick_halves(&mut self, store: &Store) -> impl Iterator<Item = u64> {
+        // Rebuilding the map forgets the halves that are no longer waiting, and leaves it empty on a follower.
         let with_next_age = |id: &u64| (*id, self.half_ages.get(id).map_or(0, |ticks| ticks.saturating_add(1)));
         self.half_ages = store.waiting_halves.keys().filter(|_| self.ballot.is_some()).map(with_next_age).collect();
         self.half_ages.iter().filter(|(_, ticks)| **ticks >= HALF_TIMEOUT_TICKS).map(|(id, _)| *id)
@@ -149,18 +162,23 @@ impl Clerk {
     fn maintain_history(&mut self, store: &Store) -> Vec<Call> {
         let history = &store.history;
         let compacted = store.compacted();
-        let is_low_on_space = history.past_bytes > MAX_STORE.saturating_sub(history.current_bytes) / 2;
+        // Space is low if old versions fill more than half of the capacity that the current versions leave.
+        let is_low_on_space = history.obsolete_bytes > MAX_STORE.saturating_sub(history.current_bytes) / 2;
 
         // Free the memory of the last compaction once the grace period is over.
         if history.freed_below < compacted {
             let grace_ticks = if is_low_on_space { SHORT_GRACE_TICKS } else { GRACE_TICKS };
-            let (revision, ticks) = self.pending_free.get_or_insert((compacted, 0));
-            *ticks = if *ticks + 1 < grace_ticks { *ticks + 1 } else { 0 };
-            return if *ticks == 0 { vec![Call::Free(Free { revision: *revision })] } else { Vec::new() };
+            let pending = self.pending_free.get_or_insert(PendingFree { revision: compacted, age_ticks: 0 });
+            if pending.age_ticks + 1 < grace_ticks {
+                pending.age_ticks += 1;
+                return Vec::new();
+            }
+            pending.age_ticks = 0; // if the command is lost, retry after another grace period
+            return vec![Call::Free(Free { revision: pending.revision })];
         }
 
         // If the compaction that `trim_history` proposed hasn't taken effect, it may have been lost.
-        let may_be_lost = self.pending_free.take().is_some_and(|(revision, _)| revision > compacted.max(0));
+        let may_be_lost = self.pending_free.take().is_some_and(|pending| pending.revision > compacted.max(0));
         let trim_commands = if may_be_lost { self.trim_history(store) } else { Vec::new() };
         if self.keeps_history || !trim_commands.is_empty() {
             return trim_commands;
@@ -177,6 +195,7 @@ impl Clerk {
         let history = &store.history;
         let compacted = store.compacted();
         let may_trim = self.deadlines.is_some() && self.pending_free.is_none() && compacted <= history.freed_below;
+        // Let the history grow by about 3% first, so that each compaction covers many writes.
         let threshold = RETAINED_HISTORY_BYTES + RETAINED_HISTORY_BYTES / 32;
         if self.keeps_history || !may_trim || !history.is_longer_than(threshold) {
             return Vec::new();
@@ -184,7 +203,7 @@ impl Clerk {
 
         let revision = history.revision_retaining(RETAINED_HISTORY_BYTES);
         // Set this even if the search found nothing to compact, so that the next search waits for a tick.
-        self.pending_free = Some((revision, 0));
+        self.pending_free = Some(PendingFree { revision, age_ticks: 0 });
         if revision <= compacted.max(0) {
             return Vec::new();
         }

@@ -1,4 +1,4 @@
-//! Estimates the cost of a call that runs in a single step, and defines the limits on that cost.
+//! Estimates the cost of a call that a node executes without interruption, and defines the limits on that cost.
 //!
 //! The client's node checks the limits against its own store before it forwards the call. Once a command is in the log,
 //! it is always executed, so nodes with different limits still reach the same state.
@@ -37,13 +37,14 @@ impl Store {
     pub(crate) fn cost(&self, call: &Call, limit: Cost) -> Option<Cost> {
         let mut meter = Meter { store: self, limit, total: Cost::default(), put_bytes: 0 };
 
-        // These costs are scaled or capped so that it is always possible to revoke a lease and to list the leases.
-        let lease_key_count = |id| self.history.lease_key_count(id).min(Cost::MAX.keys);
+        // The costs of lease calls are capped or scaled down, so that it is always possible to revoke a lease and to
+        // list the leases.
+        let capped_key_count = |id| self.history.lease_key_count(id).min(Cost::MAX.keys);
         match call {
             Call::Put(put) => meter.add_put(put),
             Call::Delete(delete) => meter.add_delete(delete),
             Call::Txn(txn) => meter.add_txn(txn),
-            Call::Revoke(lease) => meter.add(lease_key_count(lease.id), 0),
+            Call::Revoke(lease) => meter.add(capped_key_count(lease.id), 0),
             Call::TimeToLive(lease) if lease.keys => {
                 self.history.lease_keys(lease.id).take(Cost::MAX.keys).try_for_each(|key| meter.add(1, key.len()))
             }
@@ -65,11 +66,13 @@ struct Meter<'a> {
 }
 
 impl Meter<'_> {
+    /// Adds this many keys and bytes to the total.
     fn add(&mut self, keys: usize, bytes: usize) -> Option<()> {
         self.total = Cost { keys: self.total.keys + keys, bytes: self.total.bytes + bytes };
         (self.total.keys <= self.limit.keys && self.total.bytes <= self.limit.bytes).then_some(())
     }
 
+    /// Adds a put, including the old value if it reads that. Also returns `None` if its lease can't take another key.
     fn add_put(&mut self, put: &PutRequest) -> Option<()> {
         let history = &self.store.history;
         let current = || history.current(&put.key);
@@ -91,9 +94,12 @@ impl Meter<'_> {
         self.add_keys(&delete.key, &delete.range_end, 0, copied_bytes)
     }
 
+    /// Adds the keys that a range visits and the bytes that its response may contain.
     fn add_range(&mut self, range: &RangeRequest) -> Option<()> {
         let mut range_bytes = 0;
         let mut max_kv_bytes = 0;
+        // Only measure the keys here. Their bytes are added below, once the request's limit has been taken into
+        // account.
         self.add_keys(&range.key, &range.range_end, range.revision, |kv| {
             let bytes = kv.key.len() + if range.needs_values() { kv.value.len() } else { 0 };
             range_bytes += bytes;
@@ -136,9 +142,10 @@ impl Meter<'_> {
         Some(())
     }
 
-    /// Adds the keys in a range, and the bytes that `bytes_of` returns for each of them.
+    /// Adds the keys in a range at `revision`, and the bytes that `bytes_of` returns for each of them.
     ///
-    /// If a revision is given, deleted keys count too. Otherwise, a chunk with only deleted keys counts as one key.
+    /// If `revision` is positive, deleted keys count too. Otherwise the current revision is meant, and a chunk of the
+    /// key index that has only deleted keys counts as one key.
     fn add_keys(
         &mut self,
         start: &[u8],
@@ -159,6 +166,6 @@ impl Meter<'_> {
     }
 }
 
-/// The work that the watches may do after each batch of events, which takes about a millisecond. Expensive calls get a
-/// budget of the same size.
+/// The work that the watches may do in one *round*, which follows each batch of events. This much work takes about a
+/// millisecond. Expensive calls get a budget of the same size.
 pub(crate) const ROUND_BUDGET: usize = 1 << 20;

@@ -1,8 +1,8 @@
-//! Wraps calls and their responses in the `paxos-kv` request and reply types.
+//! Wraps calls and their responses in the `paxos-kv` request and reply types, [`Ask`] and [`Reply`].
 //!
-//! A member runs on the key-value store's host, whose enums are released and can't gain new variants. Existing logs and
-//! older nodes also expect these encodings. Some variants therefore serve only as envelopes here, and their names say
-//! nothing about the call inside:
+//! A member (a node of this service) is run by the same driver program as the key-value store, whose enums are released
+//! and can't gain new variants. Existing logs and older nodes also expect these encodings. Some variants therefore
+//! serve only as envelopes here, and their names say nothing about the call inside:
 //!
 //! | direction | content | envelope |
 //! |---|---|---|
@@ -28,7 +28,8 @@ use prost::{
 use crate::{Answer, Error, Request, messages};
 
 messages! {
-    /// The fields that can accompany or replace the call in an encoded [`Request`]. Decoding a label skips the call.
+    /// A request's metadata: the fields that can accompany or replace the call in an encoded [`Request`]. Decoding a
+    /// label skips the call.
     Label {
         id: u64 = [fixed64, tag = "100"],
         half: Option<Half> = [message, tag = "102"],
@@ -36,8 +37,8 @@ messages! {
         clock: Option<u64> = [uint64, optional],
         step: Option<Step> = [message],
     }
-    /// An instruction from a driver to its own member about a request (see `member/withdrawals.rs`). It is never sent
-    /// to another node.
+    /// A control message from a driver to its own member, which withdraws a request or tracks its outcome (see
+    /// `member/withdrawals.rs`). It is never sent to another node.
     Notice {
         /// The ID of a request to withdraw.
         withdrawn_id: Option<u64> = [fixed64, optional, tag = "110"],
@@ -46,8 +47,8 @@ messages! {
         /// Whether the member should follow the accompanying write, that is, track its outcome even after a timeout.
         is_followed: bool = [bool],
     }
-    /// The start or end of a restore (see `restoring.rs`). `revision` is the backup's revision at the start, and the
-    /// store's new revision at the end.
+    /// The start or end of a restore (see `restoring.rs`). `backup` is the backup's checksum. `revision` is the
+    /// backup's revision at the start, and the store's new revision at the end.
     Step { backup: u64 = [fixed64], revision: i64 = [int64], is_end: bool = [bool] }
     /// Half of an encoded request (see `halves.rs`). If `bytes` is empty, it removes the waiting half instead.
     Half { is_second: bool = [bool], bytes: prost::bytes::Bytes = [bytes = "bytes"] }
@@ -80,6 +81,8 @@ impl Request {
     /// call.
     #[must_use]
     pub fn ask_with(&self, kind: Kind, message: &[u8]) -> Ask {
+        // Write the call's field by hand, followed by the request's other fields. The extra capacity is for those
+        // fields and the field header.
         let mut bytes = Vec::with_capacity(message.len() + 32);
         encode_key(kind as u32, WireType::LengthDelimited, &mut bytes);
         encode_varint(message.len() as u64, &mut bytes);
@@ -127,7 +130,8 @@ pub fn clock_reading(time: Duration) -> Ask {
     wrap_payload(Label { clock: Some(time.as_millis() as u64), ..Label::default() }.encode_to_vec())
 }
 
-/// Encodes the result of a call as a zero byte followed by the response, or as the error's number.
+/// Encodes the result of a call as a zero byte followed by the response, or as the error's number, which is its
+/// position in [`Error`] plus one.
 pub(crate) fn encode_response(result: Answer) -> Found {
     let bytes = match result {
         Ok(response) => [&[0], &response[..]].concat(),
@@ -140,7 +144,7 @@ pub(crate) fn encode_response(result: Answer) -> Found {
 ///
 /// # Errors
 ///
-/// Returns an error if the request failed or if the reply isn't a `T`.
+/// Returns the request's error if it failed, and [`Error::Unreadable`] if the reply doesn't contain a `T`.
 pub fn decode<T: prost::Message + Default>(reply: &Reply) -> Result<T, Error> {
     let Reply::Found(Found::Value(Some(bytes))) = reply else { return Err(Error::Unreadable) };
     match bytes.as_slice() {

@@ -10,8 +10,15 @@ macro_rules! errors {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Error { $(#[doc = $text] $name),+ }
 
-        const ERROR_TABLE: &[(Error, i32, &str)] = &[$((Error::$name, $code, $text)),+];
+        const ERROR_TABLE: &[ErrorInfo] = &[$(ErrorInfo { error: Error::$name, code: $code, message: $text }),+];
     };
+}
+
+/// An error with its gRPC status code and its message.
+struct ErrorInfo {
+    error: Error,
+    code: i32,
+    message: &'static str,
 }
 
 // The log identifies an error by its position in this list, so add new errors at the end.
@@ -40,17 +47,18 @@ impl Error {
     /// Returns the gRPC status code.
     #[must_use]
     pub const fn code(self) -> i32 {
-        ERROR_TABLE[self as usize].1
+        ERROR_TABLE[self as usize].code
     }
 
+    /// Returns the error at this position in the enum, counting from 0.
     pub(crate) fn from_position(position: u8) -> Option<Self> {
-        ERROR_TABLE.get(usize::from(position)).map(|(error, ..)| *error)
+        ERROR_TABLE.get(usize::from(position)).map(|info| info.error)
     }
 }
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "etcdserver: {}", ERROR_TABLE[*self as usize].2)
+        write!(f, "etcdserver: {}", ERROR_TABLE[*self as usize].message)
     }
 }
 

@@ -1,9 +1,10 @@
-//! Splits a write that is too large for one frame into two commands, each carrying half of its bytes.
+//! Splits a write that is too large for one network frame (1 MiB) into two commands, called *halves*, and joins them
+//! again when they are applied.
 //!
-//! Each half has its own sequence number in the session, so it is applied at most once, whatever the order and
-//! whichever leaders propose the halves. The half that is applied first waits in the store, and therefore also in its
-//! snapshots. Applying the other half executes the whole write. If the other half never arrives because its node has
-//! failed, the leader removes the waiting one (see `clerk.rs`).
+//! Each half has its own sequence number in the sender's client session, so it is applied at most once, whatever the
+//! order and whichever leaders propose the halves. The half that is applied first waits in the store, and therefore
+//! also in its snapshots. Applying the other half executes the whole write. If the other half never arrives because its
+//! node has failed, the leader removes the waiting one (see `clerk.rs`).
 //!
 //! The store returns the same outcome for a waiting half as for an executed write, and older versions of the program
 //! keep that outcome in their sessions. The leader therefore corrects its reply, so that a client never sees success
@@ -37,12 +38,13 @@ impl Request {
 }
 
 impl Store {
-    /// Applies one half of the request with this ID. Returns the encoded request if both halves have now arrived.
+    /// Applies one half of the request with this ID. Returns the encoded request if both halves have now arrived. An
+    /// empty half only removes the waiting one.
     pub(crate) fn apply_half(&mut self, id: u64, half: Half) -> Option<Vec<u8>> {
         match self.waiting_halves.remove(&id) {
             _ if half.bytes.is_empty() => None,
-            Some(other) if other.is_second != half.is_second => {
-                let parts = if half.is_second { [other.bytes, half.bytes] } else { [half.bytes, other.bytes] };
+            Some(waiting) if waiting.is_second != half.is_second => {
+                let parts = if half.is_second { [waiting.bytes, half.bytes] } else { [half.bytes, waiting.bytes] };
                 Some(parts.concat())
             }
             _ => {
@@ -65,6 +67,7 @@ pub(crate) fn remove_half_command(id: u64) -> Bytes {
     half_command(id, Half::default())
 }
 
+/// Whether this command is a half, including the empty one that removes a waiting half.
 pub(crate) fn is_half(command: &[u8]) -> bool {
     Label::decode(command).is_ok_and(|label| label.half.is_some())
 }

@@ -1,7 +1,7 @@
 //! The multi-version storage behind the store: every key with all its versions.
 //!
 //! Each change has a *revision*, which is shared by all the changes that one command makes. Deleting a key adds a
-//! *tombstone*, whose `version` field is 0.
+//! *tombstone*, whose `version` field is 0. After a compaction, the old changes are *freed* in small batches.
 
 use alloc::vec::Vec;
 
@@ -23,6 +23,7 @@ pub(crate) struct History {
     keys_by_lease: Map<(i64, Bytes), ()>,
     /// The number of keys attached to each lease that has any.
     key_counts_by_lease: Map<i64, usize>,
+    /// The ID of the newest change, or `(0, 0)` if there are no changes.
     last_change: ChangeId,
     /// The changes before this revision have been freed.
     pub(crate) freed_below: i64,
@@ -31,13 +32,13 @@ pub(crate) struct History {
     /// The total size of the current versions of all existing keys.
     pub(crate) current_bytes: usize,
     /// The total size of all superseded versions and tombstones.
-    pub(crate) past_bytes: usize,
+    pub(crate) obsolete_bytes: usize,
     /// The total size of the versions in `changes`.
     change_bytes: usize,
 }
 
 impl History {
-    /// Records the next change.
+    /// Appends `kv` to the list of changes and makes it the newest version of its key.
     pub(crate) fn record(&mut self, kv: KeyValue) {
         self.record_at(self.keys.find(&kv.key), kv);
     }
@@ -60,20 +61,22 @@ impl History {
         self.insert_at(self.keys.find(&version.key), version);
     }
 
+    /// Adds a version to the key index, and updates the sizes and the lease indexes.
     fn insert_at(&mut self, position: KeyPosition, new: Version) {
         let old = self.keys.entry(position).and_then(Entry::current);
         let (old_size, old_lease) = old.map_or((0, 0), |old| (version_size(old), old.lease));
 
-        // The previous version now belongs to the past, and so does a tombstone.
+        // The previous version is now obsolete, and a tombstone is obsolete from the start.
         self.current_bytes -= old_size;
-        self.past_bytes += old_size;
+        self.obsolete_bytes += old_size;
         if new.version == 0 {
-            self.past_bytes += version_size(&new);
+            self.obsolete_bytes += version_size(&new);
         } else {
             self.current_bytes += version_size(&new);
         }
 
-        // If the lease has changed, detach the key from the old lease and attach it to the new one.
+        // If the lease has changed, detach the key from the old lease and attach it to the new one. The ID 0 means no
+        // lease.
         if old_lease != new.lease && old_lease != 0 {
             self.keys_by_lease.remove(&(old_lease, new.key.clone()));
             match self.key_counts_by_lease.get_mut(&old_lease) {
@@ -108,14 +111,13 @@ impl History {
         self.changes.from(&(revision, 0)).map(|(_, (version, _))| version)
     }
 
-    /// Whether the past versions and the changes each take up more than `bytes`.
+    /// Whether both the obsolete versions and the list of changes take up more than `bytes`.
     pub(crate) fn is_longer_than(&self, bytes: usize) -> bool {
-        self.past_bytes.min(self.change_bytes) > bytes
+        self.obsolete_bytes.min(self.change_bytes) > bytes
     }
 
-    /// Returns a revision at which the history can be compacted while keeping at least `bytes` of changes, or 0 if
-    /// there is none. It is the latest such revision, unless more than [`MAX_SCANNED_CHANGES`] changes come before that
-    /// one.
+    /// Returns the latest revision at which the history can be compacted while keeping at least `bytes` of changes, or
+    /// 0 if there is none. It considers only the oldest [`MAX_SCANNED_CHANGES`] changes.
     pub(crate) fn revision_retaining(&self, bytes: usize) -> i64 {
         let mut remaining_bytes = self.change_bytes;
         let candidates = self.changes.iter().take(MAX_SCANNED_CHANGES).take_while(|(_, (change, _))| {
@@ -146,7 +148,9 @@ impl History {
     /// Frees about `max_changes` of the changes before `revision`, along with the versions that are then no longer
     /// needed. The changes *at* `revision` are kept, including tombstones, because a watch may start there.
     pub(crate) fn free(&mut self, revision: i64, max_changes: usize) {
-        let batch_end = self.changes.iter().nth(max_changes).map_or(revision, |((last, _), _)| last + 1);
+        // A batch always ends at the end of a revision.
+        let batch_end =
+            self.changes.iter().nth(max_changes).map_or(revision, |((last_revision, _), _)| last_revision + 1);
         self.freed_below = self.freed_below.max(revision.min(batch_end));
 
         let changes = self.changes.iter().take_while(|((revision, _), _)| *revision <= self.freed_below);
@@ -158,7 +162,8 @@ impl History {
             }
             // Remove the versions that this change superseded. A freed tombstone is removed along with them.
             let is_freed_tombstone = is_freed && change.version == 0;
-            self.remove_versions_before(&change.key, change_revision + i64::from(is_freed_tombstone));
+            let keep_from = if is_freed_tombstone { change_revision + 1 } else { change_revision };
+            self.remove_versions_before(&change.key, keep_from);
         }
 
         if self.changes.is_empty() {
@@ -170,7 +175,7 @@ impl History {
     fn remove_versions_before(&mut self, key: &Bytes, revision: i64) {
         self.keys.trim(key, |versions| {
             while let Some(old) = versions.pop_front_if(|version| version.mod_revision < revision) {
-                self.past_bytes -= version_size(&old);
+                self.obsolete_bytes -= version_size(&old);
             }
             if let Some(oldest) = versions.front_mut().filter(|oldest| oldest.mod_revision < self.freed_below) {
                 oldest.sub_revision = 0; // matches a store that was loaded from a snapshot
@@ -182,15 +187,17 @@ impl History {
 /// Extends the hash of all earlier changes with one more change.
 pub(crate) fn chain_hash(previous_hash: u64, change: &KeyValue) -> u64 {
     let numbers = [change.create_revision, change.mod_revision, change.version, change.lease];
-    let fold =
+    let hasher =
         numbers.into_iter().fold(Fold::new().word(previous_hash), |fold, number| fold.word(number.cast_unsigned()));
-    fold.bytes(&change.key).bytes(&change.value).finish()
+    hasher.bytes(&change.key).bytes(&change.value).finish()
 }
 
 /// Returns how many bytes a version contributes to the store's size. A tombstone counts for half, so that a full store
 /// has free space again once all its keys have been deleted and compacted.
 pub(crate) fn version_size(version: &KeyValue) -> usize {
-    (version.key.len() + version.value.len() + OVERHEAD_BYTES) / if version.version == 0 { 2 } else { 1 }
+    let size = version.key.len() + version.value.len() + OVERHEAD_BYTES;
+    let is_tombstone = version.version == 0;
+    if is_tombstone { size / 2 } else { size }
 }
 
 /// The maximum number of changes that [`History::revision_retaining`] scans, which takes a few milliseconds. It must
@@ -201,5 +208,5 @@ pub(crate) const MAX_KEYS_PER_CALL: usize = 300_000;
 /// The approximate memory that a version or a lease needs in the maps. Work is measured in bytes too, and this is also
 /// the cost of visiting one version.
 pub(crate) const OVERHEAD_BYTES: usize = 256;
-/// The cost of skipping a key or a chunk without visiting any version.
+/// The cost of skipping a key, or a chunk of the key index, without visiting any version.
 pub(crate) const SKIP_COST: usize = 4;

@@ -1,5 +1,5 @@
 //! The key index: a sorted list of all keys with their versions. A deleted key stays in the index until its versions
-//! are freed.
+//! are freed. Its newest version is then a *tombstone*, whose `version` field is 0.
 //!
 //! The keys are stored in chunks that are shared between clones, as in [`paxos_kv::Map`]. Each chunk also records how
 //! many of its keys exist and when any of them last changed. Counting keys or searching for changes can therefore skip
@@ -32,6 +32,7 @@ pub(crate) struct KeyIndex {
 struct Chunk {
     /// The lowest key that belongs in this chunk. The first chunk also holds any keys below its bound.
     lower_bound: Bytes,
+    /// How many of these keys currently exist.
     live_count: usize,
     /// No key in this chunk has changed after this revision.
     mod_revision: i64,
@@ -77,42 +78,52 @@ pub(crate) struct ChunkSlice<'a> {
 /// removed.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct KeyPosition {
-    chunk: usize,
-    index: usize,
+    chunk_index: usize,
+    entry_index: usize,
     is_found: bool,
 }
 
 impl KeyIndex {
+    /// Returns the position of `key`, or the position at which to insert it.
     pub(crate) fn find(&self, key: &[u8]) -> KeyPosition {
-        let chunk = self.chunks.partition_point(|chunk| *chunk.lower_bound <= *key).saturating_sub(1);
-        let result = self.chunks.get(chunk).map_or(Err(0), |chunk| chunk.find(key));
-        KeyPosition { chunk, index: result.unwrap_or_else(|index| index), is_found: result.is_ok() }
+        let chunk_index = self.chunks.partition_point(|chunk| *chunk.lower_bound <= *key).saturating_sub(1);
+        let (entry_index, is_found) = match self.chunks.get(chunk_index).map_or(Err(0), |chunk| chunk.find(key)) {
+            Ok(found_at) => (found_at, true),
+            Err(insert_at) => (insert_at, false),
+        };
+        KeyPosition { chunk_index, entry_index, is_found }
     }
 
     /// Like [`find`](Self::find), but skips the search if `key` directly follows the key at `previous`.
     pub(crate) fn find_after(&self, previous: KeyPosition, key: &[u8]) -> KeyPosition {
-        let next = KeyPosition { index: previous.index + 1, ..previous };
+        let next = KeyPosition { entry_index: previous.entry_index + 1, ..previous };
         if self.entry(next).is_some_and(|entry| entry.key == key) { next } else { self.find(key) }
     }
 
+    /// Returns the entry at `position`, or `None` if its key wasn't found.
     pub(crate) fn entry(&self, position: KeyPosition) -> Option<&Entry> {
-        self.chunks.get(position.chunk)?.entries.get(position.index).filter(|_| position.is_found)
+        self.chunks.get(position.chunk_index)?.entries.get(position.entry_index).filter(|_| position.is_found)
     }
 
     /// Returns a range's keys as one non-empty slice per chunk. `start` and `end` have the same meaning as in
     /// [`contains`](crate::api::contains).
     pub(crate) fn slices<'a>(&'a self, start: &[u8], end: &[u8]) -> impl Iterator<Item = ChunkSlice<'a>> + use<'a> {
-        let from = self.find(start);
-        let to = match end {
-            [] => KeyPosition { index: from.index + usize::from(from.is_found), ..from },
-            [0] => KeyPosition { chunk: self.chunks.len(), ..from },
+        let start_position = self.find(start);
+        let end_position = match end {
+            // The range is a single key, or all keys from `start` on, or the keys before `end`.
+            [] => KeyPosition {
+                entry_index: start_position.entry_index + usize::from(start_position.is_found),
+                ..start_position
+            },
+            [0] => KeyPosition { chunk_index: self.chunks.len(), ..start_position },
             _ => self.find(end),
         };
 
-        (from.chunk..to.chunk + 1).filter_map(move |chunk_index| {
+        (start_position.chunk_index..end_position.chunk_index + 1).filter_map(move |chunk_index| {
             let chunk = self.chunks.get(chunk_index)?;
-            let start_index = if chunk_index == from.chunk { from.index } else { 0 };
-            let end_index = if chunk_index == to.chunk { to.index } else { chunk.entries.len() };
+            let start_index = if chunk_index == start_position.chunk_index { start_position.entry_index } else { 0 };
+            let end_index =
+                if chunk_index == end_position.chunk_index { end_position.entry_index } else { chunk.entries.len() };
             let entries = chunk.entries.get(start_index..end_index).filter(|entries| !entries.is_empty())?;
 
             let is_whole_chunk = entries.len() == chunk.entries.len();
@@ -133,17 +144,21 @@ impl KeyIndex {
             self.chunks.push(Chunk::default());
         }
 
-        let chunk = &mut self.chunks[position.chunk];
+        let chunk = &mut self.chunks[position.chunk_index];
         let mod_revision = version.mod_revision;
         let exists = version.version != 0;
         let entries = Arc::make_mut(&mut chunk.entries);
         if !position.is_found {
             let versions = Arc::new(VecDeque::with_capacity(2));
-            entries.insert(position.index, Entry { key: version.key.clone(), mod_revision, exists: false, versions });
-            chunk.fingerprints.insert(position.index, fingerprint(&version.key));
+            entries.insert(
+                position.entry_index,
+                Entry { key: version.key.clone(), mod_revision, exists: false, versions },
+            );
+            chunk.fingerprints.insert(position.entry_index, fingerprint(&version.key));
         }
 
-        let entry = &mut entries[position.index];
+        let entry = &mut entries[position.entry_index];
+        // Update both counts if this version creates or deletes the key.
         for count in [&mut self.live_count, &mut chunk.live_count] {
             *count = *count + usize::from(exists) - usize::from(entry.exists);
         }
@@ -152,32 +167,34 @@ impl KeyIndex {
         chunk.mod_revision = chunk.mod_revision.max(mod_revision);
         Arc::make_mut(&mut entry.versions).push_back(version);
 
+        // Split a full chunk in two.
         if entries.len() == MAX_CHUNK_KEYS {
             let upper_half =
                 Chunk::new(entries.split_off(MAX_CHUNK_KEYS / 2), chunk.fingerprints.split_off(MAX_CHUNK_KEYS / 2));
             *chunk = Chunk::new(take(entries), take(&mut chunk.fingerprints));
-            self.chunks.insert(position.chunk + 1, upper_half);
+            self.chunks.insert(position.chunk_index + 1, upper_half);
         }
     }
 
     /// Calls `remove_versions` to remove a key's old versions, and drops the key if none are left. The newest version
     /// may be removed only if it is a tombstone.
     pub(crate) fn trim(&mut self, key: &[u8], remove_versions: impl FnOnce(&mut VecDeque<Version>)) {
-        let KeyPosition { chunk, index, is_found: true } = self.find(key) else { return };
-        let Chunk { entries, fingerprints, .. } = &mut self.chunks[chunk];
+        let KeyPosition { chunk_index, entry_index, is_found: true } = self.find(key) else { return };
+        let Chunk { entries, fingerprints, .. } = &mut self.chunks[chunk_index];
         let entries = Arc::make_mut(entries);
-        let versions = Arc::make_mut(&mut entries[index].versions);
+        let versions = Arc::make_mut(&mut entries[entry_index].versions);
         remove_versions(versions);
 
+        // Drop an empty key or chunk, and shrink one that uses less than a quarter of its capacity.
         if versions.is_empty() {
-            entries.remove(index);
-            fingerprints.remove(index);
+            entries.remove(entry_index);
+            fingerprints.remove(entry_index);
         } else if 4 * versions.len() < versions.capacity() {
             versions.shrink_to_fit();
         }
 
         if entries.is_empty() {
-            self.chunks.remove(chunk);
+            self.chunks.remove(chunk_index);
         } else if 4 * entries.len() < entries.capacity() {
             entries.shrink_to_fit();
         }
@@ -207,6 +224,7 @@ impl Chunk {
     }
 }
 
+/// Returns the top byte of the key's hash.
 fn fingerprint(key: &[u8]) -> u8 {
     Fold::new().bytes(key).finish().to_be_bytes()[0]
 }

@@ -12,14 +12,17 @@
 //!   `snapshot` serialises the state. `keys` indexes the history, `changes` searches it on behalf of a watch, and
 //!   `restoring` loads a backup.
 //! - `halves` splits a large write into two commands, once `upgrades` reports that every member can read them.
-//! - `clerk` and `deadlines` track when client leases expire. `state` plugs the store and the clerk into the `paxos-kv`
-//!   service, which provides batching, sessions, confirmed reads and snapshots.
+//! - `clerk` holds a node's unreplicated state, such as the leader's timers, and `deadlines` tracks when client leases
+//!   expire. `state` plugs the store and the clerk into the `paxos-kv` service, which provides batching, sessions,
+//!   linearizable reads and snapshots.
 //! - `member` is a complete node. It uses `relay` to have the leader order its clients' requests, and `watches` to
 //!   notify those clients of changes. `cost` decides which calls are expensive and which are too expensive to run.
+//!   `observed` lets the checkers inspect a member.
 //!
 //! # Example
 //!
-//! This example uses the store on its own, without a cluster:
+//! This example uses the store on its own, without a cluster. It passes `false` to [`Store::apply`] because it doesn't
+//! need the responses.
 //!
 //! ```toml
 //! [dependencies]

@@ -1,13 +1,17 @@
 //! A complete node of the coordination service. It wraps the `paxos-kv` service, which in turn wraps a Multi-Paxos
 //! replica.
 //!
-//! The service responds only on the leader. This process lets every node serve its own clients by relaying their
-//! requests to the leader (see `relay.rs`). Its logic is divided among four files:
+//! The service responds only on the leader. A [`Member`] lets every node serve its own clients by relaying their
+//! requests to the leader (see `relay.rs`). This file dispatches events and runs the timers, and four others hold the
+//! rest:
 //!
 //! - `member/clients.rs` receives the calls from this node's clients.
 //! - `member/leader.rs` handles relayed requests on the leader.
 //! - `member/backlog.rs` makes expensive work wait for its turn.
 //! - `member/withdrawals.rs` finishes requests, including those that were withdrawn or timed out.
+//!
+//! Each client request arrives with a *token*, which its response must carry. The *clerk* is the service's unreplicated
+//! state, such as the lease timers (see `clerk.rs`).
 
 mod backlog;
 mod clients;
@@ -73,28 +77,31 @@ pub struct Member<S: Hosted = Store> {
     relay: Relay,
     watches: Watches,
     backlog: Backlog,
-    /// The request ID for the next fence. It is set when a write times out after being sent (see
-    /// `member/withdrawals.rs`).
+    /// The request ID for the next *fence*, a no-op write that prevents a timed-out write from being executed later
+    /// (see `member/withdrawals.rs`).
     next_fence_id: Option<u64>,
     /// The writes whose outcome the caller wants even after a timeout, by request ID. The value is the late response,
     /// once the write has been applied.
     followed_writes: BTreeMap<u64, Option<Answer>>,
-    /// The leader and the store's latest `Lead`, as of the last time this node sent its requests.
-    known_leader: (Option<NodeId>, Lead),
+    /// The leader, as of the last time this node sent its requests.
+    known_leader: Option<NodeId>,
+    /// The store's latest `Lead` command at that same time. A new leader proposes one when it is ready to serve.
+    known_lead_command: Lead,
     /// The ticks since this node last had a leader, capped at [`LEADERLESS_THRESHOLD_TICKS`].
     leaderless_ticks: u8,
     /// On the leader: the relayed requests that are in progress.
     leader_requests: LeaderRequests,
     /// On the leader: for each node, the first slot that hasn't been announced to it as chosen.
     announced_chosen: BTreeMap<NodeId, Slot>,
-    /// Whether the [`NEWS`] timer is running.
-    is_news_timer_set: bool,
+    /// Whether the timer for announcing chosen slots is running. Its duration is [`NEWS`].
+    is_announce_timer_set: bool,
 }
 
 /// A [`Member`]'s configuration, apart from its service's. It is a single value so that a node that is recreated after
 /// losing its disk keeps every setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Settings {
+    /// Whether automatic compaction is disabled.
     keeps_history: bool,
     /// Writes larger than this are sent in two halves.
     max_unsplit_bytes: usize,
@@ -108,8 +115,10 @@ impl<S: Hosted> Member<S> {
     #[must_use]
     pub fn new(replica: Replica<Batch>, options: Options, keeps_history: bool) -> Self {
         let mut tuning = replica.tuning();
-        tuning.shrinking = true; // this option belongs to the service, so a replica never reports it
-        let service = Service::of(replica.changeable(Batch::CHANGES).with_equal_snapshots(true), options).tuned(tuning);
+        // Take a snapshot when the store has shrunk. This option belongs to the service, so a replica never reports it.
+        tuning.shrinking = true;
+        let replica = replica.changeable(Batch::CHANGES).with_equal_snapshots(true);
+        let service = Service::of(replica, options).tuned(tuning);
         let settings =
             Settings { keeps_history, max_unsplit_bytes: MAX_REQUEST, progress_interval: DEFAULT_PROGRESS_INTERVAL };
         Self::from_service(service.changeable(), settings)
@@ -141,11 +150,12 @@ impl<S: Hosted> Member<S> {
             backlog: Backlog::default(),
             next_fence_id: None,
             followed_writes: BTreeMap::new(),
-            known_leader: (None, Lead::default()),
+            known_leader: None,
+            known_lead_command: Lead::default(),
             leaderless_ticks: 0,
             leader_requests: LeaderRequests::default(),
             announced_chosen: BTreeMap::new(),
-            is_news_timer_set: false,
+            is_announce_timer_set: false,
         }
     }
 
@@ -179,6 +189,7 @@ impl<S: Hosted> Member<S> {
         self.store().outdated(self.nodes())
     }
 
+    /// Returns all voters and learners.
     fn nodes(&self) -> NodeSet {
         self.service.replica().configuration().map_or(NodeSet::EMPTY, Configuration::nodes)
     }
@@ -191,6 +202,7 @@ impl<S: Hosted> Member<S> {
                 self.step_service(Event::Start, out);
             }
             Event::Request(paxos_kv::Request::Client { token, ask }) => self.on_client(token, ask, out),
+            // A leadership transfer gets no reply, so its request ID doesn't matter.
             Event::Request(paxos_kv::Request::Transfer(node)) => self.send_to_leader(0, Ask::Transfer(node), out),
             Event::Request(request) => self.step_service(Event::Request(request), out),
             Event::Receive { from, message: Message::Log(message) } => {
@@ -206,8 +218,9 @@ impl<S: Hosted> Member<S> {
             }
             Event::Receive { from, message: Message::Ask(id, ask) } => self.on_relayed_request(from, id, ask, out),
             Event::Receive { message: Message::Reply(id, reply, slot), .. } => self.on_reply(id, &reply, slot, out),
+            // The member's own timers are identified by their durations.
             Event::Timeout(Timer::Own(NEWS)) => {
-                self.is_news_timer_set = false;
+                self.is_announce_timer_set = false;
                 self.announce_chosen(self.nodes().without(self.service.replica().id()), out);
             }
             Event::Timeout(Timer::Own(COOLDOWN_INTERVAL)) => self.on_cooldown_timeout(out),
@@ -217,10 +230,10 @@ impl<S: Hosted> Member<S> {
     }
 
     /// Sends a request to the leader, which may be this node. The request is dropped if there is no leader.
-    fn send_to_leader(&mut self, id: u64, ask: Ask, out: &mut EffectsOf<Self>) {
+    fn send_to_leader(&mut self, id: u64, request: Ask, out: &mut EffectsOf<Self>) {
         match self.service.replica().leader() {
-            Some(leader) if leader == self.service.replica().id() => self.on_relayed_request(leader, id, ask, out),
-            Some(leader) => out.send(NodeSet::only(leader), Message::Ask(id, ask)),
+            Some(leader) if leader == self.service.replica().id() => self.on_relayed_request(leader, id, request, out),
+            Some(leader) => out.send(NodeSet::only(leader), Message::Ask(id, request)),
             None => {}
         }
     }
@@ -280,7 +293,7 @@ impl<S: Hosted> Member<S> {
     fn on_tick(&mut self, out: &mut EffectsOf<Self>) {
         out.set_timer(Timer::Own(TICK));
 
-        if self.known_leader.0.is_some() {
+        if self.known_leader.is_some() {
             self.leaderless_ticks = 0;
         } else {
             self.leaderless_ticks = LEADERLESS_THRESHOLD_TICKS.min(self.leaderless_ticks + 1);
@@ -306,23 +319,26 @@ impl<S: Hosted> Member<S> {
     /// longer have to wait.
     fn finish_step(&mut self, out: &mut EffectsOf<Self>) {
         // A new leader rejects requests at first. Its `Lead` command shows that it is ready, so retry then too.
-        let current_leader = (self.service.replica().leader(), self.store().leader().clone());
-        if self.known_leader != current_leader {
-            if current_leader.0.is_some() {
+        let leader = self.service.replica().leader();
+        let lead_command = self.store().leader().clone();
+        if self.known_leader != leader || self.known_lead_command != lead_command {
+            if leader.is_some() {
                 self.leaderless_ticks = 0;
             }
-            self.known_leader = current_leader;
+            self.known_leader = leader;
+            self.known_lead_command = lead_command;
             self.relay.retry_all();
         }
 
         self.relay_fence();
         let write_work = self.relay_expensive_writes(out);
-        for (id, ask) in self.relay.take_outgoing(self.known_leader.0.is_some()) {
-            self.send_to_leader(id, ask, out);
+        for (id, request) in self.relay.take_outgoing(self.known_leader.is_some()) {
+            self.send_to_leader(id, request, out);
         }
         self.submit_batch(out);
 
-        while let Some((id, PendingRequest { token, state: RequestState::ConfirmedRead(call, _, ttl), .. })) =
+        // Serve the confirmed reads whose slots this node has now applied.
+        while let Some((id, PendingRequest { token, state: RequestState::ConfirmedRead { call, ttl, .. }, .. })) =
             self.relay.take_ready_read(self.service.machine().applied())
         {
             if let Some(result) = self.read_or_defer(token, id, call, ttl) {
@@ -353,9 +369,10 @@ impl<S: Hosted> Process for Member<S> {
         }
         self.finish_step(out);
 
+        // The followers don't know yet that these slots are chosen, so schedule an announcement.
         let has_applied_slots = self.service.machine().applied() > applied_before;
-        if has_applied_slots && self.service.replica().serves() && !self.is_news_timer_set {
-            self.is_news_timer_set = true;
+        if has_applied_slots && self.service.replica().serves() && !self.is_announce_timer_set {
+            self.is_announce_timer_set = true;
             out.set_timer(Timer::Own(NEWS));
         }
     }
@@ -368,6 +385,7 @@ impl<S: Hosted> Process for Member<S> {
         self.service.checkpoint()
     }
 
+    /// Identifies the messages that carry catch-up data, which other messages may overtake.
     fn bulk(message: &Message) -> Option<BulkId> {
         if let Message::Log(message) = message { Replica::<Batch>::bulk(message) } else { None }
     }
@@ -384,6 +402,7 @@ impl<S: Hosted> Process for Member<S> {
         self.service.is_quorum(nodes)
     }
 
+    /// Returns what this node knows `node` to have stored. Drivers use it to detect a restart from outdated data.
     fn past(&self, node: NodeId) -> Past {
         self.service.past(node)
     }
@@ -392,6 +411,7 @@ impl<S: Hosted> Process for Member<S> {
         self.service.times_shrunk()
     }
 
+    /// Returns what `message` proves that its sender has stored.
     fn past_in(message: &Message) -> Past {
         if let Message::Log(message) | Message::News(message) = message { message.past() } else { Past::NONE }
     }
@@ -418,5 +438,5 @@ fn respond<M, R, T>(token: u64, result: Answer, out: &mut Effects<M, R, T, Outpu
 pub const NEWS: Duration = Duration::from_millis(5);
 /// After this many ticks without a leader, a node rejects requests that require one. An election takes less time.
 const LEADERLESS_THRESHOLD_TICKS: u8 = 10;
-/// The same default as in etcd.
+/// The default interval between progress notifications, which is the same as in etcd.
 const DEFAULT_PROGRESS_INTERVAL: Duration = Duration::from_secs(600);

@@ -1,5 +1,6 @@
-//! Implements the traits through which the checkers and the node program inspect a [`Member`]. Most methods delegate to
-//! the wrapped service.
+//! Implements the traits through which other code inspects a [`Member`]: [`Observed`] for the checkers, which test the
+//! protocol's safety, and `StoreNode` for the program that runs a real node. Most methods delegate to the wrapped
+//! service.
 
 use alloc::{string::String, vec::Vec};
 
@@ -9,28 +10,35 @@ use paxos_multi::Replica;
 
 use crate::{Hosted, Member, Message};
 
+/// The `paxos-kv` service inside a member.
 type InnerService<S> = Service<Replica<Batch>, S>;
 
-/// Don't check the `Validity` invariant on members, because they build their own commands from their clients' requests.
+/// Exposes the member's log to the checkers. Don't check the `Validity` invariant (only requested values are chosen) on
+/// members, because they build their own commands from their clients' requests.
 impl<S: Hosted> Observed for Member<S> {
     type Decree = Entry<Batch>;
 
+    /// Returns the fact that sending `message` establishes, such as a vote. Only Multi-Paxos messages have one.
     fn said(&self, message: &Message) -> Option<Fact<Self::Decree>> {
         if let Message::Log(message) = message { self.service.said(message) } else { None }
     }
 
+    /// Returns the fact that `output` reports to the application.
     fn told(&self, output: &Output) -> Option<Fact<Self::Decree>> {
         self.service.told(output)
     }
 
+    /// Returns the value that `request` proposes.
     fn wanted(request: &Request) -> Option<Self::Decree> {
         InnerService::<S>::wanted(request)
     }
 
+    /// Returns the values that can be chosen without being requested, such as a no-op.
     fn unasked() -> Vec<Self::Decree> {
         InnerService::<S>::unasked()
     }
 
+    /// Creates the member that replaces this one after it loses its disk. It keeps the settings.
     fn without_memory(&self, incarnation: u64) -> Option<Self> {
         Some(Self::from_service(self.service.without_memory(incarnation)?, self.settings))
     }
@@ -43,6 +51,7 @@ impl<S: Hosted> Observed for Member<S> {
         self.service.change_of_members(value)
     }
 
+    /// Returns the acceptor state that a restart would restore.
     fn memory(&self) -> Memory<Self::Decree> {
         self.service.memory()
     }
@@ -51,10 +60,12 @@ impl<S: Hosted> Observed for Member<S> {
         self.service.memory_of(first, last)
     }
 
+    /// Whether `timer` may fire in a model checker's search or a random run.
     fn is_searched(timer: Self::Timer) -> bool {
         InnerService::<S>::is_searched(timer)
     }
 
+    /// Returns the phase with which traces label `message`.
     fn phase(message: &Message) -> Phase {
         match message {
             Message::Log(message) => InnerService::<S>::phase(message),
@@ -64,6 +75,7 @@ impl<S: Hosted> Observed for Member<S> {
     }
 }
 
+/// The traits from `paxos-catalogue`, through which the programs run a member.
 #[cfg(feature = "catalogue")]
 mod catalogue {
     use paxos_catalogue::{StoreNode, Subject};
@@ -75,6 +87,7 @@ mod catalogue {
     impl<S: Hosted> Subject for Member<S> {}
 
     impl<S: Hosted> StoreNode for Member<S> {
+        /// Returns the ballot and the slot that `message` refers to.
         fn about(message: &Message) -> (Option<String>, Option<Slot>) {
             if let Message::Log(message) | Message::News(message) = message {
                 InnerService::<S>::about(message)
@@ -92,6 +105,7 @@ mod catalogue {
             Some(self.service.counters())
         }
 
+        /// Returns the first slot that the sender doesn't know to be chosen.
         fn chosen_in(message: &Message) -> Option<Slot> {
             if let Message::Log(message) | Message::News(message) = message {
                 InnerService::<S>::chosen_in(message)
@@ -100,15 +114,18 @@ mod catalogue {
             }
         }
 
+        /// Returns the first slot that the sender may be missing, if `message` is a reply to a leader.
         fn progress_in(message: &Message) -> Option<Slot> {
             if let Message::Log(message) = message { InnerService::<S>::progress_in(message) } else { None }
         }
 
+        /// Leaves it to the caller to measure which nodes have caught up.
         fn measured(mut self) -> Self {
             self.service = StoreNode::measured(self.service);
             self
         }
 
+        /// Returns the number of unapplied entries that aren't yet known to be chosen.
         fn unconfirmed(&self) -> u64 {
             self.service.unconfirmed()
         }
@@ -117,14 +134,16 @@ mod catalogue {
             Some(self.service.machine())
         }
 
-        fn after_slot(&mut self, observer: paxos_kv::AfterSlot) {
-            self.service.after_slot(observer);
+        fn after_slot(&mut self, callback: paxos_kv::AfterSlot) {
+            self.service.after_slot(callback);
         }
 
+        /// Returns whether `record` starts (true) or finishes (false) the recovery from a lost disk, if it does either.
         fn recovers(record: &Self::Record) -> Option<bool> {
             InnerService::<S>::recovers(record)
         }
 
+        /// Returns the snapshot part that `record` contains.
         fn part(record: &Self::Record) -> Option<&SnapshotPart> {
             <InnerService<S> as StoreNode>::part(record)
         }
@@ -133,6 +152,7 @@ mod catalogue {
             self.service.configuration()
         }
 
+        /// Returns this node's view of the membership.
         fn report(&self) -> Option<Report> {
             self.service.report()
         }

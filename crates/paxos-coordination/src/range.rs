@@ -1,6 +1,7 @@
 //! Reads a range of keys at the current or an earlier revision.
 //!
-//! A node can't vote while it is reading, so it reads a large range in pages, which the caller joins together.
+//! A node can't vote while it is reading, so it reads a large range in pages, which the caller joins together. A page's
+//! size is limited by its *work*: the bytes that it returns, plus a fixed cost for each key that it visits.
 
 use prost::bytes::Bytes;
 
@@ -39,7 +40,8 @@ impl Store {
         self.read_page(request, MAX_PAGE_BYTES, &mut 0)
     }
 
-    /// Reads the first page of a range. If there are no more pages, the result is the finished response.
+    /// Reads the first page of a range, adding its cost to `work` and stopping when that reaches `budget`. If there are
+    /// no more pages, the result is the finished response.
     pub(crate) fn read_page(
         &self,
         request: &RangeRequest,
@@ -53,7 +55,8 @@ impl Store {
         Ok(page)
     }
 
-    /// Collects the keys of a range until `work` reaches `budget`.
+    /// Collects the keys of a range until `work` reaches `budget`. If it stops early, the page's `next` field holds the
+    /// key to resume from.
     fn scan(&self, request: &RangeRequest, budget: usize, work: &mut usize) -> Result<RangeResponse, Error> {
         let revision = self.resolve_revision(request.revision)?;
         let mut page = RangeResponse { header: self.header(), ..RangeResponse::default() };
@@ -90,6 +93,7 @@ impl Store {
         };
 
         let revision = self.resolve_revision(request.revision)?;
+        // At the current revision, only existing keys count. At an earlier one, so do all the other keys in the index.
         if revision == self.revision {
             Ok(self.history.range(&request.key, &request.range_end).map(Some).map(visited_bytes).sum())
         } else {
@@ -100,7 +104,7 @@ impl Store {
 }
 
 impl ChunkSlice<'_> {
-    /// Returns how many of these keys existed at `revision`.
+    /// Returns how many of these keys existed at `revision`, and adds the cost to `work`.
     fn count_at(&self, revision: i64, work: &mut usize) -> usize {
         let entries = if self.mod_revision <= revision { &[] } else { self.entries };
         *work += SKIP_COST * (1 + entries.len());
@@ -124,13 +128,15 @@ impl RangeRequest {
             return None;
         }
 
+        // All pages are read at the same revision. This node already has that revision, so it needn't contact the
+        // leader again.
         let first_page_revision = joined.header.as_ref().map_or(0, |header| header.revision);
         Some(Self {
             key: joined.next.clone(),
             revision: if self.revision > 0 { self.revision } else { first_page_revision },
             serializable: true,
             keys_only: self.keys_only && self.sort_target != sort::VALUE, // the joined pages are sorted again
-            count_only: self.count_only || (joined.more && self.is_in_key_order()),
+            count_only: self.count_only || (joined.more && self.is_in_key_order()), // the limit has been reached
             ..self.clone()
         })
     }
@@ -176,10 +182,12 @@ impl RangeRequest {
         self.count_only || (self.is_in_key_order() && page.kvs.len() > self.limit())
     }
 
+    /// Whether the values must be read, either for the response or for sorting.
     pub(crate) const fn needs_values(&self) -> bool {
         !self.keys_only || self.sort_target == sort::VALUE
     }
 
+    /// Whether a key's revisions are within the request's bounds. A maximum of 0 means no bound.
     fn passes_revision_filters(&self, kv: &KeyValue) -> bool {
         let is_within = |min: i64, revision: i64, max: i64| min <= revision && (max == 0 || revision <= max);
         is_within(self.min_mod_revision, kv.mod_revision, self.max_mod_revision)

@@ -7,8 +7,9 @@
 //! For a read, the leader confirms that it is still the leader and reports which slots it has applied. This node
 //! responds once it has applied those slots too (Ongaro's dissertation, 2014, §6.4).
 //!
-//! A write that has been sent times out only after all earlier writes have finished. Every later write therefore
-//! acknowledges it, and the session never executes it after one of those.
+//! Each write *acknowledges* all writes before the oldest pending one, and the session never executes an acknowledged
+//! write. A write that has been sent times out only after all earlier writes have finished. Every later write therefore
+//! acknowledges it, and it can't be executed after one of those.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -35,6 +36,7 @@ pub(crate) struct Relay {
     pending_bytes: usize,
     /// The total size of the pending writes that have been sent.
     in_flight_bytes: usize,
+    /// This node's session, or `None` until one is open.
     session: Option<SessionId>,
     /// While a session is being opened: the nonce for opening it, which is the ID of the write that needed it.
     session_nonce: Option<u64>,
@@ -49,8 +51,10 @@ pub(crate) struct Relay {
 /// A client's request that is waiting for the leader.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct PendingRequest {
+    /// Identifies the client that gets the response.
     pub(crate) token: u64,
     encoded: Bytes,
+    /// Whether the request fails if this node has been without a leader for too long.
     needs_leader: bool,
     /// Whether the request is too large for one command. Such a write is sent in two halves.
     is_split: bool,
@@ -63,15 +67,21 @@ pub(crate) struct PendingRequest {
     pub(crate) state: RequestState,
 }
 
+/// The kind of a pending request, and how far it has progressed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum RequestState {
     /// A write with this sequence number. If it is split, its second half has the following number.
     Write(u64),
     /// A read that is waiting for the leader's confirmation.
     UnconfirmedRead(Call),
-    /// A read that is waiting until all slots below this one are applied. For a call about a lease, the last field is
-    /// the TTL that the leader reported.
-    ConfirmedRead(Call, Slot, i64),
+    /// A read that the leader has confirmed.
+    ConfirmedRead {
+        call: Call,
+        /// The read waits until all slots below this one are applied.
+        slot: Slot,
+        /// For a call about a lease, the TTL that the leader reported.
+        ttl: i64,
+    },
 }
 
 impl PendingRequest {
@@ -82,24 +92,25 @@ impl PendingRequest {
 }
 
 impl Relay {
-    /// Adds a request, whose encoded form is `bytes`. For a read, `read` is its call. Otherwise the request is a write.
+    /// Adds a request, whose encoded form is `bytes`. For a read, `read_call` is its call. Otherwise the request is a
+    /// write. Fails with `TooManyRequests` if the relay is full or the ID is already pending.
     pub(crate) fn add(
         &mut self,
         token: u64,
         request: &Request,
         bytes: Bytes,
         is_split: bool,
-        read: Option<Call>,
+        read_call: Option<Call>,
     ) -> Result<(), Error> {
         let id = request.id;
         let is_full = self.pending.len() >= MAX_PENDING_REQUESTS || self.pending_bytes > MAX_PENDING_BYTES;
         // Renewals ignore the limits, because a lease must not expire just because other clients write too much.
-        let is_renewal = matches!(read, Some(Call::KeepAlive(_)));
+        let is_renewal = matches!(read_call, Some(Call::KeepAlive(_)));
         if (is_full && !is_renewal) || self.pending.contains_key(&id) {
             return Err(Error::TooManyRequests);
         }
 
-        let is_read = read.is_some();
+        let is_read = read_call.is_some();
         self.pending_bytes += bytes.len();
         let pending_request = PendingRequest {
             token,
@@ -109,7 +120,7 @@ impl Relay {
             is_withdrawn: false,
             age_ticks: 0,
             ticks_since_sent: is_read.then_some(0),
-            state: read.map_or(RequestState::Write(self.next_sequence), RequestState::UnconfirmedRead),
+            state: read_call.map_or(RequestState::Write(self.next_sequence), RequestState::UnconfirmedRead),
         };
         self.pending.insert(id, pending_request);
 
@@ -142,7 +153,7 @@ impl Relay {
                     self.in_flight_bytes -= request.encoded.len();
                 }
             }
-            RequestState::ConfirmedRead(_, slot, _) => drop(self.confirmed_reads.remove(&(slot, id))),
+            RequestState::ConfirmedRead { slot, .. } => drop(self.confirmed_reads.remove(&(slot, id))),
             RequestState::UnconfirmedRead(_) => {}
         }
         Some(request)
@@ -166,9 +177,10 @@ impl Relay {
             && let Some((&oldest_sequence, &oldest_id)) = self.write_ids.first_key_value()
             && let Some((&sequence, &id)) = self.write_ids.range(self.first_unsent..).next()
             && let Some(request) = self.pending.get_mut(&id)
-            && sequence + 1 < oldest_sequence + WINDOW
+            && sequence + 1 < oldest_sequence + WINDOW // leaves space for a second half
             && self.in_flight_bytes < MAX_IN_FLIGHT_BYTES
         {
+            // Writes need a session, so open one first.
             if self.session.is_none() {
                 if self.session_nonce.is_none() {
                     self.session_nonce = Some(oldest_id);
@@ -185,23 +197,24 @@ impl Relay {
         core::mem::take(&mut self.outgoing)
     }
 
-    /// Handles a reply from the leader, which at that point had applied all slots below `applied`. Returns the IDs of
-    /// the writes whose outcome this node can no longer find out.
-    pub(crate) fn on_reply(&mut self, id: u64, reply: &Reply, applied: Slot) -> Vec<u64> {
+    /// Handles a reply from the leader, which at that point had applied all slots below `first_unapplied`. Returns the
+    /// IDs of the writes whose outcome this node can no longer find out.
+    pub(crate) fn on_reply(&mut self, id: u64, reply: &Reply, first_unapplied: Slot) -> Vec<u64> {
         match (reply, self.pending.get_mut(&id).map(|request| &mut request.state)) {
             (Reply::Done(Outcome::Opened(session)), _) if self.session_nonce == Some(id) => {
                 self.session = Some(*session);
                 self.session_nonce = None;
             }
             (Reply::Done(Outcome::Failed(Failure::SessionExpired)), Some(RequestState::Write(_))) => {
+                // Any of the writes that were sent in the expired session may or may not have been executed.
                 self.session = None;
                 return self.write_ids.range(..self.first_unsent).map(|(_, id)| *id).collect();
             }
             (Reply::Found(_), Some(state)) => {
                 if let RequestState::UnconfirmedRead(call) = state {
                     let ttl = decode::<LeaseResponse>(reply).map_or(0, |lease| lease.ttl);
-                    *state = RequestState::ConfirmedRead(call.clone(), applied, ttl);
-                    self.confirmed_reads.insert((applied, id));
+                    *state = RequestState::ConfirmedRead { call: call.clone(), slot: first_unapplied, ttl };
+                    self.confirmed_reads.insert((first_unapplied, id));
                 }
             }
             _ => {}
@@ -209,9 +222,9 @@ impl Relay {
         Vec::new()
     }
 
-    /// Takes a confirmed read that can be served now that all slots below `applied` are applied.
-    pub(crate) fn take_ready_read(&mut self, applied: Slot) -> Option<(u64, PendingRequest)> {
-        let (_, id) = *self.confirmed_reads.first().filter(|(slot, _)| *slot <= applied)?;
+    /// Takes a confirmed read that can be served now that all slots below `first_unapplied` are applied.
+    pub(crate) fn take_ready_read(&mut self, first_unapplied: Slot) -> Option<(u64, PendingRequest)> {
+        let (_, id) = *self.confirmed_reads.first().filter(|(slot, _)| *slot <= first_unapplied)?;
         Some((id, self.remove(id)?))
     }
 
@@ -228,14 +241,14 @@ impl Relay {
     /// Retries the requests that may have been lost or rejected, with increasing delays. Returns the requests that must
     /// now fail, each with its error.
     pub(crate) fn tick(&mut self, has_leader: bool) -> Vec<(u64, Error)> {
-        // While other requests are finishing, a request is probably just queued behind them, and an early retry would
-        // only add to the load.
+        // Retry every eight ticks, and also after two and four ticks if nothing is finishing. While other requests are
+        // finishing, a request is probably just queued behind them, and an early retry would only add to the load.
         let is_stalled = !core::mem::take(&mut self.has_made_progress);
         let is_retry_due = |ticks: u8| ticks.is_multiple_of(8) || (is_stalled && ticks > 1 && ticks.is_power_of_two());
 
-        // A withdrawn write times out as soon as no earlier write is still wanted.
-        let first_wanted_write = self.write_ids.iter().find(|(_, id)| !self.pending[id].is_withdrawn);
-        let first_wanted = first_wanted_write.map_or(u64::MAX, |(sequence, _)| *sequence);
+        // A withdrawn write times out as soon as all earlier writes have finished or been withdrawn.
+        let first_active_write = self.write_ids.iter().find(|(_, id)| !self.pending[id].is_withdrawn);
+        let first_active_sequence = first_active_write.map_or(u64::MAX, |(sequence, _)| *sequence);
 
         let mut failures = Vec::new();
         let mut retry_ids = Vec::new();
@@ -243,7 +256,8 @@ impl Relay {
             request.age_ticks += 1;
             request.ticks_since_sent = request.ticks_since_sent.map(|ticks| ticks + 1);
 
-            let is_abandoned = matches!(request.state, RequestState::Write(sequence) if sequence < first_wanted);
+            let is_abandoned =
+                matches!(request.state, RequestState::Write(sequence) if sequence < first_active_sequence);
             if !has_leader && request.needs_leader && !request.may_be_chosen() {
                 failures.push((*id, Error::NoLeader));
             } else if is_abandoned || request.age_ticks >= REQUEST_TIMEOUT_TICKS {
@@ -256,6 +270,7 @@ impl Relay {
         for id in retry_ids {
             self.send(id);
         }
+        // Stop opening a session if no write needs one any more.
         if self.write_ids.is_empty() {
             self.session_nonce = None;
         }
@@ -277,21 +292,22 @@ impl Relay {
         };
         match (state, self.session, self.write_ids.first_key_value()) {
             (&RequestState::Write(first_sequence), Some(session), Some((&acknowledged, _))) => {
-                let execute = |(sequence, command)| {
+                let execute_request = |(sequence, command)| {
                     let operation = Operation::Custom { command };
                     (id, Ask::Execute(Command::Do { session, sequence, acknowledged, operation }))
                 };
                 if *is_split {
-                    self.outgoing.extend((first_sequence..).zip(split_request(id, encoded.as_slice())).map(execute));
+                    self.outgoing
+                        .extend((first_sequence..).zip(split_request(id, encoded.as_slice())).map(execute_request));
                 } else {
-                    self.outgoing.push(execute((first_sequence, encoded.clone())));
+                    self.outgoing.push(execute_request((first_sequence, encoded.clone())));
                 }
             }
             (RequestState::UnconfirmedRead(call), ..) => {
                 let is_lease_call = matches!(call, Call::KeepAlive(_) | Call::TimeToLive(_));
                 self.outgoing.push((id, confirmation_request(is_lease_call.then(|| encoded.clone()))));
             }
-            (RequestState::Write(_) | RequestState::ConfirmedRead(..), ..) => {}
+            (RequestState::Write(_) | RequestState::ConfirmedRead { .. }, ..) => {}
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Restores the keys and leases from a backup into a new store.
+//! Takes backups of the keys and leases, and restores them into a new store.
 //!
 //! The store is closed to clients from the first step of a restore to the last. This is part of the replicated state,
 //! so it holds on all nodes and survives an interruption.
@@ -7,9 +7,9 @@
 //! revisions per second, so this is higher than any revision of the lost cluster or of an earlier restore from the same
 //! backup. The time is written to the log, so all nodes agree on it.
 //!
-//! A successful response doesn't prove that the store contains a part of the backup, because a waiting half can be
-//! removed and a lease grant can be rejected. Before the last step, the caller therefore compares the store with the
-//! backup and loads the [`Difference`].
+//! A successful response doesn't prove that the store contains a part of the backup, because half of a large write can
+//! be discarded (see `halves.rs`) and a lease grant can be rejected. Before the last step, the caller therefore
+//! compares the store with the backup and loads the [`Difference`].
 
 use core::{num::NonZeroU64, time::Duration};
 
@@ -128,6 +128,7 @@ impl Store {
         (self.closed_reason() != Some(Restore::LOADING)).then(|| Load {
             revision: self.revision,
             leases: self.leases().map(|(id, lease)| LeaseStatus { id, ttl: lease.ttl }).collect(),
+            // The range from `\0` to `\0` contains all keys.
             kvs: self.history.range(&[0], &[0]).map(|version| KeyValue::clone(version)).collect(),
         })
     }
@@ -149,9 +150,10 @@ impl Store {
         }
     }
 
-    /// Whether `command` would start a restore while one of the `outdated` nodes has already run. Such a node couldn't
-    /// read the command, and would stop.
+    /// Whether `command` would start a restore while one of the `outdated` nodes, which haven't been upgraded, has
+    /// already run. Such a node couldn't read the command, and would stop.
     pub(crate) fn would_stop_outdated_node(&self, outdated: NodeSet, command: &[u8]) -> bool {
+        // A node publishes its client URL when it starts.
         let has_run = |node: NodeId| {
             self.published_members.get(&node.0.into()).is_some_and(|member| !member.client_urls.is_empty())
         };
@@ -160,7 +162,7 @@ impl Store {
             && Label::decode(command).is_ok_and(|label| label.step.is_some())
     }
 
-    /// Applies the start or the end of a restore.
+    /// Applies the start or the end of a restore. [`Restore::begin`] describes the errors.
     pub(crate) fn apply_restore_step(&mut self, step: Step) -> Result<(), Error> {
         if !(0..RESTORED_REVISION_LIMIT).contains(&step.revision) {
             return Err(Error::Unreadable);
@@ -171,14 +173,12 @@ impl Store {
             Some(previous) if previous.is_end == step.is_end => return Ok(()), // a duplicate
             Some(_) if step.is_end => {
                 let is_clock_ahead = step.revision > self.revision;
-                self.jump_to_revision(if is_clock_ahead {
-                    step.revision
-                } else {
-                    self.revision + FALLBACK_REVISION_BUMP
-                });
+                let revision = if is_clock_ahead { step.revision } else { self.revision + FALLBACK_REVISION_BUMP };
+                self.jump_to_revision(revision);
             }
             // This restore has already finished, and nothing has been written since.
             Some(_) if self.history.changes.is_empty() => return Err(Error::Compacted),
+            // The first step, on a store that can still load the backup.
             None if !step.is_end && self.can_load(step.revision) => {}
             _ => return Err(Error::NotEmpty),
         }
@@ -197,7 +197,7 @@ impl Store {
             return Err(Error::NotEmpty);
         }
 
-        kvs.retain(|kv| self.history.current(&kv.key).is_none()); // an interrupted restore starts over
+        kvs.retain(|kv| self.history.current(&kv.key).is_none()); // an interrupted attempt may have loaded some
         self.check_space(kvs.iter().map(version_size).sum())?;
         self.jump_to_revision(revision + 1);
 
@@ -215,7 +215,9 @@ impl Store {
 
     /// Whether the store has no changes, and is either new or already loading a backup taken at `revision`.
     fn can_load(&self, revision: i64) -> bool {
-        self.history.changes.is_empty() && [1, revision + 1].contains(&self.revision)
+        let is_new = self.revision == 1;
+        let is_loading = self.revision == revision + 1;
+        self.history.changes.is_empty() && (is_new || is_loading)
     }
 
     /// Moves the store to `revision`. A backup has no history, so all earlier revisions count as compacted.

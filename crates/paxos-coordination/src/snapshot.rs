@@ -6,6 +6,9 @@
 //! 2. the leases,
 //! 3. the versions whose changes have been freed, at most one per key,
 //! 4. the changes, in order. Reading the snapshot records them in the history again.
+//!
+//! A change is *freed* when a compaction has removed it from the history. The version that it wrote stays if it can
+//! still be read. A snapshot is written in chunks, each limited by a budget in bytes.
 
 use alloc::vec::Vec;
 
@@ -16,7 +19,7 @@ use crate::{
     api::{KeyValue, Member},
     envelope::{Label, Step},
     history::{OVERHEAD_BYTES, version_size},
-    keys::{Entry, KeyIndex},
+    keys::{ChangeId, Entry, KeyIndex},
     messages,
 };
 
@@ -26,13 +29,15 @@ messages! {
         version: Option<KeyValue> = [message],
         lease: Option<SavedLease> = [message],
         header: Option<SnapshotHeader> = [message],
-        /// This field and the next are kept out of the header, where an older version would silently ignore them.
+        /// A waiting half. This field and the next are kept out of the header, where an older version would silently
+        /// ignore them.
         half: Option<Label> = [message],
         restore: Option<Step> = [message],
     }
     /// A lease with its ID.
     SavedLease { id: i64 = [int64], ttl: i64 = [int64], number: u64 = [uint64] }
-    /// The store's small fields. `hash` covers only the changes that have been freed.
+    /// The store's small fields. `freed` is the revision below which the changes have been freed, and `hash` covers
+    /// only those changes. `grants` counts the leases ever granted.
     SnapshotHeader {
         revision: i64 = [int64],
         compacted: i64 = [int64],
@@ -47,7 +52,10 @@ messages! {
 
 /// A snapshot in progress: a copy of the store from when it started, and the position reached so far.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Saving(Store, Cursor);
+pub struct Saving {
+    store: Store,
+    cursor: Cursor,
+}
 
 /// The next item to write.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -56,30 +64,34 @@ enum Cursor {
     Lease(i64),
     /// The oldest version of an existing key, if its change has been freed.
     LiveKey(Bytes),
-    /// The same for a key that has since been deleted.
+    /// The oldest version of a key that has since been deleted, if its change has been freed.
     DeletedKey(Bytes),
-    Change((i64, u32)),
+    Change(ChangeId),
     End,
 }
 
 impl Saving {
     pub(crate) fn new(store: &Store) -> Self {
-        Self(store.clone(), Cursor::Header) // the clone shares nearly all its memory
+        Self { store: store.clone(), cursor: Cursor::Header } // the clone shares nearly all its memory
     }
 
     /// Appends about `budget` bytes of the snapshot to `out`. Returns whether the snapshot is complete.
     pub(crate) fn write(&mut self, out: &mut Vec<u8>, mut budget: usize) -> bool {
-        let Self(store, cursor) = self;
+        let Self { store, cursor } = self;
         let freed_below = store.history.freed_below;
-        // Writes a key's oldest version if its change has been freed, and returns the cost.
-        let write_base_version = |entry: &Entry, exists: bool, out: &mut Vec<u8>| match entry.versions.front() {
-            Some(oldest) if entry.exists == exists && oldest.mod_revision < freed_below => write_version(oldest, out),
+        // Writes a key's oldest version if its change has been freed, and returns the cost. One pass writes the keys
+        // that exist, and another the deleted ones.
+        let write_base_version = |entry: &Entry, is_live_pass: bool, out: &mut Vec<u8>| match entry.versions.front() {
+            Some(oldest) if entry.exists == is_live_pass && oldest.mod_revision < freed_below => {
+                write_version(oldest, out)
+            }
             _ => SKIPPED_KEY_COST,
         };
 
         while budget > 0 && *cursor != Cursor::End {
             let history = &store.history;
             let keys_from = |first: &Bytes| history.keys.iter_from(first).map(|entry| (&entry.key, entry));
+            // Each section resumes at the cursor, and moves on to the next section once it is complete.
             *cursor = match &*cursor {
                 Cursor::Header => {
                     write_item(SnapshotItem { header: Some(store.snapshot_header()), ..SnapshotItem::default() }, out);
@@ -144,18 +156,20 @@ impl Store {
 
     /// Reads a store from a snapshot. Returns `None` if the bytes aren't a valid snapshot.
     pub(crate) fn from_snapshot(mut bytes: &[u8]) -> Option<Self> {
-        let SnapshotHeader { revision, compacted, freed, hash, grants, leader, published, alarms } =
-            SnapshotItem::decode_length_delimited(&mut bytes).ok()?.header?;
-        let published = published.into_iter().map(|member| (member.id, member)).collect();
-        let mut store = Self {
+        let SnapshotHeader {
             revision,
             compacted,
-            grant_count: grants,
-            leader: leader?,
-            published_members: published,
-            ..Self::default()
-        };
-        store.history.freed_below = freed;
+            freed: freed_below,
+            hash,
+            grants: grant_count,
+            leader,
+            published,
+            alarms,
+        } = SnapshotItem::decode_length_delimited(&mut bytes).ok()?.header?;
+        let published_members = published.into_iter().map(|member| (member.id, member)).collect();
+        let mut store =
+            Self { revision, compacted, grant_count, leader: leader?, published_members, ..Self::default() };
+        store.history.freed_below = freed_below;
         store.history.hash = hash;
         store.alarms = alarms.into_iter().collect();
 
@@ -166,7 +180,8 @@ impl Store {
                 }
                 SnapshotItem { restore: restore @ Some(_), .. } => store.restore_step = restore,
                 SnapshotItem { half: Some(Label { id, half, .. }), .. } => drop(store.waiting_halves.insert(id, half?)),
-                SnapshotItem { version: Some(version), .. } if version.mod_revision < freed => {
+                // A version from before `freed_below` is no longer part of the list of changes.
+                SnapshotItem { version: Some(version), .. } if version.mod_revision < freed_below => {
                     store.history.insert(version.into());
                 }
                 SnapshotItem { version, .. } => store.history.record(version?),

@@ -1,4 +1,7 @@
-//! Plugs the [`Store`] and the [`Clerk`] into the `paxos-kv` service by implementing its [`State`] trait.
+//! Plugs the [`Store`] into the `paxos-kv` service by implementing its [`State`] trait.
+//!
+//! The service replicates the store, and keeps a [`Clerk`] next to it on each node. The clerk is the unreplicated part
+//! of the state: the leader's lease timers, and the writes that this node's clients are waiting for.
 
 use alloc::vec::Vec;
 use core::ops::Range;
@@ -16,7 +19,8 @@ use crate::{
     snapshot::Saving,
 };
 
-/// A command is an encoded [`Request`] or one half of it. `envelope.rs` lists all the encodings.
+/// A command is an encoded [`Request`], one half of a large request, or a restore step. `envelope.rs` lists all the
+/// encodings.
 impl State for Store {
     type Saving = Saving;
     type Part = Clerk;
@@ -24,6 +28,7 @@ impl State for Store {
 
     const MAX_CUSTOM: usize = MAX_COMMAND_BYTES;
 
+    /// Validates an operation before the leader proposes or serves it.
     fn check(operation: &Operation<&[u8]>) -> Result<(), Failure> {
         match operation {
             Operation::Read(query) if is_confirmation(query) => Ok(()),
@@ -38,35 +43,40 @@ impl State for Store {
         self.run_on_node(operation, &mut Clerk::default(), &mut Actions::default())
     }
 
+    /// Serves the only query that needs no clerk: the empty one with which the leader confirms its leadership.
     fn read(&self, query: &Query<&[u8]>) -> Result<Found, Failure> {
         if is_confirmation(query) { Ok(Found::Value(None)) } else { Err(Failure::Unreadable) }
     }
 
+    /// Returns the number of keys and a hash of the state, for comparing nodes.
     fn summary(&self) -> [u64; 2] {
         let revisions = [self.revision, self.compacted, self.history.freed_below].map(i64::cast_unsigned);
         let counters = [self.history.hash, self.grant_count, self.leases.len() as u64, self.leader.round];
-        let fold = revisions
+        let hasher = revisions
             .into_iter()
             .chain(counters)
             .chain(self.waiting_halves.keys().copied())
             .fold(Fold::new(), Fold::word);
-        [self.key_count() as u64, fold.finish()]
+        [self.key_count() as u64, hasher.finish()]
     }
 
     fn bytes(&self) -> usize {
         self.size()
     }
 
+    /// Starts a snapshot, and estimates its length.
     fn save(&self) -> (Saving, usize) {
         let half_bytes: usize = self.waiting_halves.values().map(|half| half.bytes.len()).sum();
         // The size is an overestimate, so the snapshot's buffer never has to be reallocated.
         (Saving::new(self), self.size() + half_bytes)
     }
 
-    fn write(saving: &mut Saving, out: &mut Vec<u8>, end: usize) -> bool {
-        saving.write(out, end.saturating_sub(out.len()).max(1))
+    /// Appends the next chunk of a snapshot, until `out` is about `target_len` bytes long. It always makes progress.
+    fn write(saving: &mut Saving, out: &mut Vec<u8>, target_len: usize) -> bool {
+        saving.write(out, target_len.saturating_sub(out.len()).max(1))
     }
 
+    /// Reads a store from the `unread` range of a snapshot, and consumes the whole range.
     fn restore(_: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self> {
         let saved_range = core::mem::replace(unread, unread.end..unread.end);
         Self::from_snapshot(&snapshot.as_slice()[saved_range])
@@ -87,6 +97,7 @@ impl State for Store {
             return Outcome::Found(rejection.map_or(Found::Value(None), |error| encode_response(Err(error))));
         }
 
+        // If the command is a half, `joined` becomes the whole request once both halves have been applied.
         let joined = match half.map(|half| self.apply_half(id, half)) {
             Some(None) => return Outcome::Found(Found::Value(None)), // the other half hasn't arrived
             joined => joined.flatten(),
@@ -140,15 +151,18 @@ impl State for Store {
         None
     }
 
+    /// Called when this node becomes the leader in `ballot`, or with `None` when it stops leading.
     fn leads(&self, ballot: Option<Ballot>, clerk: &mut Clerk, out: &mut Actions<Timer>) {
         propose(clerk.on_leadership_change(ballot), out);
     }
 
+    /// Called at every tick. Proposes the commands that the clerk's timers have made due.
     fn timeout(&self, _: Timer, clerk: &mut Clerk, out: &mut Actions<Timer>) {
         propose(clerk.tick(self), out);
         out.operations.extend(clerk.tick_halves(self).map(|id| Operation::Custom { command: remove_half_command(id) }));
     }
 
+    /// Called after a snapshot has replaced the store.
     fn restored(&self, clerk: &mut Clerk, _: &mut Actions<Timer>) {
         clerk.update_all_deadlines(self);
     }
@@ -206,6 +220,7 @@ pub(crate) fn lease_ttl_reply(ttl: i64) -> Reply {
     Reply::Found(encode_response(Ok(LeaseResponse { ttl, ..Default::default() }.encode_to_vec())))
 }
 
+/// Queues the leader's own commands for proposing. No client waits for them, so their request ID is 0.
 fn propose(commands: impl IntoIterator<Item = Call>, out: &mut Actions<Timer>) {
     let encoded = commands.into_iter().map(|call| Request::new(0, call).encode_to_vec());
     out.operations.extend(encoded.map(|command| Operation::Custom { command: command.into() }));

@@ -1,4 +1,8 @@
-//! The replicated state: keys, leases and cluster metadata. It depends only on the log, so it is the same on all nodes.
+//! The replicated state (keys, leases and cluster metadata) and the commands that change it. The state depends only on
+//! the log, so it is the same on all nodes.
+//!
+//! Every command that changes keys creates a new *revision*. Old revisions stay readable until they are *compacted*,
+//! and their memory is *freed* some time after that.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -24,6 +28,7 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Store {
     pub(crate) history: History,
+    /// The current revision.
     pub(crate) revision: i64,
     /// The oldest revision at which reads and new watches may start, or -1 before the first compaction.
     pub(crate) compacted: i64,
@@ -36,7 +41,7 @@ pub struct Store {
     pub(crate) published_members: BTreeMap<u64, Member>,
     /// The IDs of the members for which a client has activated the `NO_SPACE` alarm.
     pub(crate) alarms: BTreeSet<u64>,
-    /// The halves of large writes that are waiting for their other half, by request ID.
+    /// The halves of large writes that are waiting for their other half, by request ID (see `halves.rs`).
     pub(crate) waiting_halves: BTreeMap<u64, Half>,
     /// The latest restore step, if this store comes from a backup.
     pub(crate) restore_step: Option<Step>,
@@ -116,6 +121,8 @@ impl Store {
             }
             // ANCHOR_END: expire
             Call::Publish(member) => {
+                // A call with URLs sets only the URLs, and a call without them sets only the role. A new member starts
+                // as a learner.
                 let new_entry = Member { is_learner: true, ..member.clone() };
                 let stored = self.published_members.entry(member.id).or_insert(new_entry);
                 if member.client_urls.is_empty() {
@@ -135,7 +142,8 @@ impl Store {
     ///
     /// # Errors
     ///
-    /// Returns an error if the call is of any other kind, or if it asks for a revision that the store doesn't have.
+    /// Returns an error if the call is of any other kind, if it asks for a revision that the store doesn't have, if a
+    /// transaction would read too much, or if a restore is in progress.
     pub fn read(&self, call: &Call) -> Answer {
         self.check_open(call)?;
 
@@ -222,7 +230,7 @@ impl Store {
     /// above [`MAX_STORE`].
     #[must_use]
     pub const fn size(&self) -> usize {
-        self.history.current_bytes + self.history.past_bytes + self.leases.len() * OVERHEAD_BYTES
+        self.history.current_bytes + self.history.obsolete_bytes + self.leases.len() * OVERHEAD_BYTES
     }
 
     /// Returns the header for a response. The program that hosts the node fills in the cluster and member IDs.
@@ -317,7 +325,8 @@ impl Store {
         DeleteRangeResponse { header: self.header(), deleted, prev_kvs }
     }
 
-    /// Records a tombstone for each key. If there are no keys, the store's revision doesn't change.
+    /// Records a tombstone, the version that marks a deletion, for each key. If there are no keys, the store's revision
+    /// doesn't change.
     fn delete_keys(&mut self, keys: Vec<Bytes>, revision: i64) {
         let mut position = KeyPosition::default();
         for key in keys {
@@ -327,6 +336,7 @@ impl Store {
         }
     }
 
+    /// Grants a lease. A TTL below [`MIN_TTL`] is raised to that minimum.
     pub(crate) fn grant(&mut self, grant: &LeaseGrantRequest) -> Result<LeaseResponse, Error> {
         let id = grant.id;
         let ttl = grant.ttl.max(MIN_TTL);

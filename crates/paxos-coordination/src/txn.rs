@@ -38,6 +38,7 @@ impl TxnRequest {
         })
     }
 
+    /// Returns the operations of the branch that runs if the conditions have this result.
     fn branch(&self, succeeded: bool) -> impl Iterator<Item = &Operation> {
         let branch: &[RequestOp] = if succeeded { &self.success } else { &self.failure };
         branch.iter().filter_map(|operation| operation.request.as_ref())
@@ -56,12 +57,13 @@ impl TxnRequest {
             other => run(other),
         });
         let responses = outcomes.map(|outcome| ResponseOp { response: Some(outcome) }).collect();
+        // A nested response keeps this empty header. The caller replaces the header of the outermost one.
         TxnResponse { header: Header::Some(Default::default()), succeeded, responses }
     }
 }
 
 impl Store {
-    /// Executes a transaction that may write.
+    /// Executes a transaction that may write. Its ranges are read only if `needs_response` is true.
     pub(crate) fn txn(&mut self, txn: &TxnRequest, needs_response: bool) -> Result<TxnResponse, Error> {
         let plan = self.plan(txn, Plan::default())?;
         self.check_space(plan.added_bytes)?;
@@ -83,6 +85,7 @@ impl Store {
         Ok(TxnResponse { header: self.header(), ..response })
     }
 
+    /// Reads a range that [`plan`](Self::plan) has already checked.
     fn read_operation(&self, operation: &Operation) -> Outcome {
         let Operation::Range(range) = operation else { unreachable!("the caller runs all other operations") };
         Outcome::Range(self.range(range).expect("the plan has checked the revision"))
@@ -123,6 +126,7 @@ impl Store {
 }
 
 impl Compare {
+    /// Whether this condition holds for one version of a key. An unknown `target` or `result` makes it false.
     fn holds_for(&self, kv: &KeyValue) -> bool {
         let order = match self.target {
             compare::VERSION => kv.version.cmp(&self.version),

@@ -24,6 +24,7 @@ impl Member {
     /// [introduction](Call::introduction).
     #[must_use]
     pub fn is_updated(&self) -> bool {
+        // The marker is a client URL that is listed twice.
         matches!(&self.client_urls[..], [first, second, ..] if first == second)
     }
 }
@@ -32,9 +33,7 @@ impl Store {
     /// Returns those of `nodes` that last started with an older version of the program, or that have never started.
     #[must_use]
     pub fn outdated(&self, nodes: NodeSet) -> NodeSet {
-        nodes
-            .iter()
-            .filter(|node| !self.published_members.get(&node.0.into()).is_some_and(Member::is_updated))
-            .collect()
+        let is_upgraded = |node: &NodeId| self.published_members.get(&node.0.into()).is_some_and(Member::is_updated);
+        nodes.iter().filter(|node| !is_upgraded(node)).collect()
     }
 }

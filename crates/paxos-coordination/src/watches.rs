@@ -5,7 +5,9 @@
 //! the watch reads the history from its cursor. A slow client therefore costs no memory, and a client that resumes on
 //! another node only has to supply its cursor.
 //!
-//! The streams take turns. The more streams are waiting, the shorter each turn is.
+//! A client opens its watches on a *stream*, and sends a *poll* whenever it is ready for more responses. The poll's
+//! *token* identifies the client. The streams take turns, each limited by a budget of *work*, which is an estimated
+//! cost in bytes. The more streams are waiting, the shorter each turn is.
 
 use alloc::{
     collections::{BTreeMap, VecDeque},
@@ -17,7 +19,7 @@ use core::time::Duration;
 use prost::bytes::Bytes;
 
 use self::{
-    stream::{NO_WATCH_ID, WatchStream, compacted_response, empty_response},
+    stream::{NO_WATCH_ID, PendingPoll, WatchStream, compacted_response, empty_response},
     synced::{SyncedWatch, SyncedWatches},
 };
 use crate::{
@@ -83,9 +85,9 @@ impl Watches {
     /// replaces, or this one if the stream isn't open.
     pub(crate) fn poll(&mut self, stream_id: u64, token: u64, needs_leader: bool) -> Option<u64> {
         let Some(stream) = self.streams.get_mut(&stream_id) else { return Some(token) };
-        let replaced_poll = stream.pending_poll.replace((token, needs_leader));
+        let replaced_poll = stream.pending_poll.replace(PendingPoll { token, needs_leader });
         schedule(&mut self.ready_streams, stream_id, stream);
-        replaced_poll.map(|(token, _)| token)
+        replaced_poll.map(|poll| poll.token)
     }
 
     /// Closes a stream and removes its watches. Returns the token of its pending poll, if any.
@@ -94,22 +96,22 @@ impl Watches {
         for watch_id in watch_ids {
             self.remove(stream_id, watch_id);
         }
-        self.streams.remove(&stream_id)?.pending_poll.map(|(token, _)| token)
+        self.streams.remove(&stream_id)?.pending_poll.map(|poll| poll.token)
     }
 
     /// Removes the pending polls that require a leader, and returns their tokens.
     pub(crate) fn take_polls_needing_leader(&mut self) -> impl Iterator<Item = u64> {
         self.streams.values_mut().filter_map(|stream| {
-            let (token, _) = stream.pending_poll.take_if(|(_, needs_leader)| *needs_leader)?;
-            Some(token)
+            let poll = stream.pending_poll.take_if(|poll| poll.needs_leader)?;
+            Some(poll.token)
         })
     }
 
     /// Finds the synced watches that have new events in the store, and makes them unsynced.
     pub(crate) fn wake_watches(&mut self, store: &Store) {
-        let first_revision = core::mem::replace(&mut self.synced_revision, store.revision()) + 1;
+        let first_new_revision = core::mem::replace(&mut self.synced_revision, store.revision()) + 1;
         let Self { streams, synced, ready_streams, .. } = self;
-        if store.revision() < first_revision || synced.len() == 0 {
+        if store.revision() < first_new_revision || synced.len() == 0 {
             return;
         }
 
@@ -120,18 +122,18 @@ impl Watches {
         };
 
         // If some of the new changes have already been freed, any watch may have missed events.
-        if first_revision < store.history.freed_below {
+        if first_new_revision < store.history.freed_below {
             for watch in synced.take_all() {
-                wake(watch, first_revision);
+                wake(watch, first_new_revision);
             }
             return;
         }
 
         let mut work = 0;
-        for change in store.changes(first_revision) {
+        for change in store.changes(first_new_revision) {
             // After a snapshot or a large deletion, there are too many changes to go through here. Wake all the
             // watches instead, so that each searches for its events in its own turn.
-            if work > 8 * ROUND_BUDGET {
+            if work > WAKE_BUDGET {
                 for watch in synced.take_all() {
                     wake(watch, change.mod_revision);
                 }
@@ -152,11 +154,13 @@ impl Watches {
         {
             let Some(stream) = self.streams.get_mut(&stream_id) else { continue };
             stream.is_scheduled = false;
-            let Some((token, _)) = stream.pending_poll else { continue };
+            let Some(PendingPoll { token, .. }) = stream.pending_poll else { continue };
 
             let (responses, turn_work) =
                 stream.take_responses(store, turn_budget, |watch| self.synced.insert(stream_id, watch));
             work += turn_work;
+            // With nothing to send, the poll stays pending. The stream gets another turn if it hasn't finished
+            // searching.
             if responses.is_empty() {
                 if stream.has_unsynced_watches() {
                     schedule(&mut self.ready_streams, stream_id, stream);
@@ -198,6 +202,7 @@ impl Watches {
 
     /// Creates a watch, or queues a response that explains why it can't be created.
     fn create(&mut self, stream_id: u64, mut request: WatchCreateRequest, store: &Store) {
+        // An empty key stands for the lowest key, and a `watch_id` of 0 for the next unused ID.
         if request.key.is_empty() {
             request.key = Bytes::from_static(&[0]);
         }
@@ -212,11 +217,10 @@ impl Watches {
             Some("mvcc: watcher range is empty".into())
         } else if !has_capacity {
             Some(Error::TooManyRequests.to_string())
+        } else if stream.watches.contains_key(&watch_id) {
+            Some("mvcc: duplicate watch ID provided on the WatchStream".into())
         } else {
-            stream
-                .watches
-                .contains_key(&watch_id)
-                .then(|| "mvcc: duplicate watch ID provided on the WatchStream".into())
+            None
         };
         if let Some(cancel_reason) = rejection_reason {
             let rejection = WatchResponse { created: true, canceled: true, ..empty_response(NO_WATCH_ID, store) };
@@ -235,6 +239,7 @@ impl Watches {
         self.watch_count += 1;
         self.watch_bytes += watch_size(&request);
         *self.bytes_by_connection.entry(connection_id(stream_id)).or_default() += watch_size(&request);
+        // Drop duplicate and unknown filters, which `watch_size` doesn't account for.
         let filters = [event::PUT, event::DELETE].into_iter().filter(|kind| request.filters.contains(kind)).collect();
         stream.add(WatchCreateRequest { watch_id, start_revision, filters, ..request });
     }
@@ -247,6 +252,7 @@ impl Watches {
         connection_bytes + bytes <= available_bytes - available_bytes / 8
     }
 
+    /// Removes a watch, if it exists, and releases its capacity.
     fn remove(&mut self, stream_id: u64, watch_id: i64) {
         let Some(request) = self.streams.get_mut(&stream_id).and_then(|stream| stream.remove(watch_id)) else { return };
 
@@ -268,17 +274,20 @@ fn schedule(ready_streams: &mut VecDeque<u64>, stream_id: u64, stream: &mut Watc
     }
 }
 
-/// Returns the connection that a stream belongs to. See [`crate::Stream`].
+/// Returns the connection that a stream belongs to, which is the upper 32 bits of its ID. See [`crate::Stream`].
 const fn connection_id(stream_id: u64) -> u64 {
     stream_id >> 32
 }
 
+/// Returns how many bytes a watch counts towards [`MAX_WATCH_BYTES`].
 const fn watch_size(request: &WatchCreateRequest) -> usize {
     request.key.len() + request.range_end.len() + OVERHEAD_BYTES
 }
 
 /// The maximum total size of a node's watches. It is limited because one change can wake all of them in a single step.
 const MAX_WATCH_BYTES: usize = 32 << 20;
+/// The work that [`Watches::wake_watches`] may spend on matching changes to watches before it wakes them all.
+const WAKE_BUDGET: usize = 8 * ROUND_BUDGET;
 /// The work that a stream may do in its turn, no matter how many other streams are waiting.
 const MIN_TURN_BUDGET: usize = 32 << 10;
 /// The cost of passing a response to its client and receiving the next poll.

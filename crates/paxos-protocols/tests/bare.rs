@@ -1,5 +1,6 @@
 //! Tests the behaviour that `docs/src/bare-replica.md` documents for a *bare replica*: a Multi-Paxos or Raft replica
-//! that runs on a [`Driver`], with the user's own storage and network. Every test runs once for each protocol.
+//! that runs on a [`Driver`], with the user's own storage and network. The driver keeps the replica's timers, and
+//! performs its I/O whenever it is *ticked*. Every test runs once for each protocol.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -26,13 +27,20 @@ const N3: NodeId = NodeId(3);
 /// An upper bound on the time that an election takes: the longest election timeout plus a few round trips.
 const MAX_ELECTION_MS: u32 = 420;
 
+// The values of the `probe_at_start` argument to `Cluster::start`.
+const WITH_PROBE: bool = true;
+const WITHOUT_PROBE: bool = false;
+
 /// The replica options that these tests vary.
 #[derive(Clone, Copy, Default)]
 struct ReplicaOptions {
+    /// Whether a leader that holds a lease serves reads without contacting the other nodes.
     leases: bool,
+    /// Whether the nodes assume that their snapshots for the same slot are byte-identical.
     equal_snapshots: bool,
+    /// Whether a node that starts immediately *probes*, that is, asks the others whether they lack a leader too.
     probe_at_start: bool,
-    /// Ignored by Raft.
+    /// Whether the leader sends each proposal only to a quorum. Ignored by Raft.
     thrifty: bool,
 }
 
@@ -146,7 +154,7 @@ impl<P: LogReplica> Cluster<P> {
         let mut cluster = Self { now: Duration::ZERO, options, running: BTreeMap::new(), machines, link_to_n3 };
 
         for id in [N1, N2, N3] {
-            cluster.start(id, false);
+            cluster.start(id, WITHOUT_PROBE);
         }
         cluster.node(N1).request(Request::Campaign);
         assert_eq!(elected_leaders(&cluster.run_for(600)), [N1]);
@@ -180,6 +188,8 @@ impl<P: LogReplica> Cluster<P> {
             }
         }
 
+        // The link to n3 delivers its queue until a command makes it busy. Messages are recognised by their `Debug`
+        // output.
         while self.link_to_n3.busy_until <= self.now
             && let Some((from, message)) = self.link_to_n3.queue.pop_front()
         {
@@ -287,6 +297,7 @@ fn panic_message(action: impl FnOnce()) -> String {
 fn interrupt_snapshot_transfer<P: LogReplica>(equal_snapshots: bool) -> (u8, u8) {
     let mut cluster = Cluster::<P>::new(ReplicaOptions { equal_snapshots, ..ReplicaOptions::default() });
     cluster.running.remove(&N3);
+    // The log retains the slots covered by the last two snapshots, so take three to make n3 need one.
     for _ in 0..3 {
         let upto = cluster.choose_ten_commands();
         for id in [N1, N2] {
@@ -295,7 +306,7 @@ fn interrupt_snapshot_transfer<P: LogReplica>(equal_snapshots: bool) -> (u8, u8)
     }
 
     // Restart n3, and crash the leader once n3 has stored eight more records.
-    cluster.start(N3, false);
+    cluster.start(N3, WITHOUT_PROBE);
     let initial_record_count = cluster.machines[&N3].records.len();
     assert!((0..5_000).any(|_| {
         cluster.run_for(1);
@@ -310,7 +321,7 @@ fn interrupt_snapshot_transfer<P: LogReplica>(equal_snapshots: bool) -> (u8, u8)
     let installed_bytes =
         cluster.run_for(5_000).into_iter().find_map(first_and_last_bytes).expect("n3 installs a snapshot");
 
-    cluster.start(N3, false);
+    cluster.start(N3, WITHOUT_PROBE);
     assert_eq!(
         cluster.run_for(1).into_iter().find_map(first_and_last_bytes),
         Some(installed_bytes),
@@ -328,7 +339,7 @@ fn a_new_leader_resumes_a_snapshot_transfer_only_with_equal_snapshots<P: LogRepl
 fn a_startup_probe_triggers_an_election_only_if_there_is_no_leader<P: LogReplica>() {
     let mut cluster = Cluster::<P>::new(ReplicaOptions::default());
 
-    cluster.start(N3, true);
+    cluster.start(N3, WITH_PROBE);
     assert_eq!(elected_leaders(&cluster.run_for(1_000)), []);
 
     // After all nodes restart, there is no leader, and n3 wins without waiting for an election timeout.
@@ -345,7 +356,7 @@ fn leases_disable_the_startup_probe<P: LogReplica>() {
     let mut cluster = Cluster::<P>::new(ReplicaOptions { leases: true, ..ReplicaOptions::default() });
     cluster.deliver_messages();
 
-    cluster.start(N3, true);
+    cluster.start(N3, WITH_PROBE);
     cluster.tick(N3).unwrap();
     assert_eq!(cluster.machines[&N3].outbox, []);
 }
@@ -362,6 +373,7 @@ fn a_late_tick_expires_the_lease_before_serving_a_read<P: LogReplica>() {
 
 fn a_queued_heartbeat_prevents_an_election_at_a_late_tick<P: LogReplica>() {
     let mut cluster = Cluster::<P>::new(ReplicaOptions::default());
+    // The read makes the leader send a heartbeat, which then waits in n2's queue.
     cluster.node(N1).request(Request::Read(7));
     cluster.tick(N1).unwrap();
     cluster.deliver_messages();
@@ -380,6 +392,7 @@ fn commands_are_not_batched_by_default<P: LogReplica>() {
     }
     cluster.tick(N1).unwrap();
 
+    // Each of the three commands goes to both followers in its own message. Only a batch has `parts`.
     let Machine { records, outbox, .. } = &cluster.machines[&N1];
     assert!(outbox.len() >= 6 && outbox.iter().all(|(_, message)| P::parts(message).is_none()));
     assert!(records.iter().all(|record| P::record_parts(record).is_none()));
@@ -416,7 +429,7 @@ fn a_restart_redelivers_the_snapshot_and_all_later_slots<P: LogReplica>() {
 
     // Restart n2 from a checkpoint.
     cluster.machines.get_mut(&N2).unwrap().records = cluster.running[&N2].process().checkpoint();
-    cluster.start(N2, false);
+    cluster.start(N2, WITHOUT_PROBE);
 
     // Represent the snapshot by the last slot that it covers.
     let delivered_slots = cluster.run_for(200).into_iter().filter_map(|(_, output)| match output {
@@ -435,7 +448,7 @@ fn transferring_leadership_to_a_lagging_node_does_not_stall_the_log<P: LogReplic
             let mut cluster = Cluster::<P>::new(ReplicaOptions { leases, ..ReplicaOptions::default() });
             cluster.running.remove(&N3);
             cluster.run_with_load(1, missed_commands, |_, _| {});
-            cluster.start(N3, false);
+            cluster.start(N3, WITHOUT_PROBE);
             cluster.link_to_n3.transmit_time = transmit_ms * MS;
 
             let period_ms = 4 * transmit_ms;
@@ -477,10 +490,9 @@ fn a_successor_that_crashes_costs_at_most_one_election<P: LogReplica>() {
             }
         });
 
-        assert!(
-            stall_ms <= if crash_at_ms == 0 { 0 } else { MAX_ELECTION_MS },
-            "{stall_ms} ms after a crash at {crash_at_ms} ms"
-        );
+        // If n3 crashes before the transfer can start, the log must not stall at all.
+        let max_stall_ms = if crash_at_ms == 0 { 0 } else { MAX_ELECTION_MS };
+        assert!(stall_ms <= max_stall_ms, "{stall_ms} ms after a crash at {crash_at_ms} ms");
     }
 }
 
@@ -500,7 +512,7 @@ fn a_transfer_request_expires_after_two_timeouts_or_a_leader_change<P: LogReplic
         }
 
         // If the request were still pending, n3 would now take over.
-        cluster.start(N3, false);
+        cluster.start(N3, WITHOUT_PROBE);
         assert_eq!(elected_leaders(&cluster.run_for(1_000)), []);
     }
 }

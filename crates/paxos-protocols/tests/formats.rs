@@ -5,6 +5,9 @@
 //!
 //! The expected strings are written out here because `UPDATE_GOLDEN=1` would hide a change in a golden file. To show
 //! users different wording, change the code that presents the value and leave its `Display` output alone.
+//!
+//! In these strings, `n2` is a node, `s4` a slot and `t3` a Raft term. `b2.3` is the ballot of node 3 in round 2, and
+//! `c5.1` is command number 5 of node 1.
 
 use std::{
     fmt::{Debug, Display},
@@ -78,18 +81,20 @@ fn multi_paxos_message_formats_are_stable() {
 
     let ballot = BALLOT;
     let slot = Slot(4);
-    let from = Slot(4);
+    let first_slot = Slot(4);
     let chosen = Slot(2);
-    let promise = |until, accepted| Message::Promise { ballot, from, until, chosen, accepted };
+    let promise = |until, accepted| Message::Promise { ballot, from: first_slot, until, chosen, accepted };
 
+    // Elections.
     assert_displays(Message::Probe { round: 7 }, "Probe 7");
     assert_displays(Message::Willing { round: 7, promised: Some(ballot) }, "Willing 7");
     assert_displays(Message::Campaign, "Campaign");
-    assert_displays(Message::Prepare { ballot, from }, "Prepare b2.3 from s4");
+    assert_displays(Message::Prepare { ballot, from: first_slot }, "Prepare b2.3 from s4");
     assert_displays(promise(Until::End, None), "Promise b2.3 s4.., chosen below s2");
     assert_displays(promise(Until::Ask(Slot(6)), None), "Promise b2.3 s4..s6?, chosen below s2");
     assert_displays(promise(Until::Next(Slot(6)), Some(VOTE)), "Promise b2.3 s4..s6 voted a in b1.2, chosen below s2");
 
+    // Proposals and votes.
     assert_displays(Message::Accept { ballot, slot, value: ENTRY_A, chosen }, "Accept b2.3 s4 a, chosen below s2");
     assert_displays(Message::Accepted { ballot, slot }, "Accepted b2.3 s4");
     assert_displays(
@@ -97,30 +102,37 @@ fn multi_paxos_message_formats_are_stable() {
         "Refused b1.2 for b2.3",
     );
 
+    // Heartbeats.
     assert_displays(
         Message::Heartbeat { ballot, round: 7, chosen, everywhere: Slot(1) },
         "Heartbeat b2.3 round 7, chosen below s2, everywhere s1",
     );
     assert_displays(Message::Alive { ballot, round: 7, learned: slot }, "Alive b2.3 round 7, learned s4");
 
-    assert_displays(Message::Fetch { from, partial: None }, "Fetch from s4");
-    assert_displays(Message::Fetch { from, partial: Some((Slot(9), 0)) }, "Fetch from s4, has the value of s9");
+    // Catching up.
+    assert_displays(Message::Fetch { from: first_slot, partial: None }, "Fetch from s4");
     assert_displays(
-        Message::Fetch { from, partial: Some((Slot(9), 5)) },
+        Message::Fetch { from: first_slot, partial: Some((Slot(9), 0)) },
+        "Fetch from s4, has the value of s9",
+    );
+    assert_displays(
+        Message::Fetch { from: first_slot, partial: Some((Slot(9), 5)) },
         "Fetch from s4, has 5 bytes of the snapshot to s9",
     );
     assert_displays(Message::Learn { slot, value: Entry::Noop }, "Learn s4 no-op");
     assert_displays(Message::Snapshot(snapshot_part()), "Snapshot to s9, bytes 1..3 of 5: xy");
 
+    // Recovery from a lost disk. `life` identifies one incarnation of the node.
     assert_displays(Message::Recall { life: 7 }, "Recall");
     assert_displays(Message::Remind { life: 7, highest: Some(ballot) }, "Remind b2.3");
     assert_displays(Message::Remind { life: 7, highest: None }, "Remind no ballot");
 
+    // Batches, and snapshots that carry the membership.
     assert_displays(
         Message::AcceptAll { proposals: proposals(), chosen },
         "Accept b2.3 s4..s6 a no-op, chosen below s2",
     );
-    assert_displays(Message::AcceptedAll { ballot, from, until: Slot(6) }, "Accepted b2.3 s4..s6");
+    assert_displays(Message::AcceptedAll { ballot, from: first_slot, until: Slot(6) }, "Accepted b2.3 s4..s6");
     assert_displays(
         Message::SnapshotAndMembers(snapshot_part(), "members".into()),
         "Snapshot to s9, bytes 1..3 of 5: xy, members",
@@ -202,24 +214,24 @@ fn leaderless_log_formats_are_stable() {
     type Message = paxos_instances::Message<char>;
     type Record = paxos_instances::Record<char>;
 
-    let from = Slot(4);
-    let upto = Slot(9);
+    let slot = Slot(4);
+    let end_slot = Slot(9);
 
-    assert_displays(Message::Instance(from, single::Message::Learn { value: ENTRY_A }), "s4 Learn a");
+    assert_displays(Message::Instance(slot, single::Message::Learn { value: ENTRY_A }), "s4 Learn a");
     assert_displays(Message::Ask { life: 1, question: 7 }, "Ask 7");
-    assert_displays(Message::Heard { life: 1, question: 7, upto }, "Heard 7 to s9");
-    assert_displays(Message::Learned { upto }, "Learned to s9");
-    assert_displays(Message::Fetch { from, partial: None }, "Fetch from s4");
-    assert_displays(Message::Fetch { from, partial: Some((upto, 0)) }, "Fetch from s4, has the value of s9");
+    assert_displays(Message::Heard { life: 1, question: 7, upto: end_slot }, "Heard 7 to s9");
+    assert_displays(Message::Learned { upto: end_slot }, "Learned to s9");
+    assert_displays(Message::Fetch { from: slot, partial: None }, "Fetch from s4");
+    assert_displays(Message::Fetch { from: slot, partial: Some((end_slot, 0)) }, "Fetch from s4, has the value of s9");
     assert_displays(
-        Message::Fetch { from, partial: Some((upto, 5)) },
+        Message::Fetch { from: slot, partial: Some((end_slot, 5)) },
         "Fetch from s4, has 5 bytes of the snapshot to s9",
     );
     assert_displays(Message::Snapshot(snapshot_part()), "Snapshot to s9, bytes 1..3 of 5: xy");
 
-    assert_displays(Record::Instance(from, single::Record::Promised(BALLOT)), "s4 Promised b2.3");
-    assert_displays(Record::Chosen(upto), "Chosen to s9");
-    assert_displays(Record::Learned(from, ENTRY_A), "Learned s4 a");
+    assert_displays(Record::Instance(slot, single::Record::Promised(BALLOT)), "s4 Promised b2.3");
+    assert_displays(Record::Chosen(end_slot), "Chosen to s9");
+    assert_displays(Record::Learned(slot, ENTRY_A), "Learned s4 a");
     assert_displays(Record::Snapshot(snapshot_part()), "Snapshot to s9, bytes 1..3 of 5: xy");
     assert_displays(Record::Life(7), "Life 7");
 }
@@ -234,25 +246,31 @@ fn raft_formats_are_stable() {
     let chosen = Slot(2);
     let everywhere = Slot(1);
     let round = 7;
-    let before = Position { term: old_term, end: Slot(4) };
+    let previous_position = Position { term: old_term, end: Slot(4) };
     let entries = || Arc::new(vec![(old_term, ENTRY_A), (term, Entry::Noop)]);
-    let append = |entry| Message::AppendEntries { term, before, entry, chosen, everywhere, round };
+    let append = |entry| Message::AppendEntries { term, before: previous_position, entry, chosen, everywhere, round };
 
-    assert_displays(Message::PreVote { round, last: before }, "PreVote 7, log t2 s4");
+    // Elections.
+    assert_displays(Message::PreVote { round, last: previous_position }, "PreVote 7, log t2 s4");
     assert_displays(Message::Willing { round, term }, "Willing 7");
-    assert_displays(Message::RequestVote { term, last: before }, "RequestVote t3, log t2 s4");
+    assert_displays(Message::RequestVote { term, last: previous_position }, "RequestVote t3, log t2 s4");
     assert_displays(Message::Vote { term }, "Vote t3");
     assert_displays(Message::Refused { term, phase: Phase::Elect }, "Refused for t3");
 
+    // Log replication.
     assert_displays(append(Some((old_term, ENTRY_A))), "AppendEntries t3 behind t2 s4: a of t2, chosen below s2");
     assert_displays(append(None), "AppendEntries t3 behind t2 s4: nothing, chosen below s2, everywhere s1, round 7");
     assert_displays(
-        Message::AppendAll { term, before, entries: entries(), chosen, everywhere, round },
+        Message::AppendAll { term, before: previous_position, entries: entries(), chosen, everywhere, round },
         "AppendEntries t3 behind t2 s4: a of t2, no-op of t3, chosen below s2",
     );
     assert_displays(Message::Appended { term, matched: Slot(5), round }, "Appended t3 to s5, round 7");
-    assert_displays(Message::Behind { term, refused: Slot(5), hint: before, round }, "Behind t3 at s5, perhaps t2 s4");
+    assert_displays(
+        Message::Behind { term, refused: Slot(5), hint: previous_position, round },
+        "Behind t3 at s5, perhaps t2 s4",
+    );
 
+    // Snapshots and leadership transfer.
     assert_displays(
         Message::InstallSnapshot { term, last: old_term, part: snapshot_part() },
         "InstallSnapshot t3 of t2 to s9, bytes 1..3 of 5: xy",
@@ -369,12 +387,14 @@ fn epaxos_formats_are_stable() {
     let seen_record = |answered| Record::Seen { id, command: GET, first: Deps::default(), answered };
     let vote_report = Report::Voted(Vote { ballot: LOWER_BALLOT, value: Content::Noop });
 
+    // The normal case.
     assert_displays(Message::PreAccept { id, command: GET, deps: deps() }, "PreAccept c5.1 x get after {c1.2}");
     assert_displays(Message::PreAcceptOk { id, deps: deps() }, "PreAcceptOk c5.1 after {c1.2}");
     assert_displays(Message::Accept { id, ballot, content: Content::Noop }, "Accept c5.1 b2.3 no-op");
     assert_displays(Message::AcceptOk { id, ballot }, "AcceptOk c5.1 b2.3");
     assert_displays(Message::Commit { id, content: Content::Command(GET, deps()) }, "Commit c5.1 x get after {c1.2}");
 
+    // Recovery of an unfinished command.
     assert_displays(Message::Recover { id, ballot }, "Recover c5.1 b2.3");
     assert_displays(recover_ok(Report::Nothing), "RecoverOk c5.1 b2.3");
     assert_displays(recover_ok(Report::Matching(GET, deps())), "RecoverOk c5.1 b2.3 pre-accepted x get after {c1.2}");
@@ -388,6 +408,7 @@ fn epaxos_formats_are_stable() {
     assert_displays(Message::Waiting { id, matching: 2 }, "Waiting c5.1 with 2 matching");
     assert_displays(Message::Refused { id, promised: ballot }, "Refused c5.1 for b2.3");
 
+    // Heartbeats and catching up.
     assert_displays(
         Message::Heartbeat { known: deps(), committed: Deps::default() },
         "Heartbeat known {c1.2}, committed {}",

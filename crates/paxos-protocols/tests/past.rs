@@ -1,7 +1,10 @@
 //! Tests that, in every protocol, peers can detect a node that has restarted from an outdated copy of its data.
 //!
-//! A node's messages prove what it has stored, and a [`Past`] summarises this. An outdated copy must be missing part of
-//! that past, whereas the node's current data must always contain all of it.
+//! A node's messages prove that it has stored certain promises, votes and commands. A summary of these is called its
+//! [`Past`]. An outdated copy must be missing part of that past, whereas the node's current data must always contain
+//! all of it.
+//!
+//! In the expected texts, `b2.1` is the ballot of node 1 in round 2.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -38,6 +41,7 @@ fn multi_paxos_detects_an_outdated_copy() {
 #[test]
 fn a_node_recovering_from_a_lost_disk_is_not_considered_outdated() {
     let node = paxos_multi::Replica::<char>::without_memory(N1, majority(), paxos_multi::Options::default(), 7);
+    // Even a peer that claims to know everything can't show that this node is missing anything.
     assert_eq!(node.past(N1).lacks(Past::ALL), None);
 }
 
@@ -77,21 +81,21 @@ fn epaxos_detects_an_outdated_copy() {
     assert_eq!(missing, ["its command number 1", "its reply to a command numbered 1"]);
 
     let outdated_copy = cluster.nodes[&N2].records.clone();
-    cluster.step(N3, Event::Request(append_request("b")));
+    cluster.deliver(N3, Event::Request(append_request("b")));
     cluster.fire_timer(Timer::Heartbeat);
     assert_eq!(cluster.describe_missing(N2, &outdated_copy), "the last of its 2 committed commands");
 }
 
-/// Here the drivers haven't compared their pasts, for example because the peers run an earlier version. The protocol
-/// itself must notice that the outdated node is reusing a command number.
+/// Normally the programs that run the nodes compare their pasts. Here they haven't, for example because the peers run
+/// an earlier version. The protocol itself must notice that the outdated node is reusing a command number.
 #[test]
 fn an_epaxos_node_that_reuses_a_command_number_stops_without_a_result() {
     for (key, is_compacted) in [('x', false), ('y', false), ('x', true)] {
         let mut cluster = Cluster::new(epaxos_replica);
-        cluster.step(N1, Event::Request(append_request("a")));
-        cluster.step(N1, Event::Request(append_request("b")));
+        cluster.deliver(N1, Event::Request(append_request("a")));
+        cluster.deliver(N1, Event::Request(append_request("b")));
         if is_compacted {
-            cluster.step(N2, Event::Request(Request::Compact));
+            cluster.deliver(N2, Event::Request(Request::Compact));
         }
 
         // n1 restarts with an empty disk, proposes another command and exchanges two rounds of messages with n2.
@@ -123,10 +127,10 @@ fn an_epaxos_node_that_reuses_a_command_number_stops_without_a_result() {
 #[test]
 fn recovering_an_unused_command_number_does_not_stop_its_owner() {
     let mut cluster = Cluster::new(epaxos_replica);
-    cluster.step(N2, Event::Request(Request::Recover("c1.1".parse().unwrap())));
+    cluster.deliver(N2, Event::Request(Request::Recover("c1.1".parse().unwrap())));
     cluster.fire_timer(Timer::Heartbeat);
 
-    cluster.step(N1, Event::Request(append_request("a")));
+    cluster.deliver(N1, Event::Request(append_request("a")));
     assert_eq!(cluster.nodes[&N1].process.keys().get(&'x').unwrap(), "a");
 }
 
@@ -152,6 +156,7 @@ struct Cluster<P: Process> {
     nodes: BTreeMap<NodeId, Node<P>>,
 }
 
+/// A process with its disk and timers.
 struct Node<P: Process> {
     process: P,
     records: Vec<P::Record>,
@@ -174,16 +179,16 @@ impl<P: Process> Cluster<P> {
         let mut cluster = Self { new_process, nodes: NODES.iter().map(|id| (id, new_node(new_process(id)))).collect() };
 
         for id in NODES {
-            cluster.step(id, Event::Start);
+            cluster.deliver(id, Event::Start);
         }
         cluster
     }
 
     /// Copies the records of n1 and n2, then sends `request` to n1. Describes what each of the two copies is missing
-    /// afterwards.
+    /// afterwards, first n1's and then n2's.
     fn missing_after(&mut self, request: P::Request) -> [String; 2] {
         let outdated_copies = [N1, N2].map(|id| (id, self.nodes[&id].records.clone()));
-        self.step(N1, Event::Request(request));
+        self.deliver(N1, Event::Request(request));
         outdated_copies.map(|(id, copy)| self.describe_missing(id, &copy))
     }
 
@@ -201,13 +206,13 @@ impl<P: Process> Cluster<P> {
     fn fire_timer(&mut self, timer: P::Timer) {
         for id in NODES {
             if self.nodes[&id].timers.contains(&timer) {
-                self.step(id, Event::Timeout(timer));
+                self.deliver(id, Event::Timeout(timer));
             }
         }
     }
 
     /// Delivers `event` to node `id`, followed by all the messages that result. Checks every node after each step.
-    fn step(&mut self, id: NodeId, event: EventOf<P>) {
+    fn deliver(&mut self, id: NodeId, event: EventOf<P>) {
         let mut events = VecDeque::from([(id, event)]);
         for _ in 0..1_000 {
             let Some((node_id, event)) = events.pop_front() else { return };
@@ -228,6 +233,7 @@ impl<P: Process> Cluster<P> {
             }
 
             for sent in out.sends.into_iter().chain(out.sends_after_sync) {
+                // A message proves something only if it goes to another node.
                 if !sent.to.without(node_id).is_empty() {
                     node.proven_past = node.proven_past.merge(P::past_in(&sent.message));
                 }

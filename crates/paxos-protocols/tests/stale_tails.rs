@@ -1,5 +1,8 @@
 //! Tests the detection of an outdated copy of a node's data when its log has a *stale tail*: entries from an earlier
 //! leader that make the log look long enough. `past.rs` covers the simpler cases.
+//!
+//! A node's [`Past`] summarises what it has stored. A copy is outdated if it lacks part of the past that the node's
+//! messages have proved. In the expected texts, `b2.1` is the ballot of node 1 in round 2.
 
 use paxos_messages::{
     Ballot, Slot,
@@ -57,6 +60,8 @@ fn a_follower_that_is_still_catching_up_is_not_considered_outdated() {
     follower.receive(append(2, (0, 0), Some(1)));
     follower.receive(append(2, (1, 1), Some(1)));
 
+    // The leader's entries in term 2 start at slot 2, which the follower hasn't reached. `receive` has checked that it
+    // doesn't look outdated.
     assert_eq!(follower.known_past.known_entry(), Some((2, 2)));
 }
 
@@ -104,20 +109,25 @@ where
 {
     let mut random_below = |limit: usize| {
         rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        (rng_state >> 33) as usize % limit
+        (rng_state >> 33) as usize % limit // a linear congruential generator, whose high bits are the most random
     };
 
-    // Each node has its process, its records, the past that its messages prove, and its first unapplied slot.
-    let mut nodes = [1, 2, 3].map(|id| (new_process(NodeId(id)), Vec::new(), Past::NONE, Slot(0)));
+    let mut nodes = [1, 2, 3].map(|id| Node {
+        process: new_process(NodeId(id)),
+        records: Vec::new(),
+        proven_past: Past::NONE,
+        first_unapplied: Slot(0),
+    });
     let mut in_flight = Vec::new();
     let mut leader_entry = Past::NONE;
 
     for _ in 0..600 {
-        // Pick a request, a timeout or an in-flight message. Some of the picked messages are lost.
+        // Pick a node and one of 40 choices: 1 is an election, 1 a snapshot, 3 a heartbeat and 7 a proposal. Of the
+        // rest, 4 lose an in-flight message and 24 deliver one.
         let (id, event) = match (NodeId(1 + random_below(3) as u8), random_below(40)) {
             (id, 0) => (id, Event::Request(Request::Campaign)),
             (id, 1) => {
-                let (.., upto) = nodes[usize::from(id.0) - 1];
+                let upto = nodes[usize::from(id.0) - 1].first_unapplied;
                 (id, Event::Request(Request::Compact { upto, state: [0].as_slice().into() }))
             }
             (id, 2..5) => (id, Event::Timeout(Timer::Heartbeat)),
@@ -128,7 +138,7 @@ where
             },
         };
 
-        let (process, records, proven_past, first_unapplied) = &mut nodes[usize::from(id.0) - 1];
+        let Node { process, records, proven_past, first_unapplied } = &mut nodes[usize::from(id.0) - 1];
         let mut out = Effects::new();
         process.step(event, &mut out);
         records.extend(out.records);
@@ -155,12 +165,22 @@ where
     }
 }
 
+/// A node in [`run_with_random_faults`].
+struct Node<P: Process> {
+    process: P,
+    records: Vec<P::Record>,
+    /// What the node's messages prove that it has stored.
+    proven_past: Past,
+    first_unapplied: Slot,
+}
+
 /// Node n2, together with what its leader n1 knows about it.
 struct Follower<P: Process> {
     /// The process in its initial state, from which restarts begin.
     initial_process: P,
     process: P,
     records: Vec<P::Record>,
+    /// What the messages between the two nodes prove that the follower has stored.
     known_past: Past,
 }
 
@@ -221,14 +241,15 @@ const fn ballot(round: u64) -> Ballot {
     Ballot { round, node: N1 }
 }
 
+/// Builds an `Accept` for `slot` in n1's ballot of this round.
 const fn accept(round: u64, slot: u64) -> multi::Message<char> {
     multi::Message::Accept { ballot: ballot(round), slot: Slot(slot), value: Entry::Noop, chosen: Slot(0) }
 }
 
-/// Builds an `AppendEntries` from the leader of `term`. `before` is the `(term, end)` of the preceding log position,
-/// and `entry_term` is the term of the new entry, if the message carries one.
-fn append(term: u64, before: (u64, u64), entry_term: Option<u64>) -> raft::Message<char> {
-    let before = Position { term: Term(before.0), end: Slot(before.1) };
+/// Builds an `AppendEntries` from the leader of `term`. It follows an entry from `previous_term` and starts at `slot`.
+/// `entry_term` is the term of the new entry, if the message carries one.
+fn append(term: u64, (previous_term, slot): (u64, u64), entry_term: Option<u64>) -> raft::Message<char> {
+    let before = Position { term: Term(previous_term), end: Slot(slot) };
     let entry = entry_term.map(|term| (Term(term), Entry::Noop));
     raft::Message::AppendEntries { term: Term(term), before, entry, chosen: Slot(0), everywhere: Slot(0), round: 0 }
 }

@@ -3,6 +3,8 @@
 //! After each batch of events, a member runs one *round*, in which the watches, the expensive reads and the expensive
 //! writes each get a budget based on [`ROUND_BUDGET`]. If the round uses up the budget, a *cooldown* follows that lasts
 //! about as long as the work did. During the cooldown, the node handles only messages and cheap calls.
+//!
+//! *Work* is an estimated cost in bytes (see `cost.rs`). A call's *token* identifies the client that gets the response.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use core::time::Duration;
@@ -23,16 +25,25 @@ use crate::{
 /// The expensive calls that are waiting for their turn.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Backlog {
-    /// Each read as `(token, request ID, call, lease TTL)`. A deferred read may see any later state of the store.
-    reads: VecDeque<(u64, u64, Call, i64)>,
+    reads: VecDeque<QueuedRead>,
     writes: VecDeque<QueuedWrite>,
     /// The total size of all queued calls.
-    bytes: usize,
+    queued_bytes: usize,
     /// The IDs of the expensive writes in flight. Further ones wait until these have finished, so that no batch in the
     /// log contains many of them.
     pub(super) in_flight_writes: BTreeSet<u64>,
     /// How many more times the [`COOLDOWN_INTERVAL`] timer must fire before the next round.
     cooldowns_left: usize,
+}
+
+/// A queued read. It may see any later state of the store.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct QueuedRead {
+    token: u64,
+    request_id: u64,
+    call: Call,
+    /// For a call about a lease, the TTL that the leader reported.
+    ttl: i64,
 }
 
 /// A queued write: the arguments for [`Member::relay_call`] and how long it has been waiting.
@@ -56,11 +67,12 @@ impl<S: Hosted> Member<S> {
         if let Err(error) = self.backlog.reserve(call.encoded_len()) {
             return Some(Err(error));
         }
-        self.backlog.reads.push_back((token, id, call, ttl));
+        self.backlog.reads.push_back(QueuedRead { token, request_id: id, call, ttl });
         None
     }
 
-    /// Relays a call immediately, unless it is an expensive write, which is queued instead.
+    /// Relays a call to the leader immediately, unless it is an expensive write, which is queued instead. Fails if the
+    /// relay or the backlog rejects the call.
     pub(super) fn relay_or_defer(
         &mut self,
         token: u64,
@@ -85,11 +97,12 @@ impl<S: Hosted> Member<S> {
             && work < 4 * ROUND_BUDGET // these writes share one disk sync
             && let Some(QueuedWrite { token, request, bytes, call, .. }) = self.backlog.writes.pop_front()
         {
-            self.backlog.bytes -= bytes.len();
+            self.backlog.queued_bytes -= bytes.len();
 
             let cost = self.store().cost(&call, Cost::MAX);
             work += cost.unwrap_or(Cost::MAX).work();
-            match cost.ok_or(Error::TooLarge).and_then(|_| self.relay_call(token, &request, bytes, call)) {
+            let result = cost.ok_or(Error::TooLarge).and_then(|_| self.relay_call(token, &request, bytes, call));
+            match result {
                 Ok(()) => drop(self.backlog.in_flight_writes.insert(request.id)),
                 Err(error) => {
                     self.followed_writes.remove(&request.id);
@@ -109,9 +122,9 @@ impl<S: Hosted> Member<S> {
 
         let mut work = 0;
         while work < ROUND_BUDGET
-            && let Some((token, _, call, ttl)) = self.backlog.reads.pop_front()
+            && let Some(QueuedRead { token, call, ttl, .. }) = self.backlog.reads.pop_front()
         {
-            self.backlog.bytes -= call.encoded_len();
+            self.backlog.queued_bytes -= call.encoded_len();
             let rejection = (Err(Error::TooLarge), Cost::MAX.work());
             let (result, read_work) = self.read_within_limit(&call, ttl, Cost::MAX).unwrap_or(rejection);
             respond(token, result, out);
@@ -122,12 +135,14 @@ impl<S: Hosted> Member<S> {
         let watch_work = self.watches.run_round(store, |token, events| respond(token, Ok(events.encode_to_vec()), out));
         work += write_work + watch_work;
 
+        // Cool down for one interval per two budgets of work.
         if work >= ROUND_BUDGET {
             self.backlog.cooldowns_left = (work / (2 * ROUND_BUDGET)).clamp(1, MAX_COOLDOWN_INTERVALS);
             out.set_timer(Timer::Own(COOLDOWN_INTERVAL));
         }
     }
 
+    /// Counts down the cooldown, and restarts the timer unless the cooldown is over.
     pub(super) fn on_cooldown_timeout(&mut self, out: &mut EffectsOf<Self>) {
         self.backlog.cooldowns_left = self.backlog.cooldowns_left.saturating_sub(1);
         if self.backlog.cooldowns_left != 0 {
@@ -146,7 +161,7 @@ impl<S: Hosted> Member<S> {
                 _ => return true,
             };
 
-            self.backlog.bytes -= write.bytes.len();
+            self.backlog.queued_bytes -= write.bytes.len();
             self.followed_writes.remove(&write.request.id);
             respond(write.token, Err(error), out);
             false
@@ -155,15 +170,15 @@ impl<S: Hosted> Member<S> {
 
     /// Rejects the expensive call with this ID, if it is still queued.
     pub(super) fn withdraw_from_backlog(&mut self, id: u64, out: &mut EffectsOf<Self>) {
-        let Backlog { reads, writes, bytes, .. } = &mut self.backlog;
+        let Backlog { reads, writes, queued_bytes: bytes, .. } = &mut self.backlog;
         let (token, len) = if let Some(index) = writes.iter().position(|write| write.request.id == id)
             && let Some(write) = writes.remove(index)
         {
             (write.token, write.bytes.len())
-        } else if let Some(index) = reads.iter().position(|(_, read_id, ..)| *read_id == id)
-            && let Some((token, _, call, _)) = reads.remove(index)
+        } else if let Some(index) = reads.iter().position(|read| read.request_id == id)
+            && let Some(read) = reads.remove(index)
         {
-            (token, call.encoded_len())
+            (read.token, read.call.encoded_len())
         } else {
             return;
         };
@@ -179,11 +194,10 @@ impl<S: Hosted> Member<S> {
             return self.store().cost(call, limit).map(|cost| (self.read(call, ttl), cost.work()));
         };
 
+        // A range has no estimate, so read one page and measure the work that it took.
         let mut work = 0;
-        let page = self
-            .store()
-            .check_open(call)
-            .and_then(|()| self.store().read_page(range, limit.work().min(MAX_PAGE_BYTES), &mut work));
+        let page_budget = limit.work().min(MAX_PAGE_BYTES);
+        let page = self.store().check_open(call).and_then(|()| self.store().read_page(range, page_budget, &mut work));
         (work < limit.work()).then(|| (page.map(|page| page.encode_to_vec()), work))
     }
 }
@@ -191,10 +205,10 @@ impl<S: Hosted> Member<S> {
 impl Backlog {
     /// Accounts for a new call of this size, or fails if the backlog is full.
     fn reserve(&mut self, bytes: usize) -> Result<(), Error> {
-        if self.reads.len() + self.writes.len() >= MAX_QUEUED_CALLS || self.bytes + bytes > MAX_QUEUED_BYTES {
+        if self.reads.len() + self.writes.len() >= MAX_QUEUED_CALLS || self.queued_bytes + bytes > MAX_QUEUED_BYTES {
             return Err(Error::TooManyRequests);
         }
-        self.bytes += bytes;
+        self.queued_bytes += bytes;
         Ok(())
     }
 }

@@ -1,4 +1,8 @@
-//! Receives the calls from this node's clients. Each call is decoded here and is never decoded again on this node.
+//! Receives the calls from this node's clients. It serves a call locally if it can, and otherwise relays it to the
+//! leader. Each call is decoded here and is never decoded again on this node.
+//!
+//! A request's *token* identifies the client that gets the response. A *half* is one of the two commands that carry a
+//! large write (see `halves.rs`), and an *outdated* member runs an older version of the program.
 
 use alloc::{string::ToString as _, vec::Vec};
 
@@ -18,8 +22,8 @@ use crate::{
 
 impl<S: Hosted> Member<S> {
     /// Handles a client's request, which is either a call for this member or a request for the wrapped service.
-    pub(super) fn on_client(&mut self, token: u64, ask: Ask, out: &mut EffectsOf<Self>) {
-        match unwrap_payload(ask) {
+    pub(super) fn on_client(&mut self, token: u64, request: Ask, out: &mut EffectsOf<Self>) {
+        match unwrap_payload(request) {
             Ok(bytes) => {
                 if let Some(result) = self.on_call(token, bytes, out).transpose() {
                     respond(token, result, out);
@@ -37,13 +41,15 @@ impl<S: Hosted> Member<S> {
             {
                 out.emit(Output::Answer { token, reply: Reply::Failed(Failure::Unreadable) });
             }
-            Err(ask) => {
-                if let Ask::Execute(Command::Do { operation: Operation::Custom { command }, .. }) = &ask
+            Err(service_request) => {
+                // Remember a second half, so that `on_service_reply` can tell whether it was joined with its first
+                // half.
+                if let Ask::Execute(Command::Do { operation: Operation::Custom { command }, .. }) = &service_request
                     && let Some(id) = second_half_id(command.as_slice())
                 {
                     self.service.part_mut().unmatched_halves.insert(token, id);
                 }
-                self.step_service(Event::Request(paxos_kv::Request::client(token, ask)), out);
+                self.step_service(Event::Request(paxos_kv::Request::client(token, service_request)), out);
             }
         }
     }
@@ -64,7 +70,8 @@ impl<S: Hosted> Member<S> {
         let mut request = match Request::decode_and_validate(bytes.as_slice()) {
             Ok(request) => request,
             Err(error) => {
-                // The bytes aren't a valid call, but they may be a notice or a clock reading from the driver.
+                // The bytes aren't a valid call, but they may come from the program that runs this node: either a
+                // notice about an earlier request, such as its withdrawal, or a clock reading.
                 if let Ok(notice) = Notice::decode(bytes.as_slice())
                     && let Some(result) = self.on_notice(&notice, out)
                 {
@@ -82,16 +89,19 @@ impl<S: Hosted> Member<S> {
 
         // A follower may not know yet that a restore has finished, so it checks only watch requests here. The store
         // checks the other calls when it executes them.
-        let is_follower = self.known_leader.0.is_some_and(|leader| leader != self.service.replica().id());
+        let is_follower = self.known_leader.is_some_and(|leader| leader != self.service.replica().id());
         if let Some(call) = &request.call
             && (!is_follower || matches!(call, Call::Watch(_)))
         {
             self.store().check_open(call)?;
         }
 
-        // Work out which bytes go into the log. A lease grant without an ID gets one that is based on the request ID.
+        // A caller that wants a write's outcome even after a timeout appends a notice to the request.
         let has_canonical_len = request.encoded_len() == bytes.len();
         let is_followed = !has_canonical_len && Notice::decode(bytes.as_slice()).is_ok_and(|notice| notice.is_followed);
+
+        // Work out which bytes go into the log. A lease grant without an ID gets a positive one based on the request
+        // ID.
         if let Some(Call::Grant(grant)) = &mut request.call
             && grant.id == 0
         {
@@ -128,6 +138,7 @@ impl<S: Hosted> Member<S> {
             }
             Call::Status(_) => return Ok(Some(self.status().encode_to_vec())),
             call if call.is_local_read() => return self.read_or_defer(token, request.id, call, 0).transpose(),
+            // Only a leader may propose these.
             Call::Lead(_) | Call::Expire(_) | Call::Free(_) => return Err(Error::Unreadable),
             call => call,
         };
@@ -141,7 +152,8 @@ impl<S: Hosted> Member<S> {
         Ok(None)
     }
 
-    /// Queues a call for sending to the leader. `bytes` is the whole encoded request.
+    /// Queues a call for sending to the leader. `bytes` is the whole encoded request. Fails if the relay rejects it, or
+    /// if a write must be split while a member is outdated.
     pub(super) fn relay_call(&mut self, token: u64, request: &Request, bytes: Bytes, call: Call) -> Result<(), Error> {
         let is_split = bytes.len() > self.settings.max_unsplit_bytes;
         if call.is_read() {
@@ -156,6 +168,7 @@ impl<S: Hosted> Member<S> {
         Ok(())
     }
 
+    /// Builds etcd's status response for this node.
     fn status(&self) -> StatusResponse {
         let status = self.service.status();
         let store = self.store();
@@ -192,6 +205,7 @@ impl<S: Hosted> Member<S> {
             Call::KeepAlive(lease) => Ok(LeaseResponse { header, id: lease.id, ttl }.encode_to_vec()),
             Call::TimeToLive(request) => {
                 let id = request.id;
+                // A TTL of -1 means that the lease has ended.
                 let lease = store.lease(id).filter(|_| ttl >= 0);
                 let (ttl, granted_ttl) = lease.map_or((-1, 0), |lease| (ttl, lease.ttl));
                 let includes_keys = request.keys && lease.is_some();
@@ -202,9 +216,10 @@ impl<S: Hosted> Member<S> {
         }
     }
 
-    /// Handles the leader's reply to a relayed request.
-    pub(super) fn on_reply(&mut self, id: u64, reply: &Reply, applied: Slot, out: &mut EffectsOf<Self>) {
-        for lost_id in self.relay.on_reply(id, reply, applied) {
+    /// Handles the leader's reply to a relayed request, and times out the writes whose outcome can no longer be known.
+    /// The leader had applied all slots below `applied`.
+    pub(super) fn on_reply(&mut self, id: u64, reply: &Reply, first_unapplied: Slot, out: &mut EffectsOf<Self>) {
+        for lost_id in self.relay.on_reply(id, reply, first_unapplied) {
             self.finish_request(lost_id, Err(Error::TimedOut), out);
         }
     }

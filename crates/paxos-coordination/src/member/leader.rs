@@ -1,5 +1,6 @@
-//! The leader's side of the relay. On behalf of every node's clients, the leader orders writes, confirms reads and
-//! renews leases.
+//! The leader's side of the relay, through which every node forwards its clients' requests (see `relay.rs`). On behalf
+//! of those clients, the leader orders writes, confirms reads and renews leases. It does so by *submitting* requests to
+//! its own `paxos-kv` service, each with a *token* that identifies the reply.
 //!
 //! The leader doesn't send a message when it rejects a request, because the relaying node will retry anyway.
 
@@ -23,25 +24,35 @@ use crate::{
 pub(super) struct LeaderRequests {
     /// The requests that have been submitted to the service, by token.
     submissions: BTreeMap<u64, Submission>,
-    /// The reads that arrived in this step, each with its node and request ID. They are submitted as a single request,
-    /// so that the service's limit on reads can't reject a lease renewal.
-    new_reads: Vec<(NodeId, u64, ReadKind)>,
+    /// The reads that arrived in this step. They are submitted as a single request, so that the service's limit on
+    /// reads can't reject a lease renewal.
+    new_reads: Vec<RelayedRead>,
     /// The nodes whose writes were applied in this step, and which need to learn that the slots are chosen.
     nodes_to_notify: NodeSet,
 }
 
-/// A request to the service. Each write or read is identified by the node that relayed it and its request ID.
+/// A request to the service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Submission {
-    Write(NodeId, u64),
-    Reads(Vec<(NodeId, u64, ReadKind)>),
+    /// The write that `node` relayed with this request ID.
+    Write { node: NodeId, id: u64 },
+    /// One leadership confirmation for all these reads.
+    Reads(Vec<RelayedRead>),
+}
+
+/// The read that `node` relayed with this request ID.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct RelayedRead {
+    node: NodeId,
+    id: u64,
+    kind: ReadKind,
 }
 
 /// What a node wants from the leader once its leadership is confirmed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum ReadKind {
     /// The slot up to which the node must apply the log before it serves the read.
-    Slot,
+    ReadIndex,
     /// A renewal of the lease with this ID.
     Renewal(i64),
     /// The remaining TTL of the lease with this ID.
@@ -56,27 +67,32 @@ impl<S: Hosted> Member<S> {
         match ask {
             Ask::Transfer(node) => self.step_service(Event::Request(paxos_kv::Request::Transfer(node)), out),
             Ask::Execute(command) if is_local || self.validate_remote_command(id, &command) => {
-                let token = self.leader_requests.add(Submission::Write(from, id));
+                let token = self.leader_requests.add(Submission::Write { node: from, id });
                 if let Some(rejection) = self.service.enqueue(token, &command) {
                     self.on_submission_reply(token, rejection, out);
                 }
             }
             Ask::Read(Query::Custom { query }) => {
+                // This is a lease renewal or TTL query. If it is this node's own, the relay already has the decoded
+                // call.
                 let kind = if is_local {
                     self.relay.unconfirmed_read(id).and_then(ReadKind::from_lease_call)
                 } else {
                     Request::decode(query.as_slice()).ok().and_then(|request| ReadKind::from_lease_call(&request.call?))
                 };
                 if let Some(kind) = kind {
-                    self.leader_requests.new_reads.push((from, id, kind));
+                    self.leader_requests.new_reads.push(RelayedRead { node: from, id, kind });
                 }
             }
-            Ask::Read(_) => self.leader_requests.new_reads.push((from, id, ReadKind::Slot)),
+            Ask::Read(_) => {
+                self.leader_requests.new_reads.push(RelayedRead { node: from, id, kind: ReadKind::ReadIndex })
+            }
             _ => {}
         }
     }
 
-    /// Returns whether another node's command may be proposed. If so, the clerk keeps the decoded call.
+    /// Returns whether another node's command may be proposed. If so, it caches the decoded call for when the command
+    /// is applied.
     fn validate_remote_command(&mut self, id: u64, command: &Command) -> bool {
         let bytes = match command {
             Command::Open { .. } => return true,
@@ -116,7 +132,7 @@ impl<S: Hosted> Member<S> {
     /// Handles the service's reply to the submission with this token.
     pub(super) fn on_submission_reply(&mut self, token: u64, reply: Reply, out: &mut EffectsOf<Self>) {
         match self.leader_requests.submissions.remove(&token) {
-            Some(Submission::Write(node, id)) => {
+            Some(Submission::Write { node, id }) => {
                 if node != self.service.replica().id() {
                     self.service.part_mut().decoded_writes.remove(&id); // a rejected or duplicate write wasn't applied
                     self.leader_requests.nodes_to_notify.insert(node);
@@ -128,7 +144,7 @@ impl<S: Hosted> Member<S> {
                 }
             }
             Some(Submission::Reads(reads)) => {
-                for (node, id, kind) in reads {
+                for RelayedRead { node, id, kind } in reads {
                     let reply = self.build_read_reply(kind, &reply);
                     self.send_reply(node, id, reply, out);
                 }
@@ -145,10 +161,10 @@ impl<S: Hosted> Member<S> {
         }
 
         let ttl = match kind {
-            ReadKind::Slot => return Some(confirmation.clone()),
+            ReadKind::ReadIndex => return Some(confirmation.clone()),
             _ if self.store().closed_reason().is_some() => return None, // the restore may yet load the lease
-            ReadKind::Renewal(lease) => self.with_clerk(|clerk, store| clerk.renew(lease, store))?,
-            ReadKind::TimeToLive(lease) => self.service.part().time_to_live(lease)?,
+            ReadKind::Renewal(lease_id) => self.with_clerk(|clerk, store| clerk.renew(lease_id, store))?,
+            ReadKind::TimeToLive(lease_id) => self.service.part().time_to_live(lease_id)?,
         };
         Some(lease_ttl_reply(ttl))
     }
@@ -156,17 +172,17 @@ impl<S: Hosted> Member<S> {
     /// Announces the chosen slots to `node` and sends it `reply`, if there is one. This node's own replies are handled
     /// directly.
     fn send_reply(&mut self, node: NodeId, id: u64, reply: Option<Reply>, out: &mut EffectsOf<Self>) {
-        let applied = self.service.machine().applied();
+        let first_unapplied = self.service.machine().applied();
         if node == self.service.replica().id() {
             if let Some(reply) = reply {
-                self.on_reply(id, &reply, applied, out);
+                self.on_reply(id, &reply, first_unapplied, out);
             }
             return;
         }
 
         self.announce_chosen(NodeSet::only(node), out);
         if let Some(reply) = reply {
-            out.send(NodeSet::only(node), Message::Reply(id, reply, applied));
+            out.send(NodeSet::only(node), Message::Reply(id, reply, first_unapplied));
         }
     }
 
@@ -174,9 +190,12 @@ impl<S: Hosted> Member<S> {
     /// have to wait for the next heartbeat.
     pub(super) fn announce_chosen(&mut self, nodes: NodeSet, out: &mut EffectsOf<Self>) {
         let Some(heartbeat) = self.service.replica().early_heartbeat() else { return };
-        let applied = self.service.machine().applied();
-        let recipients: NodeSet =
-            nodes.iter().filter(|node| self.announced_chosen.insert(*node, applied) != Some(applied)).collect();
+        let first_unapplied = self.service.machine().applied();
+        // Record the announcement for each node, and skip those that have already had it.
+        let recipients: NodeSet = nodes
+            .iter()
+            .filter(|node| self.announced_chosen.insert(*node, first_unapplied) != Some(first_unapplied))
+            .collect();
         if !recipients.is_empty() {
             out.send(recipients, Message::News(heartbeat));
         }

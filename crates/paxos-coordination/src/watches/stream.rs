@@ -1,4 +1,8 @@
 //! A watch stream: the watches that one client has opened on it, and the logic that builds their next responses.
+//!
+//! A watch is *synced* if it has sent all its events. Otherwise its *cursor* points to the first change that it hasn't
+//! sent. A *fragment* is a response that ends in the middle of a revision. *Work* is an estimated cost in bytes, which
+//! limits the length of a stream's turn (see `watches.rs`).
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -23,16 +27,25 @@ pub(super) struct WatchStream {
     fragmented_watch: Option<(ChangeId, i64)>,
     /// Unsent responses that report a watch's creation or cancellation.
     pub(super) control_responses: Vec<WatchResponse>,
+    /// Where the search for an unused watch ID starts.
     pub(super) next_watch_id: i64,
     /// Whether the client has requested a progress notification.
     pub(super) is_progress_requested: bool,
     pub(super) is_periodic_progress_due: bool,
     /// The ticks since the periodic progress notifications were last due.
     pub(super) progress_ticks: u64,
-    /// The token of the poll that is waiting for responses, and whether that poll requires a leader.
-    pub(super) pending_poll: Option<(u64, bool)>,
+    pub(super) pending_poll: Option<PendingPoll>,
     /// Whether the stream is queued for its turn.
     pub(super) is_scheduled: bool,
+}
+
+/// A client's request for a stream's next responses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct PendingPoll {
+    /// Identifies the client that gets the responses.
+    pub(super) token: u64,
+    /// Whether the poll fails if this node has been without a leader for too long.
+    pub(super) needs_leader: bool,
 }
 
 /// A single watch.
@@ -46,7 +59,8 @@ pub(super) struct Watcher {
 }
 
 impl WatchStream {
-    /// Adds a watch. The request's `watch_id` and `start_revision` must already be filled in.
+    /// Adds a watch, which starts out unsynced. The request's `watch_id` and `start_revision` must already be filled
+    /// in.
     pub(super) fn add(&mut self, request: WatchCreateRequest) {
         let id = request.watch_id;
         self.watches.insert(id, Watcher { request, cursor: None, has_sent_events: false });
@@ -83,19 +97,21 @@ impl WatchStream {
         budget: usize,
         mut on_synced: impl FnMut(&WatchCreateRequest),
     ) -> (Vec<WatchResponse>, usize) {
+        // Nothing may come between the fragments of a response, so control responses wait until the last one is sent.
         let mut responses =
             if self.fragmented_watch.is_none() { take(&mut self.control_responses) } else { Vec::new() };
-        // A watch must not send events before its control response, so if any were held back, only continue the
-        // fragmented watch.
-        let limit = if self.control_responses.is_empty() { budget } else { 1 };
+        // A watch must not send events before its control response. If any were held back, allow only one pass through
+        // the loop, which continues the fragmented watch.
+        let work_limit = if self.control_responses.is_empty() { budget } else { 1 };
 
         let mut work = 0;
-        while work < limit
+        while work < work_limit
             && let Some((cursor, id)) = self.fragmented_watch.take().or_else(|| self.unsynced.pop_first())
             && let Some(watch) = self.watches.get_mut(&id)
         {
-            work += 4 * OVERHEAD_BYTES;
-            if cursor.0 < store.history.freed_below {
+            work += WATCH_TURN_COST;
+            let (cursor_revision, _) = cursor;
+            if cursor_revision < store.history.freed_below {
                 responses.push(compacted_response(id, store));
                 continue;
             }
@@ -124,8 +140,9 @@ impl WatchStream {
     /// after the reported revision, so only synced watches get a notification.
     fn notify_progress(&mut self, store: &Store, responses: &mut Vec<WatchResponse>) -> usize {
         let mut work = 0;
+        // Each idle watch that asked for periodic notifications gets its own.
         if take(&mut self.is_periodic_progress_due) {
-            work += self.watches.len() * OVERHEAD_BYTES / 8;
+            work += self.watches.len() * CHECK_COST;
             for (id, watch) in &mut self.watches {
                 if !take(&mut watch.has_sent_events) && watch.request.progress_notify && watch.is_up_to_date(store) {
                     responses.push(empty_response(*id, store));
@@ -133,8 +150,9 @@ impl WatchStream {
             }
         }
 
+        // A requested notification covers the whole stream, so it waits until all watches are synced.
         if !self.has_unsynced_watches() && take(&mut self.is_progress_requested) {
-            work += self.watches.len() * OVERHEAD_BYTES / 8;
+            work += self.watches.len() * CHECK_COST;
             if self.watches.values().all(|watch| watch.is_up_to_date(store)) {
                 responses.push(empty_response(NO_WATCH_ID, store));
             }
@@ -150,7 +168,8 @@ impl Watcher {
         self.cursor.is_none() && self.request.start_revision <= store.revision() + 1
     }
 
-    /// Collects the events from `cursor` on into one response, and adds the cost to `work`.
+    /// Collects the events from `cursor` on into one response, advances the watch's cursor, and adds the cost to
+    /// `work`.
     ///
     /// Once `budget` is used up, it only finishes the current revision. If the client allows fragments, it can also
     /// stop in the middle of a large revision.
@@ -159,17 +178,18 @@ impl Watcher {
         let keys = &store.history.keys;
         let mut response = empty_response(*watch_id, store);
         let mut position = KeyPosition::default();
-        let mut last_revision = cursor.0;
+        let (mut last_revision, _) = cursor;
         let mut event_work = 0;
         let mut merge_work = 0;
 
         let visit = |change: &Version, is_in_range: bool, merge_work: usize| {
-            // The next turn has to set up its merge again, so an expensive merge earns a longer turn.
+            // Stop at the next revision once the budget is used up. The next turn has to set up its merge of the keys'
+            // versions again (see `changes.rs`), so an expensive merge earns a longer turn.
             if event_work >= budget.max(merge_work) && change.mod_revision > last_revision {
                 return ControlFlow::Break((change.mod_revision, 0));
             }
             last_revision = change.mod_revision;
-            event_work += OVERHEAD_BYTES / 8;
+            event_work += CHECK_COST;
 
             let kind = if change.version == 0 { event::DELETE } else { event::PUT };
             if !is_in_range || filters.contains(&kind) {
@@ -184,6 +204,7 @@ impl Watcher {
             let previous_size = previous.map_or(0, |previous| version_size(previous));
             event_work += OVERHEAD_BYTES + change.key.len() + change.value.len() + previous_size;
 
+            // If the response is full, stop before this change. It is a fragment only if that splits a revision.
             if *fragment
                 && event_work > MAX_FRAGMENT_BYTES
                 && let Some(Event { kv: Some(last_kv), .. }) = response.events.last()
@@ -224,3 +245,7 @@ pub(super) fn compacted_response(watch_id: i64, store: &Store) -> WatchResponse 
 pub(super) const NO_WATCH_ID: i64 = -1;
 /// The maximum size of a fragment that contains more than one event.
 const MAX_FRAGMENT_BYTES: usize = 2 << 20;
+/// The fixed cost of serving one unsynced watch.
+const WATCH_TURN_COST: usize = 4 * OVERHEAD_BYTES;
+/// The cost of checking one change or one watch.
+const CHECK_COST: usize = OVERHEAD_BYTES / 8;

@@ -1,4 +1,5 @@
-//! An index of the synced watches, which finds the watches for a changed key without looking at most of the others.
+//! An index of the *synced* watches, which have sent all their events and are waiting for a change. It finds the
+//! watches for a changed key without looking at most of the others.
 //!
 //! Watches are sorted by the prefix that all their keys share, so a lookup only has to try the prefixes of the changed
 //! key.
@@ -12,6 +13,7 @@ use crate::{
     history::OVERHEAD_BYTES,
 };
 
+/// The synced watches of all streams.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct SyncedWatches {
     watches: BTreeSet<SyncedWatch>,
@@ -19,11 +21,12 @@ pub(super) struct SyncedWatches {
     prefix_lengths: BTreeMap<usize, usize>,
 }
 
-/// A watch's entry in the index.
+/// A watch's entry in the index. The order of the fields determines the sort order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct SyncedWatch {
     /// A prefix of every key that the watch covers.
     prefix: Bytes,
+    /// The watched range. As in etcd, an empty `end` means a single key, and `\0` means no upper bound.
     start: Bytes,
     end: Bytes,
     pub(super) stream_id: u64,
@@ -53,7 +56,8 @@ impl SyncedWatches {
         core::mem::take(self).watches.into_iter()
     }
 
-    /// Removes the watches that cover `key` and passes each to `wake`. Returns the work that the search took.
+    /// Removes the watches that cover `key` and passes each to `wake`. Returns the cost of the search, measured in
+    /// bytes.
     pub(super) fn take_matching(&mut self, key: &Bytes, mut wake: impl FnMut(SyncedWatch)) -> usize {
         let covers_key = |watch: &SyncedWatch| contains(&watch.start, &watch.end, key);
         let mut work = 0;
@@ -61,14 +65,15 @@ impl SyncedWatches {
         // Try the whole key, and then each shorter prefix length that some watch uses.
         let mut next_len = Some(key.len());
         while let Some(len) = next_len {
-            let first = SyncedWatch { prefix: key.slice(..len), ..SyncedWatch::default() };
+            // Among the watches with this prefix, only those that start at or before `key` can cover it.
+            let lower_bound = SyncedWatch { prefix: key.slice(..len), ..SyncedWatch::default() };
             let candidates = self
                 .watches
-                .range(&first..)
-                .take_while(|watch| watch.prefix == first.prefix && watch.start <= key)
+                .range(&lower_bound..)
+                .take_while(|watch| watch.prefix == lower_bound.prefix && watch.start <= key)
                 .inspect(|_| work += OVERHEAD_BYTES / 8);
-            if let Some(last) = candidates.filter(|watch| covers_key(watch)).last().cloned() {
-                for watch in self.watches.extract_if(first..=last, covers_key) {
+            if let Some(last_match) = candidates.filter(|watch| covers_key(watch)).last().cloned() {
+                for watch in self.watches.extract_if(lower_bound..=last_match, covers_key) {
                     watch.decrement_prefix_count(&mut self.prefix_lengths);
                     wake(watch);
                 }
@@ -82,6 +87,7 @@ impl SyncedWatches {
 }
 
 impl SyncedWatch {
+    /// Creates the entry for a watch, working out the prefix that all keys in its range share.
     fn new(stream_id: u64, request: &WatchCreateRequest) -> Self {
         let start = request.key.clone();
         let end = request.range_end.clone();

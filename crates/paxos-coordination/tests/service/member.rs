@@ -1,5 +1,9 @@
 //! Tests a cluster of three members whose messages are delivered by hand. `paxos-models` also simulates such clusters
 //! with random faults.
+//!
+//! A write that is too large for one command is sent as two *halves*. A caller that gives up *withdraws* its request,
+//! and one that needs a write's outcome even after a timeout *follows* the write. An empty store has revision 1, so the
+//! first write gets revision 2.
 
 use std::{collections::BTreeMap, mem::take, num::NonZeroU64, time::Duration};
 
@@ -36,6 +40,7 @@ fn a_write_at_a_follower_needs_one_early_heartbeat_and_no_timer() {
     cluster.run(N2, [client_call(1, put(0))]);
 
     assert_eq!(cluster.response_revision(1), Ok(2));
+    // `News` is the early heartbeat that announces the chosen slot. Unlike a regular one, it gets no `Alive` reply.
     assert_eq!(cluster.count_sent(|message| matches!(message, Message::News(_))), 1);
     assert_eq!(cluster.count_sent(|message| matches!(message, Message::Log(multi::Message::Alive { .. }))), 0);
 }
@@ -92,8 +97,8 @@ fn a_write_that_exceeds_the_limit_once_re_encoded_is_rejected() {
     assert!(message.len() <= MAX_CALL);
 
     let mut cluster = Cluster::new();
-    let ask = Request { id: 1, ..Request::default() }.ask_with(Kind::Txn, &message);
-    cluster.run(N2, [Event::Request(paxos_kv::Request::client(1, ask))]);
+    let request = Request { id: 1, ..Request::default() }.ask_with(Kind::Txn, &message);
+    cluster.run(N2, [Event::Request(paxos_kv::Request::client(1, request))]);
 
     assert_eq!([N1, N2].map(|node| cluster.members[&node].store().revision()), [1, 1]);
     assert_eq!(cluster.response_revision(1), Err(Error::TooLarge));
@@ -142,6 +147,7 @@ fn the_leader_removes_a_half_whose_node_has_failed() {
     let half = cluster.intercept_halves().remove(0);
     cluster.run(N1, [half]);
 
+    // A request is retried for 50 ticks, and the leader removes a waiting half after 60.
     for _ in 0..50 {
         cluster.run(N1, [TICK_EVENT]);
     }
@@ -155,6 +161,7 @@ fn the_leader_removes_a_half_whose_node_has_failed() {
 
 #[test]
 fn a_second_half_succeeds_only_if_the_first_is_still_waiting() {
+    // After 70 ticks, the leader has removed the first half.
     for (delay_ticks, expected_revision) in [(0, 2), (70, 1)] {
         let mut cluster = Cluster::new();
         let mut halves = (1..).zip(Request::new(1, put(MAX_VALUE_LEN)).commands());
@@ -197,7 +204,7 @@ fn a_write_withdrawn_before_it_is_sent_is_never_executed() {
         let mut cluster = Cluster::new();
         let initial_store = cluster.store().clone();
 
-        cluster.run(node, [client_call(1, call), notice(withdrawal(1))]);
+        cluster.run(node, [client_call(1, call), control_message(withdrawal(1))]);
         for _ in 0..10 {
             cluster.run(node, [TICK_EVENT]);
         }
@@ -212,8 +219,9 @@ fn a_withdrawn_write_is_not_retried_and_its_delayed_copy_is_ignored() {
     let earlier_write = cluster.intercept(client_call(1, put(1)));
     let withdrawn_write = cluster.intercept(client_call(2, put(2)));
 
-    cluster.run(N2, [notice(withdrawal(2))]);
+    cluster.run(N2, [control_message(withdrawal(2))]);
     cluster.run(N2, [TICK_EVENT]);
+    // A fence is the no-op write with which a node prevents a timed-out write from being executed later.
     assert!(!cluster.replies.contains_key(&2), "a fence would not acknowledge it yet");
 
     // n2 retries the earlier write at the new leader, and then the original messages arrive there too.
@@ -230,14 +238,14 @@ fn a_followed_write_reports_its_outcome_after_a_timeout() {
         let mut cluster = Cluster::new();
         let delayed_messages =
             cluster.intercept(Event::Request(paxos_kv::Request::client(1, Request::new(1, put(0)).ask_followed())));
-        cluster.run(N2, [notice(withdrawal(1))]);
+        cluster.run(N2, [control_message(withdrawal(1))]);
         cluster.intercept(TICK_EVENT);
         assert_eq!(cluster.response_revision(1), Err(Error::TimedOut));
 
         cluster.run(N1, delayed_messages.into_iter().filter(|_| is_delivered));
         // After another write, the outcome of the followed write is final.
         cluster.run(N2, [client_call(2, GRANT)]);
-        cluster.run(N2, [notice(late_answer(1))]);
+        cluster.run(N2, [control_message(late_answer(1))]);
         assert_eq!(cluster.response_revision(0), expected_outcome);
     }
 }
@@ -285,17 +293,19 @@ fn a_follower_serves_clients_as_soon_as_a_restore_finishes() {
 /// Ticks arrive at half their normal rate, and the clock reading from second 1 arrives after a renewal in second 5.
 #[test]
 fn a_lease_expires_on_time_despite_late_ticks_and_readings() {
-    let reading = |ms| Event::Request(paxos_kv::Request::client(0, clock_reading(Duration::from_millis(ms))));
+    let clock_event = |ms| Event::Request(paxos_kv::Request::client(0, clock_reading(Duration::from_millis(ms))));
     let mut cluster = Cluster::new();
-    for event in [client_call(1, GRANT), reading(0), reading(100), client_call(2, RENEWAL), reading(1_000)] {
+    for event in [client_call(1, GRANT), clock_event(0), clock_event(100), client_call(2, RENEWAL), clock_event(1_000)]
+    {
         cluster.run(N1, [event]);
     }
 
     let expiry_ms = (5_000..300_000).step_by(200).find(|ms| {
-        cluster.run(N1, [reading(*ms), TICK_EVENT]);
+        cluster.run(N1, [clock_event(*ms), TICK_EVENT]);
         cluster.store().lease(7).is_none()
     });
 
+    // The 100 s lease is timed from the second reading after its renewal, which is at 5 s.
     assert_eq!(expiry_ms, Some(105_200));
 }
 
@@ -313,6 +323,7 @@ fn automatic_compaction_keeps_just_over_64_mib_of_history() {
         for id in 502..700 {
             cluster.run(N1, [client_call(id, rewrite_key()), TICK_EVENT]);
             let store = cluster.store();
+            // Each version counts for an extra 256 bytes.
             let readable_bytes: usize = store.changes(store.compacted()).map(|change| change.value.len() + 256).sum();
             assert!(store.compacted() < 0 || readable_bytes >= 64 * MIB, "{readable_bytes} bytes");
             assert!(keeps_history || store.size() < 69 * MIB, "{} bytes", store.size());
@@ -330,11 +341,12 @@ fn automatic_compaction_keeps_just_over_64_mib_of_history() {
 #[test]
 fn compaction_gets_past_a_deletion_of_many_keys() {
     let mut cluster = Cluster::with_keeps_history(false);
-    let put_128_keys = |first: u32| {
-        let put = |key: u32| PutRequest { key: key.to_be_bytes().to_vec().into(), ..PutRequest::default() };
-        let success = (first..first + 128).map(|key| Operation::Put(put(key)).into()).collect();
+    let put_128_keys = |first_key: u32| {
+        let put_key = |key: u32| PutRequest { key: key.to_be_bytes().to_vec().into(), ..PutRequest::default() };
+        let success = (first_key..first_key + 128).map(|key| Operation::Put(put_key(key)).into()).collect();
         Call::Txn(TxnRequest { success, ..TxnRequest::default() })
     };
+    // Create 134,400 keys, and delete them all in one revision.
     for id in 0..1_050 {
         cluster.run(N1, [client_call(20_000 + u64::from(id), put_128_keys(id * 128))]);
     }
@@ -406,6 +418,7 @@ impl Cluster {
         Self::with_keeps_history(true)
     }
 
+    /// Like `new`, but with automatic compaction unless `keeps_history` is true.
     fn with_keeps_history(keeps_history: bool) -> Self {
         let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
         let new_member =
@@ -425,14 +438,14 @@ impl Cluster {
         let mut inboxes = BTreeMap::from([(node, Vec::from_iter(events))]);
         self.sent.clear();
 
-        for from in [N1, N2, N3].into_iter().cycle().take(60) {
-            let Some(inbox) = inboxes.remove(&from) else { continue };
+        for node_id in [N1, N2, N3].into_iter().cycle().take(MAX_TURNS) {
+            let Some(inbox) = inboxes.remove(&node_id) else { continue };
             let mut out = Effects::new();
-            self.members.get_mut(&from).unwrap().step_all(inbox, &mut out);
+            self.members.get_mut(&node_id).unwrap().step_all(inbox, &mut out);
 
             self.replies.extend(take(&mut out.outputs).into_iter().filter_map(Output::answer));
             for Outgoing { to, message } in out.sends.into_iter().chain(out.sends_after_sync) {
-                let event = Event::Receive { from, message: message.clone() };
+                let event = Event::Receive { from: node_id, message: message.clone() };
                 for recipient in to.iter() {
                     inboxes.entry(recipient).or_default().push(event.clone());
                 }
@@ -477,15 +490,17 @@ fn client_call(id: u64, call: Call) -> EventOf<Member> {
     Event::Request(paxos_kv::Request::client(id, Request::new(id, call).ask()))
 }
 
-/// A notice from the driver. Its reply has the token 0.
-fn notice(ask: Ask) -> EventOf<Member> {
-    Event::Request(paxos_kv::Request::client(0, ask))
+/// A control message from the program that runs the member, such as a withdrawal. Its reply has the token 0.
+fn control_message(request: Ask) -> EventOf<Member> {
+    Event::Request(paxos_kv::Request::client(0, request))
 }
 
+/// Returns a put of `key` with a value of this length.
 fn put(value_len: usize) -> Call {
     Call::Put(PutRequest { key: "key".into(), value: value(value_len).into(), ..PutRequest::default() })
 }
 
+/// Returns a value whose bytes vary, so that joining its halves in the wrong order would be noticed.
 fn value(len: usize) -> Vec<u8> {
     (0..len).map(|index| (index % 251) as u8).collect()
 }
@@ -493,6 +508,8 @@ fn value(len: usize) -> Vec<u8> {
 const N1: NodeId = NodeId(1);
 const N2: NodeId = NodeId(2);
 const N3: NodeId = NodeId(3);
+/// How many turns the nodes get in total to handle the messages that follow from one call to [`Cluster::run`].
+const MAX_TURNS: usize = 60;
 /// The length of the longest value that fits in a [`put`].
 const MAX_VALUE_LEN: usize = MAX_CALL - 9;
 /// An encoded condition that is false and that grows when it is re-encoded. Its `result` is -1, written in five bytes

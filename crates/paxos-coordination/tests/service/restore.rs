@@ -1,4 +1,7 @@
 //! Tests restoring a backup, by applying the restore commands directly to a store as each node would.
+//!
+//! A restore consists of a `begin` command, which closes the store to clients, the `Load` calls that carry the data,
+//! and an `end` command. A *prepared* store is created from a backup directly, and needs only the `end` command.
 
 use std::{num::NonZeroU64, time::Duration};
 
@@ -17,7 +20,7 @@ fn put() -> Call {
 fn source_store() -> Store {
     let mut store = Store::default();
     for call in [put(), Call::Grant(LeaseGrantRequest { id: 7, ttl: 5 }), Call::Lead(Lead { round: 9, node: 1 })] {
-        store.apply(call, false).unwrap();
+        store.apply(call, NO_RESPONSE).unwrap();
     }
     store
 }
@@ -41,41 +44,51 @@ fn an_interrupted_restore_rejects_clients_until_it_is_completed() {
     // Start the restore twice without ending it, and reload the store from a snapshot each time.
     for _ in 0..2 {
         assert_eq!(apply_command(&mut store, &restore.begin(2)), None);
-        store.apply(Call::Load(source_store().backup().unwrap()), false).unwrap();
+        store.apply(Call::Load(source_store().backup().unwrap()), NO_RESPONSE).unwrap();
         store = Machine::<Store>::of_snapshot(&Machine::with(store).snapshot()).unwrap().state().clone();
 
+        // The commands of any other restore are rejected, and so are clients.
         for command in [other_restore.begin(2), other_restore.end(NOW), Restore::PREPARED.end(NOW)] {
             assert_eq!(apply_command(&mut store, &command), Some(Error::NotEmpty));
         }
-        assert_eq!([store.apply(put(), true).err(), store.read(&get).err()], [Some(Error::NoLeader); 2]);
+        assert_eq!([store.apply(put(), WITH_RESPONSE).err(), store.read(&get).err()], [Some(Error::NoLeader); 2]);
         assert_eq!(store.backup(), None);
     }
 
     assert_eq!(apply_command(&mut store, &restore.end(NOW)), None);
+    // `Compacted` means that this restore has already finished.
     assert_eq!(apply_command(&mut store, &restore.begin(2)), Some(Error::Compacted));
-    assert!(store.apply(put(), true).is_ok());
+    assert!(store.apply(put(), WITH_RESPONSE).is_ok());
 }
 
 #[test]
 fn difference_reports_missing_and_conflicting_data() {
     let mut store = Store::default();
     let backup = source_store().backup().unwrap();
-    let difference =
-        |store: &Store, backup: &Load| store.difference(backup).map(|found| (found.missing, found.conflicts));
+    let missing_and_conflicts = |store: &Store, backup: &Load| {
+        store.difference(backup).map(|difference| (difference.missing, difference.conflicts))
+    };
     let only_keys = Load { leases: Vec::new(), ..backup.clone() };
     let only_leases = Load { kvs: Vec::new(), ..backup.clone() };
-    assert_eq!(difference(&store, &backup), Some((backup.clone(), 0)));
+    assert_eq!(missing_and_conflicts(&store, &backup), Some((backup.clone(), 0)));
 
     // While the alarm is active, loading a lease succeeds without granting it.
-    let alarm = |action| Call::Alarm(AlarmRequest { action, member_id: 1, alarm: alarm::NO_SPACE });
-    for call in
-        [Call::Load(only_keys), alarm(alarm::ACTIVATE), Call::Load(only_leases.clone()), alarm(alarm::DEACTIVATE)]
-    {
-        store.apply(call, false).unwrap();
+    let alarm_call = |action| Call::Alarm(AlarmRequest { action, member_id: 1, alarm: alarm::NO_SPACE });
+    for call in [
+        Call::Load(only_keys),
+        alarm_call(alarm::ACTIVATE),
+        Call::Load(only_leases.clone()),
+        alarm_call(alarm::DEACTIVATE),
+    ] {
+        store.apply(call, NO_RESPONSE).unwrap();
     }
-    assert_eq!(difference(&store, &backup), Some((only_leases.clone(), 0)), "the store has ignored the lease");
-    store.apply(Call::Load(only_leases.clone()), false).unwrap();
-    assert_eq!(difference(&store, &backup), None);
+    assert_eq!(
+        missing_and_conflicts(&store, &backup),
+        Some((only_leases.clone(), 0)),
+        "the store has ignored the lease"
+    );
+    store.apply(Call::Load(only_leases.clone()), NO_RESPONSE).unwrap();
+    assert_eq!(missing_and_conflicts(&store, &backup), None);
 
     // Each of these backups conflicts with the store in one item.
     let mut wrong_value = backup.clone();
@@ -83,7 +96,10 @@ fn difference_reports_missing_and_conflicting_data() {
     let mut wrong_ttl = backup;
     wrong_ttl.leases[0].ttl = MAX_TTL + 1;
     for conflicting_backup in [&wrong_value, &wrong_ttl, &only_leases] {
-        assert_eq!(difference(&store, conflicting_backup), Some((Load { revision: 2, ..Load::default() }, 1)));
+        assert_eq!(
+            missing_and_conflicts(&store, conflicting_backup),
+            Some((Load { revision: 2, ..Load::default() }, 1))
+        );
     }
     assert_eq!(Store::prepared(wrong_ttl).err(), Some(Error::Unreadable));
 }
@@ -108,4 +124,9 @@ fn the_first_end_command_sets_the_revision_from_its_clock() {
     }
 }
 
+/// The time since 1970 at which a restore ends. In microseconds, it becomes the store's revision.
 const NOW: Duration = Duration::from_secs(1_800_000_000);
+
+// The values of the `needs_response` argument to `Store::apply`.
+const WITH_RESPONSE: bool = true;
+const NO_RESPONSE: bool = false;

@@ -1,5 +1,8 @@
 //! Tests how a single node shares its time between watches and expensive calls, and the limits that it enforces. The
 //! tests count steps and bytes instead of measuring time.
+//!
+//! A node does a limited amount of expensive work in each *round*, and then waits for a *cooldown* timer. Replies that
+//! arrive after the same number of cooldowns therefore belong to the same round.
 
 use std::{collections::BTreeMap, mem::take, time::Duration};
 
@@ -20,10 +23,17 @@ use paxos_quorums::Quorums;
 struct Node {
     member: Member,
     next_id: u64,
-    /// The replies by token, each with the value of `cooldowns` when it arrived.
-    replies: BTreeMap<u64, (usize, Reply)>,
+    /// The replies that haven't been collected yet, by request ID.
+    replies: BTreeMap<u64, TimedReply>,
     /// How many times the cooldown timer has fired.
     cooldowns: usize,
+}
+
+/// A reply, and when it arrived.
+struct TimedReply {
+    /// The number of cooldowns before the reply.
+    round: usize,
+    reply: Reply,
 }
 
 impl Node {
@@ -41,6 +51,7 @@ impl Node {
 
     /// Puts `count` keys in a shuffled order, 100 per revision.
     fn put_keys(&mut self, count: usize) {
+        // 677 shares no factor with any `count` in these tests, so every key is put once.
         let puts = |first| (first..first + 100).map(move |n| Operation::Put(put(&format!("k/{:05}", n * 677 % count))));
         self.call((0..count).step_by(100).map(|first| Call::Txn(txn(puts(first)))));
     }
@@ -58,7 +69,7 @@ impl Node {
             events.extend(sent.map(|outgoing| Event::Receive { from: NodeId(1), message: outgoing.message }));
             for output in out.outputs {
                 if let Output::Answer { token, reply } = output {
-                    self.replies.insert(token, (self.cooldowns, reply));
+                    self.replies.insert(token, TimedReply { round: self.cooldowns, reply });
                 }
             }
 
@@ -75,7 +86,7 @@ impl Node {
     }
 
     /// Submits `calls` in one step, and returns all replies in the order of their calls.
-    fn call(&mut self, calls: impl IntoIterator<Item = Call>) -> Vec<(usize, Reply)> {
+    fn call(&mut self, calls: impl IntoIterator<Item = Call>) -> Vec<TimedReply> {
         let events = calls.into_iter().map(|call| {
             self.next_id += 1;
             Event::Request(paxos_kv::Request::client(self.next_id, Request::new(self.next_id, call).ask()))
@@ -90,7 +101,7 @@ impl Node {
         let mut all_responses = Vec::new();
         for _ in 0..1_000 {
             let invalid_watch = WatchCreateRequest { key: "b".into(), range_end: "a".into(), ..Default::default() };
-            let Some((_, reply)) = self.call([poll(0)]).pop() else {
+            let Some(TimedReply { reply, .. }) = self.call([poll(0)]).pop() else {
                 // The stream is drained. Rejecting an invalid watch gives the pending poll a response.
                 self.call([watch_request(0, Watch::Create(invalid_watch))]);
                 return all_responses;
@@ -118,6 +129,7 @@ fn watch_request(stream: u64, request: Watch) -> Call {
     Call::Watch(Stream { stream, request: Some(WatchRequest { request: Some(request) }) })
 }
 
+/// Returns the call that creates a watch on a range, with fragments and progress notifications enabled.
 fn create_watch(stream: u64, (key, end): (&str, &str), start_revision: i64) -> Call {
     let key = key.to_owned().into();
     let range_end = end.to_owned().into();
@@ -170,6 +182,7 @@ fn resuming_watches_on_few_keys_does_not_scan_the_history() {
     node.call((0..2_000).zip(ranges).flat_map(|(stream, range)| [create_watch(stream, range, 2), poll(stream)]));
 
     let counts = node.member.watch_counts();
+    // Every four watches have 11 events between them, and none is left behind.
     assert_eq!((counts.streams, counts.watches, counts.behind, counts.events), (2_000, 2_000, 0, 5_500));
     assert!(node.cooldowns < 20, "{}", node.cooldowns);
 }
@@ -185,20 +198,24 @@ fn expensive_calls_take_turns_and_cheap_ones_overtake_them() {
         let get = Call::Range(RangeRequest { key: "b".into(), ..Default::default() });
         node.cooldowns = 0;
         let replies = node.call(vec![call; 12].into_iter().chain([Call::Put(put("b")), get]));
-        assert!(replies.iter().all(|(_, reply)| decode::<Done>(reply).is_ok()));
-        assert!(replies[..12].chunk_by(|left, right| left.0 == right.0).all(|round| round.len() <= 4));
-        assert_eq!((replies[12].0, replies[13].0), (0, 0));
+        assert!(replies.iter().all(|TimedReply { reply, .. }| decode::<Done>(reply).is_ok()));
+        assert!(replies[..12].chunk_by(|left, right| left.round == right.round).all(|round| round.len() <= 4));
+        assert_eq!((replies[12].round, replies[13].round), (0, 0));
     }
 
     // Watches with many events take turns as well.
     node.call((0..200).map(|stream| create_watch(stream, ("a", "z"), 2)));
     let replies = node.call((0..200).map(poll));
-    let event_count = |(_, reply): &(usize, Reply)| decode::<Events>(reply).unwrap().responses[1].events.len();
+    // Each stream's first response only confirms that its watch was created.
+    let event_count =
+        |TimedReply { reply, .. }: &TimedReply| decode::<Events>(reply).unwrap().responses[1].events.len();
     assert_eq!(replies.len(), 200);
     assert!(
-        replies
-            .chunk_by(|left, right| left.0 == right.0)
-            .all(|round| round.iter().map(event_count).sum::<usize>() < 8_000)
+        replies.chunk_by(|left, right| left.round == right.round).all(|round| round
+            .iter()
+            .map(event_count)
+            .sum::<usize>()
+            < 8_000)
     );
 }
 
@@ -207,17 +224,17 @@ fn calls_that_exceed_the_limits_are_rejected() {
     let mut node = Node::with_keys(3_000);
 
     // Each condition visits all 3,000 keys, and a call may visit at most 300,000.
-    let mut error_of = |txn| decode::<Done>(&node.call([Call::Txn(txn)])[0].1).err();
+    let mut error_of = |txn| decode::<Done>(&node.call([Call::Txn(txn)])[0].reply).err();
     let condition = Compare { key: "k".into(), range_end: "l".into(), ..Default::default() };
     for operations in [vec![], vec![Operation::Put(put("b"))]] {
         let with_conditions = |count| TxnRequest { compare: vec![condition.clone(); count], ..txn(operations.clone()) };
         assert_eq!([99, 101].map(with_conditions).map(&mut error_of), [None, Some(Error::TooLarge)]);
     }
 
-    // One connection may use seven eighths of the 32 MiB for watches.
+    // One connection may use seven eighths of the 32 MiB for watches, which is 29 of these keys.
     let long_key = "x".repeat(1_000_000);
     node.call((0..34).map(|_| create_watch(0, (&long_key, ""), 0)));
-    let Events { responses } = decode(&node.call([poll(0)])[0].1).unwrap();
+    let Events { responses } = decode(&node.call([poll(0)])[0].reply).unwrap();
     assert_eq!(responses.iter().position(|response| response.cancel_reason.ends_with("too many requests")), Some(29));
 }
 
@@ -225,11 +242,12 @@ fn calls_that_exceed_the_limits_are_rejected() {
 fn only_the_two_branches_of_a_transaction_may_write_the_same_key() {
     let mut node = Node::with_keys(0);
     for (key, is_rejected) in [("a", false), ("b", true), ("c", true), ("d", true), ("e", false), ("f", true)] {
+        // The nested transaction puts `c` and `f` in one branch. In the other, it deletes `b` to `d` and puts `f`.
         let failure = vec![Operation::Delete(delete("b", "e")).into(), Operation::Put(put("f")).into()];
         let nested = TxnRequest { failure, ..txn(["c", "f"].map(put).map(Operation::Put)) };
 
         let replies = node.call([Call::Txn(txn([Operation::Txn(nested), Operation::Put(put(key))]))]);
-        assert_eq!(decode::<Done>(&replies[0].1).err(), is_rejected.then_some(Error::DuplicateKey), "{key}");
+        assert_eq!(decode::<Done>(&replies[0].reply).err(), is_rejected.then_some(Error::DuplicateKey), "{key}");
     }
 }
 
@@ -242,6 +260,7 @@ fn progress_is_reported_after_all_events() {
 
     node.call([create_watch(0, ("a", "z"), 2), create_watch(0, ("quiet", ""), 2), request_progress()]);
     let mut responses = node.drain_responses();
+    // The last response is the progress notification. Its watch ID of -1 means that it covers the whole stream.
     assert_eq!(responses.pop().map(|response| (response.watch_id, response.header.unwrap().revision)), Some((-1, 101)));
     assert!(responses.len() > 1 && responses.iter().all(|response| !response.events.is_empty()));
 

@@ -20,10 +20,15 @@ use proptest::{
 /// The model's state at one revision.
 type ModelKeys = BTreeMap<Bytes, KeyValue>;
 
+// The values of the `needs_response` argument to `Store::apply`.
+const WITH_RESPONSE: bool = true;
+const NO_RESPONSE: bool = false;
+
 fn put(key: impl Into<Bytes>, value: impl Into<Bytes>, lease: i64) -> PutRequest {
     PutRequest { key: key.into(), value: value.into(), lease, ..Default::default() }
 }
 
+/// Returns a request for all keys at `revision`, where 0 means the current one.
 fn all_keys_at(revision: i64) -> RangeRequest {
     RangeRequest { key: "\0".into(), range_end: "\0".into(), revision, ..Default::default() }
 }
@@ -72,7 +77,7 @@ fn apply_to_model(keys: &mut ModelKeys, call: &Call, revision: i64) {
 
 /// Writes a snapshot in the smallest possible chunks, and reads it back.
 fn snapshot_round_trip(store: &Store) -> Store {
-    let mut saving = store.save().0;
+    let (mut saving, _) = store.save();
     let mut bytes = Vec::new();
     while !Store::write(&mut saving, &mut bytes, 0) {}
     Store::restore(0, &bytes.clone().into(), &mut (0..bytes.len())).unwrap()
@@ -89,10 +94,11 @@ proptest! {
         for call in calls {
             let store_before = store.clone();
             let mut keys = model[model.len() - 1].clone();
-            match store.apply(call.clone(), true) {
+            match store.apply(call.clone(), WITH_RESPONSE) {
                 Ok(_) => apply_to_model(&mut keys, &call, model.len() as i64),
                 Err(_) => prop_assert_eq!(&store, &store_before, "a refused command changes nothing"),
             }
+            // Only a call that changes the keys creates a revision.
             if model.last() != Some(&keys) {
                 model.push(keys);
             }
@@ -113,7 +119,7 @@ proptest! {
 fn all_pages_of_a_large_range_come_from_the_same_revision() {
     let mut store = Store::default();
     for number in 0..20_000u32 {
-        store.apply(Call::Put(put(number.to_be_bytes().to_vec(), (number % 977).to_string(), 0)), false).unwrap();
+        store.apply(Call::Put(put(number.to_be_bytes().to_vec(), (number % 977).to_string(), 0)), NO_RESPONSE).unwrap();
     }
 
     let by_value =
@@ -129,7 +135,7 @@ fn all_pages_of_a_large_range_come_from_the_same_revision() {
         // Delete every key before reading the remaining pages.
         let mut emptied_store = store.clone();
         let delete_all = DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), prev_kv: false };
-        emptied_store.apply(Call::Delete(delete_all), false).unwrap();
+        emptied_store.apply(Call::Delete(delete_all), NO_RESPONSE).unwrap();
         while let Some(next_request) = request.after(&joined) {
             request.join(&mut joined, read_page(&emptied_store, next_request));
         }
@@ -146,30 +152,37 @@ fn limited_reads_at_an_old_revision_have_exact_counts_and_fit_one_page() {
 
     // Put the even keys below 20,000 in a shuffled order.
     for n in 0..10_000 {
-        _ = store.apply(Call::Put(put(key(n * 7 % 10_000 * 2), "old", 0)), false);
+        _ = store.apply(Call::Put(put(key(n * 7 % 10_000 * 2), "old", 0)), NO_RESPONSE);
     }
     let revision = store.revision();
 
     // List the keys at that revision 500 at a time, while other keys are deleted and overwritten.
-    for first in (0..20_000).step_by(1_000) {
-        let request = RangeRequest { key: key(first), range_end: key(19_980), limit: 500, ..all_keys_at(revision) };
+    for first_number in (0..20_000).step_by(1_000) {
+        let request =
+            RangeRequest { key: key(first_number), range_end: key(19_980), limit: 500, ..all_keys_at(revision) };
         let page = RangeResponse::decode(&store.read(&Call::Range(request)).unwrap()[..]).unwrap();
-        assert_eq!((page.count, page.more, page.next.len()), (9_990 - first / 2, first < 19_000, 0));
-        assert!(page.kvs.iter().zip(0..).all(|(kv, n)| kv.key == key(first + 2 * n) && kv.value == "old"));
+        // The range ends at key 19,980, so it has 9,990 even keys in total.
+        assert_eq!((page.count, page.more, page.next.len()), (9_990 - first_number / 2, first_number < 19_000, 0));
+        assert!(page.kvs.iter().zip(0..).all(|(kv, n)| kv.key == key(first_number + 2 * n) && kv.value == "old"));
 
-        let delete = DeleteRangeRequest { key: key(19_300 - first), range_end: key(20_000 - first), prev_kv: false };
-        store.apply(Call::Delete(delete), false).unwrap();
+        let delete = DeleteRangeRequest {
+            key: key(19_300 - first_number),
+            range_end: key(20_000 - first_number),
+            prev_kv: false,
+        };
+        store.apply(Call::Delete(delete), NO_RESPONSE).unwrap();
         for n in 0..50 {
-            _ = store.apply(Call::Put(put(key((first + n * 397) % 20_000), "new", 0)), false);
+            _ = store.apply(Call::Put(put(key((first_number + n * 397) % 20_000), "new", 0)), NO_RESPONSE);
         }
     }
 
     // Compacting and freeing the history must not change the current keys.
     let current_keys = store.range(&all_keys_at(0)).unwrap();
     let revision = store.revision();
-    store.apply(Call::Compact(CompactionRequest { revision, physical: false }), false).unwrap();
+    store.apply(Call::Compact(CompactionRequest { revision, physical: false }), NO_RESPONSE).unwrap();
+    // Each `Free` command frees only part of the compacted history.
     for _ in 0..20 {
-        _ = store.apply(Call::Free(Free { revision }), false);
+        _ = store.apply(Call::Free(Free { revision }), NO_RESPONSE);
     }
     assert!(store.key_count() == current_keys.kvs.len() && store.range(&all_keys_at(0)) == Ok(current_keys));
     assert!(snapshot_round_trip(&store) == store);
@@ -179,12 +192,13 @@ fn limited_reads_at_an_old_revision_have_exact_counts_and_fit_one_page() {
 fn a_full_store_rejects_puts_until_its_history_is_freed() {
     let mut store = Store::default();
     let value = Bytes::from(vec![0; 1_000_000]); // all versions share its memory
-    let write = |store: &mut Store| store.apply(Call::Put(put("key", value.clone(), 0)), false);
+    let write = |store: &mut Store| store.apply(Call::Put(put("key", value.clone(), 0)), NO_RESPONSE);
+    // The store holds 512 MiB, which is 536 of these values.
     assert_eq!((0..1_000).map(|_| write(&mut store)).position(|result| result == Err(Error::NoSpace)), Some(536));
 
     let revision = store.revision();
-    store.apply(Call::Compact(CompactionRequest { revision, physical: false }), false).unwrap();
-    store.apply(Call::Free(Free { revision }), false).unwrap();
+    store.apply(Call::Compact(CompactionRequest { revision, physical: false }), NO_RESPONSE).unwrap();
+    store.apply(Call::Free(Free { revision }), NO_RESPONSE).unwrap();
     assert!(write(&mut store).is_ok() && store.size() < 4_000_000);
 }
 
@@ -194,17 +208,18 @@ fn deleting_and_compacting_all_keys_frees_space_in_a_full_store() {
     let key_bytes = Bytes::from((0..=u8::MAX).cycle().take(2_000_000).collect::<Vec<_>>());
     // The keys have different lengths and no values, so each tombstone holds as many bytes as the version it replaces.
     let write = |store: &mut Store, n: usize| {
-        store.apply(Call::Put(put(key_bytes.slice(n % 256..1_000_000 + n), "", 0)), false)
+        store.apply(Call::Put(put(key_bytes.slice(n % 256..1_000_000 + n), "", 0)), NO_RESPONSE)
     };
     assert!((0..1_000).any(|n| write(&mut store, n) == Err(Error::NoSpace)));
 
     let delete_all = DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), prev_kv: false };
-    store.apply(Call::Delete(delete_all), false).unwrap();
+    store.apply(Call::Delete(delete_all), NO_RESPONSE).unwrap();
     let revision = store.revision();
-    store.apply(Call::Compact(CompactionRequest { revision, physical: false }), false).unwrap();
-    store.apply(Call::Free(Free { revision }), false).unwrap();
+    store.apply(Call::Compact(CompactionRequest { revision, physical: false }), NO_RESPONSE).unwrap();
+    store.apply(Call::Free(Free { revision }), NO_RESPONSE).unwrap();
 
     assert!(write(&mut store, 999).is_ok());
+    // All the tombstones, which have a `version` of 0, are still in the history.
     assert_eq!(store.changes(revision).filter(|change| change.version == 0).count(), 536);
 }
 
@@ -212,14 +227,15 @@ fn deleting_and_compacting_all_keys_frees_space_in_a_full_store() {
 fn a_transaction_that_reads_too_many_bytes_is_rejected() {
     let mut store = Store::default();
     for key in 0..10 {
-        _ = store.apply(Call::Put(put(vec![key], vec![0; 1_000_000], 0)), false);
+        _ = store.apply(Call::Put(put(vec![key], vec![0; 1_000_000], 0)), NO_RESPONSE);
     }
 
+    // Each full read covers 10 MB, and a transaction may read 1 GiB.
     let repeated_full_read = |count| {
         Call::Txn(TxnRequest { success: vec![Operation::Range(all_keys_at(0)).into(); count], ..Default::default() })
     };
-    assert!(store.apply(repeated_full_read(100), false).is_ok());
-    assert_eq!(store.apply(repeated_full_read(128), false), Err(Error::TooLarge));
+    assert!(store.apply(repeated_full_read(100), NO_RESPONSE).is_ok());
+    assert_eq!(store.apply(repeated_full_read(128), NO_RESPONSE), Err(Error::TooLarge));
 
     // Read one large value 2,048 times, either at a revision before its deletion or after a put in the same
     // transaction.
@@ -229,19 +245,19 @@ fn a_transaction_that_reads_too_many_bytes_is_rejected() {
     };
     let get = |revision| Operation::Range(RangeRequest { key: vec![0].into(), revision, ..Default::default() });
     let repeated_get = |revision| Operation::Txn(txn_of(vec![Operation::Txn(txn_of(vec![get(revision); 64])); 32]));
-    store.apply(Call::Delete(DeleteRangeRequest { key: vec![0].into(), ..Default::default() }), false).unwrap();
-    assert!(store.apply(Call::Txn(txn_of(vec![repeated_get(0)])), false).is_ok());
+    store.apply(Call::Delete(DeleteRangeRequest { key: vec![0].into(), ..Default::default() }), NO_RESPONSE).unwrap();
+    assert!(store.apply(Call::Txn(txn_of(vec![repeated_get(0)])), NO_RESPONSE).is_ok());
     for operations in
         [vec![repeated_get(2)], vec![Operation::Put(put(vec![0], vec![0; 1_000_000], 0)), repeated_get(0)]]
     {
-        assert_eq!(store.apply(Call::Txn(txn_of(operations)), false), Err(Error::TooLarge));
+        assert_eq!(store.apply(Call::Txn(txn_of(operations)), NO_RESPONSE), Err(Error::TooLarge));
     }
 
     // At revision 2, the store had only one key.
-    assert!(store.apply(Call::Txn(txn_of(vec![Operation::Range(all_keys_at(2)); 128])), false).is_ok());
+    assert!(store.apply(Call::Txn(txn_of(vec![Operation::Range(all_keys_at(2)); 128])), NO_RESPONSE).is_ok());
 }
 
-/// The file uses the first version of the snapshot format. Keep it when the format changes.
+/// The file `snapshot-1.bin` uses the first version of the snapshot format. Keep it when the format changes.
 #[test]
 fn a_snapshot_in_the_first_format_can_still_be_read() {
     let machine = Machine::<Store>::of_snapshot(&include_bytes!("../snapshot-1.bin").into()).unwrap();

@@ -1,5 +1,5 @@
-//! A simulated cluster of replicas, each run by a [`Driver`], on links that can lose, reorder and queue messages. All
-//! times are in simulated milliseconds.
+//! A simulated cluster of replicas on links that can lose, reorder and queue messages. Each replica is run by a
+//! [`Driver`], which keeps its timers and performs its I/O. All times are in simulated milliseconds.
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
@@ -28,6 +28,7 @@ pub(crate) type Raft = raft::Replica<u64>;
 pub(crate) trait LogReplica:
     Process<Timer = Timer, Request = Request<u64>, Output = Output<u64>> + Sized
 {
+    /// Creates a replica that may have `window` slots open at once, with the optimisations in `tuning`.
     fn create(id: NodeId, quorums: Quorums, window: u64, tuning: Tuning) -> Self;
 
     /// Whether the message carries a command or part of a snapshot.
@@ -119,14 +120,15 @@ pub(crate) struct Cluster<P: LogReplica> {
     pub(crate) link: Link,
     /// If set, n3's messages are dropped when their `Debug` output contains this text.
     pub(crate) drop_pattern: Option<&'static str>,
-    /// If set, counts how often each promise page that reports a command was sent. The key is the sender and the page's
-    /// `Debug` output.
+    /// If set, counts how often each promise page (one message of a multi-part promise) that reports a command was
+    /// sent. The key is the sender and the page's `Debug` output.
     pub(crate) page_counts: Option<BTreeMap<(NodeId, String), u32>>,
     /// The number of large messages sent to running nodes, including those that were lost.
     pub(crate) large_message_count: u64,
     /// The maximum number of slots that a leader may have open.
     window: u64,
     rng_state: u64,
+    /// Counts the messages, so that those with the same arrival time stay in order.
     sequence_number: u64,
     /// When the last large message leaves each link's queue.
     busy_until: BTreeMap<(NodeId, NodeId), u64>,
@@ -135,7 +137,8 @@ pub(crate) struct Cluster<P: LogReplica> {
 }
 
 impl<P: LogReplica> Cluster<P> {
-    /// Creates a cluster of three nodes on perfect links, with n1 as the leader.
+    /// Creates a cluster of three nodes on perfect links, with n1 as the leader. They use the same optimisations as
+    /// real nodes.
     pub(crate) fn new(window: u64, seed: u64) -> Self {
         Self::with_tunings(&[Tuning::SHIPPED; 3], window, seed)
     }
@@ -230,7 +233,8 @@ impl<P: LogReplica> Cluster<P> {
             self.now += 1;
 
             while let Some(earliest) = self.in_flight.first_entry()
-                && earliest.key().0 <= self.now
+                && let (arrival, _) = *earliest.key()
+                && arrival <= self.now
             {
                 let (from, to, message) = earliest.remove();
                 if let Some(node) = self.running.get_mut(&to) {
@@ -320,6 +324,6 @@ impl<P: LogReplica> Cluster<P> {
     /// Returns a pseudorandom number in `0..limit`, using a linear congruential generator.
     fn random_below(&mut self, limit: u64) -> u64 {
         self.rng_state = self.rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        (self.rng_state >> 33) % limit
+        (self.rng_state >> 33) % limit // the high bits are the most random
     }
 }

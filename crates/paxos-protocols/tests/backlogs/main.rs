@@ -28,6 +28,11 @@ use paxos_protocols::{
 use self::cluster::{Cluster, LogReplica, N1, N2, N3, ONE_WAY_DELAY};
 
 const SEED_COUNT: u64 = 5;
+const LOSS_PERCENT: u64 = 20;
+
+// The values of the `needs_snapshot` argument to `assert_catches_up`.
+const FROM_LOG: bool = false;
+const FROM_SNAPSHOT: bool = true;
 
 fn quorums() -> Quorums {
     Quorums::majority(NodeSet::first(3)).unwrap()
@@ -53,7 +58,7 @@ fn assert_completes_open_slots<P: LogReplica>(slot_count: u64) {
             cluster.start(N3);
         }
 
-        cluster.link.loss_percent = 20;
+        cluster.link.loss_percent = LOSS_PERCENT;
         let description = format!("{slot_count} open slots, seed {seed}");
         cluster.run_until(timeout_for(slot_count), &description, |cluster| {
             cluster.machines[&N2].last_command == slot_count
@@ -105,7 +110,7 @@ fn multi_paxos_elects_a_leader_with_many_open_slots() {
         let mut cluster = Cluster::new(slot_count, seed);
         cluster.crash_leader_with_open_slots(slot_count);
 
-        cluster.link.loss_percent = 20;
+        cluster.link.loss_percent = LOSS_PERCENT;
         cluster.run_until(timeout_for(slot_count), &format!("election, seed {seed}"), has_leader);
     }
 }
@@ -122,19 +127,19 @@ fn paxos_small_completes_many_open_slots() {
 
 #[test]
 fn multi_paxos_catches_up_from_the_log_or_a_snapshot() {
-    assert_catches_up::<multi::Replica<u64>>(false);
-    assert_catches_up::<multi::Replica<u64>>(true);
+    assert_catches_up::<multi::Replica<u64>>(FROM_LOG);
+    assert_catches_up::<multi::Replica<u64>>(FROM_SNAPSHOT);
 }
 
 #[test]
 fn raft_catches_up_from_the_log_or_a_snapshot() {
-    assert_catches_up::<raft::Replica<u64>>(false);
-    assert_catches_up::<raft::Replica<u64>>(true);
+    assert_catches_up::<raft::Replica<u64>>(FROM_LOG);
+    assert_catches_up::<raft::Replica<u64>>(FROM_SNAPSHOT);
 }
 
 #[test]
 fn paxos_small_catches_up_from_the_log() {
-    assert_catches_up::<paxos_small::Replica<u64>>(false);
+    assert_catches_up::<paxos_small::Replica<u64>>(FROM_LOG);
 }
 
 /// No messages are lost, but each reported vote takes longer than a heartbeat interval to cross its link.
@@ -178,7 +183,7 @@ fn a_lost_page_does_not_cause_duplicates_of_later_pages() {
     cluster.link.delay = 100;
     cluster.page_counts = Some(BTreeMap::new());
 
-    // Drop n3's page for slot 23.
+    // Drop n3's page for slot 23, which is recognised by its `Debug` output.
     cluster.drop_pattern = Some("from: Slot(23), until");
     cluster.request(N2, Request::Campaign);
 
@@ -206,12 +211,14 @@ fn a_leader_retransmits_a_lost_proposal_to_itself() {
     let mut leader = cluster.running.remove(&N1).unwrap().process().clone();
     let ballot = leader.leads().unwrap();
 
+    // n2 and n3 vote for a proposal that the leader itself never receives.
     let mut out = Effects::new();
     leader.step(Event::Request(Request::Propose(7)), &mut out);
     for from in [N2, N3] {
         leader.step(Event::Receive { from, message: Message::Accepted { ballot, slot: Slot(0) } }, &mut out);
     }
 
+    // A few heartbeat rounds later, the leader must have retransmitted the proposal, and only to itself.
     let mut out = Effects::new();
     for round in 100..103 {
         leader.step(Event::Timeout(Timer::Heartbeat), &mut out);
@@ -224,13 +231,15 @@ fn a_leader_retransmits_a_lost_proposal_to_itself() {
 }
 
 /// Node n1 campaigning in its first ballot, with the test supplying every event.
-struct Candidate(multi::Replica<u64>);
+struct Candidate {
+    replica: multi::Replica<u64>,
+}
 
 impl Candidate {
     /// Creates a candidate that has received n2's first promise page, which shows that the election will need several
     /// round trips.
     fn new() -> Self {
-        let mut candidate = Self(LogReplica::create(N1, quorums(), 64, Tuning::SHIPPED));
+        let mut candidate = Self { replica: LogReplica::create(N1, quorums(), 64, Tuning::SHIPPED) };
         candidate.step(Event::Request(Request::Campaign));
         candidate.receive_page(N2, Slot(0), Until::Ask(Slot(1)));
         candidate
@@ -238,15 +247,16 @@ impl Candidate {
 
     fn step(&mut self, event: Event<u64>) -> Effects<u64> {
         let mut out = Effects::new();
-        self.0.step(event, &mut out);
+        self.replica.step(event, &mut out);
         out
     }
 
-    /// Delivers a promise page that starts at `slot` and reports no vote.
-    fn receive_page(&mut self, from: NodeId, slot: Slot, until: Until) -> Effects<u64> {
-        let ballot = self.0.proposer().opened().unwrap();
-        let message = Message::Promise { ballot, from: slot, until, chosen: Slot(0), accepted: None };
-        self.step(Event::Receive { from, message })
+    /// Delivers a promise page that starts at `first_slot` and reports no vote. `Until::Ask` means that the candidate
+    /// must request the next page.
+    fn receive_page(&mut self, sender: NodeId, first_slot: Slot, until: Until) -> Effects<u64> {
+        let ballot = self.replica.proposer().opened().unwrap();
+        let message = Message::Promise { ballot, from: first_slot, until, chosen: Slot(0), accepted: None };
+        self.step(Event::Receive { from: sender, message })
     }
 }
 
@@ -286,10 +296,11 @@ fn a_keep_alive_does_not_count_as_opening_a_ballot() {
     let mut candidate = Candidate::new();
 
     let keep_alive = candidate.step(Event::Timeout(Timer::Heartbeat));
-    assert_eq!(candidate.0.said(&keep_alive.sends_after_sync[0].message), None);
+    // `said` returns the fact that sending a message establishes, such as the opening of a ballot.
+    assert_eq!(candidate.replica.said(&keep_alive.sends_after_sync[0].message), None);
 
     let page_request = candidate.receive_page(N2, Slot(1), Until::Ask(Slot(2)));
-    assert!(matches!(candidate.0.said(&page_request.sends[0].message), Some(Fact::Opened { .. })));
+    assert!(matches!(candidate.replica.said(&page_request.sends[0].message), Some(Fact::Opened { .. })));
 }
 
 /// The page that reports one of n3's votes never reaches n2, so only n3 can be elected.
@@ -315,7 +326,7 @@ fn multi_paxos_recovers_a_lost_disk_with_many_open_slots() {
         let empty_replica = multi::Replica::without_memory(N1, quorums(), options, 7).tuned(Tuning::SHIPPED);
         cluster.running.insert(N1, Driver::new(N1, empty_replica, []));
 
-        cluster.link.loss_percent = 20;
+        cluster.link.loss_percent = LOSS_PERCENT;
         let has_recovered =
             |cluster: &Cluster<multi::Replica<u64>>| !cluster.running[&N1].process().acceptor().is_recovering();
         cluster.run_until(timeout_for(slot_count), &format!("lost disk, seed {seed}"), has_recovered);

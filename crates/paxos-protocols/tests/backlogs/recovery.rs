@@ -1,5 +1,6 @@
 //! Measures recovery time and traffic. Each workload runs on each kind of link, with three nodes and with five, and
-//! must stay within a given multiple of its time and traffic on a perfect link.
+//! must stay within a given multiple of its time and traffic on a perfect link. Traffic counts only *large* messages,
+//! which carry a command or part of a snapshot.
 //!
 //! The book shows the results in a table. To update it, run
 //! `UPDATE_GOLDEN=1 cargo test -p paxos-protocols --test backlogs`.
@@ -34,6 +35,7 @@ const PERFECT: Link = Link::PERFECT;
 const SLOW: Link = Link { transmit_time: 10, ..PERFECT };
 const VERY_SLOW: Link = Link { transmit_time: 50, ..PERFECT };
 
+/// The columns are the name, the link, the time factor, the slack in milliseconds and the traffic factor.
 const LINK_PROFILES: [LinkProfile; 11] = [
     profile("perfect", PERFECT, 1.0, 0, 1.0),
     profile("1% loss", Link { loss_percent: 1, ..PERFECT }, 1.2, 1_500, 1.5),
@@ -94,8 +96,11 @@ const SEED_COUNT: u64 = 3;
 const MISSED_COMMANDS: u64 = 5_000;
 /// The number of parts in the snapshot, which add up to 10 MiB.
 const SNAPSHOT_PARTS: u64 = 160;
+/// The maximum number of slots that a leader may have open.
 const WINDOW: u64 = 64;
 const LOAD_COMMANDS: u64 = 1_000;
+/// The time limit for a workload on a perfect link.
+const BASELINE_TIMEOUT_MS: u64 = 15_000;
 
 /// The parameters for one run of a workload.
 struct Trial {
@@ -103,7 +108,7 @@ struct Trial {
     link: Link,
     seed: u64,
     /// The trial gives up after this many milliseconds.
-    timeout: u64,
+    timeout_ms: u64,
 }
 
 /// The result of a trial.
@@ -131,7 +136,7 @@ impl Trial {
         cluster.link = self.link;
         cluster.large_message_count = 0;
 
-        while cluster.now - start <= self.timeout && !is_done(cluster) {
+        while cluster.now - start <= self.timeout_ms && !is_done(cluster) {
             cluster.run_for(1);
         }
 
@@ -181,6 +186,7 @@ fn measure_load(trial: &Trial) -> Cost {
     trial.measure(&mut cluster, |cluster| {
         let commands_due = LOAD_COMMANDS.min((cluster.now - start) / 10);
         let rejections: u64 = cluster.machines.values().map(|machine| machine.rejection_count).sum();
+        // Submit at most one command every 2 ms, and only while fewer have been accepted than are due.
         if attempts - rejections < commands_due && cluster.now % 2 == 0 {
             attempts += u64::from(submit_to_leader(cluster, 1));
         }
@@ -220,10 +226,10 @@ fn submit_to_leader(cluster: &mut Cluster<MultiPaxos>, command: u64) -> bool {
 }
 
 /// Runs the workload with every seed and returns the maximum time and the maximum traffic.
-fn worst_cost(workload: &Workload, node_count: usize, link: Link, timeout: u64) -> Cost {
+fn worst_cost(workload: &Workload, node_count: usize, link: Link, timeout_ms: u64) -> Cost {
     let mut worst = Cost::default();
     for seed in 0..SEED_COUNT {
-        let cost = (workload.run)(&Trial { node_count, link, seed, timeout });
+        let cost = (workload.run)(&Trial { node_count, link, seed, timeout_ms });
         worst.time_ms = worst.time_ms.max(cost.time_ms);
         worst.traffic = worst.traffic.max(cost.traffic);
     }
@@ -271,10 +277,10 @@ fn measure_cell(
 
 #[test]
 fn time_and_traffic_stay_within_limits_on_every_link() {
-    let baselines = WORKLOADS
-        .each_ref()
-        .map(|workload| [3, 5].map(|node_count| (node_count, worst_cost(workload, node_count, PERFECT, 15_000))));
-    assert!(baselines.as_flattened().iter().all(|(_, cost)| cost.time_ms < 15_000 && cost.traffic > 0));
+    let baselines = WORKLOADS.each_ref().map(|workload| {
+        [3, 5].map(|node_count| (node_count, worst_cost(workload, node_count, PERFECT, BASELINE_TIMEOUT_MS)))
+    });
+    assert!(baselines.as_flattened().iter().all(|(_, cost)| cost.time_ms < BASELINE_TIMEOUT_MS && cost.traffic > 0));
 
     let mut failures = Vec::new();
     let headings = WORKLOADS.each_ref().map(|workload| workload.name).join(" | ");

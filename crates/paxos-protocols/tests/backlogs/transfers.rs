@@ -1,5 +1,6 @@
 //! Tests that snapshot and log transfers finish after being interrupted by a restart, a leader change or a brief
-//! network outage.
+//! network outage. In each test, n3 has fallen behind and catches up from the other two nodes. Times are in simulated
+//! milliseconds.
 
 use paxos_protocols::{
     messages::{Bytes, Tuning, multi::PART},
@@ -9,6 +10,8 @@ use paxos_protocols::{
 use crate::cluster::{Cluster, Link, LogReplica, MultiPaxos, N1, N2, N3, Raft};
 
 const SNAPSHOT_PARTS: usize = 60;
+/// The maximum number of slots that a leader may have open.
+const WINDOW: u64 = 64;
 
 /// Returns a node's snapshot. Every part differs from all other parts on every node, so a mixture of two snapshots can
 /// be detected.
@@ -18,9 +21,9 @@ fn snapshot_of(node: NodeId) -> Bytes {
     parts.concat().into()
 }
 
-/// Returns a cluster in which n3 has just restarted and needs a snapshot.
+/// Returns a cluster in which n3 has just restarted and needs a snapshot. `tunings` selects each node's optimisations.
 fn start_snapshot_transfer<P: LogReplica>(tunings: [Tuning; 3], seed: u64) -> Cluster<P> {
-    let mut cluster = Cluster::with_tunings(&tunings, 64, seed);
+    let mut cluster = Cluster::with_tunings(&tunings, WINDOW, seed);
     cluster.leave_n3_behind(100);
     for node in [N1, N2] {
         cluster.compact(node, &snapshot_of(node));
@@ -64,13 +67,13 @@ fn a_raft_snapshot_transfer_survives_either_node_crashing() {
     assert_transfer_survives_a_crash::<Raft>();
 }
 
-/// Returns the tunings of two clusters in the middle of a rolling upgrade. Only the leader detects loss in the first,
-/// and only the followers do in the second.
+/// Returns the tunings of two clusters in the middle of a rolling upgrade. Upgraded nodes detect a lost message as soon
+/// as a later one overtakes it. Only the leader does so in the first cluster, and only the followers do in the second.
 fn rolling_upgrade_tunings() -> [[Tuning; 3]; 2] {
-    let new = Tuning::SHIPPED;
-    let mut old = new;
-    old.detects_loss = false;
-    [[new, old, old], [old, new, new]]
+    let upgraded = Tuning::SHIPPED;
+    let mut outdated = upgraded;
+    outdated.detects_loss = false;
+    [[upgraded, outdated, outdated], [outdated, upgraded, upgraded]]
 }
 
 /// Runs the cluster for `outage_delay` ms and then drops every message for 100 ms, as a broken connection would.
@@ -97,7 +100,7 @@ fn nodes_with_and_without_loss_detection_resume_each_others_transfers() {
             break_connections(&mut raft_cluster, outage_delay);
             await_snapshot(&mut raft_cluster, 3_000, &format!("Raft, seed {seed}"));
 
-            let mut log_cluster = Cluster::<MultiPaxos>::with_tunings(&tunings, 64, seed);
+            let mut log_cluster = Cluster::<MultiPaxos>::with_tunings(&tunings, WINDOW, seed);
             log_cluster.leave_n3_behind(500);
             log_cluster.start(N3);
             break_connections(&mut log_cluster, outage_delay);
