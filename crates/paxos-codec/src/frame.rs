@@ -1,5 +1,7 @@
-//! Writes frames and splits a byte stream back into their payloads. Each frame starts with a header that holds the
-//! payload's length and checksum.
+//! Writes frames and splits a byte stream back into their payloads.
+//!
+//! A frame is a 16-byte header followed by a payload. The header holds the magic bytes `PXS`, the format version, the
+//! payload's length, the payload's checksum and a checksum of the header itself.
 
 use serde::Serialize;
 
@@ -48,8 +50,9 @@ pub fn close_frame(frame: &mut [u8]) {
 pub struct Frames {
     /// The bytes of the current frame that have arrived so far, including its header.
     buffer: Vec<u8>,
-    /// Whether the current frame's payload has been returned, in which case the next call to `pull` starts a new frame.
-    is_delivered: bool,
+    /// Whether `buffer` holds a complete frame, whose payload `pull` has returned. The next call then starts a new
+    /// frame.
+    is_frame_complete: bool,
     /// The error that made the stream unreadable. Every later call to `pull` returns it.
     error: Option<FrameError>,
     /// The maximum length of a payload, in bytes.
@@ -65,7 +68,7 @@ impl Default for Frames {
 impl Frames {
     /// Creates a decoder that is ready for the first frame. Doesn't allocate.
     pub const fn new() -> Self {
-        Self { buffer: Vec::new(), is_delivered: false, error: None, max_length: MAX_PAYLOAD }
+        Self { buffer: Vec::new(), is_frame_complete: false, error: None, max_length: MAX_PAYLOAD }
     }
 
     /// Limits payloads to `max_length` bytes from now on. A longer payload is rejected as soon as its header arrives.
@@ -87,17 +90,17 @@ impl Frames {
     ///
     /// # Errors
     ///
-    /// If the bytes aren't a frame, or if the frame is corrupt. The error is permanent: every later call returns it
-    /// too.
+    /// If the bytes aren't a frame, or if the frame is corrupt, too long or in another version of the format. The error
+    /// is permanent: every later call returns it too.
     pub fn pull<'a>(&'a mut self, unread: &mut &[u8]) -> Result<Option<&'a [u8]>, FrameError> {
         if let Some(error) = self.error {
             return Err(error);
         }
 
         match self.fill_frame(unread) {
-            Ok(true) => Ok(Some(&self.buffer[FRAME_HEADER..])),
-            Ok(false) => Ok(None),
+            Ok(is_complete) => Ok(is_complete.then(|| &self.buffer[FRAME_HEADER..])),
             Err(error) => {
+                // Remember the error and free the buffer, which will never be used again.
                 *self = Self { error: Some(error), max_length: self.max_length, ..Self::new() };
                 Err(error)
             }
@@ -106,15 +109,15 @@ impl Frames {
 
     /// Whether a frame has been only partly received. If the stream ends at this point, it was truncated.
     pub fn is_mid_frame(&self) -> bool {
-        !self.is_delivered && !self.buffer.is_empty()
+        !self.is_frame_complete && !self.buffer.is_empty()
     }
 
     /// Moves the current frame's missing bytes from `unread` into the buffer. Returns whether the frame is now
     /// complete.
     fn fill_frame(&mut self, unread: &mut &[u8]) -> Result<bool, FrameError> {
-        if self.is_delivered {
+        if self.is_frame_complete {
             self.buffer.clear();
-            self.is_delivered = false;
+            self.is_frame_complete = false;
         }
 
         if !self.fill_to(FRAME_HEADER, unread) {
@@ -129,7 +132,7 @@ impl Frames {
             return Err(FrameError::PayloadChecksum);
         }
 
-        self.is_delivered = true;
+        self.is_frame_complete = true;
         Ok(true)
     }
 
@@ -163,13 +166,13 @@ impl Header {
 
     fn to_bytes(&self) -> [u8; FRAME_HEADER] {
         let mut bytes = [0; FRAME_HEADER];
-        bytes[..3].copy_from_slice(&MAGIC);
-        bytes[3] = VERSION;
-        bytes[4..8].copy_from_slice(&self.length.to_le_bytes());
-        bytes[8..12].copy_from_slice(&self.payload_checksum.to_le_bytes());
+        bytes[..VERSION_OFFSET].copy_from_slice(&MAGIC);
+        bytes[VERSION_OFFSET] = VERSION;
+        bytes[LENGTH_OFFSET..PAYLOAD_CHECKSUM_OFFSET].copy_from_slice(&self.length.to_le_bytes());
+        bytes[PAYLOAD_CHECKSUM_OFFSET..HEADER_CHECKSUM_OFFSET].copy_from_slice(&self.payload_checksum.to_le_bytes());
 
-        let checksum = crc32fast::hash(&bytes[..12]);
-        bytes[12..].copy_from_slice(&checksum.to_le_bytes());
+        let checksum = crc32fast::hash(&bytes[..HEADER_CHECKSUM_OFFSET]);
+        bytes[HEADER_CHECKSUM_OFFSET..].copy_from_slice(&checksum.to_le_bytes());
         bytes
     }
 
@@ -179,23 +182,31 @@ impl Header {
         let u32_at =
             |offset| u32::from_le_bytes([frame[offset], frame[offset + 1], frame[offset + 2], frame[offset + 3]]);
 
-        if frame[..3] != MAGIC {
+        if frame[..VERSION_OFFSET] != MAGIC {
             return Err(FrameError::NotAFrame);
         }
-        if frame[3] != VERSION {
-            return Err(FrameError::Version { found: frame[3] });
+        if frame[VERSION_OFFSET] != VERSION {
+            return Err(FrameError::Version { found: frame[VERSION_OFFSET] });
         }
-        if crc32fast::hash(&frame[..12]) != u32_at(12) {
+        if crc32fast::hash(&frame[..HEADER_CHECKSUM_OFFSET]) != u32_at(HEADER_CHECKSUM_OFFSET) {
             return Err(FrameError::HeaderChecksum);
         }
 
-        let length = u32_at(4);
+        let length = u32_at(LENGTH_OFFSET);
         if length as usize > max_length {
             return Err(FrameError::TooLong { length, longest: max_length });
         }
-        Ok(Self { length, payload_checksum: u32_at(8) })
+        Ok(Self { length, payload_checksum: u32_at(PAYLOAD_CHECKSUM_OFFSET) })
     }
 }
 
+/// The bytes that every frame starts with.
 const MAGIC: [u8; 3] = *b"PXS";
+/// The version of the frame format. A frame with any other version is rejected.
 const VERSION: u8 = 1;
+
+// The byte offsets of the header's fields, which follow the magic bytes.
+const VERSION_OFFSET: usize = 3;
+const LENGTH_OFFSET: usize = 4;
+const PAYLOAD_CHECKSUM_OFFSET: usize = 8;
+const HEADER_CHECKSUM_OFFSET: usize = 12;

@@ -1,4 +1,7 @@
 //! Encodes and decodes individual values. This is the only file that uses bincode.
+//!
+//! A *payload* is an encoding of at most [`MAX_PAYLOAD`] bytes. [`encode_long`], [`encode_in_pieces`] and
+//! [`decode_long`] use the same format for larger values.
 
 use bincode::{
     config::{self, Configuration, Fixint, Limit, LittleEndian},
@@ -65,7 +68,8 @@ pub fn encode_long<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, EncodeEr
 }
 
 /// Encodes `value` in chunks and passes each one to `on_chunk`, so that the whole encoding is never held in memory. The
-/// bytes are the same as with [`encode_long`], and every chunk but the last is 4 KiB long.
+/// bytes are the same as with [`encode_long`]. Every chunk is 4 KiB long, except the last, which is shorter and may be
+/// empty.
 ///
 /// # Errors
 ///
@@ -81,7 +85,7 @@ pub fn encode_in_pieces<T: Serialize + ?Sized>(value: &T, on_chunk: &mut dyn FnM
 ///
 /// # Errors
 ///
-/// If the bytes aren't exactly one `T`.
+/// If the bytes aren't exactly one `T`, or if the value exceeds the size limit.
 pub fn decode_long<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     reject_trailing_bytes(bytes, decode_from_slice(bytes, LONG_FORMAT))
 }
@@ -117,13 +121,17 @@ const FORMAT: Configuration<LittleEndian, Fixint, Limit<MAX_PAYLOAD>> =
     config::standard().with_fixed_int_encoding().with_limit::<MAX_PAYLOAD>();
 
 /// The same format with a higher limit, for values that don't fit in a payload.
-const LONG_FORMAT: Configuration<LittleEndian, Fixint, Limit<{ 1 << 30 }>> =
-    config::standard().with_fixed_int_encoding().with_limit::<{ 1 << 30 }>();
+const LONG_FORMAT: Configuration<LittleEndian, Fixint, Limit<MAX_LONG_VALUE_BYTES>> =
+    config::standard().with_fixed_int_encoding().with_limit::<MAX_LONG_VALUE_BYTES>();
+
+/// The size of the largest value that [`decode_long`] accepts: 1 GiB.
+const MAX_LONG_VALUE_BYTES: usize = 1 << 30;
 
 /// A writer that enforces [`MAX_PAYLOAD`], because bincode applies its limit only when decoding. If `out` is `None`,
 /// the writer only counts the bytes.
 struct LimitedWriter<'a> {
     out: Option<&'a mut Vec<u8>>,
+    /// The number of bytes written so far, including those of a write that exceeded the limit.
     length: usize,
 }
 
@@ -131,6 +139,7 @@ impl Writer for LimitedWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> Result<(), bincode::error::EncodeError> {
         self.length += bytes.len();
         if self.length > MAX_PAYLOAD {
+            // Any error stops the encoder. `encode_with_limit` recognises this case by the length.
             return Err(bincode::error::EncodeError::UnexpectedEnd);
         }
         if let Some(out) = &mut self.out {
@@ -148,6 +157,7 @@ struct ChunkWriter<'a> {
 
 impl Writer for ChunkWriter<'_> {
     fn write(&mut self, mut bytes: &[u8]) -> Result<(), bincode::error::EncodeError> {
+        // Emit a chunk for as long as there are enough bytes to fill one, and keep the rest for the next write.
         while let Some((head, rest)) = bytes.split_at_checked(CHUNK_BYTES - self.chunk.len()) {
             self.chunk.extend_from_slice(head);
             (self.on_chunk)(&self.chunk);
@@ -163,6 +173,7 @@ impl Writer for ChunkWriter<'_> {
 /// are computed chunk by chunk.
 const CHUNK_BYTES: usize = 4 << 10;
 
+/// Translates a bincode error into this crate's error type, which keeps bincode out of the public API.
 fn convert_decode_error(error: bincode::error::DecodeError) -> DecodeError {
     match error {
         bincode::error::DecodeError::UnexpectedEnd { .. } => DecodeError::Truncated,

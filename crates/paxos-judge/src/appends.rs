@@ -32,31 +32,33 @@ pub struct Appends {
 /// ```
 #[must_use]
 pub fn check_appends<'a>(history: impl IntoIterator<Item = &'a Call>) -> Appends {
-    let mut keys: BTreeMap<&str, KeyHistory<'_>> = BTreeMap::new();
+    let mut key_histories: BTreeMap<&str, KeyHistory<'_>> = BTreeMap::new();
     for call in history {
-        let key = keys.entry(&call.key).or_default();
+        let key_history = key_histories.entry(&call.key).or_default();
         match (&call.action, call.end) {
-            (Action::Append { suffix, .. }, _) => key.appends.push((suffix, call)),
+            (Action::Append { suffix, .. }, _) => key_history.appends.push((suffix, call)),
             (Action::Get { result }, End::Returned(end))
-                if key.last_read.is_none_or(|(last_end, ..)| end >= last_end) =>
+                if key_history.last_read.is_none_or(|read| end >= read.end) =>
             {
-                key.last_read = Some((end, call.invoke, result.as_deref().unwrap_or_default()));
+                let value = result.as_deref().unwrap_or_default();
+                key_history.last_read = Some(CompletedRead { start: call.invoke, end, value });
             }
             (Action::Get { .. }, _) => {}
             (Action::Put { .. } | Action::Delete { .. } | Action::CompareAndSwap { .. }, _) => {
-                key.has_other_writes = true;
+                key_history.has_other_writes = true;
             }
         }
     }
 
     let mut report = Appends::default();
-    for KeyHistory { appends, has_other_writes, last_read } in keys.into_values() {
+    for KeyHistory { appends, has_other_writes, last_read } in key_histories.into_values() {
         if has_other_writes {
             continue;
         }
-        let Some((_, read_start, value)) = last_read else { continue };
+        let Some(CompletedRead { start: read_start, value, .. }) = last_read else { continue };
         let Some(delimiter) = appends.first().and_then(|(suffix, _)| suffix.chars().next_back()) else { continue };
 
+        // Split the value into the suffixes that it was built from, and count each one.
         let mut occurrences: BTreeMap<&str, usize> = BTreeMap::new();
         for part in value.split_inclusive(delimiter) {
             *occurrences.entry(part).or_default() += 1;
@@ -86,9 +88,19 @@ pub fn check_appends<'a>(history: impl IntoIterator<Item = &'a Call>) -> Appends
 struct KeyHistory<'a> {
     /// Each appended suffix, with the call that appended it.
     appends: Vec<(&'a str, &'a Call)>,
+    /// Whether the key has any puts, deletes or compare-and-swaps.
     has_other_writes: bool,
-    /// The end time, start time and result of the read that returned last.
-    last_read: Option<(u64, u64, &'a str)>,
+    /// The read that returned last.
+    last_read: Option<CompletedRead<'a>>,
+}
+
+/// A read that returned, with its start and end times.
+#[derive(Clone, Copy)]
+struct CompletedRead<'a> {
+    start: u64,
+    end: u64,
+    /// The value that was read, which is empty if the key was absent.
+    value: &'a str,
 }
 
 #[cfg(test)]
@@ -112,20 +124,20 @@ mod tests {
             call(Action::append("4;"), 7, End::Failed(8)),
             call(Action::append("5;"), 9, End::Returned(99)),
         ];
-        let check = |value: &str, expected_errors: usize| {
+        let assert_error_count = |value: &str, expected_errors: usize| {
             let mut history = appends.to_vec();
             history.extend([get("", 0), get(value, 10)]);
             let report = check_appends(&history);
             assert_eq!((report.checked, report.wrong.len()), (2, expected_errors), "{value}");
         };
 
-        check("1;3;", 0);
-        check("1;2;3;5;", 0); // "2;" may have been executed, and "5;" is concurrent with the read
-        check("1;", 1);
-        check("1;3;3;", 1);
-        check("1;2;2;3;", 1);
-        check("1;3;4;", 1);
-        check("", 2);
+        assert_error_count("1;3;", 0);
+        assert_error_count("1;2;3;5;", 0); // "2;" may have been executed, and "5;" is concurrent with the read
+        assert_error_count("1;", 1);
+        assert_error_count("1;3;3;", 1);
+        assert_error_count("1;2;2;3;", 1);
+        assert_error_count("1;3;4;", 1);
+        assert_error_count("", 2);
     }
 
     #[test]

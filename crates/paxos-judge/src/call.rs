@@ -1,4 +1,5 @@
-//! The entries of a history. Each [`Call`] describes one operation as its client saw it.
+//! The entries of a *history*, the record of all client operations that the linearizability checker examines. Each
+//! [`Call`] describes one operation as its client saw it.
 
 use std::fmt;
 
@@ -121,6 +122,7 @@ impl fmt::Display for Action {
     }
 }
 
+/// Formats the information as a suffix for the operation, such as `, was "a"`. Writes nothing if there is none.
 impl fmt::Display for Before {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.value, self.existed) {
@@ -132,22 +134,18 @@ impl fmt::Display for Before {
     }
 }
 
-/// Displays a value. A long value is truncated to its last characters, because that is where values built by appends
-/// differ.
+/// Displays a value in quotes, or `absent` for `None`. A long value is truncated to its last characters, because that
+/// is where values built by appends differ.
 pub(crate) struct DisplayValue<'a>(pub(crate) Option<&'a str>);
 
 impl fmt::Display for DisplayValue<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            None => f.write_str("absent"),
-            Some(value) => match value
-                .char_indices()
-                .nth_back(MAX_DISPLAYED_CHARS)
-                .filter(|_| value.chars().count() > MAX_DISPLAYED_CHARS)
-            {
-                None => write!(f, "{value:?}"),
-                Some((offset, last_omitted)) => write!(f, "…{:?}", &value[offset + last_omitted.len_utf8()..]),
-            },
+        let Some(value) = self.0 else { return f.write_str("absent") };
+
+        // Only a value that is too long has a character this far from its end.
+        match value.char_indices().nth_back(MAX_DISPLAYED_CHARS) {
+            None => write!(f, "{value:?}"),
+            Some((offset, last_omitted)) => write!(f, "…{:?}", &value[offset + last_omitted.len_utf8()..]),
         }
     }
 }

@@ -1,5 +1,6 @@
-//! Counts, for each value, the remaining calls that need it and those that can produce it. The search uses these counts
-//! for pruning. A call *remains* until the search has linearized it.
+//! Counts, for each value of a key, the remaining calls that need it and those that can produce it. The linearizability
+//! search uses these counts for pruning. A call *remains* until the search has *linearized* it, that is, placed it in
+//! the order being built. Values are identified by their IDs in the [`ValueTable`].
 //!
 //! A call *observes* a value if its response proves that the key held exactly that value just before the call. If a
 //! remaining call observes a value that isn't the current one, and no remaining call can produce it, the search has
@@ -46,21 +47,24 @@ struct CountsByOutcome {
 }
 
 impl CallCounts {
-    /// Starts with all calls remaining: those that `returned` and those whose outcome is `unknown`.
-    pub(crate) fn new(returned: &[Transition], unknown: &[Transition], values: &ValueTable) -> Self {
+    /// Creates the counts with all calls remaining, both those that returned and those whose outcome is unknown.
+    pub(crate) fn new(returned_calls: &[Transition], unknown_calls: &[Transition], values: &ValueTable) -> Self {
         let by_value = vec![ValueUsage::default(); values.len()];
         let mut counts = Self { by_value, appends: 0, unknown_non_appends: 0 };
-        for transition in returned {
-            counts.update_counts(*transition, true, |count| *count += 1);
+        for transition in returned_calls {
+            counts.update_counts(*transition, /* has_returned */ true, |count| *count += 1);
         }
-        for transition in unknown {
-            counts.update_counts(*transition, false, |count| *count += 1);
+        for transition in unknown_calls {
+            counts.update_counts(*transition, /* has_returned */ false, |count| *count += 1);
         }
 
-        for (call, Transition { effect, .. }) in returned.iter().enumerate() {
+        // Index the calls that returned by the value that they write or append.
+        for (call, Transition { effect, .. }) in returned_calls.iter().enumerate() {
             match effect {
                 Effect::Keep => {}
-                Effect::Set(value) | Effect::Swap(_, value) => counts.by_value[*value].written_by.push(call),
+                Effect::Set(value) | Effect::Swap { new_value: value, .. } => {
+                    counts.by_value[*value].written_by.push(call)
+                }
                 Effect::Append(suffix) => counts.by_value[*suffix].appended_by.push(call),
             }
         }
@@ -81,7 +85,10 @@ impl CallCounts {
             let text = values.text(value).unwrap_or_default();
             // Appending an empty suffix matters only for an absent key, which it sets to the empty string.
             let lengths = suffix_lengths.iter().filter(|length| **length > 0 || text.is_empty());
-            let tails = lengths.filter_map(|length| values.lookup(text.get(text.len().checked_sub(*length)?..)?));
+            let tails = lengths.filter_map(|length| {
+                let tail_start = text.len().checked_sub(*length)?;
+                values.lookup(text.get(tail_start..)?)
+            });
             let suffixes: Vec<usize> = tails.filter(|tail| counts.by_value[*tail].appenders.total() > 0).collect();
             counts.by_value[value].suffixes = suffixes.into();
         }
@@ -119,7 +126,7 @@ impl CallCounts {
         match effect {
             Effect::Keep => {}
             Effect::Set(value) => update(self.by_value[value].writers.count_mut(has_returned)),
-            Effect::Swap(expected, value) => {
+            Effect::Swap { expected, new_value: value } => {
                 update(&mut self.by_value[expected].unknown_swaps);
                 update(self.by_value[value].writers.count_mut(has_returned));
             }
@@ -187,19 +194,20 @@ impl CallCounts {
         self.by_value.get(value).is_some_and(|usage| usage.excluders > 0)
     }
 
+    /// Whether every remaining call with an unknown outcome is an append.
     pub(crate) const fn all_unknown_calls_are_appends(&self) -> bool {
         self.unknown_non_appends == 0
     }
 
-    /// Whether a remaining call could detect that a call with an unknown outcome changed the value from `from` to `to`.
-    /// If all later calls overwrite or ignore `to`, they work equally well with `from`, so there is no point in trying
-    /// the call.
-    pub(crate) fn is_detectable(&self, effect: Effect, from: usize, to: usize) -> bool {
+    /// Whether a remaining call could detect that a call with an unknown outcome changed `old_value` to `new_value`. If
+    /// all later calls overwrite or ignore `new_value`, they work equally well with `old_value`, so there is no point
+    /// in trying the call.
+    pub(crate) fn is_detectable(&self, effect: Effect, old_value: usize, new_value: usize) -> bool {
         // If the call is an append, it is still included in `self.appends`.
         let has_other_appends = self.appends > usize::from(matches!(effect, Effect::Append(_)));
-        let is_result_needed =
-            has_other_appends || self.by_value.get(to).is_some_and(|usage| usage.observers + usage.unknown_swaps > 0);
-        from != to && (is_result_needed || self.is_excluded(from))
+        let is_result_needed = has_other_appends
+            || self.by_value.get(new_value).is_some_and(|usage| usage.observers + usage.unknown_swaps > 0);
+        old_value != new_value && (is_result_needed || self.is_excluded(old_value))
     }
 }
 

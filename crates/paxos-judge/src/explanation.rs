@@ -30,12 +30,14 @@ pub struct Explanation {
 impl Explanation {
     /// Explains why `calls`, which must all be on the same key, have no valid order.
     pub(crate) fn new(calls: &[Call]) -> Self {
+        // The return time and position of each call that returned, in the order of the responses.
         let mut responses: Vec<(u64, usize)> =
             calls.iter().enumerate().filter_map(|(position, call)| Some((call.return_time()?, position))).collect();
         responses.sort_unstable();
 
         // Dropping the latest responses keeps a valid history valid, so a binary search finds the first offending
-        // response. A search that reaches its memory limit is treated as if there were no valid order, which makes the
+        // response. The first `valid_len` responses are known to have a valid order, and the first `invalid_len` are
+        // not. A search that reaches its memory limit is treated as if there were no valid order, which makes the
         // explanation's prefix shorter than it could be.
         let mut valid_len = 0;
         let mut invalid_len = responses.len();
@@ -55,8 +57,9 @@ impl Explanation {
         };
 
         let prefix = order.into_iter().map(|position| valid_calls[position].clone()).collect();
-        let misfit = calls[responses[valid_len].1].clone();
-        Self { key: misfit.key.clone(), prefix, value, misfit }
+        let (_, offending_position) = responses[valid_len];
+        let offending_call = calls[offending_position].clone();
+        Self { key: offending_call.key.clone(), prefix, value, misfit: offending_call }
     }
 }
 
@@ -92,14 +95,14 @@ impl fmt::Display for Explanation {
             writeln!(f, "  {call}")?;
         }
 
-        let when = if prefix.is_empty() { "Initially" } else { "At that point" };
+        let time_phrase = if prefix.is_empty() { "Initially" } else { "At that point" };
         let value = DisplayValue(value.as_deref());
-        writeln!(f, "{when} the value is {value}. No valid order explains the response to this operation:")?;
+        writeln!(f, "{time_phrase} the value is {value}. No valid order explains the response to this operation:")?;
         write!(f, "  {misfit}")
     }
 }
 
-/// The memory limit for each of the few searches needed to build an explanation.
+/// The memory limit (128 MiB) for each of the few searches needed to build an explanation.
 const MAX_SEARCH_BYTES: usize = 1 << 27;
 /// The maximum number of calls from the valid prefix that are displayed.
 const MAX_DISPLAYED_CALLS: usize = 10;

@@ -1,7 +1,11 @@
 //! Generates client operations whose history can be checked quickly.
 //!
-//! The search for a valid order is fast if a key has few operations and all of its writes have distinct values. Each
-//! written value therefore contains the operation's number, and each key is renamed after a certain number of uses.
+//! The linearizability checker searches for a valid order of each key's operations. That search is fast if a key has
+//! few operations and all of its writes have distinct values. Each written value therefore contains the operation's
+//! number, and each key is renamed after a certain number of uses: `k.0` becomes `k.1`, which the store sees as a fresh
+//! key.
+//!
+//! This file also has the constructors for an [`Action`] whose result isn't known yet.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +35,8 @@ pub enum Kind {
 /// ```
 #[derive(Clone, Debug)]
 pub struct Generator {
-    value_size: usize,
+    min_value_bytes: usize,
+    /// The number of uses after which a key is renamed, or `None` if renaming is disabled.
     uses_per_name: Option<u64>,
     /// The number of times that each key has been used. Empty if renaming is disabled.
     use_counts: BTreeMap<String, u64>,
@@ -42,25 +47,33 @@ pub struct Generator {
 }
 
 impl Generator {
-    /// Creates a generator whose put and compare-and-swap values are at least `value_size` bytes long. A key is renamed
-    /// whenever its use count reaches a multiple of `uses_per_name`, which must not be 0. `None` disables renaming.
+    /// Creates a generator whose put and compare-and-swap values are at least `min_value_bytes` bytes long. A key is
+    /// renamed whenever its use count reaches a multiple of `uses_per_name`, which must not be 0. `None` disables
+    /// renaming.
     #[must_use]
     pub const fn new(value_size: usize, uses_per_name: Option<u64>) -> Self {
-        Self { value_size, uses_per_name, use_counts: BTreeMap::new(), forced_renames: 0, last_values: BTreeMap::new() }
+        Self {
+            min_value_bytes: value_size,
+            uses_per_name,
+            use_counts: BTreeMap::new(),
+            forced_renames: 0,
+            last_values: BTreeMap::new(),
+        }
     }
 
-    /// Returns the current name of `key` and an operation on it, with the result not yet filled in. `number` must be
-    /// unique to this operation.
-    pub fn next(&mut self, key: &str, kind: Kind, number: u64) -> (String, Action) {
+    /// Returns the current name of `key` and an operation on it, with the result not yet filled in. `operation_number`
+    /// must be unique to this operation.
+    pub fn next(&mut self, key: &str, kind: Kind, operation_number: u64) -> (String, Action) {
         let key = self.use_key(key);
         let action = match kind {
             Kind::Get => Action::get(),
-            Kind::Put => Action::put(self.unique_value(number)),
+            Kind::Put => Action::put(self.unique_value(operation_number)),
             Kind::Delete => Action::delete(),
-            Kind::CompareAndSwap => {
-                Action::compare_and_swap(self.last_values.get(&key).cloned().flatten(), self.unique_value(number))
-            }
-            Kind::Append => Action::append(format!("{number}{DELIMITER}")),
+            Kind::CompareAndSwap => Action::compare_and_swap(
+                self.last_values.get(&key).cloned().flatten(),
+                self.unique_value(operation_number),
+            ),
+            Kind::Append => Action::append(format!("{operation_number}{DELIMITER}")),
         };
         (key, action)
     }
@@ -89,10 +102,11 @@ impl Generator {
         format!("{key}.{}", *uses / uses_per_name + self.forced_renames)
     }
 
-    /// Returns `number` followed by at least one delimiter, padded with more delimiters to `value_size` bytes.
+    /// Returns `number` followed by at least one delimiter, padded with more delimiters to `min_value_bytes` bytes.
     fn unique_value(&self, number: u64) -> String {
         let digits = number.to_string();
-        let mut value = DELIMITER.encode_utf8(&mut [0; 4]).repeat(self.value_size.max(digits.len() + 1));
+        let length = self.min_value_bytes.max(digits.len() + 1);
+        let mut value = DELIMITER.encode_utf8(&mut [0; 4]).repeat(length);
         value.replace_range(..digits.len(), &digits);
         value
     }

@@ -48,6 +48,7 @@ pub fn read_history(source: impl BufRead) -> Result<Vec<Call>, LineError> {
 /// Parses a line that contains one JSON object. The caller adds the line number to the error.
 pub(crate) fn parse_json_line<T: DeserializeOwned>(line: &[u8]) -> Result<T, String> {
     let text = utf8(line).map_err(|error| error.what)?;
+    // Reject a list explicitly, because serde would accept it as a struct's fields in order.
     if text.starts_with('[') {
         return Err(json_problem(line, "invalid type: list"));
     }
@@ -86,6 +87,7 @@ struct Line {
     has_prev: bool,
 }
 
+/// The values of the `op` field.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Op {
@@ -96,6 +98,7 @@ enum Op {
     Append,
 }
 
+/// The values of the `outcome` field.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Outcome {
@@ -104,6 +107,7 @@ enum Outcome {
     Unknown,
 }
 
+/// Validates a parsed line. The error says which field is missing or inconsistent.
 impl TryFrom<Line> for Call {
     type Error = String;
 
@@ -115,6 +119,7 @@ impl TryFrom<Line> for Call {
         }
 
         let before = Before { existed, value: has_prev.then(|| result.clone()) };
+        // A missing `value` is an error only for the operations that need one, so each of those applies the `?`.
         let value = value.ok_or("`value` is missing");
         let action = match op {
             Op::Get => Action::Get { result },
@@ -122,7 +127,8 @@ impl TryFrom<Line> for Call {
             Op::Delete => Action::Delete { before },
             Op::Append => Action::Append { suffix: value?, before },
             Op::Cas => {
-                let swapped_or_default = swapped.or((outcome != Outcome::Ok).then_some(false));
+                // Without a successful response, `swapped` is never checked and may be omitted.
+                let swapped_or_default = if outcome == Outcome::Ok { swapped } else { swapped.or(Some(false)) };
                 let swapped =
                     swapped_or_default.ok_or("`swapped` is missing: it is required for a cas whose outcome is `ok`")?;
                 Action::CompareAndSwap { expect, value: value?, swapped, before }
@@ -163,6 +169,7 @@ impl From<&Call> for Line {
             }
         };
 
+        // The `result` field holds a get's result, or else the previous value if the response reported it.
         let previous_value = before.and_then(|before| before.value.clone());
         let has_prev = previous_value.is_some();
         let result = match &call.action {

@@ -1,4 +1,5 @@
-//! Checks whether a client history is linearizable.
+//! Checks whether a client history is linearizable. It first checks that the history was recorded correctly, then
+//! splits it by key and searches for a valid order of each key's operations.
 
 use std::{collections::BTreeMap, error::Error, fmt};
 
@@ -146,5 +147,5 @@ impl fmt::Display for MisuseError {
 
 impl Error for MisuseError {}
 
-/// The memory limit that [`judge`] uses for each key's search.
+/// The memory limit (1 GiB) that [`judge`] uses for each key's search.
 const DEFAULT_MAX_SEARCH_BYTES: usize = 1 << 30;

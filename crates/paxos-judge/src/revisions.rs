@@ -1,4 +1,5 @@
-//! Checks a store that has etcd-style *revisions* and watches.
+//! Checks a store that has etcd-style *revisions* and watches. The revision is a counter for the whole store, which
+//! starts at 1 and increases with every write that changes something. A watch streams the changes to a range of keys.
 //!
 //! Every response includes a revision, so the order of the writes is known and no search is needed. The check compares
 //! everything that the clients observed with a single list of changes. On a real cluster, that list comes from a watch
@@ -20,7 +21,7 @@ pub struct Seen {
     pub reads: Vec<Read>,
     /// The watches and the events that they delivered.
     pub watches: Vec<Watch>,
-    /// The highest revision up to which a compaction was requested.
+    /// The highest revision up to which a compaction, which discards older versions, was requested.
     pub compacted: i64,
 }
 
@@ -35,8 +36,14 @@ pub struct Version {
     pub revision: i64,
     /// The revision at which the key was created.
     pub created: i64,
-    /// The number of puts since the key was last absent.
+    /// The number of puts since the key was last absent, or 0 for a deletion.
     pub version: i64,
+}
+
+impl Version {
+    const fn is_deletion(&self) -> bool {
+        self.version == 0
+    }
 }
 
 /// A put, delete or transaction.
@@ -88,6 +95,24 @@ pub struct Watch {
 /// A watch event: a change, and the key's previous version if it was reported.
 pub type Event = (Version, Option<Version>);
 
+/// The start or end of a request, for checking real-time order. Endpoints sort by time, with starts before ends.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Endpoint {
+    time: u64,
+    is_end: bool,
+    revision: i64,
+}
+
+impl Endpoint {
+    const fn start(time: u64, revision: i64) -> Self {
+        Self { time, is_end: false, revision }
+    }
+
+    const fn end(time: u64, revision: i64) -> Self {
+        Self { time, is_end: true, revision }
+    }
+}
+
 /// Returns early with a formatted error unless the condition holds. By convention, the message starts with the name of
 /// the violated rule.
 macro_rules! require {
@@ -114,7 +139,7 @@ impl Seen {
 
         let mut endpoints = self.check_writes(last_revision)?;
         for read in &self.reads {
-            let keys_in_range = versions.0.keys().filter(|key| read.keys.contains(**key));
+            let keys_in_range = versions.by_key.keys().filter(|key| read.keys.contains(**key));
             let expected: Vec<_> = keys_in_range.filter_map(|key| versions.version_at(key, read.revision)).collect();
 
             require!(
@@ -123,14 +148,14 @@ impl Seen {
             );
             require!(read.found.iter().eq(expected.iter().copied()), "read: {read:?} should have found {expected:?}");
             if let Some((start, end)) = read.time {
-                endpoints.extend([(start, false, read.revision), (end, true, read.revision)]);
+                endpoints.extend([Endpoint::start(start, read.revision), Endpoint::end(end, read.revision)]);
             }
         }
 
         // A request must not see an older revision than one that was returned before the request started.
         endpoints.sort_unstable();
         let mut highest_returned = 0;
-        for (time, is_end, revision) in endpoints {
+        for Endpoint { time, is_end, revision } in endpoints {
             require!(
                 is_end || highest_returned <= revision,
                 "real time: a request that started at {time} saw revision {revision}, but an earlier response had \
@@ -145,12 +170,13 @@ impl Seen {
 
     /// Checks the writes against the list of changes.
     ///
-    /// Returns `(time, is_end, revision)` entries for the real-time check. The start of a write is paired with the
-    /// revision just before it took effect, and its end with the revision in its response.
-    fn check_writes(&self, last_revision: i64) -> Result<Vec<(u64, bool, i64)>, String> {
+    /// Returns the writes' endpoints for the real-time check. The start of a write has the revision just before it took
+    /// effect, and its end has the revision in its response.
+    fn check_writes(&self, last_revision: i64) -> Result<Vec<Endpoint>, String> {
+        // The revision of each stored put, by key and value. A put is removed when a client's write accounts for it.
         let mut unmatched_puts = BTreeMap::new();
         let mut endpoints = Vec::new();
-        for change in self.changes.iter().filter(|change| change.version != 0) {
+        for change in self.changes.iter().filter(|change| !change.is_deletion()) {
             let duplicate = unmatched_puts.insert((&change.key, &change.value), change.revision);
             require!(duplicate.is_none(), "once: {change:?} duplicates an earlier write");
         }
@@ -167,14 +193,15 @@ impl Seen {
                     let stored_changes = self.changes[first_change..]
                         .iter()
                         .take_while(|change| change.revision == write.revision)
-                        .map(|change| (change.key.clone(), (change.version != 0).then(|| change.value.clone())));
+                        .map(|change| (change.key.clone(), (!change.is_deletion()).then(|| change.value.clone())));
                     let is_no_op = write.changes.is_empty();
                     let is_stored = write.revision <= last_revision
                         && (is_no_op || stored_changes.eq(write.changes.iter().cloned()));
                     require!(is_stored, "durable: {write:?} was acknowledged, but is missing from its revision");
 
-                    endpoints.push((write.begin, false, write.revision - i64::from(!is_no_op)));
-                    endpoints.push((end, true, write.revision));
+                    let revision_before = if is_no_op { write.revision } else { write.revision - 1 };
+                    endpoints.push(Endpoint::start(write.begin, revision_before));
+                    endpoints.push(Endpoint::end(end, write.revision));
                 }
                 End::Failed(_) => {
                     require!(put_revisions.is_empty(), "refused: {write:?} was reported as failed, but was executed");
@@ -184,7 +211,7 @@ impl Seen {
                         put_revisions.iter().min() == put_revisions.iter().max(),
                         "once: {write:?} took effect in several revisions: {put_revisions:?}"
                     );
-                    endpoints.extend(put_revisions.first().map(|revision| (write.begin, false, revision - 1)));
+                    endpoints.extend(put_revisions.first().map(|revision| Endpoint::start(write.begin, revision - 1)));
                 }
             }
         }
@@ -200,21 +227,21 @@ impl Seen {
     /// Checks that a watch delivered exactly the changes that it requested, in order.
     fn check_watch(&self, watch: &Watch, versions: &VersionIndex<'_>, last_revision: i64) -> Result<(), String> {
         let matches_filter =
-            |change: &Version| watch.keys.contains(&change.key) && (change.version == 0 || !watch.only_deletions);
+            |change: &Version| watch.keys.contains(&change.key) && (change.is_deletion() || !watch.only_deletions);
         let mut expected_changes =
             self.changes.iter().filter(|change| change.revision >= watch.start && matches_filter(change)).peekable();
 
         // The last event delivered, and the revision after which the client would resume the watch.
-        let mut previous = &Version::default();
-        let mut progress = 0;
+        let mut last_change = &Version::default();
+        let mut progress_revision = 0;
 
         for (header_revision, events) in &watch.responses {
             for (change, reported_before) in events {
                 let revision = change.revision;
                 require!(matches_filter(change), "filter: the client did not ask for {change:?}");
                 require!(revision >= watch.start, "resumable: {change:?} precedes start revision {}", watch.start);
-                require!(previous != change, "unique: {change:?} was reported twice");
-                require!(previous.revision <= revision, "ordered: {change:?} was reported after {previous:?}");
+                require!(last_change != change, "unique: {change:?} was reported twice");
+                require!(last_change.revision <= revision, "ordered: {change:?} was reported after {last_change:?}");
 
                 let expected_change = expected_changes.next();
                 require!(
@@ -228,31 +255,34 @@ impl Seen {
                     may_be_compacted || reported_before.as_ref() == expected_before,
                     "prev_kv: {reported_before:?} was reported instead of {expected_before:?}"
                 );
-                previous = change;
+                last_change = change;
             }
 
-            let is_same_revision = |next: &&Version| next.revision == previous.revision;
+            // A response must not end in the middle of a revision.
+            let is_same_revision = |next: &&Version| next.revision == last_change.revision;
             require!(
                 expected_changes.peek().is_none_or(|next| !is_same_revision(next)),
                 "atomic: revision {} was split across responses",
-                previous.revision
+                last_change.revision
             );
 
+            // The header's revision promises that all changes up to it have been delivered.
             let skipped_change = expected_changes.peek().filter(|next| next.revision <= *header_revision);
             require!(
                 skipped_change.is_none(),
                 "bookmarkable: progress up to revision {header_revision} was reported before {skipped_change:?}"
             );
 
-            let min_revision = previous.revision.max(progress);
+            let min_revision = last_change.revision.max(progress_revision);
             require!(
                 (min_revision..=last_revision).contains(header_revision),
                 "bookmarkable: progress revision {header_revision} is not between {min_revision} and {last_revision}"
             );
-            progress = *header_revision;
+            progress_revision = *header_revision;
         }
 
-        let resume_revision = watch.start.max(progress + 1);
+        // The node may cancel the watch only if it needs a revision that has been compacted.
+        let resume_revision = watch.start.max(progress_revision + 1);
         let justifies_cancellation = |compacted| resume_revision < compacted && compacted <= self.compacted;
         require!(
             watch.compacted.is_none_or(justifies_cancellation),
@@ -263,12 +293,14 @@ impl Seen {
 }
 
 /// The versions of each key, oldest first.
-struct VersionIndex<'a>(BTreeMap<&'a String, Vec<&'a Version>>);
+struct VersionIndex<'a> {
+    by_key: BTreeMap<&'a String, Vec<&'a Version>>,
+}
 
 impl<'a> VersionIndex<'a> {
     /// Indexes `changes` by key, and checks that they form a consistent history of a single store.
     fn build(changes: &'a [Version]) -> Result<Self, String> {
-        let mut index = Self(BTreeMap::new());
+        let mut index = Self { by_key: BTreeMap::new() };
         let mut last_revision = 1;
 
         for change @ Version { key, revision, .. } in changes {
@@ -278,20 +310,21 @@ impl<'a> VersionIndex<'a> {
             );
             require!(*revision <= last_revision + 1, "reliable: revision {} is missing", last_revision + 1);
 
-            let latest = index.0.get(key).and_then(|versions| versions.last());
+            let latest = index.by_key.get(key).and_then(|versions| versions.last());
             require!(latest.is_none_or(|latest| latest.revision < *revision), "unique: {change:?} was reported twice");
 
-            let expected = match (index.version_at(key, *revision), change.version) {
-                (Some(_), 0) => (0, 0),
-                (Some(old), _) => (old.created, old.version + 1),
-                (None, _) => (*revision, 1),
+            // The `(created, version)` that follows from the key's previous version.
+            let expected = match index.version_at(key, *revision) {
+                Some(_) if change.is_deletion() => (0, 0),
+                Some(old) => (old.created, old.version + 1),
+                None => (*revision, 1),
             };
             require!(
                 (change.created, change.version) == expected,
                 "is-create: {change:?} should have (created, version) = {expected:?}"
             );
 
-            index.0.entry(key).or_default().push(change);
+            index.by_key.entry(key).or_default().push(change);
             last_revision = *revision;
         }
         Ok(index)
@@ -299,8 +332,8 @@ impl<'a> VersionIndex<'a> {
 
     /// The version of `key` as of `revision`, or `None` if the key was absent then.
     fn version_at(&self, key: &String, revision: i64) -> Option<&'a Version> {
-        let versions = self.0.get(key)?;
+        let versions = self.by_key.get(key)?;
         let end = versions.partition_point(|version| version.revision <= revision);
-        versions[..end].last().copied().filter(|version| version.version != 0)
+        versions[..end].last().copied().filter(|version| !version.is_deletion())
     }
 }

@@ -33,6 +33,7 @@ use crate::{
     visited::VisitedStates,
 };
 
+/// The outcome of [`search`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum SearchResult {
     /// A valid order, given as positions in the input, and the key's final value. The order contains every call that
@@ -59,13 +60,13 @@ pub(crate) fn search(calls: &[Call], max_bytes: usize) -> SearchResult {
 
         next_candidate = match candidate {
             Candidate::Event(position) => match search.timeline.event(position) {
-                Event::Called(call) if search.try_linearize(call, Some(candidate)) => search.take_forced_steps(),
-                Event::Called(_) => Some(Candidate::Event(search.timeline.next(position))),
+                Event::Started(call) if search.try_linearize(call, Some(candidate)) => search.take_forced_steps(),
+                Event::Started(_) => Some(Candidate::Event(search.timeline.next(position))),
                 // The search can't move past this return until the call is linearized. The only option left is that a
                 // call with an unknown outcome comes first.
                 Event::Returned(call) => Some(Candidate::Unknown { call: search.returned_count, blocking_call: call }),
                 // Every call that returned is linearized. Calls with an unknown outcome are optional.
-                Event::End => return search.current_order(),
+                Event::EndOfTimeline => return search.current_order(),
             },
             Candidate::Unknown { call, blocking_call } if search.may_precede(call, blocking_call) => {
                 if search.try_linearize(call, Some(candidate)) {
@@ -74,6 +75,7 @@ pub(crate) fn search(calls: &[Call], max_bytes: usize) -> SearchResult {
                     Some(Candidate::Unknown { call: call + 1, blocking_call })
                 }
             }
+            // The calls are sorted by start time, so no later call with an unknown outcome can come next either.
             Candidate::Unknown { .. } => None,
         };
     }
@@ -94,7 +96,7 @@ struct Search<'a> {
     /// The calls that returned, followed by those with an unknown outcome. Each group is sorted by start time.
     calls: Vec<&'a Call>,
     /// The position of each call in the input.
-    positions: Vec<usize>,
+    input_positions: Vec<usize>,
     transitions: Vec<Transition>,
     /// The number of calls that returned, which is also the index of the first call with an unknown outcome.
     returned_count: usize,
@@ -106,8 +108,8 @@ struct Search<'a> {
     current_value: usize,
     /// The linearized calls, in order.
     steps: Vec<Step>,
-    /// One bit per call, set if the call is linearized. Bitset 0 covers the calls that returned, and bitset 1 those
-    /// with an unknown outcome.
+    /// One bit per call, set if the call is linearized. There are two bitsets: [`RETURNED_BITSET`] and
+    /// [`UNKNOWN_BITSET`].
     linearized_bits: [Vec<u64>; 2],
     visited: VisitedStates,
 }
@@ -127,21 +129,22 @@ impl<'a> Search<'a> {
     /// Prepares a search. Returns `None` if a response contradicts itself.
     fn new(calls: &'a [Call]) -> Option<Self> {
         let is_unknown = |position: &usize| calls[*position].return_time().is_none();
-        let mut positions: Vec<usize> = (0..calls.len()).collect();
-        positions.sort_by_key(|position| (is_unknown(position), calls[*position].invoke));
-        let returned_count = positions.partition_point(|position| !is_unknown(position));
-        let calls: Vec<&Call> = positions.iter().map(|position| &calls[*position]).collect();
+        let mut input_positions: Vec<usize> = (0..calls.len()).collect();
+        input_positions.sort_by_key(|position| (is_unknown(position), calls[*position].invoke));
+        let returned_count = input_positions.partition_point(|position| !is_unknown(position));
+        let calls: Vec<&Call> = input_positions.iter().map(|position| &calls[*position]).collect();
 
         let mut values = ValueTable::new();
         let transitions: Vec<Transition> =
             calls.iter().map(|call| Transition::from_call(call, &mut values)).collect::<Option<_>>()?;
         let counts = CallCounts::new(&transitions[..returned_count], &transitions[returned_count..], &values);
         let timeline = Timeline::new(&calls[..returned_count], &transitions[..returned_count]);
-        let linearized_bits = [returned_count, calls.len() - returned_count].map(|count| vec![0; count.div_ceil(64)]);
+        let linearized_bits =
+            [returned_count, calls.len() - returned_count].map(|count| vec![0; count.div_ceil(WORD_BITS)]);
 
         Some(Self {
             calls,
-            positions,
+            input_positions,
             transitions,
             returned_count,
             timeline,
@@ -154,8 +157,9 @@ impl<'a> Search<'a> {
         })
     }
 
+    /// Returns the order built so far, together with the value that it leads to.
     fn current_order(&self) -> SearchResult {
-        let order = self.steps.iter().map(|step| self.positions[step.call]).collect();
+        let order = self.steps.iter().map(|step| self.input_positions[step.call]).collect();
         SearchResult::Order(order, self.values.text(self.current_value).map(str::to_owned))
     }
 
@@ -171,8 +175,12 @@ impl<'a> Search<'a> {
 
     /// Locates a call in `linearized_bits`. Returns the index of the bitset, the index of the word, and the bit mask.
     const fn bit_position(&self, call: usize) -> (usize, usize, u64) {
-        let (bitset, offset) = if call < self.returned_count { (0, call) } else { (1, call - self.returned_count) };
-        (bitset, offset / 64, 1 << (offset % 64))
+        let (bitset, offset) = if call < self.returned_count {
+            (RETURNED_BITSET, call)
+        } else {
+            (UNKNOWN_BITSET, call - self.returned_count)
+        };
+        (bitset, offset / WORD_BITS, 1 << (offset % WORD_BITS))
     }
 
     /// The value after `call`, or `None` if the current value violates the call's precondition.
@@ -184,8 +192,8 @@ impl<'a> Search<'a> {
 
         Some(match effect {
             Effect::Set(value) => value,
-            Effect::Swap(expected, value) if expected == self.current_value => value,
-            Effect::Keep | Effect::Swap(..) => self.current_value,
+            Effect::Swap { expected, new_value: value } if expected == self.current_value => value,
+            Effect::Keep | Effect::Swap { .. } => self.current_value,
             Effect::Append(suffix) => self.values.intern_concatenation(self.current_value, suffix),
         })
     }
@@ -253,7 +261,7 @@ impl<'a> Search<'a> {
     /// Whether another remaining call that may precede `write` produces a value that some remaining call excludes.
     fn may_follow_excluded_value(&self, write: usize) -> bool {
         let writes_excluded_value = |call: usize| match self.transitions[call].effect {
-            Effect::Set(value) | Effect::Swap(_, value) => self.counts.is_excluded(value),
+            Effect::Set(value) | Effect::Swap { new_value: value, .. } => self.counts.is_excluded(value),
             Effect::Keep | Effect::Append(_) => false,
         };
 
@@ -269,6 +277,7 @@ impl<'a> Search<'a> {
         let succeeded = !self.is_linearized(call)
             && self.value_after(call).is_some_and(|new_value| self.try_step(call, new_value, choice));
         if !succeeded {
+            // Discard the value that a rejected append may have interned.
             self.values.truncate(value_count);
         }
         succeeded
@@ -306,15 +315,19 @@ impl<'a> Search<'a> {
 
     /// Adds the current state to the cache and returns whether it is new.
     fn record_visit(&mut self, used_words: [usize; 2]) -> bool {
-        let Event::Called(first_remaining) = self.timeline.event(self.timeline.first()) else { return true };
+        // If every call that returned is linearized, the search is about to finish and there is nothing to cache.
+        let Event::Started(first_remaining) = self.timeline.event(self.timeline.first()) else { return true };
 
         // Values that no remaining call depends on are interchangeable, so they share one ID in the cache.
         let value_matters = self.counts.is_needed(self.current_value) || self.counts.is_excluded(self.current_value);
-        let value = if value_matters { self.current_value } else { usize::MAX };
+        let value = if value_matters { self.current_value } else { IRRELEVANT_VALUE };
 
-        let skipped_words = first_remaining / 64;
-        let window = self.linearized_bits[0].get(skipped_words..used_words[0]).unwrap_or_default();
-        self.visited.insert(value, skipped_words, window, &self.linearized_bits[1][..used_words[1]])
+        // All calls before the first remaining one are linearized, so their words don't have to be stored.
+        let skipped_words = first_remaining / WORD_BITS;
+        let returned_bits = &self.linearized_bits[RETURNED_BITSET];
+        let window = returned_bits.get(skipped_words..used_words[RETURNED_BITSET]).unwrap_or_default();
+        let unknown_bits = &self.linearized_bits[UNKNOWN_BITSET][..used_words[UNKNOWN_BITSET]];
+        self.visited.insert(value, skipped_words, window, unknown_bits)
     }
 
     /// Undoes the most recent choice and the forced steps after it. Returns the candidate to try instead, or `None` if
@@ -326,7 +339,7 @@ impl<'a> Search<'a> {
                 Some(Candidate::Unknown { call, blocking_call }) => {
                     return Some(Candidate::Unknown { call: call + 1, blocking_call });
                 }
-                None => {}
+                None => {} // a forced step has no alternative
             }
         }
     }
@@ -350,6 +363,7 @@ impl<'a> Search<'a> {
     /// Whether the remaining calls definitely have no valid order. `previous_value` is the value before the last step.
     fn is_dead_end(&self, previous_value: usize) -> bool {
         let value = self.current_value;
+        // The last step overwrote a value that a remaining call observes and that nothing can produce again.
         if previous_value != value && self.counts.is_irreplaceable(previous_value) {
             return true;
         }
@@ -378,7 +392,7 @@ impl<'a> Search<'a> {
         let Transition { precondition, effect } = self.transitions[call];
         let can_keep_value = match effect {
             Effect::Set(value) => value == self.current_value,
-            Effect::Keep | Effect::Swap(..) => true,
+            Effect::Keep | Effect::Swap { .. } => true,
             Effect::Append(suffix) => self.values.text(suffix) == Some(""),
         };
         can_keep_value && precondition.allows(self.current_value)
@@ -402,3 +416,15 @@ impl<'a> Search<'a> {
         self.counts.can_be_produced_by_unknown(value) || self.counts.producers(value).any(has_remaining_call)
     }
 }
+
+/// The index in `Search::linearized_bits` of the bitset for the calls that returned.
+const RETURNED_BITSET: usize = 0;
+
+/// The index in `Search::linearized_bits` of the bitset for the calls with an unknown outcome.
+const UNKNOWN_BITSET: usize = 1;
+
+/// The number of bits in each word of a bitset.
+const WORD_BITS: usize = 64;
+
+/// The ID under which the cache stores every value that no remaining call depends on.
+const IRRELEVANT_VALUE: usize = usize::MAX;

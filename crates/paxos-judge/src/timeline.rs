@@ -1,5 +1,8 @@
-//! The start and end events of the calls that returned, in chronological order. The search removes a call's events when
-//! it linearizes the call, and restores them in reverse order when it backtracks.
+//! The start and end events of the calls that returned, in chronological order.
+//!
+//! The linearizability search removes a call's events when it *linearizes* the call (places it in the order being
+//! built), and restores them in reverse order when it backtracks. The calls that haven't been removed are the
+//! *remaining* ones.
 
 use crate::{
     Call,
@@ -8,31 +11,40 @@ use crate::{
 
 /// The events of all calls that returned, and which of them remain. Calls are indexed in order of their start times.
 pub(crate) struct Timeline {
-    /// All events, followed by [`Event::End`].
+    /// All events, followed by [`Event::EndOfTimeline`].
     events: Vec<Event>,
     /// The positions in `events` of the remaining calls' events and of the end marker.
     remaining: IndexList,
     /// The positions of each call's start and end in `events`.
-    event_positions: Vec<(usize, usize)>,
-    /// The remaining calls that observe one particular value, ordered by end time.
+    event_positions: Vec<EventPositions>,
+    /// The remaining calls whose responses prove that the key held one particular value, ordered by end time.
     observers: IndexList,
     /// The remaining calls that overwrite the value, ordered by start time.
     writers: IndexList,
 }
 
+/// Where a call's two events are in the timeline.
+#[derive(Clone, Copy, Default)]
+struct EventPositions {
+    start: usize,
+    end: usize,
+}
+
 /// The start or end of the call with the given index, or the end of the timeline.
 #[derive(Clone, Copy)]
 pub(crate) enum Event {
-    Called(usize),
+    Started(usize),
     Returned(usize),
     /// Marks the end of the timeline and is never removed.
-    End,
+    EndOfTimeline,
 }
 
 impl Timeline {
-    /// Builds the timeline for `calls`, all of which must have returned.
+    /// Builds the timeline for `calls`, which must all have returned and be sorted by start time. `transitions` holds
+    /// each call's precondition and effect.
     pub(crate) fn new(calls: &[&Call], transitions: &[Transition]) -> Self {
-        // Intervals are closed, so if one call starts at the instant when another ends, the start sorts first.
+        // Sort the endpoints as `(time, is_end, call)`. Intervals are closed, so if one call starts at the instant when
+        // another ends, the start sorts first.
         let endpoints = calls.iter().enumerate().filter_map(|(call, Call { invoke, .. })| {
             let return_time = calls[call].return_time()?;
             Some([(*invoke, false, call), (return_time, true, call)])
@@ -41,27 +53,27 @@ impl Timeline {
         endpoints.sort_unstable();
 
         let mut events = Vec::new();
-        let mut event_positions = vec![(0, 0); calls.len()];
+        let mut event_positions = vec![EventPositions::default(); calls.len()];
         for (position, (_, is_end, call)) in endpoints.into_iter().enumerate() {
             if is_end {
                 events.push(Event::Returned(call));
-                event_positions[call].1 = position;
+                event_positions[call].end = position;
             } else {
-                events.push(Event::Called(call));
-                event_positions[call].0 = position;
+                events.push(Event::Started(call));
+                event_positions[call].start = position;
             }
         }
-        events.push(Event::End);
+        events.push(Event::EndOfTimeline);
         let remaining = IndexList::new(events.len(), 0..events.len());
 
         let calls_by_end = events.iter().filter_map(|event| match *event {
             Event::Returned(call) => Some(call),
-            Event::Called(_) | Event::End => None,
+            Event::Started(_) | Event::EndOfTimeline => None,
         });
         let is_observer = |call: &usize| matches!(transitions[*call].precondition, Precondition::Only(_));
         let observers = IndexList::new(calls.len(), calls_by_end.filter(is_observer));
 
-        let is_writer = |call: &usize| matches!(transitions[*call].effect, Effect::Set(_) | Effect::Swap(..));
+        let is_writer = |call: &usize| matches!(transitions[*call].effect, Effect::Set(_) | Effect::Swap { .. });
         let writers = IndexList::new(calls.len(), (0..calls.len()).filter(is_writer));
 
         Self { events, remaining, event_positions, observers, writers }
@@ -85,7 +97,7 @@ impl Timeline {
     pub(crate) fn remaining_events(&self) -> impl Iterator<Item = (usize, Event)> {
         std::iter::successors(Some(self.first()), |position| self.remaining.next(*position))
             .map(|position| (position, self.event(position)))
-            .take_while(|(_, event)| !matches!(event, Event::End))
+            .take_while(|(_, event)| !matches!(event, Event::EndOfTimeline))
     }
 
     /// The calls that real-time order allows to be linearized next: those that start before any remaining call returns.
@@ -100,7 +112,7 @@ impl Timeline {
 
     /// The remaining calls that start before `call` returns.
     pub(crate) fn calls_starting_before_end_of(&self, call: usize) -> impl Iterator<Item = usize> {
-        let end = self.event_positions[call].1;
+        let end = self.event_positions[call].end;
         self.remaining_events()
             .take_while(move |(position, _)| *position != end)
             .filter_map(|(_, event)| started_call(event))
@@ -129,11 +141,12 @@ impl Timeline {
     }
 
     fn starts_before_end_of(&self, other: usize, call: usize) -> bool {
-        self.event_positions[other].0 < self.event_positions[call].1
+        self.event_positions[other].start < self.event_positions[call].end
     }
 
+    /// Removes a call that the search has linearized.
     pub(crate) fn remove(&mut self, call: usize) {
-        let (start, end) = self.event_positions[call];
+        let EventPositions { start, end } = self.event_positions[call];
         self.remaining.remove(start);
         self.remaining.remove(end);
         self.observers.remove(call);
@@ -142,7 +155,7 @@ impl Timeline {
 
     /// Undoes the most recent [`remove`](Self::remove) that hasn't been undone yet.
     pub(crate) fn restore(&mut self, call: usize) {
-        let (start, end) = self.event_positions[call];
+        let EventPositions { start, end } = self.event_positions[call];
         self.remaining.restore(end);
         self.remaining.restore(start);
         self.observers.restore(call);
@@ -155,50 +168,59 @@ impl Timeline {
 struct IndexList {
     /// The previous and next entry of each entry. Index `i` is stored in entry `i + 1`, after the sentinel. An index
     /// that was never in the list links to itself, so removing it changes nothing.
-    links: Vec<(usize, usize)>,
+    links: Vec<Links>,
+}
+
+/// The neighbours of one entry in an [`IndexList`].
+#[derive(Clone, Copy)]
+struct Links {
+    previous: usize,
+    next: usize,
 }
 
 impl IndexList {
     /// Creates a list that contains `indices` in the given order. All of them must be below `limit`.
     fn new(limit: usize, indices: impl Iterator<Item = usize>) -> Self {
-        let mut links: Vec<(usize, usize)> = (0..=limit).map(|entry| (entry, entry)).collect();
+        let mut links: Vec<Links> = (0..=limit).map(|entry| Links { previous: entry, next: entry }).collect();
 
         let mut last = SENTINEL;
         for entry in indices.map(|index| index + 1) {
-            links[last].1 = entry;
-            links[entry] = (last, SENTINEL);
+            links[last].next = entry;
+            links[entry] = Links { previous: last, next: SENTINEL };
             last = entry;
         }
-        links[SENTINEL].0 = last;
+        links[SENTINEL].previous = last;
 
         Self { links }
     }
 
     fn first(&self) -> Option<usize> {
-        self.links[SENTINEL].1.checked_sub(1)
+        // Subtracting 1 converts an entry to its index, and the sentinel to `None`.
+        self.links[SENTINEL].next.checked_sub(1)
     }
 
     fn next(&self, index: usize) -> Option<usize> {
-        self.links[index + 1].1.checked_sub(1)
+        self.links[index + 1].next.checked_sub(1)
     }
 
     fn remove(&mut self, index: usize) {
-        let (previous, next) = self.links[index + 1];
-        self.links[previous].1 = next;
-        self.links[next].0 = previous;
+        let Links { previous, next } = self.links[index + 1];
+        self.links[previous].next = next;
+        self.links[next].previous = previous;
     }
 
     fn restore(&mut self, index: usize) {
-        let (previous, next) = self.links[index + 1];
-        self.links[previous].1 = index + 1;
-        self.links[next].0 = index + 1;
+        let Links { previous, next } = self.links[index + 1];
+        self.links[previous].next = index + 1;
+        self.links[next].previous = index + 1;
     }
 }
 
+/// Returns the call that `event` starts, or `None` if it isn't a start event.
 const fn started_call(event: Event) -> Option<usize> {
     match event {
-        Event::Called(call) => Some(call),
-        Event::Returned(_) | Event::End => None,
+        Event::Started(call) => Some(call),
+        Event::Returned(_) | Event::EndOfTimeline => None,
     }
 }
 

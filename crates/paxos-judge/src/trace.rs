@@ -1,9 +1,10 @@
 //! Checks a trace of the messages between nodes against Lamport's specification of Paxos.
 //!
 //! Each line of a `paxos-trace/1` file must be a step that the specification allows in the state reached by the
-//! preceding lines. A ballot covers all slots, while each slot has its own votes. This file is a Rust implementation of
-//! the specification `Paxos.tla`. It knows only the trace format and shares no protocol code with the programs that
-//! write traces.
+//! preceding lines. A file can contain several *runs* (independent executions of a cluster), which are checked
+//! separately. A ballot covers all slots, while each slot has its own votes. This file is a Rust implementation of the
+//! specification `Paxos.tla`. It knows only the trace format and shares no protocol code with the programs that write
+//! traces.
 //!
 //! The specification says nothing about what a node does with a chosen value or whether a value is ever chosen, so
 //! neither does this check. It does detect a lost promise or vote immediately: a `restart` that omits one is rejected
@@ -21,7 +22,7 @@ use std::{
 use paxos_text::json_lines;
 use serde_json::Value as Json;
 
-use self::line::{Ballot, Event, Meta, Nodes, Slot, Step, Vote, VoteReport, Votes};
+use self::line::{Ballot, Event, Meta, Nodes, PHASE_1, PHASE_2, Slot, Step, Vote, VoteReport, Votes};
 use crate::{LineError, history_format::parse_json_line};
 
 /// The result of checking a trace.
@@ -67,6 +68,7 @@ pub fn judge_trace(source: impl BufRead) -> Result<TraceVerdict, LineError> {
             return Err(line_error("null is not allowed in a trace".to_owned()));
         }
 
+        // The first line describes the cluster.
         let Some(meta) = &meta else {
             meta = Some(Meta::parse(&event).map_err(line_error)?);
             continue;
@@ -94,18 +96,30 @@ pub fn judge_trace(source: impl BufRead) -> Result<TraceVerdict, LineError> {
 struct SpecState {
     /// The node that opened each ballot.
     ballot_owners: BTreeMap<Ballot, String>,
+    /// The highest ballot that each acceptor has promised or voted in.
     max_ballot: BTreeMap<String, Ballot>,
+    /// Each acceptor's latest vote in each slot.
     max_vote: BTreeMap<String, Votes>,
     /// The votes that each acceptor reported with its promise for a ballot.
     promises: BTreeMap<(Ballot, String), VoteReport>,
-    /// The value of each proposal, and the quorum whose promises it was based on.
-    proposals: BTreeMap<(Ballot, Slot), (String, Nodes)>,
-    /// The value voted for in each slot and ballot, and the acceptors that voted for it.
-    votes: BTreeMap<(Slot, Ballot), (String, Nodes)>,
+    proposals: BTreeMap<(Ballot, Slot), Proposal>,
+    votes: BTreeMap<(Slot, Ballot), Tally>,
     /// All slots below this one are known to be chosen. It is advanced only on demand.
     chosen_below: Slot,
     /// The slots that some node has reported as chosen.
     reported_chosen: BTreeSet<Slot>,
+}
+
+/// A proposed value, and the quorum whose promises it was based on.
+struct Proposal {
+    value: String,
+    quorum: Nodes,
+}
+
+/// The value voted for in one slot and ballot, and the acceptors that voted for it.
+struct Tally {
+    value: String,
+    voters: Nodes,
 }
 
 impl SpecState {
@@ -114,7 +128,7 @@ impl SpecState {
     fn apply(&mut self, step: &Step, meta: &Meta) -> Result<(), String> {
         let Step { node, is_retransmission, event, .. } = step;
         match event {
-            Event::Prepare(ballot) => self.open(node, *ballot),
+            Event::Prepare(ballot) => self.open_ballot(node, *ballot),
             Event::Promise(ballot, report) if *is_retransmission => {
                 let was_sent = self.promises.get(&(*ballot, node.clone())) == Some(report);
                 ensure(was_sent, || {
@@ -123,17 +137,16 @@ impl SpecState {
             }
             Event::Promise(ballot, report) => self.promise(node, *ballot, report, meta),
             Event::Propose { ballot, slot, value, quorum } if *is_retransmission => {
-                let was_sent = self.proposals.get(&(*ballot, *slot)) == Some(&(value.clone(), quorum.clone()));
+                let original = self.proposals.get(&(*ballot, *slot));
+                let was_sent = original.is_some_and(|proposal| proposal.value == *value && proposal.quorum == *quorum);
                 ensure(was_sent, || {
                     format!("{node} resends a proposal in {} that it never made", format_ballot(*ballot))
                 })
             }
             Event::Propose { ballot, slot, value, quorum } => self.propose(node, *ballot, *slot, value, quorum, meta),
             Event::Vote { ballot, slot, value } if *is_retransmission => {
-                let was_sent = self
-                    .votes
-                    .get(&(*slot, *ballot))
-                    .is_some_and(|(voted_value, voters)| voted_value == value && voters.contains(node));
+                let tally = self.votes.get(&(*slot, *ballot));
+                let was_sent = tally.is_some_and(|tally| tally.value == *value && tally.voters.contains(node));
                 ensure(was_sent, || format!("{node} resends a vote in {} that it never cast", format_ballot(*ballot)))
             }
             Event::Vote { ballot, slot, value } => {
@@ -157,7 +170,7 @@ impl SpecState {
     }
 
     /// Phase 1a. A proposer may reopen its own ballot, but not one that another proposer opened.
-    fn open(&mut self, node: &str, ballot: Ballot) -> Result<(), String> {
+    fn open_ballot(&mut self, node: &str, ballot: Ballot) -> Result<(), String> {
         let owner = self.ballot_owners.entry(ballot).or_insert_with(|| node.to_owned());
         ensure(owner == node, || {
             format!("{node} opens {}, but {owner} has already opened that ballot", format_ballot(ballot))
@@ -197,7 +210,7 @@ impl SpecState {
         ensure(self.ballot_owners.get(&ballot).is_some_and(|owner| owner == node), || {
             format!("{node} proposes in {}, but has not opened that ballot", format_ballot(ballot))
         })?;
-        ensure(meta.is_quorum(1, quorum), || {
+        ensure(meta.is_quorum(PHASE_1, quorum), || {
             let names = Vec::from_iter(quorum.iter().map(String::as_str)).join(", ");
             format!("{node} proposes without a phase 1 quorum (promises: {names})")
         })?;
@@ -210,14 +223,15 @@ impl SpecState {
         });
         let promises: Vec<&VoteReport> = promises.collect::<Result<_, _>>()?;
 
-        if promises.iter().any(|promise| slot < promise.from) {
+        if promises.iter().any(|promise| slot < promise.first_slot) {
             let conflicting_value = self.chosen_values(slot, meta).find(|(_, chosen)| *chosen != value);
             ensure(conflicting_value.is_none(), || {
                 format!("{node} proposes {value:?} in slot {slot}, where another value is already chosen")
             })?;
         }
 
-        if let Some((vote_ballot, safe_value)) = promises.iter().filter_map(|promise| promise.votes.get(&slot)).max() {
+        let highest_vote = promises.iter().filter_map(|promise| promise.votes.get(&slot)).max();
+        if let Some((vote_ballot, safe_value)) = highest_vote {
             ensure(safe_value == value, || {
                 format!(
                     "{node} proposes {value:?} in slot {slot}, but must propose {safe_value:?}, the value of the \
@@ -227,7 +241,8 @@ impl SpecState {
             })?;
         }
 
-        let earlier_proposal = self.proposals.insert((ballot, slot), (value.to_owned(), quorum.clone()));
+        let proposal = Proposal { value: value.to_owned(), quorum: quorum.clone() };
+        let earlier_proposal = self.proposals.insert((ballot, slot), proposal);
         ensure(earlier_proposal.is_none(), || {
             format!("{node} makes a second proposal for slot {slot} in {}", format_ballot(ballot))
         })
@@ -235,7 +250,7 @@ impl SpecState {
 
     /// Phase 2b. The value must have been proposed in this ballot, and the node must not have promised a higher ballot.
     fn vote(&mut self, node: &str, ballot: Ballot, slot: Slot, value: &str) -> Result<(), String> {
-        let was_proposed = self.proposals.get(&(ballot, slot)).is_some_and(|(proposal, _)| proposal == value);
+        let was_proposed = self.proposals.get(&(ballot, slot)).is_some_and(|proposal| proposal.value == value);
         ensure(was_proposed, || {
             format!(
                 "{node} votes for {value:?} in {}, but that value was not proposed in that ballot",
@@ -252,8 +267,8 @@ impl SpecState {
 
         self.max_ballot.insert(node.to_owned(), ballot);
         self.max_vote.entry(node.to_owned()).or_default().insert(slot, (ballot, value.to_owned()));
-        let (_, voters) = self.votes.entry((slot, ballot)).or_insert_with(|| (value.to_owned(), Nodes::new()));
-        voters.insert(node.to_owned());
+        let empty_tally = || Tally { value: value.to_owned(), voters: Nodes::new() };
+        self.votes.entry((slot, ballot)).or_insert_with(empty_tally).voters.insert(node.to_owned());
         Ok(())
     }
 
@@ -266,6 +281,7 @@ impl SpecState {
         report: &VoteReport,
         meta: &Meta,
     ) -> Result<(), String> {
+        // Cast the votes that are on disk but not in the trace, in the order of their ballots.
         let traced_votes = self.max_vote.get(node).cloned().unwrap_or_default();
         let newer_votes = report.votes.iter().filter(|(slot, vote)| traced_votes.get(slot) < Some(vote));
         let mut untraced_votes: Vec<(&Vote, Slot)> = newer_votes.map(|(slot, vote)| (vote, *slot)).collect();
@@ -274,6 +290,7 @@ impl SpecState {
             self.vote(node, *ballot, slot, value)?;
         }
 
+        // The node must remember everything that the trace shows.
         let traced_promise = self.max_ballot.get(node).copied();
         if let Some(traced_ballot) = traced_promise.filter(|ballot| promised < Some(*ballot)) {
             let recovered = promised.map_or("no promise".to_owned(), format_ballot);
@@ -284,6 +301,7 @@ impl SpecState {
         }
         self.check_report(node, report, meta).map_err(|reason| format!("after a restart, {reason}"))?;
 
+        // A higher promise than the trace shows was synced just before the crash.
         if let Some(promised) = promised.filter(|promised| Some(*promised) > traced_promise) {
             ensure(self.ballot_owners.contains_key(&promised), || unopened_ballot_error(node, promised))?;
             self.max_ballot.insert(node.to_owned(), promised);
@@ -296,27 +314,29 @@ impl SpecState {
     fn chosen_values<'a>(&'a self, slot: Slot, meta: &'a Meta) -> impl Iterator<Item = (Ballot, &'a String)> {
         let slot_votes = self.votes.range((slot, (0, 0))..).take_while(move |((vote_slot, _), _)| *vote_slot == slot);
         slot_votes
-            .filter(|(_, (_, voters))| meta.is_quorum(2, voters))
-            .map(|((_, ballot), (value, _))| (*ballot, value))
+            .filter(|(_, tally)| meta.is_quorum(PHASE_2, &tally.voters))
+            .map(|((_, ballot), tally)| (*ballot, &tally.value))
     }
 
-    /// Checks that `report` contains exactly the node's latest vote in each slot from `report.from` on, and that all
-    /// earlier slots are chosen.
+    /// Checks that `report` contains exactly the node's latest vote in each slot from `report.first_slot` on, and that
+    /// all earlier slots are chosen.
     fn check_report(&mut self, node: &str, report: &VoteReport, meta: &Meta) -> Result<(), String> {
-        while self.chosen_below < report.from && self.chosen_values(self.chosen_below, meta).next().is_some() {
+        while self.chosen_below < report.first_slot && self.chosen_values(self.chosen_below, meta).next().is_some() {
             self.chosen_below += 1;
         }
         let first_unchosen = self.chosen_below;
-        ensure(report.from <= first_unchosen, || {
+        ensure(report.first_slot <= first_unchosen, || {
             format!(
                 "{node} omits its votes below slot {}, although slot {first_unchosen} is not chosen yet",
-                report.from
+                report.first_slot
             )
         })?;
 
         let no_votes = Votes::new();
         let cast_votes = self.max_vote.get(node).unwrap_or(&no_votes);
-        if let Some(vote) = cast_votes.range(report.from..).find(|(slot, vote)| report.votes.get(slot) != Some(vote)) {
+        if let Some(vote) =
+            cast_votes.range(report.first_slot..).find(|(slot, vote)| report.votes.get(slot) != Some(vote))
+        {
             return Err(format!("{node} does not report its vote {}", format_vote(vote)));
         }
         match report.votes.iter().find(|(slot, vote)| cast_votes.get(slot) != Some(vote)) {

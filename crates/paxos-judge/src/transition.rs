@@ -1,4 +1,5 @@
-//! Reduces each call to a [`Transition`] for the search: a precondition on the key's value and an effect on that value.
+//! Reduces each call (a client operation) to a [`Transition`] for the linearizability search: a precondition on the
+//! key's value and an effect on that value.
 //!
 //! Values are interned as numeric IDs so that the search can compare them quickly. Each call is translated only once.
 //! For example:
@@ -31,11 +32,13 @@ pub(crate) enum Precondition {
 /// How a call changes the key's value when its precondition holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
+    /// Leaves the value unchanged.
     Keep,
+    /// Replaces the value with this one.
     Set(usize),
-    /// A compare-and-swap with an unknown outcome. It replaces the first value with the second and leaves any other
-    /// value unchanged.
-    Swap(usize, usize),
+    /// A compare-and-swap with an unknown outcome. It replaces `expected` with `new_value` and leaves any other value
+    /// unchanged.
+    Swap { expected: usize, new_value: usize },
     /// Appends this suffix. The call doesn't report the previous value, so the result depends on the current value in
     /// the search.
     Append(usize),
@@ -58,6 +61,7 @@ impl Transition {
                 (values.write_precondition(before, has_response)?, Effect::Set(ValueTable::ABSENT))
             }
             Action::Append { suffix, before } => match values.write_precondition(before, has_response)? {
+                // If the previous value is known, so is the result, and the append becomes an ordinary write.
                 Precondition::Only(value) => {
                     let suffix = values.intern(Some(suffix));
                     (Precondition::Only(value), Effect::Set(values.intern_concatenation(value, suffix)))
@@ -69,19 +73,22 @@ impl Transition {
                 let new_value = values.intern(Some(value));
                 let precondition = values.write_precondition(before, has_response)?;
 
-                match (has_response, swapped) {
-                    (false, _) => (Precondition::Any, Effect::Swap(expected, new_value)),
-                    (true, true) if !precondition.allows(expected) => return None,
-                    (true, true) => (Precondition::Only(expected), Effect::Set(new_value)),
-                    (true, false) => (precondition.excluding(expected)?, Effect::Keep),
+                if !has_response {
+                    (Precondition::Any, Effect::Swap { expected, new_value })
+                } else if !*swapped {
+                    (precondition.excluding(expected)?, Effect::Keep)
+                } else if precondition.allows(expected) {
+                    (Precondition::Only(expected), Effect::Set(new_value))
+                } else {
+                    return None; // the swap succeeded, but the reported previous value isn't the expected one
                 }
             }
         };
         Some(Self { precondition, effect })
     }
 
-    /// The value that the call writes, provided that its precondition allows every previous value or excludes at most
-    /// two.
+    /// Returns the value that this call writes if it is an overwrite, meaning a write that doesn't require one
+    /// particular previous value.
     pub(crate) const fn overwrite_value(self) -> Option<usize> {
         match (self.precondition, self.effect) {
             (Precondition::Any | Precondition::AnyExcept(_), Effect::Set(value)) => Some(value),
@@ -99,7 +106,8 @@ impl Precondition {
         }
     }
 
-    /// Narrows the precondition so that it also excludes `value`. Returns `None` if no value would satisfy it.
+    /// Narrows the precondition so that it also excludes `value`. Returns `None` if no value would satisfy it. The
+    /// precondition must not already exclude two different values.
     fn excluding(self, value: usize) -> Option<Self> {
         match self {
             Self::Any => Some(Self::AnyExcept([value; 2])),
@@ -179,6 +187,7 @@ impl ValueTable {
     fn write_precondition(&mut self, before: &Before, has_response: bool) -> Option<Precondition> {
         match (&before.value, before.existed) {
             _ if !has_response => Some(Precondition::Any),
+            // The response reports both a previous value and whether the key existed, and they disagree.
             (Some(value), Some(existed)) if existed != value.is_some() => None,
             (Some(value), _) => Some(Precondition::Only(self.intern(value.as_deref()))),
             (None, Some(true)) => Some(Precondition::AnyExcept([Self::ABSENT; 2])),

@@ -1,8 +1,8 @@
-//! A compact set of the states that the search has visited.
+//! A compact set of the states that the linearizability search has visited.
 //!
-//! A state consists of the current value and one bit per call, which is set once the call is linearized. A history can
-//! have many thousands of calls, but the search linearizes them roughly in order of their start times, so only a window
-//! in the middle has to be stored:
+//! A state consists of the key's current value and one bit per call, which is set once the call is *linearized* (placed
+//! in the order being built). A history can have many thousands of calls, but the search linearizes them roughly in
+//! order of their start times, so only a window in the middle has to be stored:
 //!
 //! ```text
 //! 1 1 1 1 1 1 1 1 1 0 1 1 0 1 0 0 0 0 0 0 0 0
@@ -34,8 +34,14 @@ impl VisitedStates {
     /// `window` holds the bits of the calls that returned, except for the first `skipped_words` words, in which every
     /// bit is set. `unknown_bits` holds the bits of the calls with an unknown outcome. Neither slice may end in a zero
     /// word.
-    pub(crate) fn insert(&mut self, value: usize, skipped_words: usize, window: &[u64], unknown_bits: &[u64]) -> bool {
-        let header = [value as u64, skipped_words as u64, window.len() as u64];
+    pub(crate) fn insert(
+        &mut self,
+        value_id: usize,
+        skipped_words: usize,
+        window: &[u64],
+        unknown_bits: &[u64],
+    ) -> bool {
+        let header = [value_id as u64, skipped_words as u64, window.len() as u64];
         let state: Box<[u64]> = [&header, window, unknown_bits].concat().into();
         let state_bytes = STATE_OVERHEAD_BYTES + size_of_val(&*state);
 

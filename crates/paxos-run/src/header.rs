@@ -1,4 +1,5 @@
-//! The header of a run, which describes its protocol, cluster and options.
+//! The header of a run (one execution of a cluster), which describes its protocol, cluster and options. Also defines
+//! [`Scriptable`], the requirements for writing a run down as a text *script*.
 
 use std::{collections::BTreeMap, fmt::Display, hash::Hash, str::FromStr};
 
@@ -8,8 +9,8 @@ use paxos_quorums::{QuorumError, Quorums};
 
 use crate::{Disk, Loopback, Setting};
 
-/// A process that can be used in scripts. Its messages, records, timers, outputs and requests can be formatted as text,
-/// and its requests can also be parsed from text.
+/// A process (a protocol state machine) that can be used in scripts. Its messages, records, timers, outputs, requests
+/// and decided values (`Decree`) can be formatted as text, and its requests can also be parsed from text.
 pub trait Scriptable:
     Observed<Message: Display, Record: Display, Timer: Display, Output: Display, Decree: Display>
     + Process<Request: Display + FromStr<Err: Display>>
@@ -29,7 +30,7 @@ impl<P> Scriptable for P where
 }
 
 /// Describes the world (the cluster and its settings) in which a script or a recorded run takes place. `I` is the type
-/// that identifies an invariant. Real nodes have no invariants.
+/// that identifies an invariant. Real nodes don't check invariants, so they use the default, `()`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Header<I = ()> {
     /// The name of the protocol, such as `basic`.

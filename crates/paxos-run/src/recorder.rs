@@ -1,10 +1,11 @@
-//! Records a run as it happens, in the `paxos-run/1` format that is defined here.
+//! Records a run (one execution of a cluster) as it happens, in the `paxos-run/1` format that is defined here.
 //!
 //! Each line is one JSON object. Lines are written immediately, without buffering, so an input is recorded before any
 //! other node can observe its effects. If the process is killed, its file therefore contains the cause of every message
 //! that other nodes have received. If the whole machine fails, the end of the file may be missing.
 //!
-//! The first line describes the world. A real node writes such a line every time it starts:
+//! The first line describes the *world*: the cluster and its settings. A real node writes such a line every time it
+//! starts:
 //!
 //! ```text
 //! {"ev":"meta","format":"paxos-run/1","protocol":"basic","members":["n1","n2","n3"],"quorums":"majority",
@@ -34,8 +35,9 @@
 //!
 //! If a file ends after `checkpointing`, it is unknown whether the log was replaced.
 //!
-//! `message` is serialised with serde, whereas `request` and `timer` use the script syntax. Readers must ignore unknown
-//! keys. If the meaning of an existing key ever changes, the format will become `paxos-run/2`.
+//! `message` is serialised with serde, whereas `request` and `timer` use the text syntax of the simulator's scripts.
+//! Readers must ignore unknown keys. If the meaning of an existing key ever changes, the format will become
+//! `paxos-run/2`.
 
 use std::{
     fmt::Display,
@@ -50,8 +52,8 @@ use serde_json::{Value as Json, json};
 
 use crate::{Disk, Header, JsonLines, Loopback};
 
-/// Writes a run in the `paxos-run/1` format. Use it as the `Watch` of a simulated world, or call its methods from a
-/// real node's driver.
+/// Writes a run in the `paxos-run/1` format. Use it as the `Watch` (event observer) of a simulated world, or call its
+/// methods from a real node's event loop.
 #[derive(Debug)]
 pub struct Recorder<W> {
     lines: JsonLines<W>,
@@ -63,10 +65,10 @@ pub struct Recorder<W> {
 enum Clock {
     /// The run has no clock, so its lines have no `at_ns`.
     None,
-    /// Simulated time, as last reported by the world.
-    Virtual(Duration),
+    /// The simulated time, as last passed to [`Recorder::set_time`].
+    Simulated(Duration),
     /// Real time: the Unix time at which recording started, and a monotonic clock reading from the same moment.
-    Real(Duration, Instant),
+    Real { start_time: Duration, start_instant: Instant },
 }
 
 impl<W: Write> Recorder<W> {
@@ -83,8 +85,10 @@ impl<W: Write> Recorder<W> {
     /// Starts recording a real node, from its startup until it stops. `record_count` is the number of records that the
     /// node found on disk.
     pub fn of_node<I>(out: W, header: &Header<I>, node: NodeId, record_count: usize) -> Self {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let mut recorder = Self { lines: JsonLines::new(out), clock: Clock::Real(now, Instant::now()) };
+        let start_time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let clock = Clock::Real { start_time, start_instant: Instant::now() };
+
+        let mut recorder = Self { lines: JsonLines::new(out), clock };
         recorder.lines.write(&meta_line(header, Some(node)));
         recorder.event(node, json!({"ev": "start", "records": record_count}));
         recorder
@@ -149,19 +153,23 @@ impl<W: Write> Recorder<W> {
         self.event(node, json!({"ev": "told", "text": output.to_string()}));
     }
 
-    /// Records an event that concerns a message. `ev` is the kind of event, such as `dropped`.
-    pub fn message<M: Display + Serialize>(&mut self, ev: &str, from: NodeId, to: NodeId, message: &M) {
+    /// Records an event on node `to` that concerns a message from node `from`. `event_kind` is the line's `ev`, such as
+    /// `dropped`. A message that can't be serialised counts as a write error.
+    pub fn message<M: Display + Serialize>(&mut self, event_kind: &str, from: NodeId, to: NodeId, message: &M) {
         match serde_json::to_value(message) {
             Ok(serialised) => {
                 let text = message.to_string();
-                self.event(to, json!({"ev": ev, "from": from.to_string(), "message": serialised, "text": text}));
+                self.event(
+                    to,
+                    json!({"ev": event_kind, "from": from.to_string(), "message": serialised, "text": text}),
+                );
             }
             Err(error) => _ = self.lines.error.get_or_insert(error.into()),
         }
     }
 
-    /// Records an arbitrary event on `node`. `line` must hold `ev` and the keys specific to that event. The node and
-    /// the timestamp are added here.
+    /// Records an arbitrary event on `node`. `line` must hold `event_kind` and the keys specific to that event. The
+    /// node and the timestamp are added here.
     pub fn event(&mut self, node: NodeId, mut line: Json) {
         line["node"] = json!(node.to_string());
         if let Some(timestamp) = self.now() {
@@ -172,14 +180,15 @@ impl<W: Write> Recorder<W> {
 
     /// Sets the simulated time for subsequent events.
     pub const fn set_time(&mut self, now: Duration) {
-        self.clock = Clock::Virtual(now);
+        self.clock = Clock::Simulated(now);
     }
 
+    /// Returns the timestamp for an event that happens now, or `None` if the run has no clock.
     fn now(&self) -> Option<Duration> {
         match &self.clock {
             Clock::None => None,
-            Clock::Virtual(now) => Some(*now),
-            Clock::Real(start_time, start_instant) => Some(*start_time + start_instant.elapsed()),
+            Clock::Simulated(now) => Some(*now),
+            Clock::Real { start_time, start_instant } => Some(*start_time + start_instant.elapsed()),
         }
     }
 }

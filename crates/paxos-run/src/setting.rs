@@ -1,5 +1,5 @@
-//! The settings of a world (a simulated cluster). They determine which events happen automatically and which are
-//! *choices*, the separate steps that make up a run.
+//! The settings of a *world* (a simulated cluster). They determine which events happen automatically and which are
+//! separate steps of a run, so that the simulator can reorder them or inject a fault between them.
 
 use paxos_quorums::Quorums;
 
@@ -18,8 +18,8 @@ pub enum Disk {
 pub enum Loopback {
     /// In a separate step, like any other message.
     InFlight,
-    /// As soon as it may be sent. This reduces the number of states but also rules out some behaviours, so use it to
-    /// find bugs and not to show their absence.
+    /// As soon as the message may be sent, without a separate step. This reduces the number of states to explore but
+    /// also rules out some behaviours, so use it to find bugs and not to show their absence.
     AtOnce,
 }
 

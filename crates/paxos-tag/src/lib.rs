@@ -1,4 +1,5 @@
-//! Authentication tags for the frames of a connection. This crate is internal and can change in any release.
+//! Computes and verifies *authentication tags*, which prove that a frame (a unit of data on a connection) was sent by a
+//! holder of the key and hasn't been modified. This crate is internal and can change in any release.
 //!
 //! Tags are computed with AES-128-GCM-SIV (RFC 8452). The payload is passed as associated data and the plaintext is
 //! empty, so nothing is encrypted. The frame number serves as the nonce. `link/auth.rs` in `paxos-node` derives the
@@ -41,7 +42,8 @@ impl TagKey {
     /// If `payload` is longer than 64 GiB.
     #[must_use]
     pub fn tag(&self, frame_number: u64, payload: &[u8]) -> [u8; 16] {
-        let tag = self.0.encrypt_inout_detached(&nonce(frame_number), payload, (&mut [][..]).into());
+        let empty_plaintext: &mut [u8] = &mut [];
+        let tag = self.0.encrypt_inout_detached(&nonce(frame_number), payload, empty_plaintext.into());
         tag.expect("a frame is far shorter than 64 GiB").into()
     }
 
@@ -49,7 +51,9 @@ impl TagKey {
     /// constant time.
     #[must_use]
     pub fn is_valid(&self, frame_number: u64, payload: &[u8], tag: [u8; 16]) -> bool {
-        self.0.decrypt_inout_detached(&nonce(frame_number), payload, (&mut [][..]).into(), &tag.into()).is_ok()
+        // There is nothing to decrypt, so decryption only verifies the tag.
+        let empty_ciphertext: &mut [u8] = &mut [];
+        self.0.decrypt_inout_detached(&nonce(frame_number), payload, empty_ciphertext.into(), &tag.into()).is_ok()
     }
 }
 

@@ -1,4 +1,5 @@
-//! Reads JSON Lines files, which hold one JSON value per line.
+//! Splits JSON Lines files, which hold one JSON value per line, into their values. The caller parses each value, and
+//! can use [`json_problem`] to explain a parse error.
 
 use std::{
     fmt,
@@ -8,13 +9,14 @@ use std::{
 
 use crate::{LineError, as_utf8};
 
-/// The maximum length of a line in bytes, including its newline. A longer line is rejected without being read into
-/// memory in full.
+/// The maximum length of a line in bytes, including its newline: 16 MiB. A longer line is rejected without being read
+/// into memory in full.
 pub const MAX_LINE: usize = 16 << 20;
 
 /// Iterates over the JSON values in `source`, each with its line number, starting at 1. Empty lines are skipped. The
 /// values aren't parsed, so they may be invalid. The iterator ends after the first error.
 pub fn json_lines<'a>(source: impl BufRead + 'a) -> impl Iterator<Item = Result<(usize, Vec<u8>), LineError>> {
+    // If the start of the input can't be read, keep the error and yield it as the first item.
     let mut source = as_utf8(source).map_err(|error| error.to_string());
     let mut line_number = 0;
     let mut has_failed = false;
@@ -23,12 +25,15 @@ pub fn json_lines<'a>(source: impl BufRead + 'a) -> impl Iterator<Item = Result<
         while !has_failed {
             line_number += 1;
             let mut line = Vec::new();
-            let read_result = source.as_mut().map_err(|error| error.clone()).and_then(|source| {
-                let read_result = source.take(MAX_LINE as u64 + 1).read_until(b'\n', &mut line);
-                read_result.map_err(|error| error.to_string())
-            });
+            let read_result = match &mut source {
+                // Read one byte more than the limit, to find out whether the line exceeds it.
+                Ok(reader) => {
+                    reader.take(MAX_LINE as u64 + 1).read_until(b'\n', &mut line).map_err(|error| error.to_string())
+                }
+                Err(error) => Err(error.clone()),
+            };
 
-            let message = match read_result {
+            let error_message = match read_result {
                 Ok(0) => return None,
                 Ok(length) if length > MAX_LINE => format!("the line is longer than {} MiB", MAX_LINE >> 20),
                 Ok(_) => {
@@ -49,7 +54,7 @@ pub fn json_lines<'a>(source: impl BufRead + 'a) -> impl Iterator<Item = Result<
             };
 
             has_failed = true;
-            return Some(Err(LineError { line: line_number, what: message }));
+            return Some(Err(LineError { line: line_number, what: error_message }));
         }
         None
     })
@@ -67,6 +72,7 @@ pub fn json_value(line: &[u8]) -> &[u8] {
 /// detect either problem, so this function adds a hint.
 #[must_use]
 pub fn json_problem(line: &[u8], error: impl fmt::Display) -> String {
+    // The parser saw only this line, so its line number is always 1 and would mislead.
     let error = error.to_string().replace(" at line 1 column ", " in column ");
     if line.contains(&b'\r') {
         format!("{error}. If the lines end with only a carriage return, save the file with newlines instead")

@@ -46,7 +46,7 @@ pub use json::{MAX_LINE, json_lines, json_problem, json_value};
 pub use utf16::as_utf8;
 pub use words::{Word, duration, first_word, without_comment};
 
-/// The maximum length of a hand-written text file, in bytes. Pass it to [`read_file`] as the limit.
+/// The maximum length of a hand-written text file in bytes: 16 MiB. Pass it to [`read_file`] as the limit.
 pub const MAX_TEXT: u64 = 16 << 20;
 
 /// Reads a whole file as text and strips its byte order mark.
@@ -66,8 +66,10 @@ pub fn read_file(file: impl AsRef<Path>, max_bytes: u64) -> io::Result<String> {
 /// Fails in the same cases as [`read_file`].
 pub fn read(source: impl Read, max_bytes: u64) -> io::Result<String> {
     let mut bytes = Vec::new();
-    let result = as_utf8(BufReader::new(source))?.take(max_bytes.saturating_add(1)).read_to_end(&mut bytes);
-    result.map_err(|error| match error.kind() {
+    // Read one byte more than the limit, to find out whether the text exceeds it.
+    let read_result = as_utf8(BufReader::new(source))?.take(max_bytes.saturating_add(1)).read_to_end(&mut bytes);
+    read_result.map_err(|error| match error.kind() {
+        // Malformed UTF-16. The bytes before the error have been read, so they give its line.
         io::ErrorKind::InvalidData => {
             invalid_data_error(LineError { line: line_number_after(&bytes), what: error.to_string() })
         }
@@ -112,7 +114,8 @@ fn line_number_after(prefix: &[u8]) -> usize {
     1 + prefix.iter().filter(|byte| **byte == b'\n').count()
 }
 
-/// Windows writes this character at the start of a file even in UTF-8, where it has no meaning.
+/// The character that marks the byte order of UTF-16 text. Windows programs also write it at the start of UTF-8 files,
+/// where it has no meaning.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// An error in reading a text, with the line on which it occurred.

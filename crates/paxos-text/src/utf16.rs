@@ -1,6 +1,9 @@
 //! Converts UTF-16 text, which PowerShell and Notepad can produce, to UTF-8.
 
-use std::io::{self, BufRead, Cursor, Read};
+use std::{
+    io::{self, BufRead, Cursor, Read},
+    ops::Range,
+};
 
 /// Wraps `source` in a reader that yields UTF-8. UTF-16 input is converted as it is read, and any other input is passed
 /// through unchanged. A leading byte order mark is preserved. If UTF-16 input is malformed, the reader yields the text
@@ -10,11 +13,12 @@ use std::io::{self, BufRead, Cursor, Read};
 ///
 /// If the first bytes of `source` can't be read.
 pub fn as_utf8<'a>(mut source: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
-    let mut head = Vec::new();
-    source.by_ref().take(4).read_to_end(&mut head)?;
-    let decode_unit = detect_utf16(&head);
+    let mut first_bytes = Vec::new();
+    source.by_ref().take(4).read_to_end(&mut first_bytes)?;
+    let decode_unit = detect_utf16(&first_bytes);
 
-    let source = Cursor::new(head).chain(source);
+    // Put the inspected bytes back in front of the rest of the input.
+    let source = Cursor::new(first_bytes).chain(source);
     Ok(match decode_unit {
         Some(decode_unit) => {
             Box::new(Utf16Reader { source, decode_unit, chunk: Cursor::default(), is_malformed: false })
@@ -29,8 +33,8 @@ type UnitDecoder = fn([u8; 2]) -> u16;
 /// Detects UTF-16 from the first bytes of a text, and returns the decoder for its byte order. UTF-16 text is recognised
 /// by a byte order mark or by two leading ASCII characters. In the second case every other byte is 0, which doesn't
 /// occur in UTF-8 text.
-fn detect_utf16(head: &[u8]) -> Option<UnitDecoder> {
-    match head {
+fn detect_utf16(first_bytes: &[u8]) -> Option<UnitDecoder> {
+    match first_bytes {
         [0xff, 0xfe, ..] | [1..=255, 0, 1..=255, 0] => Some(u16::from_le_bytes),
         [0xfe, 0xff, ..] | [0, 1..=255, 0, 1..=255] => Some(u16::from_be_bytes),
         _ => None,
@@ -54,19 +58,25 @@ impl<R: BufRead> Utf16Reader<R> {
         self.source.by_ref().take(CHUNK_BYTES).read_to_end(&mut bytes)?;
 
         // If the chunk ends with the first half of a surrogate pair, read the second half too.
-        if bytes.last_chunk().is_some_and(|last_unit| (0xd800..0xdc00).contains(&(self.decode_unit)(*last_unit))) {
+        let is_high_surrogate = |unit_bytes: &[u8; 2]| HIGH_SURROGATES.contains(&(self.decode_unit)(*unit_bytes));
+        if bytes.last_chunk().is_some_and(is_high_surrogate) {
             self.source.by_ref().take(2).read_to_end(&mut bytes)?;
         }
 
-        let units = bytes.as_chunks().0.iter().copied().map(self.decode_unit);
+        // Decode up to the first invalid code unit. If any bytes are left over, the input is malformed.
+        let (byte_pairs, _) = bytes.as_chunks();
+        let units = byte_pairs.iter().copied().map(self.decode_unit);
         let text: String = char::decode_utf16(units).map_while(Result::ok).collect();
-        self.is_malformed = 2 * text.encode_utf16().count() < bytes.len();
+        let decoded_bytes = 2 * text.encode_utf16().count();
+        self.is_malformed = decoded_bytes < bytes.len();
         self.chunk = Cursor::new(text);
         Ok(())
     }
 }
 
 impl<R: BufRead> BufRead for Utf16Reader<R> {
+    /// Returns the unread part of the current chunk, converting another chunk if necessary. Malformed input is reported
+    /// only after all the valid text before it has been read.
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         if self.chunk.fill_buf()?.is_empty() && !self.is_malformed {
             self.convert_next_chunk()?;
@@ -95,6 +105,9 @@ impl<R: BufRead> Read for Utf16Reader<R> {
 
 /// The number of bytes to convert at a time. It is even, so a chunk never ends in the middle of a code unit.
 const CHUNK_BYTES: u64 = 8 << 10;
+
+/// The code units that form the first half of a surrogate pair.
+const HIGH_SURROGATES: Range<u16> = 0xd800..0xdc00;
 
 #[cfg(test)]
 mod tests {
@@ -134,6 +147,7 @@ mod tests {
     #[test]
     fn malformed_utf16_yields_the_valid_prefix_and_then_an_error() {
         let valid_prefix = to_utf16("\u{feff}one\ntwo", u16::to_le_bytes);
+        // In turn: half a code unit, a lone low surrogate, and a high surrogate that is followed by nothing or by `x`.
         for malformed_suffix in [&b"x"[..], b"\0\xdc", b"\0\xd8", b"\0\xd8x\0"] {
             let mut output = Vec::new();
             let bytes = [&valid_prefix, malformed_suffix].concat();

@@ -14,21 +14,22 @@ pub struct Word<'a> {
 }
 
 /// Splits off the first word of a command, or returns `None` if the command is empty. A word ends at whitespace unless
-/// it is enclosed in quotes. A quote inside a word is an ordinary character, as in `don't` and `5"`.
+/// it is enclosed in quotes. A quote that is never closed is an ordinary character, and so is one inside a word, as in
+/// `don't` and `5"`.
 #[must_use]
 pub fn first_word(command: &str) -> Option<Word<'_>> {
     let command = command.trim();
 
     let parse_quoted = || {
-        let opening = command.chars().next()?;
-        let closing = closing_quote(opening)?;
-        let after_opening = &command[opening.len_utf8()..];
+        let opening_char = command.chars().next()?;
+        let closing_char = closing_quote(opening_char)?;
+        let after_opening = &command[opening_char.len_utf8()..];
 
         // A quote closes the word only if whitespace or the end of the command follows it.
-        let mut candidates = after_opening
-            .match_indices(closing)
-            .map(|(end, _)| (&after_opening[..end], &after_opening[end + closing.len_utf8()..]));
-        let (text, rest) = candidates.find(|(_, rest)| rest.chars().next().is_none_or(char::is_whitespace))?;
+        let mut splits_at_quotes = after_opening
+            .match_indices(closing_char)
+            .map(|(end, _)| (&after_opening[..end], &after_opening[end + closing_char.len_utf8()..]));
+        let (text, rest) = splits_at_quotes.find(|(_, rest)| rest.chars().next().is_none_or(char::is_whitespace))?;
         Some(Word { text, is_quoted: true, rest: rest.trim_start() })
     };
 
@@ -46,7 +47,12 @@ pub fn without_comment(command: &str) -> &str {
 
     // Most commands have no comment. If no word is `#`, skip the search for closing quotes, which is slow in a long
     // value.
-    let mut rest = if command.split_whitespace().any(|word| word == "#") { command } else { "" };
+    let may_have_comment = command.split_whitespace().any(|word| word == "#");
+    if !may_have_comment {
+        return command;
+    }
+
+    let mut rest = command;
     while let Some(word) = first_word(rest) {
         if word.text == "#" && !word.is_quoted && !word.rest.is_empty() {
             return command[..command.len() - rest.len()].trim_end();
@@ -64,7 +70,8 @@ pub fn without_comment(command: &str) -> &str {
 ///
 /// If the number or the unit is invalid. The error is a message for the user.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    let number_length = text.len() - text.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.').len();
+    let number_length =
+        text.len() - text.trim_start_matches(|character: char| character.is_ascii_digit() || character == '.').len();
     let (number, unit) = text.split_at(number_length);
 
     let seconds_per_unit = match unit {

@@ -1,4 +1,8 @@
 //! Manages the directory that holds a log: locks it, creates and renames its files, and reports its free space.
+//!
+//! The directory contains the log (`wal`), possibly an unfinished replacement for it (`wal.new`), and the file `lock`.
+//! Besides being locked, that file stores a marker that shows that the directory has been used, and the *length note*,
+//! which records how far the log is known to reach so that a truncated log is detected (see `note.rs`).
 
 use std::{
     fs::{self, File, TryLockError},
@@ -18,7 +22,7 @@ pub(crate) struct Directory {
     lock_file: File,
     lock_path: PathBuf,
     /// The length note, which is stored in the lock file right after [`USED_MARKER`].
-    note: LengthNote,
+    length_note: LengthNote,
 }
 
 impl Directory {
@@ -37,14 +41,15 @@ impl Directory {
             Err(TryLockError::Error(error)) => return Err(io_error("lock", &lock_path, error)),
         }
 
-        let note = LengthNote::read(&lock_file, USED_MARKER.len() as u64)
+        let length_note = LengthNote::read(&lock_file, USED_MARKER.len() as u64)
             .map_err(|error| io_error("read", &lock_path, error))?;
         let log_path = path.join("wal");
         let new_log_path = path.join("wal.new");
-        Ok(Self { path: PathBuf::from(path), log_path, new_log_path, lock_file, lock_path, note })
+        Ok(Self { path: PathBuf::from(path), log_path, new_log_path, lock_file, lock_path, length_note })
     }
 
-    /// Opens the log file. Returns `None` if the directory has never contained a log.
+    /// Opens the log file. Returns `None` if the directory has never contained a log, and [`WalError::Missing`] if it
+    /// has but the file is gone.
     pub(crate) fn open_log(&self) -> Result<Option<File>, WalError> {
         match File::options().read(true).write(true).open(&self.log_path) {
             Ok(file) => Ok(Some(file)),
@@ -92,8 +97,9 @@ impl Directory {
         let mut lock_file = &self.lock_file;
         let mut first_byte = [0];
         lock_file.rewind()?;
-        // Older directories can have zeros where the marker belongs.
-        if lock_file.read(&mut first_byte)? == 1 && first_byte != [0] {
+        // The marker is present unless the file is empty or starts with a zero, which happens in older directories.
+        let has_marker = lock_file.read(&mut first_byte)? == 1 && first_byte != [0];
+        if has_marker {
             return Ok(());
         }
 
@@ -105,12 +111,14 @@ impl Directory {
 
     /// Returns the lower bound for the log's next sequence number, according to the length note. See `note.rs`.
     pub(crate) fn noted_sequence(&self) -> u64 {
-        self.note.next_sequence()
+        self.length_note.next_sequence()
     }
 
     /// Updates the length note to record that all records below `next_sequence` are durable.
-    pub(crate) fn write_note(&mut self, next_sequence: u64) -> Result<(), WalError> {
-        self.note.write(&self.lock_file, next_sequence).map_err(|error| io_error("write", &self.lock_path, error))
+    pub(crate) fn write_length_note(&mut self, next_sequence: u64) -> Result<(), WalError> {
+        self.length_note
+            .write(&self.lock_file, next_sequence)
+            .map_err(|error| io_error("write", &self.lock_path, error))
     }
 
     /// Syncs all ancestor directories, because any of them may be new. They may have been created by this process, or
@@ -118,7 +126,7 @@ impl Directory {
     fn sync_ancestors(&self) -> io::Result<()> {
         for ancestor in fs::canonicalize(&self.path)?.ancestors().skip(1) {
             match sync_directory(ancestor) {
-                // If the process can't access a directory, it didn't create that directory.
+                // This process can't have created a directory that it can't access, so skip it.
                 Err(error) if error.kind() == ErrorKind::PermissionDenied => {}
                 result => result?,
             }

@@ -88,7 +88,8 @@ pub enum Damage {
     },
     /// A record's payload doesn't match its checksum.
     Payload,
-    /// The log has been truncated. Records that were on disk when the length note was written are missing from its end.
+    /// The log has been truncated. Its *length note*, a high-water mark kept in the lock file, shows that records are
+    /// missing from its end.
     CutShort {
         /// The sequence number in the length note. The log used to contain every record before this one.
         expected: u64,
@@ -165,7 +166,7 @@ pub(crate) fn io_error(action: &'static str, path: &Path, error: io::Error) -> W
     WalError::Io { action, path: PathBuf::from(path), error }
 }
 
-/// Ends the message for a corrupt or missing log. It gives no advice, because what the operator can do depends on the
-/// protocol. Each protocol's programs add their own.
+/// The warning that ends the message for a corrupt or missing log. It gives no advice, because what the operator can do
+/// depends on the protocol. Each protocol's programs add their own advice.
 const LOST_VOTE_WARNING: &str =
     "This node may have lost a vote, so it must not run with a damaged, older or shorter copy of its log.";

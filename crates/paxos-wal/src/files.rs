@@ -24,8 +24,10 @@ pub fn create_directory(path: &Path) -> io::Result<()> {
     #[cfg(unix)]
     std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
 
+    // Create the parents separately, so that they don't get the private mode.
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     let result = parent.map_or(Ok(()), fs::create_dir_all).and_then(|()| builder.create(path));
+    // Replace the operating system's message if there is a more helpful explanation.
     result.map_err(|error| match dangling_link(path) {
         Some(explanation) => io::Error::new(error.kind(), explanation),
         None if path.is_file() => io::Error::new(error.kind(), "this path must be a directory, but it is a file"),
@@ -56,8 +58,9 @@ pub fn private_file() -> OpenOptions {
     options
 }
 
-/// Atomically creates or replaces a file that only its owner can read. After a crash, the file has either its old
-/// contents or the new ones.
+/// Atomically creates or replaces a file that only its owner can read. The contents are written to a temporary file
+/// with the extension `new`, which is then renamed. After a crash, the file has either its old contents or the new
+/// ones.
 ///
 /// # Errors
 ///
@@ -103,7 +106,7 @@ mod tests {
 
     use super::*;
 
-    fn mode(path: &Path) -> u32 {
+    fn permission_bits(path: &Path) -> u32 {
         fs::metadata(path).unwrap().permissions().mode() & 0o777
     }
 
@@ -117,21 +120,21 @@ mod tests {
         let default_mode_dir = temp_dir.path().join("usual");
         fs::create_dir(&default_mode_dir).unwrap();
         assert_eq!(
-            (mode(&directory), mode(&parent)),
-            (0o700, mode(&default_mode_dir)),
+            (permission_bits(&directory), permission_bits(&parent)),
+            (0o700, permission_bits(&default_mode_dir)),
             "other programs may use the one above"
         );
 
         let file = directory.join("file");
         private_file().write(true).create(true).truncate(false).open(&file).unwrap();
-        assert_eq!(mode(&file), 0o600);
+        assert_eq!(permission_bits(&file), 0o600);
 
         for path in [&directory, &file] {
             fs::set_permissions(path, PermissionsExt::from_mode(0o755)).unwrap();
         }
         create_directory(&directory).unwrap();
         private_file().write(true).open(&file).unwrap();
-        assert_eq!((mode(&directory), mode(&file)), (0o755, 0o755));
+        assert_eq!((permission_bits(&directory), permission_bits(&file)), (0o755, 0o755));
     }
 
     #[test]

@@ -1,5 +1,11 @@
-//! Encodes and parses the log's file format: a file header followed by the records. The crate documentation has a
-//! diagram.
+//! Encodes and parses the log's file format: a file header followed by the records.
+//!
+//! All numbers are little-endian. Each header ends with a CRC-32 of its preceding bytes:
+//!
+//! ```text
+//! file header:    0..8 magic bytes │ 8..12 version │ 12..20 first sequence number │ 20..24 CRC
+//! record header:  0..4 payload length │ 4..12 sequence number │ 12..16 payload CRC │ 16..20 CRC
+//! ```
 
 use crate::{Damage, MAX_RECORD, WalError};
 
@@ -37,7 +43,7 @@ pub(crate) fn parse_file_header(bytes: &[u8; FILE_HEADER_BYTES]) -> Result<(u32,
 }
 
 /// Appends one record's header and payload to `out`. If the record is too long, `out` is left unchanged.
-pub(crate) fn push_record(out: &mut Vec<u8>, sequence: u64, payload: &[u8]) -> Result<(), WalError> {
+pub(crate) fn encode_record(out: &mut Vec<u8>, sequence: u64, payload: &[u8]) -> Result<(), WalError> {
     if payload.len() > MAX_RECORD {
         return Err(WalError::RecordTooLong { length: payload.len() });
     }
@@ -67,7 +73,7 @@ pub(crate) struct RecordHeader {
 }
 
 impl RecordHeader {
-    /// Parses a record header, or returns `None` if it is invalid. The length in an invalid header can't be trusted.
+    /// Parses a record header. Returns `None` if its checksum is wrong or its length exceeds [`MAX_RECORD`].
     pub(crate) fn parse(bytes: &[u8; RECORD_HEADER_BYTES]) -> Option<Self> {
         let header = Self { length: u32_at(bytes, 0), sequence: u64_at(bytes, 4), payload_checksum: u32_at(bytes, 12) };
         let is_intact = crc32fast::hash(&bytes[..16]) == u32_at(bytes, 16);
@@ -108,4 +114,5 @@ fn u64_at(bytes: &[u8], offset: usize) -> u64 {
     u64::from_le_bytes(bytes[offset..offset + 8].try_into().expect("eight bytes"))
 }
 
+/// The bytes that every log file starts with.
 const MAGIC: [u8; 8] = *b"PAXOSWAL";

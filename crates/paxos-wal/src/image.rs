@@ -1,7 +1,8 @@
 //! An in-memory log that simulations can crash, truncate and corrupt.
 //!
 //! It is written and recovered by the same code as a [`Wal`](crate::Wal) (`format.rs` and `recovery.rs`), so the
-//! results of a simulation also hold for a log on disk.
+//! results of a simulation also hold for a log on disk. It also simulates the *length note*, the high-water mark that a
+//! real log keeps in its lock file to detect truncation.
 
 use std::path::Path;
 
@@ -33,6 +34,7 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Image {
     bytes: Vec<u8>,
+    /// The sequence number that the next record will have.
     next_sequence: u64,
     /// The simulated length note: the value of `next_sequence` at the time this log replaced the previous one.
     noted_sequence: u64,
@@ -45,6 +47,7 @@ impl Image {
         Self::starting_at(1)
     }
 
+    /// Creates an empty log whose first record will have the number `first_sequence`.
     fn starting_at(first_sequence: u64) -> Self {
         Self {
             bytes: format::encode_file_header(first_sequence).to_vec(),
@@ -60,7 +63,7 @@ impl Image {
     /// [`WalError::RecordTooLong`] if the record is longer than [`MAX_RECORD`](crate::MAX_RECORD) bytes. The log is
     /// left unchanged.
     pub fn append(&mut self, record: &[u8]) -> Result<(), WalError> {
-        format::push_record(&mut self.bytes, self.next_sequence, record)?;
+        format::encode_record(&mut self.bytes, self.next_sequence, record)?;
         self.next_sequence += 1;
         Ok(())
     }
@@ -93,7 +96,7 @@ impl Image {
     /// [`WalError::Corrupt`] and [`WalError::Version`], as for [`Wal::open`](crate::Wal::open).
     pub fn reopened(&self, bytes: Vec<u8>) -> Result<(Self, Recovered), WalError> {
         let contents = recovery::read_from_memory(&bytes, Path::new(IN_MEMORY_PATH))?;
-        contents.check_length(self.noted_sequence, Path::new(IN_MEMORY_PATH))?;
+        contents.check_not_truncated(self.noted_sequence, Path::new(IN_MEMORY_PATH))?;
 
         let new_log = Self::starting_at(contents.next_sequence).with_records(contents.records())?;
         Ok((new_log, Recovered { records: contents.records().map(<[u8]>::to_vec).collect(), torn: contents.torn }))

@@ -66,6 +66,7 @@
 //! - `log_file.rs` opens the file and writes its replacement alongside it.
 //! - `recovery.rs` decides which records are valid when the log is opened, and explains why.
 //! - `format.rs` implements the file format.
+//! - `read_only.rs` reads a log without modifying it.
 //! - `image.rs` is an in-memory log for simulations.
 //! - `directory.rs` locks the directory.
 //! - `files.rs` creates private directories and files, and makes their directory entries durable.

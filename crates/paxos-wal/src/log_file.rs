@@ -1,4 +1,7 @@
 //! Opens, writes and replaces the log file.
+//!
+//! [`LogFile`] is an open file, and [`NewLog`] builds the replacement that is later renamed over it. The *length note*
+//! mentioned below is a high-water mark in the lock file: all records below it are known to be durable.
 
 use std::{
     fs::File,
@@ -20,9 +23,9 @@ pub struct NewLog {
     pub(crate) log: LogFile,
     /// Bytes that haven't been written to the file yet.
     buffer: Vec<u8>,
-    /// The number of bytes that have been written but not synced.
+    /// The number of bytes written since the last periodic sync. See [`push`](Self::push).
     unsynced_bytes: usize,
-    /// Set during each write to the file, and left set if the write fails.
+    /// Whether a write has failed, which makes this log unusable. It is set before each write and cleared on success.
     poisoned: bool,
     pub(crate) first_sequence: u64,
     path: PathBuf,
@@ -37,19 +40,19 @@ impl NewLog {
         Ok(Self { log, buffer, unsynced_bytes: 0, poisoned: false, first_sequence, path })
     }
 
-    /// Reserves `bytes` bytes of disk space, so that no other log on the same disk can take them. If the system can't
-    /// reserve space, this only checks that enough is free. Another [`LEFT_FREE`] bytes must remain for the logs in
-    /// use, because a node stops if it can't append a vote to its log.
+    /// Reserves `byte_count` bytes of disk space, so that no other log on the same disk can take them. If the system
+    /// can't reserve space, this only checks that enough is free. Another [`LEFT_FREE`] bytes must remain for the logs
+    /// in use, because a node stops if it can't append a vote to its log.
     ///
     /// # Errors
     ///
     /// [`WalError::Io`] if the disk doesn't have enough space. In that case, stop using this log. The old log is
     /// unaffected.
-    pub fn reserve(&mut self, bytes: u64) -> Result<(), WalError> {
+    pub fn reserve(&mut self, byte_count: u64) -> Result<(), WalError> {
         let is_reserved =
-            try_preallocate(&self.log.file, bytes).map_err(|error| io_error("write", &self.path, error))?;
+            try_preallocate(&self.log.file, byte_count).map_err(|error| io_error("write", &self.path, error))?;
 
-        let required_bytes = if is_reserved { LEFT_FREE } else { bytes + LEFT_FREE };
+        let required_bytes = if is_reserved { LEFT_FREE } else { byte_count + LEFT_FREE };
         if free_space(&self.path).is_some_and(|free_bytes| free_bytes < required_bytes) {
             let error = io::Error::new(
                 ErrorKind::StorageFull,
@@ -67,14 +70,16 @@ impl NewLog {
     /// - [`WalError::RecordTooLong`] if the record is longer than [`MAX_RECORD`](crate::MAX_RECORD) bytes.
     /// - [`WalError::Io`] if the operating system reports an error, for example because the disk is full. In that case,
     ///   stop using this log. The old log is unaffected.
+    /// - [`WalError::Poisoned`] if the buffer has to be written after an earlier write has failed.
     pub fn push(&mut self, record: &[u8]) -> Result<(), WalError> {
-        format::push_record(&mut self.buffer, self.log.next_sequence, record)?;
+        format::encode_record(&mut self.buffer, self.log.next_sequence, record)?;
         self.log.next_sequence += 1;
 
         if self.buffer.len() >= FLUSH_THRESHOLD_BYTES {
             // Sync the new log periodically, because it shares a disk with the current log. Otherwise the current log's
             // next sync would have to wait until all of the new log's data had been written.
-            self.flush(if self.unsynced_bytes >= SYNC_THRESHOLD_BYTES { File::sync_data } else { |_| Ok(()) })?;
+            let is_sync_due = self.unsynced_bytes >= SYNC_THRESHOLD_BYTES;
+            self.flush(if is_sync_due { File::sync_data } else { |_| Ok(()) })?;
         }
         Ok(())
     }
@@ -96,16 +101,17 @@ impl NewLog {
         self.flush(File::sync_all)
     }
 
-    /// Writes the buffer to the file and then calls `sync` on the file.
-    fn flush(&mut self, sync: fn(&File) -> io::Result<()>) -> Result<(), WalError> {
+    /// Writes the buffer to the file and then calls `sync_file`, which decides how the file is synced, if at all.
+    fn flush(&mut self, sync_file: fn(&File) -> io::Result<()>) -> Result<(), WalError> {
         if self.poisoned {
             return Err(WalError::Poisoned { file: self.path.clone() });
         }
 
         self.poisoned = true;
-        let result = self.log.write(&self.buffer).and_then(|()| sync(&self.log.file));
+        let result = self.log.write(&self.buffer).and_then(|()| sync_file(&self.log.file));
         result.map_err(|error| io_error("write", &self.path, error))?;
 
+        // If the threshold had been reached, the caller requested a sync, so start counting again.
         self.unsynced_bytes =
             if self.unsynced_bytes >= SYNC_THRESHOLD_BYTES { 0 } else { self.unsynced_bytes + self.buffer.len() };
         self.buffer.clear();
@@ -143,11 +149,11 @@ pub(crate) struct LogFile {
 }
 
 impl LogFile {
-    /// Recovers an existing log and rewrites its records to make them durable (`wal.rs` explains why). Returns the log
-    /// and its contents.
+    /// Recovers an existing log and rewrites its records, because the previous process may have written them without
+    /// syncing (see `wal.rs`). Returns the log and its contents.
     pub(crate) fn reopen(directory: &Directory, mut file: File) -> Result<(Self, LogContents), WalError> {
         let contents = recovery::read_back(&mut file, &directory.log_path)?;
-        contents.check_length(directory.noted_sequence(), &directory.log_path)?;
+        contents.check_not_truncated(directory.noted_sequence(), &directory.log_path)?;
 
         // A file left by an interrupted checkpoint may be taking up the space that the copy needs.
         let remove_unfinished_copy = || {
@@ -162,14 +168,14 @@ impl LogFile {
 
         // No copy could be written, so rewrite in place the records that the length note doesn't cover.
         remove_unfinished_copy();
-        let (start, chunks) = contents.bytes_from(directory.noted_sequence());
-        let end = contents.end_offset;
-        file.seek(SeekFrom::Start(start))
+        let (start_offset, chunks) = contents.bytes_from(directory.noted_sequence());
+        let end_offset = contents.end_offset;
+        file.seek(SeekFrom::Start(start_offset))
             .and_then(|_| chunks.into_iter().try_for_each(|chunk| file.write_all(chunk)))
-            .and_then(|()| file.set_len(end))
+            .and_then(|()| file.set_len(end_offset))
             .and_then(|()| file.sync_all())
             .map_err(|error| io_error("write", &directory.log_path, error))?;
-        Ok((Self { file, length: end, next_sequence: contents.next_sequence }, contents))
+        Ok((Self { file, length: end_offset, next_sequence: contents.next_sequence }, contents))
     }
 
     /// Replaces the log with a copy whose records have new sequence numbers. Once the caller has updated the length
@@ -177,7 +183,8 @@ impl LogFile {
     /// copy can't be written, usually for lack of disk space.
     fn replace_with_copy(directory: &Directory, contents: &LogContents) -> Result<Option<Self>, WalError> {
         let length = contents.end_offset;
-        if directory.free_space().is_some_and(|free_bytes| free_bytes < length + length / 4 + LEFT_FREE) {
+        let required_bytes = length + length / 4 + LEFT_FREE; // the copy, with a margin of 25%
+        if directory.free_space().is_some_and(|free_bytes| free_bytes < required_bytes) {
             return Ok(None);
         }
 
@@ -200,7 +207,7 @@ impl LogFile {
         Ok((new_log.log, LogContents::empty(FIRST_SEQUENCE)))
     }
 
-    /// Appends a group of records to the file and makes them durable.
+    /// Appends `group`, the encoded records that share one sync, to the file and makes it durable.
     pub(crate) fn append(&mut self, group: &[u8]) -> io::Result<()> {
         self.write(group)?;
         self.file.sync_data()
@@ -209,14 +216,14 @@ impl LogFile {
     /// Gradually frees the disk blocks of a log that has been replaced. On many disks, freeing blocks stalls all syncs
     /// for about a millisecond per megabyte. If the file still has a name, such as a hard link in a backup, it is only
     /// closed.
-    pub(crate) fn free_slowly(self) {
+    pub(crate) fn free_gradually(self) {
         #[cfg(unix)]
         if self.file.metadata().is_ok_and(|metadata| std::os::unix::fs::MetadataExt::nlink(&metadata) == 0) {
             for remaining_steps in (1..self.length / TRUNCATION_STEP_BYTES).rev() {
                 let start = std::time::Instant::now();
                 _ = self.file.set_len(remaining_steps * TRUNCATION_STEP_BYTES); // closing the file frees the rest
                 // Sleep so that the current log's syncs have the disk to themselves most of the time.
-                std::thread::sleep(8 * start.elapsed());
+                std::thread::sleep(TRUNCATION_SLEEP_FACTOR * start.elapsed());
             }
         }
     }
@@ -241,6 +248,10 @@ const SYNC_THRESHOLD_BYTES: usize = 512 << 10;
 /// A replaced log is freed by truncating this many bytes at a time.
 #[cfg(unix)]
 const TRUNCATION_STEP_BYTES: u64 = 256 << 10;
+
+/// After each truncation, the thread sleeps this many times as long as the truncation took.
+#[cfg(unix)]
+const TRUNCATION_SLEEP_FACTOR: u32 = 8;
 
 /// The disk space in bytes that a new log must leave free for the logs in use. See [`NewLog::reserve`].
 pub const LEFT_FREE: u64 = 4 << 20;

@@ -30,8 +30,16 @@ use std::{
 pub(crate) struct LengthNote {
     /// The file offset of the first copy.
     offset: u64,
-    /// The highest valid sequence number, and the index (0 or 1) of the copy that holds it.
-    latest: Option<(u64, u64)>,
+    /// The valid copy with the highest sequence number, if there is one.
+    latest: Option<NoteCopy>,
+}
+
+/// One of the note's two copies. Copies are ordered by their sequence numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct NoteCopy {
+    next_sequence: u64,
+    /// The copy's position in the file: 0 or 1.
+    index: u64,
 }
 
 impl LengthNote {
@@ -41,21 +49,23 @@ impl LengthNote {
         file.seek(SeekFrom::Start(offset))?;
         file.take(2 * NOTE_BYTES as u64).read_to_end(&mut bytes)?;
 
-        let valid_copies =
-            bytes.chunks_exact(NOTE_BYTES).zip(0..).filter_map(|(copy, index)| Some((parse(copy)?, index)));
+        let valid_copies = bytes
+            .chunks_exact(NOTE_BYTES)
+            .zip(0..)
+            .filter_map(|(line, index)| Some(NoteCopy { next_sequence: parse(line)?, index }));
         Ok(Self { offset, latest: valid_copies.max() })
     }
 
     /// Returns the lower bound for the log's next sequence number, or 0 if there is no note.
     pub(crate) fn next_sequence(&self) -> u64 {
-        self.latest.map_or(0, |(next_sequence, _)| next_sequence)
+        self.latest.map_or(0, |latest| latest.next_sequence)
     }
 
     /// Saves `next_sequence` and syncs the file, unless the note is already at least that high. Doesn't allocate.
     pub(crate) fn write(&mut self, mut file: &File, next_sequence: u64) -> io::Result<()> {
         let copy_index = match self.latest {
-            Some((noted_sequence, _)) if next_sequence <= noted_sequence => return Ok(()),
-            Some((_, latest_index)) => 1 - latest_index,
+            Some(latest) if next_sequence <= latest.next_sequence => return Ok(()),
+            Some(latest) => 1 - latest.index, // overwrite the other copy
             None => 0,
         };
 
@@ -63,7 +73,7 @@ impl LengthNote {
         file.write_all(&encode(next_sequence))?;
         file.sync_data()?;
 
-        self.latest = Some((next_sequence, copy_index));
+        self.latest = Some(NoteCopy { next_sequence, index: copy_index });
         Ok(())
     }
 }
@@ -80,7 +90,10 @@ fn encode(next_sequence: u64) -> [u8; NOTE_BYTES] {
 
 /// Returns the sequence number in one copy of the note, or `None` if the copy is invalid.
 fn parse(copy: &[u8]) -> Option<u64> {
-    let next_sequence = std::str::from_utf8(copy.get(6..26)?).ok()?.parse().ok()?;
+    let digits = copy.get(6..26)?; // the 20 digits after "below "
+    let next_sequence = std::str::from_utf8(digits).ok()?.parse().ok()?;
+
+    // Encoding the number again verifies the checksum and the rest of the line.
     (copy == encode(next_sequence)).then_some(next_sequence)
 }
 
@@ -94,14 +107,17 @@ const NOTE_BYTES: usize = 36;
 mod tests {
     use super::*;
 
+    /// An arbitrary position for the note in the test file.
+    const NOTE_OFFSET: u64 = 5;
+
     #[test]
     fn the_higher_copy_wins_unless_it_is_corrupt() {
         let mut file = tempfile::tempfile().unwrap();
-        let read_sequence = |file: &File| LengthNote::read(file, 5).unwrap().next_sequence();
+        let read_sequence = |file: &File| LengthNote::read(file, NOTE_OFFSET).unwrap().next_sequence();
         assert_eq!(read_sequence(&file), 0);
 
         for (sequence, expected) in [(7, 7), (9, 9), (8, 9), (12, 12)] {
-            LengthNote::read(&file, 5).unwrap().write(&file, sequence).unwrap();
+            LengthNote::read(&file, NOTE_OFFSET).unwrap().write(&file, sequence).unwrap();
             assert_eq!(read_sequence(&file), expected);
         }
 
@@ -109,16 +125,16 @@ mod tests {
         // turn.
         for offset in 0..NOTE_BYTES as u64 {
             let mut original = [0];
-            file.seek(SeekFrom::Start(5 + offset)).unwrap();
+            file.seek(SeekFrom::Start(NOTE_OFFSET + offset)).unwrap();
             file.read_exact(&mut original).unwrap();
 
             for corrupt_byte in [original[0] ^ 1, 0, 0xff] {
-                file.seek(SeekFrom::Start(5 + offset)).unwrap();
+                file.seek(SeekFrom::Start(NOTE_OFFSET + offset)).unwrap();
                 file.write_all(&[corrupt_byte]).unwrap();
                 assert_eq!(read_sequence(&file), 9, "byte {offset} is {corrupt_byte}");
             }
 
-            file.seek(SeekFrom::Start(5 + offset)).unwrap();
+            file.seek(SeekFrom::Start(NOTE_OFFSET + offset)).unwrap();
             file.write_all(&original).unwrap();
         }
         assert_eq!(read_sequence(&file), 12);

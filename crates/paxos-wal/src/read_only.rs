@@ -10,8 +10,8 @@ use crate::{Wal, WalError, directory::USED_MARKER, error::io_error, note::Length
 
 impl Wal {
     /// Reads the log in `dir` without writing anything. It passes the same records to `on_record` as
-    /// [`open_with`](Self::open_with) would, and ignores a torn tail. The log can't be opened for writing while it is
-    /// being read.
+    /// [`open_with`](Self::open_with) would, and ignores a torn tail (an incomplete final write). The log can't be
+    /// opened for writing while it is being read.
     ///
     /// # Errors
     ///
@@ -19,10 +19,13 @@ impl Wal {
     pub fn read(dir: impl AsRef<Path>, on_record: impl FnMut(&[u8])) -> Result<(), WalError> {
         let lock_path = dir.as_ref().join("lock");
         let log_path = dir.as_ref().join("wal");
-        let read_log =
-            || read_back(&mut File::open(&log_path).map_err(|error| io_error("open", &log_path, error))?, &log_path);
+        let read_log = || {
+            let mut file = File::open(&log_path).map_err(|error| io_error("open", &log_path, error))?;
+            read_back(&mut file, &log_path)
+        };
 
         let contents = match File::open(&lock_path) {
+            // Without a lock file, there is no lock to take and no length note (the log's high-water mark) to check.
             Err(error) if error.kind() == ErrorKind::NotFound => read_log()?,
             Err(error) => return Err(io_error("open", &lock_path, error)),
             Ok(lock_file) => {
@@ -37,9 +40,9 @@ impl Wal {
                 let log_result = read_log();
                 let _ = lock_file.unlock();
 
-                let note = note_result.map_err(|error| io_error("read", &lock_path, error))?;
+                let length_note = note_result.map_err(|error| io_error("read", &lock_path, error))?;
                 let contents = log_result?;
-                contents.check_length(note.next_sequence(), &log_path)?;
+                contents.check_not_truncated(length_note.next_sequence(), &log_path)?;
                 contents
             }
         };

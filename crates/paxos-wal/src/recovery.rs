@@ -24,10 +24,12 @@
 //! synced record and everything after it. With it, a length is verified before it is used. An all-zero header is never
 //! valid, because the checksum of zeros isn't zero.
 //!
+//! The *length note* is a high-water mark for the log that is kept in the lock file.
+//!
 //! The rules are deliberately strict. If the last record is complete but has a bad checksum, it *may* belong to a group
-//! that was being written during a crash, but the file can't prove that. (Alagappan et al., FAST 2018, need a second,
-//! separate write to find out.) Guessing wrong would compromise safety, whereas rejecting the log takes down only one
-//! node.
+//! of records that was being written during a crash, but the file can't prove that. (Alagappan et al., FAST 2018, need
+//! a second, separate write to find out.) Guessing wrong would compromise safety, whereas rejecting the log takes down
+//! only one node.
 
 use std::{
     fs::File,
@@ -88,8 +90,8 @@ impl LogContents {
         Self { chunks: Vec::new(), end_offset: 0, torn: None, next_sequence }
     }
 
-    /// Checks that the log contains every record that the length note covers.
-    pub(crate) fn check_length(&self, noted_sequence: u64, path: &Path) -> Result<(), WalError> {
+    /// Checks that the log contains every record below `noted_sequence`, the number in the length note.
+    pub(crate) fn check_not_truncated(&self, noted_sequence: u64, path: &Path) -> Result<(), WalError> {
         if self.next_sequence >= noted_sequence {
             return Ok(());
         }
@@ -111,6 +113,7 @@ impl LogContents {
             Some(index) => record_offsets.nth(index as usize).unwrap_or(self.end_offset),
         };
 
+        // Chunks that end before `start` yield nothing, and those that start after it are yielded in full.
         let bytes = self
             .chunks
             .iter()
@@ -143,6 +146,7 @@ impl Chunk {
 /// Reads a whole log file and applies the recovery rules.
 pub(crate) fn read_back(file: &mut File, path: &Path) -> Result<LogContents, WalError> {
     let length = file.metadata().map_err(|error| io_error("read", path, error))?.len();
+    // One byte more than the file's length lets a single read detect the end of a small file.
     let chunk_size = (length.min(CHUNK_BYTES as u64) as usize + 1).max(FILE_HEADER_BYTES);
     read_in_chunks(file, path, chunk_size)
 }
@@ -163,7 +167,8 @@ fn read_in_chunks(mut file: impl Read, path: &Path, chunk_size: usize) -> Result
         let bytes_to_read = chunk_size.max(bytes.len());
         bytes.reserve_exact(bytes_to_read);
         let read_result = file.by_ref().take(bytes_to_read as u64).read_to_end(&mut bytes);
-        let is_last_chunk = read_result.map_err(|error| io_error("read", path, error))? < bytes_to_read;
+        let bytes_read = read_result.map_err(|error| io_error("read", path, error))?;
+        let is_last_chunk = bytes_read < bytes_to_read;
 
         let file_offset = contents.end_offset;
         let mut scanner = Scanner { bytes: &bytes, file_offset, path, offset: 0 };
@@ -181,7 +186,7 @@ fn read_in_chunks(mut file: impl Read, path: &Path, chunk_size: usize) -> Result
         };
 
         let valid_length = scanner.offset;
-        let rest = bytes.split_off(valid_length);
+        let unparsed_bytes = bytes.split_off(valid_length);
         contents.end_offset += valid_length as u64;
         if valid_length > 0 {
             contents.chunks.push(Chunk { file_offset, bytes, payload_ranges });
@@ -191,10 +196,11 @@ fn read_in_chunks(mut file: impl Read, path: &Path, chunk_size: usize) -> Result
         // Until all of it has been read, carry them over to the next chunk.
         if is_last_chunk {
             let is_torn = matches!(stop_reason?, ScanOutcome::TornTail);
-            contents.torn = is_torn.then_some(TornTail { offset: contents.end_offset, bytes: rest.len() as u64 });
+            contents.torn =
+                is_torn.then_some(TornTail { offset: contents.end_offset, bytes: unparsed_bytes.len() as u64 });
             return Ok(contents);
         }
-        bytes = rest;
+        bytes = unparsed_bytes;
     }
 }
 
@@ -202,7 +208,9 @@ fn read_in_chunks(mut file: impl Read, path: &Path, chunk_size: usize) -> Result
 enum ScanOutcome {
     /// A valid record, with the position of its payload.
     Record(Range<usize>),
-    End,
+    /// No bytes are left.
+    EndOfInput,
+    /// The remaining bytes look like a write that a crash interrupted.
     TornTail,
 }
 
@@ -238,17 +246,18 @@ impl Scanner<'_> {
     fn read_record(&mut self, sequence: u64) -> Result<ScanOutcome, WalError> {
         let rest = self.remaining_bytes();
         if rest.is_empty() {
-            return Ok(ScanOutcome::End);
+            return Ok(ScanOutcome::EndOfInput);
         }
 
         let Some((header, after_header)) = rest.split_first_chunk::<RECORD_HEADER_BYTES>() else {
             return Ok(ScanOutcome::TornTail);
         };
+        // Only zeros remain: the file's new length reached the disk, but its blocks didn't.
         if *header == [0; RECORD_HEADER_BYTES] && after_header.iter().all(|byte| *byte == 0) {
             return Ok(ScanOutcome::TornTail);
         }
         let Some(header) = RecordHeader::parse(header) else {
-            return self.torn_or_corrupt(RECORD_HEADER_BYTES, Damage::RecordHeader);
+            return self.classify_invalid_record(RECORD_HEADER_BYTES, Damage::RecordHeader);
         };
         if header.sequence != sequence {
             return Err(self.corruption_error(Damage::Sequence { expected: sequence, found: header.sequence }));
@@ -258,12 +267,12 @@ impl Scanner<'_> {
             return Ok(ScanOutcome::TornTail);
         };
         if !header.matches(payload) {
-            return self.torn_or_corrupt(RECORD_HEADER_BYTES + payload.len(), Damage::Payload);
+            return self.classify_invalid_record(RECORD_HEADER_BYTES + payload.len(), Damage::Payload);
         }
 
-        let start = self.offset + RECORD_HEADER_BYTES;
-        self.offset = start + payload.len();
-        Ok(ScanOutcome::Record(start..self.offset))
+        let payload_start = self.offset + RECORD_HEADER_BYTES;
+        self.offset = payload_start + payload.len();
+        Ok(ScanOutcome::Record(payload_start..self.offset))
     }
 
     /// Decides whether the next `length` bytes, which are invalid, are a torn write or corruption.
@@ -272,7 +281,7 @@ impl Scanner<'_> {
     /// never written, because the power failed before the group's sync returned. A durable record can also end with
     /// pages of zeros, but `Wal::sync` updates the length note after such a record, so corruption in it isn't mistaken
     /// for a power failure.
-    fn torn_or_corrupt(&self, length: usize, damage: Damage) -> Result<ScanOutcome, WalError> {
+    fn classify_invalid_record(&self, length: usize, damage: Damage) -> Result<ScanOutcome, WalError> {
         let nonzero_length = self.bytes.iter().rposition(|byte| *byte != 0).map_or(0, |index| index + 1);
         let zero_pages_start = (self.file_offset + nonzero_length as u64).next_multiple_of(PAGE_BYTES as u64);
         let record_start = self.file_offset + self.offset as u64;
@@ -293,8 +302,8 @@ impl Scanner<'_> {
 /// File systems write whole pages of this many bytes.
 pub(crate) const PAGE_BYTES: usize = 4096;
 
-/// A file is read in chunks of about this many bytes, which is large enough that allocators return a freed chunk to the
-/// operating system.
+/// A file is read in chunks of about this many bytes (4 MiB), which is large enough that allocators return a freed
+/// chunk to the operating system.
 const CHUNK_BYTES: usize = 4 << 20;
 
 #[cfg(test)]
@@ -310,6 +319,7 @@ mod tests {
         }
         let intact_log = image.bytes();
 
+        // Returns everything that recovery finds in `bytes`, in a form that can be compared.
         let recover = |bytes: &[u8], chunk_size| {
             let contents = read_in_chunks(bytes, Path::new("wal"), chunk_size).map_err(|error| error.to_string())?;
             let offset_from_end = |record_count| {
@@ -322,6 +332,7 @@ mod tests {
             Ok::<_, String>((records, offsets, contents.end_offset, contents.torn, contents.next_sequence))
         };
 
+        // Damage the log in three ways at a sample of offsets, and compare each result with that of a single chunk.
         for offset in (0..intact_log.len()).step_by(61).chain([PAGE_BYTES, 2 * PAGE_BYTES, intact_log.len() - 1]) {
             let truncated = intact_log[..offset].to_vec();
             let zero_filled = [&intact_log[..offset], &vec![0; intact_log.len() - offset]].concat();

@@ -26,8 +26,8 @@ fn records_after_reopening(dir: &tempfile::TempDir, wal: Wal) -> Vec<Vec<u8>> {
     Wal::open(dir.path()).unwrap().1.records
 }
 
-/// After a failed write or sync, the log must reject all further calls, because a second sync could succeed without
-/// writing anything.
+/// After a failed write or sync, the log is *poisoned*: it must reject all further calls, because a second sync could
+/// succeed without writing anything.
 #[test]
 fn a_log_is_unusable_after_a_failed_sync() {
     let assert_poisoned_by = |failing_file: io::Result<File>, expected_kind: Option<ErrorKind>| {
@@ -61,7 +61,7 @@ fn a_log_is_unusable_after_a_failed_sync() {
 /// A new log is abandoned if it can't be written, for example because the disk is full. The old log must keep working,
 /// and it must still be possible to replace it later.
 #[test]
-fn the_old_log_can_be_used_after_a_new_one_is_abandoned() {
+fn the_old_log_stays_usable_after_a_new_one_is_abandoned() {
     let (dir, mut wal) = log_with_unsynced_record();
 
     let mut abandoned_log = wal.begin_new().unwrap();
@@ -87,6 +87,7 @@ fn the_old_log_can_be_used_after_a_new_one_is_abandoned() {
 fn a_header_with_a_length_above_the_limit_is_invalid() {
     let assert_validity = |length: usize, is_valid: bool| {
         let mut bytes = [0; RECORD_HEADER_BYTES];
+        // Build a header whose length is the only nonzero field, and give it a valid checksum.
         bytes[..4].copy_from_slice(&u32::try_from(length).unwrap().to_le_bytes());
         let checksum = crc32fast::hash(&bytes[..16]);
         bytes[16..].copy_from_slice(&checksum.to_le_bytes());

@@ -15,8 +15,10 @@
 //! Syncing again isn't enough. After a *failed* sync, "pages are always marked clean" on ext4, XFS and Btrfs, so the
 //! next sync succeeds without writing anything (Rebello et al., *Can Applications Recover from fsync Failures?*, USENIX
 //! ATC 2020). Both kinds of rewrite avoid this problem. A new file's pages have never been part of a failed sync. In
-//! the old file, rewriting the same bytes marks their pages as dirty, and the earlier records, which the length note in
-//! `lock` covers, are already known to be on disk.
+//! the old file, rewriting the same bytes marks their pages as dirty.
+//!
+//! The *length note* is a high-water mark in the file `lock`. The records below it are known to be on disk, so they
+//! don't have to be rewritten in place, and a log that is missing any of them is rejected (see `note.rs`).
 
 use std::{
     mem,
@@ -42,14 +44,15 @@ pub struct Wal {
     log: LogFile,
     /// The records appended since the last sync, encoded and ready to be written as one group. The buffer is reused.
     pending_group: Vec<u8>,
-    /// Set during each write to the disk, and left set if the write fails. See [`WalError::Poisoned`].
+    /// Whether a write has failed. It is set before each write and cleared on success. See [`WalError::Poisoned`].
     poisoned: bool,
     /// The length of the file in bytes when the length note was last written.
     length_at_last_note: u64,
     /// The first sequence number of the most recently started replacement log. Each replacement gets a higher number
     /// than the one before.
     latest_new_log_sequence: u64,
-    /// This must be the last field, because fields are dropped in order and the lock must outlive the file.
+    /// The locked directory. This must be the last field, because fields are dropped in order and the lock must outlive
+    /// the file.
     directory: Directory,
 }
 
@@ -57,8 +60,8 @@ impl Wal {
     /// Opens the log in `dir` and returns it with all of its records. Creates the directory and the log if they don't
     /// exist.
     ///
-    /// When this returns, all the records are durable. Any torn tail has been removed and is reported in
-    /// [`Recovered::torn`]. The directory stays locked until the [`Wal`] is dropped.
+    /// When this returns, all the records are durable. Any torn tail (an incomplete final write) has been removed and
+    /// is reported in [`Recovered::torn`]. The directory stays locked until the [`Wal`] is dropped.
     ///
     /// # Errors
     ///
@@ -98,22 +101,20 @@ impl Wal {
         }
 
         directory.mark_as_used()?;
-        directory.write_note(log.next_sequence)?;
+        directory.write_length_note(log.next_sequence)?;
         let length_at_last_note = log.length;
 
         let torn = contents.torn;
         contents.drain_records(on_record);
-        Ok((
-            Self {
-                log,
-                pending_group: Vec::new(),
-                poisoned: false,
-                length_at_last_note,
-                latest_new_log_sequence: 0,
-                directory,
-            },
-            torn,
-        ))
+        let wal = Self {
+            log,
+            pending_group: Vec::new(),
+            poisoned: false,
+            length_at_last_note,
+            latest_new_log_sequence: 0,
+            directory,
+        };
+        Ok((wal, torn))
     }
 
     /// Appends one record, which stays in memory until the next [`sync`](Self::sync).
@@ -127,7 +128,7 @@ impl Wal {
     /// - [`WalError::Poisoned`] after a failed write or sync.
     pub fn append(&mut self, record: &[u8]) -> Result<(), WalError> {
         self.check_not_poisoned()?;
-        format::push_record(&mut self.pending_group, self.log.next_sequence, record)?;
+        format::encode_record(&mut self.pending_group, self.log.next_sequence, record)?;
         self.log.next_sequence += 1;
         Ok(())
     }
@@ -153,11 +154,11 @@ impl Wal {
         // If a record that ends with pages of zeros were corrupted later, it would look like a torn write. The length
         // note proves that it was durable (see `recovery.rs`).
         let trailing_zeros = self.pending_group.iter().rev().take_while(|byte| **byte == 0).count() as u64;
-        let ends_with_zero_page =
-            (self.log.length - trailing_zeros).next_multiple_of(recovery::PAGE_BYTES as u64) < self.log.length;
+        let zeros_start = self.log.length - trailing_zeros;
+        let ends_with_zero_page = zeros_start.next_multiple_of(recovery::PAGE_BYTES as u64) < self.log.length;
         let is_note_due = self.log.length >= self.length_at_last_note + note::UPDATE_INTERVAL_BYTES;
         if ends_with_zero_page || is_note_due {
-            self.write_note()?;
+            self.write_length_note()?;
         }
 
         self.poisoned = false;
@@ -177,13 +178,14 @@ impl Wal {
     /// - [`WalError::Io`] if the operating system reports an error. If the new log can't be written, for example
     ///   because the disk is full, the old log is unchanged and remains usable. If the new log is written but can't
     ///   replace the old one, every later call returns [`WalError::Poisoned`].
+    /// - [`WalError::Poisoned`] after a failed write or sync.
     pub fn checkpoint<'a>(&mut self, records: impl IntoIterator<Item = &'a [u8]>) -> Result<(), WalError> {
         self.check_not_poisoned()?;
 
         let mut new_log = self.create_new_log(self.log.next_sequence)?;
-        if let Err(error) =
-            records.into_iter().try_for_each(|record| new_log.push(record)).and_then(|()| new_log.sync())
-        {
+        let write_result =
+            records.into_iter().try_for_each(|record| new_log.push(record)).and_then(|()| new_log.sync());
+        if let Err(error) = write_result {
             self.abandon(new_log);
             return Err(error);
         }
@@ -204,6 +206,8 @@ impl Wal {
         self.create_new_log(self.log.next_sequence + RESERVED_SEQUENCE_NUMBERS)
     }
 
+    /// Creates a replacement log whose first sequence number is at least `min_first_sequence`. The number also
+    /// identifies the log, so it is higher than that of any earlier replacement.
     fn create_new_log(&mut self, min_first_sequence: u64) -> Result<NewLog, WalError> {
         self.latest_new_log_sequence = min_first_sequence.max(self.latest_new_log_sequence + 1);
         NewLog::create(&self.directory, self.latest_new_log_sequence)
@@ -245,13 +249,14 @@ impl Wal {
 
         // Freeing a large file takes longer than a write can afford to wait, so do it on another thread, and gradually
         // unless disk space is short. If the thread can't be spawned, the file is closed here.
-        let has_ample_space = self.free_space().is_some_and(|free_bytes| free_bytes > 8 * old_log.length);
+        let has_ample_space =
+            self.free_space().is_some_and(|free_bytes| free_bytes > AMPLE_SPACE_FACTOR * old_log.length);
         let _ = thread::Builder::new()
             .name("old log".into())
-            .spawn(move || if has_ample_space { old_log.free_slowly() } else { drop(old_log) });
+            .spawn(move || if has_ample_space { old_log.free_gradually() } else { drop(old_log) });
 
         self.pending_group.clear();
-        self.write_note()?;
+        self.write_length_note()?;
         self.poisoned = false;
         Ok(())
     }
@@ -274,8 +279,8 @@ impl Wal {
     }
 
     /// Updates the length note to record that all records appended so far are durable.
-    fn write_note(&mut self) -> Result<(), WalError> {
-        self.directory.write_note(self.log.next_sequence)?;
+    fn write_length_note(&mut self) -> Result<(), WalError> {
+        self.directory.write_length_note(self.log.next_sequence)?;
         self.length_at_last_note = self.log.length;
         Ok(())
     }
@@ -294,3 +299,6 @@ impl Wal {
 /// How many sequence numbers are set aside for records appended to the current log while its replacement is being
 /// written.
 const RESERVED_SEQUENCE_NUMBERS: u64 = 1 << 32;
+
+/// A replaced log is freed gradually only if the disk's free space is more than this many times its length.
+const AMPLE_SPACE_FACTOR: u64 = 8;

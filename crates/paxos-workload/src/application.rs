@@ -4,6 +4,9 @@
 //! A node applies many commands in one step and responds only to its own clients, so it doesn't expose every state and
 //! response. The checks therefore use a separate *shadow* copy of the state machine, which applies the chosen commands
 //! one at a time.
+//!
+//! A *program* is a build of the application, which contains one or more versions of the state machine. The cluster
+//! moves to a newer version after a *survey* has told the leader that every member runs a program that contains it.
 
 use std::{any::type_name, panic::RefUnwindSafe, sync::Arc, time::Duration};
 
@@ -35,9 +38,9 @@ pub(crate) struct ApplicationLoad<M: StateMachine> {
     /// The number of client commands after which the next upgrade is due.
     commands_per_version: u32,
     /// The number of client commands chosen since a program was last installed or the version last changed.
-    command_count: u32,
+    commands_since_upgrade: u32,
     /// The number of requests rejected since a program was last installed.
-    rejection_count: u32,
+    rejections_since_install: u32,
     invariants: Vec<Invariant<M>>,
     shadow: Machine<Custom<M>>,
     /// The first slot that the shadow hasn't applied.
@@ -60,8 +63,8 @@ impl<M: StateMachine> ApplicationLoad<M> {
             upgraded_nodes: NodeSet::EMPTY,
             programs,
             commands_per_version,
-            command_count: 0,
-            rejection_count: 0,
+            commands_since_upgrade: 0,
+            rejections_since_install: 0,
             invariants,
             shadow: Machine::with(Custom::default()),
             next_slot: Slot(0),
@@ -88,6 +91,7 @@ impl<M: StateMachine> ApplicationLoad<M> {
 
     /// Applies a chosen command to the shadow, then checks its response and the new state.
     fn apply_and_check(&mut self, command: Command<&[u8]>) -> Result<(), String> {
+        // Copy the borrowed command, so that it can be put into a batch of its own.
         let command = match command {
             Command::Open { nonce } => Command::Open { nonce },
             Command::Do { session, sequence, acknowledged, operation: Operation::Custom { command } } => Command::Do {
@@ -103,10 +107,14 @@ impl<M: StateMachine> ApplicationLoad<M> {
 
         let previous_version = self.version();
         let mut outcome = None;
-        self.shadow
-            .apply(self.shadow.applied(), &Entry::Command(Batch::of(&[command])), |result| outcome = Some(result));
-        self.command_count =
-            if self.version() > previous_version { 0 } else { self.command_count + u32::from(is_from_client) };
+        let entry = Entry::Command(Batch::of(&[command]));
+        self.shadow.apply(self.shadow.applied(), &entry, |result| outcome = Some(result));
+
+        if self.version() > previous_version {
+            self.commands_since_upgrade = 0;
+        } else if is_from_client {
+            self.commands_since_upgrade += 1;
+        }
 
         if let Some(Outcome::Found(Found::Value(response))) = outcome.filter(|_| is_from_client) {
             check_response::<M>(response.as_ref(), "command")?;
@@ -151,8 +159,10 @@ impl<M: StateMachine> ApplicationLoad<M> {
             Output::Answer { reply: Reply::Found(Found::Value(response)), .. } => {
                 check_response::<M>(response.as_ref(), "query")
             }
+            // An old version rejects a request that it doesn't recognise. On the newest version, the same failure means
+            // that a query panicked.
             Output::Answer { reply: Reply::Failed(Failure::Unreadable), .. } => {
-                self.rejection_count += 1;
+                self.rejections_since_install += 1;
                 if self.has_upgrades && !self.upgraded_nodes.contains(node) {
                     Ok(())
                 } else {
@@ -165,18 +175,20 @@ impl<M: StateMachine> ApplicationLoad<M> {
 }
 
 impl<M: StateMachine, P: NodePart<M>> Load<Node<M, P>> for ApplicationLoad<M> {
+    /// Installs the next program if an upgrade is due, and adds the clients' requests. Returns the time of the next
+    /// call.
     fn ask(
         &mut self,
         now: Duration,
         world: &World<Node<M, P>>,
         requests: &mut Vec<(NodeId, Request)>,
     ) -> Option<Duration> {
-        let is_upgrade_due =
-            self.command_count >= self.commands_per_version || self.rejection_count >= MAX_REJECTIONS_PER_VERSION;
+        let is_upgrade_due = self.commands_since_upgrade >= self.commands_per_version
+            || self.rejections_since_install >= MAX_REJECTIONS_PER_VERSION;
         if self.programs.len() > 1 && is_upgrade_due {
             self.programs.pop();
-            self.command_count = 0;
-            self.rejection_count = 0;
+            self.commands_since_upgrade = 0;
+            self.rejections_since_install = 0;
         }
 
         let next_request_time = self.clients.ask(now, world, requests);
@@ -191,6 +203,7 @@ impl<M: StateMachine, P: NodePart<M>> Load<Node<M, P>> for ApplicationLoad<M> {
         next_request_time
     }
 
+    /// Observes an event in the simulation, and checks it if it is a node's output.
     fn see(&mut self, now: Duration, happening: &Happening<'_, Node<M, P>>) {
         self.clients.see(now, happening);
         match *happening {
@@ -205,17 +218,20 @@ impl<M: StateMachine, P: NodePart<M>> Load<Node<M, P>> for ApplicationLoad<M> {
         }
     }
 
+    /// Called when all faults have ended.
     fn mended(&mut self, now: Duration) {
         self.commands_per_version = 1; // the remaining upgrades must all fit into the recovery period
         Load::<Node<M, P>>::mended(&mut self.clients, now);
     }
 
+    /// Whether the run may end, because a check has failed or the cluster has recovered on the newest version.
     fn has_recovered(&self, nodes: NodeSet, world: &World<Node<M, P>>) -> bool {
         let is_newest_version_tested = nodes.iter().all(|node| runs_newest_version(world.process(node)))
-            && self.command_count >= MIN_COMMANDS_ON_NEWEST_VERSION;
-        self.failure.is_some() || is_newest_version_tested && self.clients.has_recovered(nodes, world)
+            && self.commands_since_upgrade >= MIN_COMMANDS_ON_NEWEST_VERSION;
+        self.failure.is_some() || (is_newest_version_tested && self.clients.has_recovered(nodes, world))
     }
 
+    /// Returns the problem that the clients found, if any.
     fn complaint(&mut self, world: &World<Node<M, P>>) -> Option<String> {
         self.clients.complaint(world)
     }

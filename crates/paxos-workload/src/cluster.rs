@@ -1,4 +1,8 @@
-//! Describes a cluster to the simulator: the process that each node runs, the workload, and the faults to inject.
+//! Describes a cluster to the simulator: the process (protocol state machine) that each node runs, the workload, and
+//! the faults to inject.
+//!
+//! A *run* is one simulated execution, and a *choice* is one of its steps, such as the arrival of a message. A run
+//! first injects faults, then ends them and checks that the cluster recovers.
 
 use std::{collections::BTreeMap, hash::Hash, ops::RangeInclusive, panic::RefUnwindSafe, sync::Arc, time::Duration};
 
@@ -24,13 +28,13 @@ pub struct Cluster<F, L> {
     pub make: F,
     /// Creates the workload for the given nodes, using a random number generator derived from the run's seed.
     pub load: Arc<dyn Fn(ChaCha8Rng, NodeSet) -> L + Send + Sync + RefUnwindSafe>,
-    /// Adjusts a newly created workload to `mix`.
+    /// A hook that adjusts a newly created workload to the features in `mix`.
     pub adapt: fn(&mut L, &Mix),
     /// The optional features of each run. See [`mixed`](Self::mixed).
     pub mix: Mix,
     /// The limits on the length of a run.
     pub limits: Limits,
-    /// The rules for storage on disk. See [`on`](Self::on).
+    /// How the nodes store their records and recover them after a crash. See [`on`](Self::on).
     pub storage: Storage,
     /// The invariants that are checked after each step.
     pub invariants: Vec<Invariant>,
@@ -82,7 +86,7 @@ impl<F, L> Cluster<F, L> {
         Self { mix, limits: Limits { choices, ..self.limits }, ..self }
     }
 
-    /// Sets the rules for storage on disk.
+    /// Sets how the nodes store their records and recover them after a crash.
     #[must_use]
     pub fn on(self, storage: Storage) -> Self {
         Self { storage, ..self }
@@ -117,21 +121,27 @@ where
     type Process = P;
     type Load = L;
 
+    /// Returns the simulator's settings. They include any spare nodes, which the simulator must run from the start.
     fn setting(&self) -> Setting {
         let all_nodes = NodeSet::first(self.quorums.members().len() as u8 + self.spare);
-        Setting::new(Quorums::majority(all_nodes).ok().filter(|_| self.spare > 0).unwrap_or(self.quorums))
+        match Quorums::majority(all_nodes) {
+            Ok(quorums_with_spares) if self.spare > 0 => Setting::new(quorums_with_spares),
+            _ => Setting::new(self.quorums),
+        }
     }
 
     fn make(&self, id: NodeId) -> P {
         (self.make)(id, self.quorums)
     }
 
+    /// Returns the range from which the simulator picks the timer's duration.
     fn clock(&self, timer: P::Timer) -> RangeInclusive<Duration> {
         timer.takes()
     }
 
-    /// Applies the node's own election timeout, except to leases. As on a real node, a lease is bounded by the shortest
-    /// election timeout in the cluster, so it uses the default.
+    /// Returns the range of durations for a timer on `node`, using that node's election timeout. Leases are the
+    /// exception. As on a real node, a lease is bounded by the shortest election timeout in the cluster, so it uses the
+    /// default.
     fn clock_of(&self, node: NodeId, timer: P::Timer) -> RangeInclusive<Duration> {
         let mut timeouts = Timeouts::default();
         if let Some(election) = self.mix.elections.get(&node).filter(|_| !timer.is_lease()) {
@@ -140,28 +150,33 @@ where
         timer.length(&timeouts)
     }
 
+    /// Returns the targeted faults.
     fn aims(&self) -> &[Aim] {
         &self.mix.aims
     }
 
-    /// Adaptive timers grow longer and make elections rarer, so they are enabled only in the runs that test them.
+    /// Whether timeouts adapt to measured delays. Adaptive timeouts grow longer and make elections rarer, so they are
+    /// enabled only in the runs that test them.
     fn measures_delays(&self) -> bool {
         self.mix.aims.contains(&Aim::DiskStall)
     }
 
+    /// Returns the longest election timeout of any node, or `None` if the run doesn't check how long outages last.
     fn election_timeout(&self) -> Option<Duration> {
         if !self.mix.judges_outages {
             return None;
         }
 
-        let timeouts = self.mix.elections.values().map(|election| *election.end());
-        Some(timeouts.fold(*Timeouts::default().election.end(), Duration::max))
+        let max_timeouts = self.mix.elections.values().map(|election| *election.end());
+        Some(max_timeouts.fold(*Timeouts::default().election.end(), Duration::max))
     }
 
+    /// Whether nodes combine the messages for several requests.
     fn joins(&self) -> bool {
         self.mix.joined
     }
 
+    /// Creates the workload for the run with this seed.
     fn load(&self, seed: u64) -> L {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(LOAD_RNG_STREAM);
@@ -184,8 +199,8 @@ where
     }
 }
 
-/// A timer whose range of durations is the same in every simulation. The timers of a log use the defaults of
-/// `paxos node`.
+/// A timer with a default range of durations, which is the same in every simulation. For a replicated log, these are
+/// the defaults of `paxos node`.
 pub trait Clocked: Timed {
     /// The minimum and maximum delay before the timer fires.
     fn takes(self) -> RangeInclusive<Duration> {

@@ -43,6 +43,9 @@ use application::{ApplicationLoad, Invariant, assert_decodable};
 use clients::RequestGenerator;
 use parts::{Cluster, OPTIONS, STORE, own_cluster, random_node};
 
+/// The number of nodes in the simulated cluster.
+const NODE_COUNT: u8 = 3;
+
 /// Tests the state machine `M` on a simulated three-node Multi-Paxos cluster. Clients send random commands and retry
 /// some of them, while the nodes crash, lose messages and install snapshots.
 ///
@@ -52,6 +55,7 @@ use parts::{Cluster, OPTIONS, STORE, own_cluster, random_node};
 #[must_use]
 pub struct Simulation<M: StateMachine> {
     make_command: RequestGenerator<M::Command>,
+    /// Returns `None` unless [`queries`](Self::queries) has been called.
     make_query: RequestGenerator<Option<M::Query>>,
     invariants: Vec<Invariant<M>>,
     tuning: Tuning,
@@ -106,15 +110,18 @@ impl<M: StateMachine> Simulation<M> {
         self.run_with_part::<()>(seeds);
     }
 
-    /// Like [`run`](Self::run), but each node also runs the [`NodePart`] `P`, including its timers.
+    /// Like [`run`](Self::run), but each node also runs `P` and its timers. A [`NodePart`] is a component that runs
+    /// next to the state machine but isn't replicated.
     #[track_caller]
     pub fn run_with_part<P: NodePart<M>>(&self, seeds: Range<u64>) {
+        // One program per version of `M`, newest first.
         let programs: Vec<_> = successors(Some(Program::of::<M>()), Program::earlier).collect();
         if let Some(incompatibility) = programs[0].mistake() {
             panic!("{incompatibility}");
         }
 
         for seed in seeds {
+            // Run the newest version on its own, and then, if there are older ones, upgrade from the oldest.
             if let Some(failure) = self.find_failure::<P>(seed, &programs[..1]) {
                 panic!("seed {seed}: {failure}");
             }
@@ -135,14 +142,16 @@ impl<M: StateMachine> Simulation<M> {
         // The clients derive the same numbers for their commands in every run, so mix in bits that depend on the seed.
         let make_command = Arc::clone(&self.make_command);
         let salt = rng.random::<u64>() >> 16;
-        let command = Arc::new(move |number| make_command(number ^ salt));
+        let make_salted_command = Arc::new(move |number| make_command(number ^ salt));
         let make_node = |id, quorums| {
             Service::<_, Custom<M, P>>::of(Replica::new(id, quorums, OPTIONS).with_equal_snapshots(true), STORE)
                 .tuned(self.tuning)
         };
-        let base_cluster = own_cluster::<M, _>(3, make_node, command, Arc::clone(&self.make_query));
+        let base_cluster =
+            own_cluster::<M, _>(NODE_COUNT, make_node, make_salted_command, Arc::clone(&self.make_query));
 
-        // Vary when upgrades happen, so that some runs upgrade almost immediately and others upgrade a large state.
+        // Vary when upgrades happen, from every command to every 512, so that some runs upgrade almost immediately and
+        // others upgrade a large state.
         let commands_per_version = 1 << rng.random_range(0..=9);
         let programs = programs.to_vec();
         let invariants = self.invariants.clone();

@@ -1,5 +1,8 @@
 //! A simulated operator that adds, replaces and removes members and changes their quorums while faults are injected. It
 //! acts only in a cluster with [spare](crate::parts::Cluster::spare) nodes.
+//!
+//! A new node normally joins as a non-voting *learner* and then becomes a *voter*. A change of voters is *settled*
+//! (complete) once a quorum of the new voters has stored all earlier slots, so that the old voters may stop.
 
 use std::hash::Hash;
 
@@ -20,6 +23,7 @@ pub struct Operator {
     configuration: Option<Configuration>,
     /// The first slot that hasn't been scanned for membership changes.
     next_slot: u64,
+    /// The addition, replacement or removal that the operator is working towards. It can take two changes.
     goal: Goal,
     strategy: Strategy,
     /// Whether a voter is down or a link is cut. Tracked only if the strategy waits for faults.
@@ -49,6 +53,7 @@ impl Operator {
     /// Updates the operator's view of the cluster with the membership changes that any node has learned since the last
     /// call.
     pub fn follow<P: Observed + Clone + Hash>(&mut self, world: &World<P>) {
+        // Any node's process can decode a membership change.
         let process = world.process(NodeId(1));
         if let (None, Some(initial_members)) = (&self.configuration, world.history().first_members()) {
             self.configuration = Some(Configuration::first(initial_members.quorums, initial_members.window));
@@ -56,14 +61,14 @@ impl Operator {
 
         let Some(configuration) = &mut self.configuration else { return };
         let learned = world.history().learned();
-        let first_new = learned.partition_point(|(slot, _)| slot.0 < self.next_slot);
-        for (slot, value) in &learned[first_new..] {
+        let first_unscanned = learned.partition_point(|(slot, _)| slot.0 < self.next_slot);
+        for (slot, value) in &learned[first_unscanned..] {
             self.next_slot = slot.0 + 1;
             if let Some(change) = process.change_of_members(value).and_then(|text| text.parse::<Change>().ok())
-                && let Some(next) = configuration.after(*slot, &change)
+                && let Some(next_configuration) = configuration.after(*slot, &change)
             {
                 self.settled += u64::from(matches!(change, Change::Settle(_)));
-                *configuration = next;
+                *configuration = next_configuration;
             }
         }
 
@@ -89,25 +94,29 @@ impl Operator {
             let number = configuration.members.number + 1;
             let quorums = Rule::Majority.of(new_voters).ok()?;
             Members { number, quorums, learners: NodeSet::EMPTY, ..configuration.members.clone() }
-        } else if let (true, Ok(Some(next_step))) = (rng.random_bool(0.9), self.goal.next(configuration)) {
+        } else if rng.random_bool(0.9)
+            && let Ok(Some(next_step)) = self.goal.next(configuration)
+        {
             // Continue towards the current goal.
             next_step
         } else if only_grows {
+            // Add the first spare node.
             let node = usable_nodes.difference(voters).iter().next()?;
             self.goal = Goal { joins: Some((node, node.to_string())), ..Goal::default() };
             self.goal.next(configuration).ok()??
         } else {
             // Pick a new goal, which may add a node, remove a voter and change the quorum rule.
-            let joins = Some(random_node(usable_nodes, rng)).filter(|node| !voters.contains(*node));
-            let leaves = Some(random_node(voters, rng)).filter(|_| rng.random_bool(0.6));
+            let joining_node = Some(random_node(usable_nodes, rng)).filter(|node| !voters.contains(*node));
+            let leaving_node = Some(random_node(voters, rng)).filter(|_| rng.random_bool(0.6));
             let rules = if uses_all_rules { &QUORUM_RULES[..] } else { &QUORUM_RULES[..BASIC_RULE_COUNT] };
             let rule = rules[rng.random_range(0..rules.len())].parse().expect("a rule");
-            let joins = joins.map(|node| (node, node.to_string()));
-            self.goal = Goal { joins, only_learns: false, leaves, rule: Some(rule) };
+            let joining_node_and_address = joining_node.map(|node| (node, node.to_string()));
+            self.goal =
+                Goal { joins: joining_node_and_address, only_learns: false, leaves: leaving_node, rule: Some(rule) };
             self.goal.next(configuration).ok()??
         };
 
-        // Each run can lose one disk, so the new voters must tolerate the failure of any one node.
+        // The simulator can destroy one disk per run, so the new voters must tolerate the failure of any one node.
         let tolerates_one_failure = next_members.voters().iter().all(|node| {
             let survivors = next_members.voters().without(node);
             next_members.quorums.is_phase1(survivors) && next_members.quorums.is_phase2(survivors)
@@ -128,8 +137,8 @@ impl Operator {
     }
 }
 
-/// The quorum rules to pick from for new voters. If a rule doesn't suit the number of voters, the operator picks
-/// another goal.
+/// The quorum rules to pick from for new voters. `majority` is repeated to make it more likely. If a rule doesn't suit
+/// the number of voters, the operator picks another goal.
 const QUORUM_RULES: [&str; 9] = [
     "majority",
     "majority",

@@ -25,12 +25,12 @@ enum Request {
     OversizedResponse,
     UndecodableResponse,
     /// Makes the request itself undecodable if the text is `None`.
-    Text(Text),
+    Text(OptionalText),
 }
 
-/// An optional text. `None` is skipped during encoding, so it cannot be decoded.
+/// An optional text. `None` is skipped during encoding but expected during decoding, so it can't make a round trip.
 #[derive(Serialize, Deserialize)]
-struct Text(#[serde(skip_serializing_if = "Option::is_none")] Option<String>, ());
+struct OptionalText(#[serde(skip_serializing_if = "Option::is_none")] Option<String>, ());
 
 /// A source of nondeterminism that returns a different number on every call.
 fn read_clock() -> u64 {
@@ -42,9 +42,9 @@ impl StateMachine for Sum {
     const NAME: &'static str = "sum";
     type Command = Request;
     type Query = Request;
-    type Answer = Text;
+    type Answer = OptionalText;
 
-    fn apply(&mut self, command: Request) -> Text {
+    fn apply(&mut self, command: Request) -> OptionalText {
         match command {
             Request::Add(number) => self.0 += number,
             Request::ReadClock => self.0 = read_clock(),
@@ -53,12 +53,12 @@ impl StateMachine for Sum {
         self.read(command)
     }
 
-    fn read(&self, query: Request) -> Text {
+    fn read(&self, query: Request) -> OptionalText {
         match query {
             Request::Panic => panic!("a mistake"),
-            Request::OversizedResponse => Text(Some("x".repeat(300_000)), ()),
-            Request::UndecodableResponse => Text(None, ()),
-            _ => Text(Some(String::new()), ()),
+            Request::OversizedResponse => OptionalText(Some("x".repeat(300_000)), ()),
+            Request::UndecodableResponse => OptionalText(None, ()),
+            _ => OptionalText(Some(String::new()), ()),
         }
     }
 }
@@ -107,7 +107,7 @@ fn an_oversized_response_fails() {
 #[test]
 #[should_panic(expected = "cannot be encoded and decoded again")]
 fn an_undecodable_command_fails() {
-    Simulation::<Sum>::new(|_| Request::Text(Text(None, ()))).run(0..1);
+    Simulation::<Sum>::new(|_| Request::Text(OptionalText(None, ()))).run(0..1);
 }
 
 #[test]
@@ -132,47 +132,51 @@ fn different_seeds_generate_different_commands() {
     assert!(!first_numbers.is_empty() && first_numbers.is_disjoint(&second_numbers));
 }
 
-/// Defines a later version of `Sum`, whose second field is set by the upgrade and normally counts the upgrades.
+/// Defines a later version of `Sum`. Its `upgrade_count` is set by `$upgrade`, and normally counts the upgrades.
 /// `Add(2)` panics as a command after two upgrades, and as a query after one.
 macro_rules! sum_version {
     ($name:ident, $version:literal, $upgrade:expr) => {
         #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-        struct $name(Sum, u64);
+        struct $name {
+            sum: Sum,
+            upgrade_count: u64,
+        }
 
         impl StateMachine for $name {
             const NAME: &'static str = Sum::NAME;
             const VERSION: u32 = $version;
             type Command = Request;
             type Query = Request;
-            type Answer = Text;
+            type Answer = OptionalText;
 
             fn upgrade() -> Upgrade<Self> {
                 $upgrade
             }
 
-            fn apply(&mut self, command: Request) -> Text {
-                assert!(!matches!(command, Request::Add(2)) || self.1 < 2, "executed after two upgrades");
-                self.0.apply(command)
+            fn apply(&mut self, command: Request) -> OptionalText {
+                assert!(!matches!(command, Request::Add(2)) || self.upgrade_count < 2, "executed after two upgrades");
+                self.sum.apply(command)
             }
 
-            fn read(&self, query: Request) -> Text {
-                assert!(!matches!(query, Request::Add(2)) || self.1 == 0, "read after an upgrade");
-                self.0.read(query)
+            fn read(&self, query: Request) -> OptionalText {
+                assert!(!matches!(query, Request::Add(2)) || self.upgrade_count == 0, "read after an upgrade");
+                self.sum.read(query)
             }
         }
     };
 }
 
-sum_version!(SumV2, 2, Upgrade::with(|old| Self(old, 1)));
-sum_version!(SumV3, 3, Upgrade::with(|old: SumV2| Self(old.0, old.1 + 1)));
-sum_version!(ClockReadingUpgrade, 2, Upgrade::with(|old| Self(old, read_clock())));
-sum_version!(PanickingUpgrade, 2, Upgrade::with(|old: Sum| Self(Sum(10 / (old.0 - 1)), 1)));
+sum_version!(SumV2, 2, Upgrade::with(|sum| Self { sum, upgrade_count: 1 }));
+sum_version!(SumV3, 3, Upgrade::with(|old: SumV2| Self { sum: old.sum, upgrade_count: old.upgrade_count + 1 }));
+sum_version!(ClockReadingUpgrade, 2, Upgrade::with(|sum| Self { sum, upgrade_count: read_clock() }));
+// This upgrade divides by zero if the old sum is 1.
+sum_version!(PanickingUpgrade, 2, Upgrade::with(|old: Sum| Self { sum: Sum(10 / (old.0 - 1)), upgrade_count: 1 }));
 
 #[test]
 fn correct_upgrades_pass() {
     increment_simulation::<SumV3>()
         .queries(|_| Request::Add(1))
-        .invariant("few upgrades", |state| state.1 <= 2)
+        .invariant("few upgrades", |state| state.upgrade_count <= 2)
         .run(0..10);
 }
 
@@ -203,10 +207,11 @@ fn an_upgrade_that_panics_for_one_state_fails() {
 #[test]
 #[should_panic(expected = "the invariant \"new\" does not hold after an upgrade")]
 fn an_upgrade_that_breaks_an_invariant_fails() {
-    increment_simulation::<SumV2>().invariant("new", |state| state.1 == 0).run(0..1);
+    increment_simulation::<SumV2>().invariant("new", |state| state.upgrade_count == 0).run(0..1);
 }
 
-/// Defines a version of a counter with its own command type, and optionally an upgrade from the version `$old`.
+/// Defines a version of a counter with its own command type, and optionally an upgrade from the version `$old`. The
+/// upgrade adds 1,000, so that tests can see that it happened.
 macro_rules! counter_version {
     ($name:ident, $version:literal, $command:ty $(, $old:ty)?) => {
         #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -48,12 +48,13 @@ fn an_invalid_length_in_a_payload_allocates_at_most_a_mebibyte_per_level() {
     fn assert_bounded_allocation<T: DeserializeOwned>(nesting_levels: u64, declared_lengths: &[u64]) {
         let payload: Vec<u8> = declared_lengths.iter().flat_map(|length| length.to_le_bytes()).collect();
         let allocations = measure(|| assert!(black_box(decode::<T>(&payload)).is_err()));
-        let limit = nesting_levels * MAX_PAYLOAD as u64 + 1024;
+        let limit = nesting_levels * MAX_PAYLOAD as u64 + 1024; // with a margin for small allocations
         assert!(allocations.bytes_max <= limit, "{}: {allocations:?}", std::any::type_name::<T>());
     }
 
     let one_tebibyte = 1 << 40;
     let max_payload = MAX_PAYLOAD as u64;
+    // The lengths range from far above the payload limit to just within it. No elements follow them.
     for length in [one_tebibyte, u64::MAX, 1 << 26, max_payload, max_payload - 8] {
         assert_bounded_allocation::<String>(1, &[length]);
         assert_bounded_allocation::<Vec<u8>>(1, &[length]);

@@ -1,5 +1,5 @@
-//! Tests that values survive a round trip, and that the frame decoder handles streams that arrive in chunks, end early
-//! or are corrupt.
+//! Tests that values survive a round trip, that the format and its size limits don't change, and that invalid payloads
+//! are rejected. Also tests the frame decoder on streams that arrive in chunks, end early or are corrupt.
 
 mod allocation;
 
@@ -42,6 +42,7 @@ fn encode_to_vec<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     payload
 }
 
+/// Encodes each value as a frame, and returns the frames as one stream.
 fn encode_frames<T: Serialize + ?Sized>(values: &[&T]) -> Vec<u8> {
     let mut stream = Vec::new();
     for value in values {
@@ -90,7 +91,7 @@ fn the_format_does_not_change() {
 
 #[test]
 fn the_payload_limit_is_exact() {
-    let largest = "x".repeat(MAX_PAYLOAD - 8);
+    let largest = "x".repeat(MAX_PAYLOAD - 8); // the length prefix takes 8 bytes
     let payload = encode_to_vec(&largest);
     assert_eq!(payload.len(), MAX_PAYLOAD);
     assert_eq!(decode::<String>(&payload).as_ref(), Ok(&largest));
@@ -116,6 +117,7 @@ fn a_payload_full_of_small_numbers_can_be_read() {
 
 #[test]
 fn encoding_an_unsupported_type_fails() {
+    /// Serialises as a sequence that doesn't declare its length, which the format can't represent.
     struct UnknownLength;
     impl Serialize for UnknownLength {
         fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -134,9 +136,11 @@ fn invalid_payloads_are_rejected() {
     assert_rejected(&[], DecodeError::Truncated);
     assert_rejected(&[1, 0, 0, 0, 0, 0, 0, 0], DecodeError::Truncated);
     assert_rejected(&[1, 0, 0, 0, 0, 0, 0, 0, b'a', 0, 0], DecodeError::Trailing { unread: 2 });
+    // The length prefix declares 2^40 bytes.
     assert_rejected(&[0, 0, 0, 0, 0, 1, 0, 0, b'a'], DecodeError::ClaimsTooMuch);
     assert_rejected(&vec![0; MAX_PAYLOAD + 1], DecodeError::TooLong { length: MAX_PAYLOAD + 1 });
 
+    // In turn: invalid UTF-8, a Boolean that is neither 0 nor 1, and a variant that doesn't exist.
     assert!(matches!(decode::<String>(&[1, 0, 0, 0, 0, 0, 0, 0, 0xff]), Err(DecodeError::Malformed(_))));
     assert!(matches!(decode::<bool>(&[2]), Err(DecodeError::Malformed(_))));
     assert!(matches!(decode::<Sample>(&[5, 0, 0, 0]), Err(DecodeError::Malformed(_))));
@@ -161,7 +165,7 @@ fn invalid_headers_are_rejected_as_soon_as_they_are_complete() {
     assert_rejected(forge_frame(b"PXS", 1, length, &[]), FrameError::TooLong { length, longest: MAX_PAYLOAD });
 
     let mut corrupt_frame = forge_frame(b"PXS", 1, 1, &[5]);
-    corrupt_frame[4] = 2;
+    corrupt_frame[4] = 2; // change the length without updating the header's checksum
     assert_rejected(corrupt_frame, FrameError::HeaderChecksum);
 }
 
@@ -171,9 +175,9 @@ fn a_stream_that_ends_mid_frame_is_detected() {
     let frame_length = stream.len() / 2;
 
     for end in 0..=stream.len() {
-        let (payloads, error, mid_frame) = decode_stream([&stream[..end]]);
+        let (payloads, error, is_mid_frame) = decode_stream([&stream[..end]]);
         assert_eq!((payloads.len(), error), (end / frame_length, None));
-        assert_eq!(mid_frame, end % frame_length != 0, "after {end} bytes");
+        assert_eq!(is_mid_frame, end % frame_length != 0, "after {end} bytes");
     }
 }
 
@@ -207,8 +211,8 @@ proptest! {
     fn values_survive_a_round_trip(samples in vec(any_sample(), 0..8), chunk_size in 1_usize..100) {
         let stream = encode_frames(&samples.iter().collect::<Vec<_>>());
 
-        let (payloads, error, mid_frame) = decode_stream(stream.chunks(chunk_size));
-        prop_assert_eq!((error, mid_frame), (None, false));
+        let (payloads, error, is_mid_frame) = decode_stream(stream.chunks(chunk_size));
+        prop_assert_eq!((error, is_mid_frame), (None, false));
         prop_assert_eq!(&payloads, &decode_stream(stream.chunks(1)).0, "every byte can be the end of a piece");
 
         let decoded: Vec<Sample> = payloads.iter().map(|payload| decode(payload).unwrap()).collect();

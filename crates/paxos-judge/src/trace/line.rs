@@ -1,4 +1,5 @@
-//! Parses and validates the lines of a `paxos-trace/1` file.
+//! Parses and validates the lines of a `paxos-trace/1` file, which logs the Paxos messages that a cluster's nodes send.
+//! Each line is a JSON object. The first describes the cluster ([`Meta`]), and each of the others is a [`Step`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,6 +14,14 @@ pub(super) type Votes = BTreeMap<Slot, Vote>;
 /// A set of node names.
 pub(super) type Nodes = BTreeSet<String>;
 
+/// The prepare phase, in which a proposer collects promises.
+pub(super) const PHASE_1: usize = 1;
+/// The accept phase, in which the acceptors vote.
+pub(super) const PHASE_2: usize = 2;
+
+/// The exclusive upper bound on a ballot's number, which must fit in a signed 32-bit integer.
+const BALLOT_NUMBER_LIMIT: u64 = 1 << 31;
+
 /// The trace's first line, which describes the cluster.
 pub(super) struct Meta {
     acceptors: Nodes,
@@ -24,6 +33,8 @@ pub(super) struct Meta {
 }
 
 impl Meta {
+    /// Parses the `meta` line. It may list the quorums for both phases (`quorums`) or for each phase (`quorums1` and
+    /// `quorums2`).
     pub(super) fn parse(line: &Json) -> Result<Self, String> {
         if line["ev"] != "meta" || line["format"] != "paxos-trace/1" {
             return Err("expected a `meta` line with the format paxos-trace/1 as the first line".to_owned());
@@ -52,13 +63,13 @@ impl Meta {
         let quorums = match (parse_quorums("quorums")?, parse_quorums("quorums1")?, parse_quorums("quorums2")?) {
             (None, None, None) => None,
             (Some(both), None, None) => Some([both.clone(), both]),
-            (None, Some(first), Some(second)) => Some([first, second]),
+            (None, Some(phase1), Some(phase2)) => Some([phase1, phase2]),
             _ => return Err("expected either `quorums`, or both `quorums1` and `quorums2`".to_owned()),
         };
         Ok(Self { acceptors, stride, quorums })
     }
 
-    /// Whether `nodes` includes a quorum for `phase`, which is 1 or 2.
+    /// Whether `nodes` includes a quorum for `phase`, which is [`PHASE_1`] or [`PHASE_2`].
     pub(super) fn is_quorum(&self, phase: usize, nodes: &Nodes) -> bool {
         match &self.quorums {
             None => 2 * nodes.intersection(&self.acceptors).count() > self.acceptors.len(),
@@ -74,7 +85,8 @@ impl Meta {
         match numbers.as_deref() {
             Some([]) => Ok(None),
             Some([round, proposer]) if *proposer < self.stride => {
-                let is_in_range = round.checked_mul(self.stride).is_some_and(|number| number < (1 << 31) - proposer);
+                let is_in_range =
+                    round.checked_mul(self.stride).is_some_and(|number| number < BALLOT_NUMBER_LIMIT - proposer);
                 if is_in_range { Ok(Some((*round, *proposer))) } else { Err(format!("the ballot {json} is too high")) }
             }
             _ => Err(format!(
@@ -84,11 +96,14 @@ impl Meta {
         }
     }
 
+    /// Parses a list of votes, each with a slot, a ballot (`bal`) and a value (`val`).
     fn parse_votes(&self, list: &Json) -> Result<Votes, String> {
         let mut votes = Votes::new();
         for vote in list.as_array().ok_or("invalid votes: expected a list")? {
             let ballot = self.parse_ballot(&vote["bal"])?.ok_or("a vote has no ballot")?;
-            if votes.insert(parse_number_field(vote, "slot")?, (ballot, parse_string_field(vote, "val")?)).is_some() {
+            let slot = parse_number_field(vote, "slot")?;
+            let value = parse_string_field(vote, "val")?;
+            if votes.insert(slot, (ballot, value)).is_some() {
                 return Err("two votes are reported for one slot".to_owned());
             }
         }
@@ -98,6 +113,7 @@ impl Meta {
 
 /// An event at one node. Every line after the first is a step.
 pub(super) struct Step {
+    /// The number of the run (one execution of the cluster) that this step belongs to. It defaults to 0.
     pub(super) run: u64,
     pub(super) node: String,
     /// Whether the line is marked `dup`, which means that the node is sending an earlier message again.
@@ -120,6 +136,7 @@ pub(super) enum Event {
         slot: Slot,
         value: String,
     },
+    /// The node has learned that `value` is chosen. It may also report the ballot in which that happened.
     Chosen {
         slot: Slot,
         value: String,
@@ -129,24 +146,27 @@ pub(super) enum Event {
     Restart(Option<Ballot>, VoteReport),
 }
 
-/// The votes that an acceptor reports: its highest vote in each slot, starting at slot `from`.
+/// The votes that an acceptor reports: its highest vote in each slot from `first_slot` on.
 #[derive(Clone, PartialEq)]
 pub(super) struct VoteReport {
-    pub(super) from: Slot,
+    pub(super) first_slot: Slot,
     pub(super) votes: Votes,
 }
 
 impl Step {
+    /// Parses any line after the first. Only an acceptor may promise, vote or restart.
     pub(super) fn parse(line: &Json, meta: &Meta) -> Result<Self, String> {
         // Each kind of event has different fields, so these closures parse a field only when it is needed.
         let ballot = || meta.parse_ballot(&line["bal"])?.ok_or_else(|| "the ballot is missing".to_owned());
         let slot = || parse_number_field(line, "slot");
         let value = || parse_string_field(line, "val");
-        let from = || if line.get("from").is_some() { parse_number_field(line, "from") } else { Ok(0) };
-        let report = || Ok::<_, String>(VoteReport { from: from()?, votes: meta.parse_votes(&line["votes"])? });
+        let first_slot = || if line.get("from").is_some() { parse_number_field(line, "from") } else { Ok(0) };
+        let report =
+            || Ok::<_, String>(VoteReport { first_slot: first_slot()?, votes: meta.parse_votes(&line["votes"])? });
 
         let event = match line["ev"].as_str().unwrap_or_default() {
-            "1a" => from().and_then(|_| ballot()).map(Event::Prepare)?,
+            // A prepare's first slot is validated but not used.
+            "1a" => first_slot().and_then(|_| ballot()).map(Event::Prepare)?,
             "1b" => Event::Promise(ballot()?, report()?),
             "2a" => {
                 Event::Propose { ballot: ballot()?, slot: slot()?, value: value()?, quorum: parse_nodes(&line["q"])? }
@@ -179,6 +199,7 @@ fn parse_string_field(line: &Json, name: &str) -> Result<String, String> {
     line[name].as_str().map(str::to_owned).ok_or_else(|| format!("invalid `{name}`: expected a string"))
 }
 
+/// Parses a list of distinct node names.
 fn parse_nodes(list: &Json) -> Result<Nodes, String> {
     let names: Option<Vec<String>> =
         list.as_array().and_then(|list| list.iter().map(|name| name.as_str().map(str::to_owned)).collect());

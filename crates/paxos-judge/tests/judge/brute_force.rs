@@ -16,42 +16,46 @@ fn has_valid_order(calls: &[Call]) -> bool {
     can_complete_order(calls, 0, None, &mut HashSet::new())
 }
 
-/// Whether the remaining calls have a valid order, starting from `value`. `linearized` has a bit set for each call that
-/// is already in the order, and `visited` prevents any state from being explored twice.
+/// Whether the remaining calls have a valid order, starting from `value`. `linearized_mask` has a bit set for each call
+/// that is already in the order, and `visited` prevents any state from being explored twice.
 fn can_complete_order(
     calls: &[Call],
-    linearized: u32,
+    linearized_mask: u32,
     value: Option<&str>,
     visited: &mut HashSet<(u32, Option<String>)>,
 ) -> bool {
-    let is_linearized = |position: usize| linearized & 1 << position != 0;
-    let is_pending = |position: usize| matches!(calls[position].end, End::Returned(_)) && !is_linearized(position);
+    let is_linearized = |position: usize| linearized_mask & (1 << position) != 0;
+    let must_still_be_ordered =
+        |position: usize| matches!(calls[position].end, End::Returned(_)) && !is_linearized(position);
 
-    if !(0..calls.len()).any(is_pending) {
+    if !(0..calls.len()).any(must_still_be_ordered) {
         return true;
     }
-    if !visited.insert((linearized, value.map(String::from))) {
+    if !visited.insert((linearized_mask, value.map(String::from))) {
         return false;
     }
 
-    (0..calls.len()).any(|next| {
+    // Try each call as the next one, unless another call that isn't in the order yet returned before it started.
+    (0..calls.len()).any(|candidate| {
         let must_come_first = |other: usize| {
-            is_pending(other)
-                && other != next
-                && matches!(calls[other].end, End::Returned(end) if end < calls[next].invoke)
+            must_still_be_ordered(other)
+                && other != candidate
+                && matches!(calls[other].end, End::Returned(end) if end < calls[candidate].invoke)
         };
-        let has_failed = matches!(calls[next].end, End::Failed(_));
-        if has_failed || is_linearized(next) || (0..calls.len()).any(must_come_first) {
+        let has_failed = matches!(calls[candidate].end, End::Failed(_));
+        if has_failed || is_linearized(candidate) || (0..calls.len()).any(must_come_first) {
             return false;
         }
 
-        apply_call(&calls[next], value)
-            .is_some_and(|new_value| can_complete_order(calls, linearized | 1 << next, new_value.as_deref(), visited))
+        apply_call(&calls[candidate], value).is_some_and(|new_value| {
+            can_complete_order(calls, linearized_mask | 1 << candidate, new_value.as_deref(), visited)
+        })
     })
 }
 
 /// Generates a history of at most 14 calls. The share of incorrect responses varies from none to most.
 fn random_history(rng: &mut Rng) -> Vec<Call> {
+    // Use one to four kinds of operations, favouring reads.
     let weighted_kinds = [Get, Get, Get, Get, Put, Put, Delete, Append, CompareAndSwap, CompareAndSwap];
     let kinds: Vec<Kind> = (0..=rng.below(4)).map(|_| weighted_kinds[rng.below(10) as usize]).collect();
     let report_percent = rng.below(60);
@@ -73,9 +77,9 @@ fn checker_agrees_with_brute_force() {
     let mut verdict_counts = [0, 0];
     for seed in 0..SEED_COUNT {
         let calls = random_history(&mut Rng(seed));
-        let expected = has_valid_order(&calls);
-        verdict_counts[usize::from(expected)] += 1;
-        assert_verdict(seed, &calls, expected);
+        let is_linearizable = has_valid_order(&calls);
+        verdict_counts[usize::from(is_linearizable)] += 1;
+        assert_verdict(seed, &calls, is_linearizable);
     }
 
     // The test is meaningful only if both verdicts are common.
@@ -87,10 +91,10 @@ fn checker_agrees_with_brute_force() {
 }
 
 /// Asserts that the checker reaches the expected verdict and that its explanation, if any, is correct.
-fn assert_verdict(seed: u64, calls: &[Call], expected: bool) {
+fn assert_verdict(seed: u64, calls: &[Call], should_be_linearizable: bool) {
     let verdict = judge(calls).unwrap();
     let is_linearizable = matches!(verdict, Verdict::Linearizable { .. });
-    assert_eq!(is_linearizable, expected, "seed {seed}: {verdict:?}\n{calls:#?}");
+    assert_eq!(is_linearizable, should_be_linearizable, "seed {seed}: {verdict:?}\n{calls:#?}");
 
     if let Verdict::NotLinearizable(explanation) = verdict {
         // Replaying the prefix must succeed and end with the reported value.
@@ -109,4 +113,5 @@ fn assert_verdict(seed: u64, calls: &[Call], expected: bool) {
     }
 }
 
+/// The number of random histories to compare.
 const SEED_COUNT: u64 = 30_000;

@@ -1,4 +1,5 @@
-//! Tests reading and writing histories in the `paxos-history/1` format.
+//! Tests reading and writing histories in the `paxos-history/1` format, and the verdicts for the example files.
+//! `ok(client, start, end, action)` builds a call that returned.
 
 use std::io::{BufReader, Read as _, repeat};
 
@@ -44,6 +45,7 @@ fn histories_survive_a_round_trip() {
 #[test]
 fn errors_report_the_line_number_and_the_cause() {
     let valid_line = r#"{"client":1,"op":"get","key":"k","invoke_ns":1,"return_ns":2,"outcome":"ok"}"#;
+    // Puts `line` on line 3, after a valid line and an empty one.
     let assert_rejected = |line: &str, expected_message: &str| {
         let error = read_history(format!("{valid_line}\n\n{line}\n{valid_line}").as_bytes()).unwrap_err();
         assert_eq!(error.line, 3, "{error}");

@@ -1,4 +1,6 @@
-//! Tests the checker on small handwritten histories whose verdicts are known.
+//! Tests the linearizability checker on small handwritten histories whose verdicts are known.
+//! `ok(client, start, end, action)` builds a call that returned, and an explanation's `misfit` is the call whose
+//! response can't be explained.
 
 use paxos_judge::{Call, End, Explanation, Verdict, judge};
 
@@ -9,6 +11,7 @@ fn assert_linearizable(calls: &[Call]) {
     assert!(matches!(verdict, Verdict::Linearizable { .. }), "{verdict:?}");
 }
 
+/// Asserts that `calls` are not linearizable, and returns the checker's explanation.
 fn assert_not_linearizable(calls: &[Call]) -> Explanation {
     match judge(calls).unwrap() {
         Verdict::NotLinearizable(explanation) => explanation,
@@ -64,7 +67,7 @@ fn typical_store_bugs_are_detected() {
     assert_linearizable(&[unknown_append.clone(), ok(2, 9, 10, get(None))]);
     assert_not_linearizable(&[unknown_append, ok(2, 9, 10, get(Some("aa")))]);
 
-    // A write was executed although it failed.
+    // A write took effect although it was reported as failed.
     assert_not_linearizable(&[call(1, 1, End::Failed(2), put("a")), ok(2, 3, 4, get(Some("a")))]);
 }
 

@@ -7,17 +7,20 @@ use paxos_judge::{Call, End, Verdict, judge};
 
 use crate::{append, call, cas, get, ok, put};
 
+/// How long the checker may take for one history.
+const TIME_LIMIT: Duration = Duration::from_secs(20);
+
 /// Builds `count` calls that don't overlap, each from a different client.
 fn sequential_calls(count: u64, action: impl Fn(u64) -> paxos_judge::Action) -> Vec<Call> {
     (0..count).map(|index| ok(index, 10 * index, 10 * index + 5, action(index))).collect()
 }
 
 /// Returns whether `history` is linearizable, and panics if the checker is slow or undecided.
-fn check_within_time_limit(name: &str, history: &[Call]) -> bool {
+fn is_linearizable_within_time_limit(name: &str, history: &[Call]) -> bool {
     let start = Instant::now();
     let verdict = judge(history).unwrap();
 
-    assert!(start.elapsed() < Duration::from_secs(20), "{name} takes {:?}", start.elapsed());
+    assert!(start.elapsed() < TIME_LIMIT, "{name} takes {:?}", start.elapsed());
     assert!(!matches!(verdict, Verdict::Undecided { .. }), "{name}: {verdict:?}");
     matches!(verdict, Verdict::Linearizable { .. })
 }
@@ -32,27 +35,32 @@ fn long_histories_are_checked_quickly() {
         history
     };
 
-    assert!(check_within_time_limit("only puts", &unique_puts()));
-    assert!(check_within_time_limit("a read at the end", &with_final_read(unique_puts(), CALL_COUNT - 1)));
-    assert!(!check_within_time_limit("a stale read at the end", &with_final_read(unique_puts(), CALL_COUNT / 2)));
+    assert!(is_linearizable_within_time_limit("only puts", &unique_puts()));
+    assert!(is_linearizable_within_time_limit("a read at the end", &with_final_read(unique_puts(), CALL_COUNT - 1)));
+    assert!(!is_linearizable_within_time_limit(
+        "a stale read at the end",
+        &with_final_read(unique_puts(), CALL_COUNT / 2)
+    ));
 
     let few_values = sequential_calls(CALL_COUNT, |index| put(&value(index % 3)));
-    assert!(check_within_time_limit("few values", &with_final_read(few_values, (CALL_COUNT - 1) % 3)));
+    assert!(is_linearizable_within_time_limit("few values", &with_final_read(few_values, (CALL_COUNT - 1) % 3)));
 
     let failed_swaps =
         sequential_calls(CALL_COUNT, |index| if index == 0 { put("a") } else { cas(Some("b"), "c", false) });
-    assert!(check_within_time_limit("swaps that fail", &failed_swaps));
+    assert!(is_linearizable_within_time_limit("swaps that fail", &failed_swaps));
 
     let rare_reads = sequential_calls(CALL_COUNT, |index| {
         if index % 1_000 == 999 { get(Some(&value(index - 1))) } else { put(&value(index)) }
     });
-    assert!(check_within_time_limit("few reads", &rare_reads));
+    assert!(is_linearizable_within_time_limit("few reads", &rare_reads));
 
+    // After every 50 calls, add a put that never receives a response.
     let unknown_put =
         |index: u64| call(CALL_COUNT + index, 10 * index * 50, End::Unknown, put(&format!("lost {index}")));
     let with_unknown_puts = [unique_puts(), (0..CALL_COUNT / 50).map(unknown_put).collect()].concat();
-    assert!(check_within_time_limit("puts of unknown outcome", &with_unknown_puts));
+    assert!(is_linearizable_within_time_limit("puts of unknown outcome", &with_unknown_puts));
 
+    // Reset the value every 100 calls, so that it stays short.
     let appends = sequential_calls(CALL_COUNT / 20, |index| if index % 100 == 0 { put("") } else { append("a") });
-    assert!(check_within_time_limit("appends", &appends));
+    assert!(is_linearizable_within_time_limit("appends", &appends));
 }

@@ -1,5 +1,5 @@
-//! Tests histories with many concurrent clients. The checker must reach a verdict as long as writes have distinct
-//! values and reads report their results.
+//! Tests the linearizability checker on histories with many concurrent clients. It must reach a verdict as long as
+//! writes have distinct values and reads report their results.
 
 use paxos_judge::{Action, Call, End, Kind, Verdict, judge_within};
 
@@ -13,7 +13,7 @@ const MAX_SEARCH_BYTES: usize = 16_000_000;
 
 /// Asserts that the checker accepts a correct random history in which all writes are distinct, and rejects it once a
 /// stale read is added at the end.
-fn assert_decided(config: &HistoryConfig<'_>) {
+fn assert_verdicts_are_reached(config: &HistoryConfig<'_>) {
     let mut history = config.generate(&mut Rng(config.jitter));
     let verdict = judge_within(&history, MAX_SEARCH_BYTES).unwrap();
     assert!(matches!(verdict, Verdict::Linearizable { .. }), "{verdict:?}");
@@ -39,14 +39,15 @@ fn histories_with_many_concurrent_clients_are_decided() {
         report_percents: [0, 0],
     };
 
-    for clients in [8, 16, 32, 64] {
-        for reads_in_ten in [1, 5, 8] {
+    for client_count in [8, 16, 32, 64] {
+        for reads_per_ten_calls in [1, 5, 8] {
             for (write_kind, unknown_percent, existence_percent) in
                 [(Kind::Put, 0, 0), (Kind::Put, 2, 100), (Kind::Append, 0, 0)]
             {
-                let kinds = [vec![Kind::Get; reads_in_ten], vec![write_kind; 10 - reads_in_ten]].concat();
-                assert_decided(&HistoryConfig {
-                    jitter: 4 * clients,
+                let kinds = [vec![Kind::Get; reads_per_ten_calls], vec![write_kind; 10 - reads_per_ten_calls]].concat();
+                assert_verdicts_are_reached(&HistoryConfig {
+                    // Calls take effect 4 time units apart, so about `client_count` of them overlap.
+                    jitter: 4 * client_count,
                     kinds: &kinds,
                     unknown_percent,
                     report_percents: [existence_percent, 0],
@@ -56,9 +57,9 @@ fn histories_with_many_concurrent_clients_are_decided() {
         }
     }
 
-    // If some appends have an unknown outcome, a recorded history should have at most about this many per key.
+    // Appends with an unknown outcome make the search harder, so a key should have at most about this many calls.
     let kinds = &[Kind::Get, Kind::Append, Kind::Append];
-    assert_decided(&HistoryConfig { call_count: 300, jitter: 40, kinds, unknown_percent: 2, ..defaults });
+    assert_verdicts_are_reached(&HistoryConfig { call_count: 300, jitter: 40, kinds, unknown_percent: 2, ..defaults });
 }
 
 #[test]

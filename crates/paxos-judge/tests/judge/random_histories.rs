@@ -1,5 +1,5 @@
 //! Generates random single-key histories in which the clients behave correctly but the store may give incorrect
-//! responses.
+//! responses. Also provides a reference model of the store and a seeded random number generator.
 
 use paxos_judge::{Action, Before, Call, End, Kind};
 
@@ -38,6 +38,7 @@ impl HistoryConfig<'_> {
             };
             let pick_value_or_absent = |rng: &mut Rng| Some(pick_value(rng)).filter(|_| rng.below(5) != 0);
 
+            // The response is based on this value, which may be deliberately wrong.
             let reported_value =
                 if rng.below(100) < self.corrupt_percent { pick_value_or_absent(rng) } else { stored_value.clone() };
             let [reports_existence, reports_value] = self.report_percents.map(|percent| rng.below(100) < percent);
@@ -57,19 +58,24 @@ impl HistoryConfig<'_> {
                 }
             };
 
-            let now = self.jitter + 4 * client;
-            let invoke = now - rng.below(self.jitter);
-            let return_time = now + rng.below(self.jitter);
-            let end = match (rng.below(20), rng.below(100) < self.unknown_percent) {
-                (0, _) => End::Failed(return_time),
-                (_, true) => End::Unknown,
-                (_, false) => End::Returned(return_time),
+            let effect_time = self.jitter + 4 * client;
+            let start_time = effect_time - rng.below(self.jitter);
+            let return_time = effect_time + rng.below(self.jitter);
+            let has_failed = rng.below(20) == 0; // 5% of the calls fail
+            let is_unknown = rng.below(100) < self.unknown_percent;
+            let end = if has_failed {
+                End::Failed(return_time)
+            } else if is_unknown {
+                End::Unknown
+            } else {
+                End::Returned(return_time)
             };
-            let call = call(client, invoke, end, action);
+            let call = call(client, start_time, end, action);
 
             // A call with an unknown outcome may not have happened. An incorrect response doesn't change a call's
             // effect, so apply the call as if it had no response.
-            if matches!(end, End::Returned(_)) || end == End::Unknown && rng.below(2) == 0 {
+            let takes_effect = matches!(end, End::Returned(_)) || (end == End::Unknown && rng.below(2) == 0);
+            if takes_effect {
                 let call_without_response = Call { end: End::Unknown, ..call.clone() };
                 stored_value = apply_call(&call_without_response, stored_value.as_deref())
                     .expect("a call of unknown outcome fits every value");
@@ -80,8 +86,9 @@ impl HistoryConfig<'_> {
     }
 }
 
-/// A reference model of the store that shares no code with the checker. Returns the key's value after `call`, or `None`
-/// if the response is inconsistent with the previous `value`.
+/// Applies `call` to a reference model of the store that shares no code with the checker. Returns the key's new value,
+/// which is `Some(None)` if the key is absent. Returns `None` if the response is inconsistent with the previous
+/// `value`.
 pub(crate) fn apply_call(call: &Call, value: Option<&str>) -> Option<Option<String>> {
     let has_response = matches!(call.end, End::Returned(_));
     let before = match &call.action {

@@ -2,12 +2,12 @@
 
 use allocation_counter::measure;
 
-use crate::Disk;
+use crate::LogDir;
 
 #[test]
 fn appends_and_syncs_do_not_allocate_once_the_buffer_exists() {
-    let disk = Disk::new();
-    let (mut wal, _) = disk.open();
+    let log_dir = LogDir::new();
+    let (mut wal, _) = log_dir.open();
     let mut write_group = |record_count: u8| {
         for index in 0..record_count {
             wal.append(&[index; 64]).unwrap();

@@ -1,28 +1,31 @@
-//! Tests checkpoints, including a crash after each of their steps.
+//! Tests checkpoints, which atomically replace the whole log, including a crash after each of their steps.
 
 use std::fs;
 
 use paxos_wal::MAX_RECORD;
 
-use crate::{Disk, WalError, append_all};
+use crate::{LogDir, WalError, append_all};
 
 const OLD_RECORDS: [&[u8]; 3] = [b"old 1", b"old 2", b"old 3"];
 const NEW_RECORDS: [&[u8]; 2] = [b"new 1", b"new 2"];
 
 #[test]
 fn a_large_checkpoint_is_recovered_in_full() {
-    let disk = Disk::with_records(&OLD_RECORDS);
-    let records: Vec<Vec<u8>> = (0..5000_u32).map(|n| n.to_le_bytes().repeat(20)).collect();
+    let log_dir = LogDir::with_records(&OLD_RECORDS);
+    let records: Vec<Vec<u8>> = (0..5000_u32).map(|index| index.to_le_bytes().repeat(20)).collect();
     let records: Vec<&[u8]> = records.iter().map(Vec::as_slice).collect();
 
-    disk.open().0.checkpoint(records.iter().copied()).unwrap();
-    disk.assert_recovers(&records, None);
+    let (mut wal, _) = log_dir.open();
+    wal.checkpoint(records.iter().copied()).unwrap();
+    drop(wal);
+
+    log_dir.assert_recovers(&records, None);
 }
 
 #[test]
 fn a_checkpoint_with_an_oversized_record_changes_nothing() {
-    let disk = Disk::with_records(&OLD_RECORDS);
-    let (mut wal, _) = disk.open();
+    let log_dir = LogDir::with_records(&OLD_RECORDS);
+    let (mut wal, _) = log_dir.open();
     wal.append(b"not synced").unwrap();
 
     let oversized_record = vec![0; MAX_RECORD + 1];
@@ -32,7 +35,7 @@ fn a_checkpoint_with_an_oversized_record_changes_nothing() {
     wal.append(b"later").unwrap();
     wal.sync().unwrap();
     drop(wal);
-    disk.assert_recovers(&[OLD_RECORDS[0], OLD_RECORDS[1], OLD_RECORDS[2], b"not synced", b"later"], None);
+    log_dir.assert_recovers(&[OLD_RECORDS[0], OLD_RECORDS[1], OLD_RECORDS[2], b"not synced", b"later"], None);
 }
 
 /// A crash during a checkpoint must leave exactly one complete log. A checkpoint writes `wal.new`, syncs it, renames it
@@ -40,56 +43,57 @@ fn a_checkpoint_with_an_oversized_record_changes_nothing() {
 /// rename, the new log is.
 #[test]
 fn a_crash_at_any_step_leaves_one_complete_log() {
-    let disk = Disk::with_records(&OLD_RECORDS);
-    let old_log = disk.read_log();
-    disk.open().0.checkpoint(NEW_RECORDS).unwrap();
-    let new_log = disk.read_log();
+    let log_dir = LogDir::with_records(&OLD_RECORDS);
+    let old_log = log_dir.read_log();
+    log_dir.open().0.checkpoint(NEW_RECORDS).unwrap();
+    let new_log = log_dir.read_log();
 
     // A crash before the rename, with any part of the new log written.
     for bytes_written in 0..=new_log.len() {
-        disk.overwrite_log(&old_log);
-        fs::write(disk.path("wal.new"), &new_log[..bytes_written]).unwrap();
-        disk.assert_recovers(&OLD_RECORDS, None);
-        assert!(!disk.path("wal.new").exists(), "the leftover is removed");
+        log_dir.overwrite_log(&old_log);
+        fs::write(log_dir.file_path("wal.new"), &new_log[..bytes_written]).unwrap();
+        log_dir.assert_recovers(&OLD_RECORDS, None);
+        assert!(!log_dir.file_path("wal.new").exists(), "the leftover is removed");
     }
 
     // A crash right after the rename.
-    disk.overwrite_log(&new_log);
-    disk.assert_recovers(&NEW_RECORDS, None);
+    log_dir.overwrite_log(&new_log);
+    log_dir.assert_recovers(&NEW_RECORDS, None);
 }
 
 #[test]
 fn the_file_of_an_interrupted_checkpoint_is_removed() {
-    let disk = Disk::with_records(&OLD_RECORDS);
-    let (mut wal, _) = disk.open();
-    fs::write(disk.path("wal.new"), b"left by the checkpoint before").unwrap();
+    let log_dir = LogDir::with_records(&OLD_RECORDS);
+    let (mut wal, _) = log_dir.open();
+    fs::write(log_dir.file_path("wal.new"), b"left by the checkpoint before").unwrap();
 
     wal.checkpoint(NEW_RECORDS).unwrap();
     drop(wal);
-    disk.assert_recovers(&NEW_RECORDS, None);
+    log_dir.assert_recovers(&NEW_RECORDS, None);
 }
 
 /// If a crash interrupts the creation of the first log, the directory must still count as new. Creating a log takes the
 /// same steps as a checkpoint.
 #[test]
 fn a_crash_during_creation_leaves_an_empty_usable_log() {
-    let disk = Disk::new();
-    drop(disk.open());
-    let empty_log = disk.read_log();
+    let log_dir = LogDir::new();
+    drop(log_dir.open());
+    let empty_log = log_dir.read_log();
 
+    // Recreates a crashed directory from the contents of `wal` and `wal.new`. `None` means that the file doesn't exist.
     let assert_opens_as_new = |log: Option<&[u8]>, new_log: Option<&[u8]>| {
-        let disk = Disk::new();
-        fs::write(disk.path("lock"), b"").unwrap();
+        let log_dir = LogDir::new();
+        fs::write(log_dir.file_path("lock"), b"").unwrap();
         if let Some(bytes) = log {
-            disk.overwrite_log(bytes);
+            log_dir.overwrite_log(bytes);
         }
         if let Some(bytes) = new_log {
-            fs::write(disk.path("wal.new"), bytes).unwrap();
+            fs::write(log_dir.file_path("wal.new"), bytes).unwrap();
         }
 
-        disk.assert_recovers(&[], None);
-        disk.append_and_sync(&[b"first"]);
-        disk.assert_recovers(&[b"first"], None);
+        log_dir.assert_recovers(&[], None);
+        log_dir.append_and_sync(&[b"first"]);
+        log_dir.assert_recovers(&[b"first"], None);
     };
 
     assert_opens_as_new(None, None);
@@ -103,27 +107,30 @@ fn a_crash_during_creation_leaves_an_empty_usable_log() {
 /// the file header.
 #[test]
 fn sequence_numbers_are_never_reused() {
-    let first_sequence = |disk: &Disk| u64::from_le_bytes(disk.read_log()[12..20].try_into().unwrap());
-    let disk = Disk::new();
-    let (mut wal, _) = disk.open();
-    assert_eq!(first_sequence(&disk), 1);
+    let first_sequence = |log_dir: &LogDir| u64::from_le_bytes(log_dir.read_log()[12..20].try_into().unwrap());
+    let log_dir = LogDir::new();
+    let (mut wal, _) = log_dir.open();
+    assert_eq!(first_sequence(&log_dir), 1);
 
     append_all(&mut wal, &OLD_RECORDS);
     wal.sync().unwrap();
     wal.append(b"number 4, in memory only").unwrap();
     wal.checkpoint(NEW_RECORDS).unwrap();
-    assert_eq!(first_sequence(&disk), 5);
+    assert_eq!(first_sequence(&log_dir), 5);
 
+    // The previous checkpoint's two records took the numbers 5 and 6.
     wal.checkpoint([]).unwrap();
-    assert_eq!(first_sequence(&disk), 7);
+    assert_eq!(first_sequence(&log_dir), 7);
 
+    // Opening a log rewrites its records with new numbers. An empty log uses none.
     drop(wal);
-    drop(disk.open());
-    assert_eq!(first_sequence(&disk), 7);
+    drop(log_dir.open());
+    assert_eq!(first_sequence(&log_dir), 7);
 
-    disk.append_and_sync(&OLD_RECORDS);
-    disk.assert_recovers(&OLD_RECORDS, None);
-    assert_eq!(first_sequence(&disk), 10);
+    // These records take the numbers 7 to 9, so the next open starts at 10.
+    log_dir.append_and_sync(&OLD_RECORDS);
+    log_dir.assert_recovers(&OLD_RECORDS, None);
+    assert_eq!(first_sequence(&log_dir), 10);
 }
 
 /// A replaced log is normally freed by truncating it step by step. That must not happen if the file has another hard
@@ -140,6 +147,7 @@ fn a_hard_link_to_a_replaced_log_keeps_its_records() {
     let original_length = wal.len_bytes();
     fs::hard_link(wal.path(), &backup_path).unwrap();
 
+    // Linux shows an open file under this name in `/proc/self/fd` once its directory entry is gone.
     let deleted_log_name = wal.path().display().to_string() + " (deleted)";
     let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
     wal.checkpoint([&b"short"[..]]).unwrap();

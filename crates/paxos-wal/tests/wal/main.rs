@@ -1,4 +1,5 @@
-//! Tests the log on directories in the states left by a crash, disk corruption or an operator error.
+//! Tests the log on directories in the states left by a crash, disk corruption or an operator error. This file holds
+//! the fixture that the test modules share.
 
 mod allocation;
 mod checkpoint;
@@ -14,24 +15,25 @@ use std::{
 use paxos_wal::{Damage, Recovered, TornTail, Wal, WalError};
 use tempfile::TempDir;
 
-/// The length of the marker text at the start of the lock file. The length note follows it.
+/// The length of the marker text at the start of the lock file. It is followed by the *length note*, the high-water
+/// mark that reveals a truncated log.
 const USED_MARKER_BYTES: u64 = 68;
 const FILE_HEADER_BYTES: usize = 24;
 const RECORD_HEADER_BYTES: usize = 20;
 
 /// A temporary log directory whose files a test can overwrite, for example to recreate the state after a crash.
-struct Disk(TempDir);
+struct LogDir(TempDir);
 
-impl Disk {
+impl LogDir {
     fn new() -> Self {
         Self(tempfile::tempdir().unwrap())
     }
 
     /// Creates a directory whose log contains `records`.
     fn with_records(records: &[&[u8]]) -> Self {
-        let disk = Self::new();
-        disk.append_and_sync(records);
-        disk
+        let log_dir = Self::new();
+        log_dir.append_and_sync(records);
+        log_dir
     }
 
     /// Opens the log, appends and syncs `records`, and closes it.
@@ -41,31 +43,32 @@ impl Disk {
         wal.sync().unwrap();
     }
 
-    fn dir(&self) -> &Path {
+    fn path(&self) -> &Path {
         self.0.path()
     }
 
-    fn path(&self, name: &str) -> PathBuf {
-        self.dir().join(name)
+    fn file_path(&self, name: &str) -> PathBuf {
+        self.path().join(name)
     }
 
     fn open(&self) -> (Wal, Recovered) {
-        Wal::open(self.dir()).unwrap()
+        Wal::open(self.path()).unwrap()
     }
 
     fn read_log(&self) -> Vec<u8> {
-        fs::read(self.path("wal")).unwrap()
+        fs::read(self.file_path("wal")).unwrap()
     }
 
     /// Overwrites the log file with `bytes`. Also removes the length note from `lock`, because it describes the
     /// previous contents.
     fn overwrite_log(&self, bytes: &[u8]) {
-        fs::write(self.path("wal"), bytes).unwrap();
-        let lock = File::options().write(true).create(true).truncate(false).open(self.path("lock"));
+        fs::write(self.file_path("wal"), bytes).unwrap();
+        let lock = File::options().write(true).create(true).truncate(false).open(self.file_path("lock"));
         lock.unwrap().set_len(USED_MARKER_BYTES).unwrap();
     }
 
-    /// Asserts that opening the log recovers exactly these records and this torn tail, and closes it again.
+    /// Asserts that opening the log recovers exactly these records and removes this torn tail (an incomplete final
+    /// write), if any. Closes the log again.
     fn assert_recovers(&self, records: &[&[u8]], torn: Option<TornTail>) {
         let (_, recovered) = self.open();
         assert_eq!(recovered.records, records);
@@ -75,9 +78,9 @@ impl Disk {
     /// Asserts that opening the log fails with this kind of corruption at this offset, and leaves the file unchanged.
     fn assert_corrupt(&self, expected_offset: usize, expected_damage: Damage) {
         let original_log = self.read_log();
-        match Wal::open(self.dir()) {
+        match Wal::open(self.path()) {
             Err(WalError::Corrupt { file, offset, damage }) => {
-                assert_eq!((file, offset, damage), (self.path("wal"), expected_offset as u64, expected_damage));
+                assert_eq!((file, offset, damage), (self.file_path("wal"), expected_offset as u64, expected_damage));
             }
             other => panic!("expected {expected_damage:?}, and the log opened: {other:?}"),
         }

@@ -3,7 +3,7 @@
 
 use proptest::{collection::vec, prelude::*};
 
-use crate::{Disk, RECORD_HEADER_BYTES, Wal};
+use crate::{LogDir, RECORD_HEADER_BYTES, Wal};
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -22,6 +22,7 @@ enum Step {
     },
 }
 
+/// Generates a step. The numbers are relative weights.
 fn any_step() -> impl Strategy<Value = Step> {
     prop_oneof![
         8 => vec(any::<u8>(), 0..40).prop_map(Step::Append),
@@ -35,7 +36,8 @@ fn any_step() -> impl Strategy<Value = Step> {
 
 /// A real log, together with the records that it should contain.
 struct Model {
-    disk: Disk,
+    log_dir: LogDir,
+    /// The open log. It is `None` only until `reopen` has opened it.
     wal: Option<Wal>,
     synced: Vec<Vec<u8>>,
     unsynced: Vec<Vec<u8>>,
@@ -43,8 +45,8 @@ struct Model {
 
 impl Model {
     fn new() -> Self {
-        let mut model = Self { disk: Disk::new(), wal: None, synced: Vec::new(), unsynced: Vec::new() };
-        model.reopen(false);
+        let mut model = Self { log_dir: LogDir::new(), wal: None, synced: Vec::new(), unsynced: Vec::new() };
+        model.reopen(/* expect_torn_tail */ false);
         model
     }
 
@@ -52,9 +54,9 @@ impl Model {
         self.wal.as_mut().expect("open between steps")
     }
 
-    /// Applies `step` to both the log and the model, and checks that their lengths agree.
-    fn step(&mut self, step: Step) {
-        match step {
+    /// Applies `apply` to both the log and the model, and checks that their lengths agree.
+    fn apply(&mut self, apply: Step) {
+        match apply {
             Step::Append(record) => {
                 self.wal().append(&record).unwrap();
                 self.unsynced.push(record);
@@ -71,7 +73,7 @@ impl Model {
             }
             Step::Crash => {
                 self.unsynced.clear();
-                self.reopen(false);
+                self.reopen(/* expect_torn_tail */ false);
             }
             Step::CrashDuringSync { written_fraction, zero_count } => {
                 self.crash_during_sync(written_fraction, zero_count.into());
@@ -82,27 +84,27 @@ impl Model {
             |records: &[Vec<u8>]| records.iter().map(|record| RECORD_HEADER_BYTES + record.len()).sum::<usize>();
         let synced_bytes = crate::FILE_HEADER_BYTES + encoded_length(&self.synced);
         let unsynced_bytes = encoded_length(&self.unsynced);
-        assert_eq!(self.disk.read_log().len(), synced_bytes, "unsynced records are only in memory");
+        assert_eq!(self.log_dir.read_log().len(), synced_bytes, "unsynced records are only in memory");
         assert_eq!(self.wal().len_bytes(), (synced_bytes + unsynced_bytes) as u64);
     }
 
     /// Simulates a power failure during a sync by completing the sync and then removing part of what it wrote.
     fn crash_during_sync(&mut self, written_fraction: f64, zero_count: usize) {
-        let log_before = self.disk.read_log();
+        let log_before = self.log_dir.read_log();
         self.wal().sync().unwrap();
-        let log_after = self.disk.read_log();
+        let log_after = self.log_dir.read_log();
         assert!(log_after.starts_with(&log_before), "a sync only appends");
 
         // The records that reached the disk in full survive the crash.
-        let surviving_length =
-            log_before.len() + ((log_after.len() - log_before.len()) as f64 * written_fraction) as usize;
+        let group_length = log_after.len() - log_before.len();
+        let surviving_length = log_before.len() + (group_length as f64 * written_fraction) as usize;
         let mut last_record_end = log_before.len();
         for record in std::mem::take(&mut self.unsynced) {
-            last_record_end += RECORD_HEADER_BYTES + record.len();
-            if last_record_end > surviving_length {
-                last_record_end -= RECORD_HEADER_BYTES + record.len();
+            let record_end = last_record_end + RECORD_HEADER_BYTES + record.len();
+            if record_end > surviving_length {
                 break;
             }
+            last_record_end = record_end;
             self.synced.push(record);
         }
 
@@ -113,14 +115,15 @@ impl Model {
             [&log_after[..last_record_end], &vec![0; zero_count]].concat()
         };
         let is_torn = crashed_log.len() > last_record_end;
-        self.disk.overwrite_log(&crashed_log);
+        self.log_dir.overwrite_log(&crashed_log);
         self.reopen(is_torn);
     }
 
-    /// Reopens the log and checks that it recovers exactly the synced records.
+    /// Reopens the log and checks that it recovers exactly the synced records. `expect_torn_tail` says whether it
+    /// should also find an incomplete final write.
     fn reopen(&mut self, expect_torn_tail: bool) {
         self.wal = None;
-        let (wal, recovered) = self.disk.open();
+        let (wal, recovered) = self.log_dir.open();
         assert_eq!(recovered.records, self.synced);
         assert_eq!(recovered.torn.is_some(), expect_torn_tail);
         self.wal = Some(wal);
@@ -134,10 +137,10 @@ proptest! {
     fn the_log_contains_exactly_the_synced_records(steps in vec(any_step(), 1..40)) {
         let mut model = Model::new();
         for step in steps {
-            model.step(step);
+            model.apply(step);
         }
 
         model.unsynced.clear();
-        model.reopen(false);
+        model.reopen(/* expect_torn_tail */ false);
     }
 }

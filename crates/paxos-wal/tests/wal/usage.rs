@@ -1,5 +1,5 @@
-//! Tests the lock that keeps a log from being opened twice, and the limit on a record's length. `model.rs` covers the
-//! order of records and the length of the log.
+//! Tests the lock that keeps a log from being opened twice, the contents of the lock file, and the limit on a record's
+//! length. `model.rs` covers the order of records and the length of the log.
 
 use std::{
     env, fs,
@@ -9,7 +9,7 @@ use std::{
 
 use paxos_wal::MAX_RECORD;
 
-use crate::{Disk, USED_MARKER_BYTES, Wal, WalError, append_all};
+use crate::{LogDir, USED_MARKER_BYTES, Wal, WalError, append_all};
 
 fn assert_in_use(dir: &Path) {
     let error = Wal::open(dir).unwrap_err();
@@ -19,32 +19,33 @@ fn assert_in_use(dir: &Path) {
 
 #[test]
 fn a_second_open_in_this_process_fails_immediately() {
-    let disk = Disk::new();
-    let (mut wal, _) = disk.open();
-    assert_in_use(disk.dir());
+    let log_dir = LogDir::new();
+    let (mut wal, _) = log_dir.open();
+    assert_in_use(log_dir.path());
 
     wal.append(b"undisturbed").unwrap();
     wal.sync().unwrap();
     wal.checkpoint([&b"still"[..]]).unwrap();
-    assert_in_use(disk.dir());
+    assert_in_use(log_dir.path());
 
     drop(wal);
-    disk.assert_recovers(&[b"still"], None);
+    log_dir.assert_recovers(&[b"still"], None);
 }
 
 #[test]
 fn an_open_in_another_process_fails_at_once() {
-    let disk = Disk::with_records(&[b"one"]);
-    let (wal, _) = disk.open();
+    let log_dir = LogDir::with_records(&[b"one"]);
+    let (wal, _) = log_dir.open();
 
+    // Run this test binary again, selecting only the child's test.
     let mut child = Command::new(env::current_exe().unwrap());
-    child.args(["--exact", "usage::the_other_process", "--ignored"]).env(CHILD_DIR_VARIABLE, disk.dir());
-    let result = child.stdin(Stdio::null()).output().unwrap();
-    let stdout = String::from_utf8_lossy(&result.stdout);
-    assert!(result.status.success() && stdout.contains("1 passed"), "{stdout}");
+    child.args(["--exact", "usage::the_other_process", "--ignored"]).env(CHILD_DIR_VARIABLE, log_dir.path());
+    let output = child.stdin(Stdio::null()).output().unwrap();
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success() && stdout.contains("1 passed"), "{stdout}");
 
     drop(wal);
-    disk.assert_recovers(&[b"one"], None);
+    log_dir.assert_recovers(&[b"one"], None);
 }
 
 /// The child process of the test above, which tries to open the log that its parent holds.
@@ -57,31 +58,31 @@ fn the_other_process() {
 /// The environment variable that passes the log's directory to the child process.
 const CHILD_DIR_VARIABLE: &str = "PAXOS_WAL_TEST_DIR";
 
-/// An older directory can have zeros where the marker text belongs. Opening it must write the marker and leave the
-/// length note valid.
+/// The lock file starts with a marker text, followed by the *length note* that reveals a truncated log. An older
+/// directory can have zeros where the marker belongs. Opening it must write the marker and leave the note valid.
 #[test]
 fn a_zeroed_marker_is_restored_without_losing_the_length_note() {
-    let disk = Disk::with_records(&[b"one"]);
-    let read_lock_file = || fs::read(disk.path("lock")).unwrap();
-    let original = read_lock_file();
+    let log_dir = LogDir::with_records(&[b"one"]);
+    let read_lock_file = || fs::read(log_dir.file_path("lock")).unwrap();
+    let original_lock = read_lock_file();
     let expected_prefix = b"This directory holds a write-ahead log: its node has made promises.\nbelow ";
-    assert!(original.starts_with(expected_prefix), "{original:?}");
+    assert!(original_lock.starts_with(expected_prefix), "{original_lock:?}");
 
     let with_zeroed_marker =
-        [vec![0; USED_MARKER_BYTES as usize], original[USED_MARKER_BYTES as usize..].to_vec()].concat();
-    fs::write(disk.path("lock"), &with_zeroed_marker).unwrap();
-    disk.assert_recovers(&[b"one"], None);
-    assert_eq!(read_lock_file()[..USED_MARKER_BYTES as usize], original[..USED_MARKER_BYTES as usize]);
+        [vec![0; USED_MARKER_BYTES as usize], original_lock[USED_MARKER_BYTES as usize..].to_vec()].concat();
+    fs::write(log_dir.file_path("lock"), &with_zeroed_marker).unwrap();
+    log_dir.assert_recovers(&[b"one"], None);
+    assert_eq!(read_lock_file()[..USED_MARKER_BYTES as usize], original_lock[..USED_MARKER_BYTES as usize]);
 
     // The length note must still detect a truncated log.
-    fs::write(disk.path("wal"), &disk.read_log()[..crate::FILE_HEADER_BYTES]).unwrap();
-    assert!(matches!(Wal::open(disk.dir()), Err(WalError::Corrupt { .. })), "the note is still valid");
+    fs::write(log_dir.file_path("wal"), &log_dir.read_log()[..crate::FILE_HEADER_BYTES]).unwrap();
+    assert!(matches!(Wal::open(log_dir.path()), Err(WalError::Corrupt { .. })), "the note is still valid");
 }
 
 #[test]
 fn the_record_length_limit_is_exact() {
-    let disk = Disk::new();
-    let (mut wal, _) = disk.open();
+    let log_dir = LogDir::new();
+    let (mut wal, _) = log_dir.open();
     let longest_record = vec![7; MAX_RECORD];
     let oversized_record = vec![7; MAX_RECORD + 1];
 
@@ -91,5 +92,5 @@ fn the_record_length_limit_is_exact() {
     append_all(&mut wal, &[&longest_record, b"and the log goes on"]);
     wal.sync().unwrap();
     drop(wal);
-    disk.assert_recovers(&[&longest_record, b"and the log goes on"], None);
+    log_dir.assert_recovers(&[&longest_record, b"and the log goes on"], None);
 }
