@@ -29,7 +29,7 @@ pub(crate) fn run(root: &Path) -> Result<()> {
 }
 
 /// Returns the cargo options that select the packages for each of two runs. The first run covers the libraries in
-/// `crates/` with their tests, plus the cluster tests. The second covers all other crates without their tests.
+/// `crates/` with their tests, plus the cluster tests. The second covers the whole workspace without its tests.
 ///
 /// The benchmarks are excluded, because criterion would need a C cross-compiler.
 fn package_selections(root: &Path) -> Result<[String; 2]> {

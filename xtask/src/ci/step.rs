@@ -32,7 +32,7 @@ pub(super) enum RunMode {
     Foreground,
     /// The output is shown only after a failure, to keep it from mixing with the foreground step's output.
     Background,
-    /// Like `Background`, but the step gets a core only if no other step needs it.
+    /// Like `Background`, but on Unix the step runs at the lowest priority.
     LowPriority,
 }
 

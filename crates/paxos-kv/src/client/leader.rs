@@ -342,7 +342,7 @@ impl Router {
             self.connections.update_members(report, link.era());
         }
 
-        let not_executed = |reason: &str| FailedAttempt {
+        let failure = |reason: &str| FailedAttempt {
             reason: reason.into(),
             kind: FailureKind::Other,
             may_have_executed: false,
@@ -353,12 +353,12 @@ impl Router {
             Reply::NotLeader { leader } => Err(FailedAttempt {
                 leader_hint: leader,
                 kind: FailureKind::NotLeader(leader),
-                ..not_executed("not the leader")
+                ..failure("not the leader")
             }),
-            Reply::Busy => Err(FailedAttempt { is_busy: true, ..not_executed("the node is busy") }),
+            Reply::Busy => Err(FailedAttempt { is_busy: true, ..failure("the node is busy") }),
             // This usually means that the node has lost its leadership, but leaderless stores send it too.
             Reply::Unknown => {
-                Err(FailedAttempt { may_have_executed: true, ..not_executed("the node could not confirm the outcome") })
+                Err(FailedAttempt { may_have_executed: true, ..failure("the node could not confirm the outcome") })
             }
             Reply::Done(_)
             | Reply::Found(_)
