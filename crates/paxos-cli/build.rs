@@ -21,6 +21,7 @@ fn main() {
 
     let root = Path::new(&cargo_variable("CARGO_MANIFEST_DIR")).join("../..");
     let has_laboratory = cargo_variable("CARGO_PKG_NAME") == "paxos-cli";
+    // Only `paxos` includes the `laboratory` directory, so changes there don't affect `paxos-etcd`.
     let sources: Vec<&str> = SOURCES.into_iter().filter(|path| has_laboratory || *path != "laboratory").collect();
 
     if let Some(commit) = commit(&root, &sources) {
@@ -30,8 +31,10 @@ fn main() {
         println!("cargo::rustc-env=PAXOS_VERSION={version}");
     }
 
+    // Run this script again when a source file or the current commit changes.
     let tracked_files = git(&root, &[&["ls-files", "--"], &sources[..]].concat()).unwrap_or_default();
-    for path in tracked_files.lines().map(str::to_owned).chain(git_ref_files(&root)).chain(["Cargo.lock".to_owned()]) {
+    let source_files = tracked_files.lines().map(str::to_owned);
+    for path in source_files.chain(git_ref_files(&root)).chain(["Cargo.lock".to_owned()]) {
         // The path must be relative, or a copy of the workspace would watch the original's files.
         println!("cargo::rerun-if-changed={}", Path::new("../..").join(path).display());
     }

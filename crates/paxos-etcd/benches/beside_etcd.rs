@@ -42,13 +42,21 @@ struct Options {
     bench: bool,
 }
 
+/// One program's result in one row of the table.
+#[derive(Clone)]
+struct Measurement {
+    name: String,
+    /// A rate per second, or a mean latency in milliseconds.
+    value: f64,
+}
+
 fn main() -> Result<()> {
     let options = Options::parse();
     if !options.bench {
         return Ok(()); // `cargo test --benches` also starts this program
     }
 
-    // Indexed by round, then by program (etcd first), then by table row.
+    // The measurements, indexed by round, then by program (etcd first), then by table row.
     let mut rounds = Vec::new();
     for round in 1..=options.rounds {
         eprintln!("round {round} of {}", options.rounds);
@@ -64,20 +72,23 @@ fn main() -> Result<()> {
         }
 
         for column in order {
-            results[column] = benchmark_program(programs[column], column == 0, options.slow_syncs)?;
+            let is_etcd = column == 0;
+            results[column] = benchmark_program(programs[column], is_etcd, options.slow_syncs)?;
         }
         rounds.push(results);
     }
 
+    // Print a table for each program, with the medians and the program's ratio to etcd.
     for (column, program) in (1..).zip(&options.program) {
         let (unit, digits) = if options.slow_syncs.is_some() { ("mean, ms", 1) } else { ("per second", 0) };
         println!("\n{}\n\n| {unit} | etcd | these nodes | ratio: median (range) |", program.display());
         println!("|---|---:|---:|---:|");
 
-        for (row, (name, _)) in rounds[0][0].iter().enumerate() {
-            let [etcd, paxos] =
-                [0, column].map(|column| min_median_max(rounds.iter().map(|round| round[column][row].1))[1]);
-            let [min, median, max] = min_median_max(rounds.iter().map(|round| round[column][row].1 / round[0][row].1));
+        for (row, Measurement { name, .. }) in rounds[0][0].iter().enumerate() {
+            let [[_, etcd, _], [_, paxos, _]] =
+                [0, column].map(|column| min_median_max(rounds.iter().map(|round| round[column][row].value)));
+            let ratios = rounds.iter().map(|round| round[column][row].value / round[0][row].value);
+            let [min, median, max] = min_median_max(ratios);
             println!("| {name} | {etcd:.digits$} | {paxos:.digits$} | {median:.2} ({min:.2} to {max:.2}) |");
         }
     }
@@ -90,8 +101,8 @@ fn min_median_max(values: impl Iterator<Item = f64>) -> [f64; 3] {
     [0, (values.len() - 1) / 2, values.len() - 1].map(|index| values[index])
 }
 
-/// Starts a three-node cluster of `program`, measures it, and returns the name and result of each table row.
-fn benchmark_program(program: &Path, is_etcd: bool, sync_delay_ms: Option<u16>) -> Result<Vec<(String, f64)>> {
+/// Starts a three-node cluster of `program`, and returns its measurement for each table row.
+fn benchmark_program(program: &Path, is_etcd: bool, sync_delay_ms: Option<u16>) -> Result<Vec<Measurement>> {
     // Avoid the system's temporary directory, which may be in memory, where syncs cost nothing.
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let addresses: Vec<_> = free_addresses(NodeSet::first(6))?.into_values().collect();
@@ -118,7 +129,7 @@ fn benchmark_program(program: &Path, is_etcd: bool, sync_delay_ms: Option<u16>) 
         node.args(arguments.split(' ')).current_dir(&directory).stdout(Stdio::null()).stderr(Stdio::null());
         let name = node.get_program().display().to_string();
         let error_message = || format!("cannot start {name} (install it, or pass its path with --etcd or --program)");
-        nodes.push(Node(node.spawn().with_context(error_message)?));
+        nodes.push(Node { process: node.spawn().with_context(error_message)? });
     }
 
     let runtime = Builder::new_current_thread().enable_all().build()?;
@@ -138,30 +149,31 @@ fn command_with_sync_delay(program: &Path, sync_delay_ms: Option<u16>) -> Comman
 }
 
 /// Fills the store and then measures throughput, or latency if syncs are slow.
-async fn measure(addresses: &[SocketAddr], has_slow_syncs: bool) -> Result<Vec<(String, f64)>> {
+async fn measure(addresses: &[SocketAddr], has_slow_syncs: bool) -> Result<Vec<Measurement>> {
     let mut connections = Vec::new();
     for address in addresses.iter().cycle().take(CONNECTION_COUNT) {
         connections.push(Client::connect_when_ready(*address).await?);
     }
 
     // Write every key once, then move a connection to the leader to the front.
-    run_load(&connections, 500, true, |number, _| number < KEY_COUNT).await?;
+    run_load(&connections, FILLING_CLIENT_COUNT, RequestKind::Write, |number, _| number < KEY_COUNT).await?;
     let leader_index = find_leader(&connections[..3]).await?;
     connections.rotate_left(leader_index);
     if has_slow_syncs {
         return measure_latencies(&connections).await;
     }
 
-    let mut rows = vec![("listed keys, in pages of 500".into(), measure_listing(&connections[0]).await?)];
-    for (operation, is_write) in [("writes", true), ("linearizable reads", false)] {
+    let listing_rate = measure_listing(&connections[0]).await?;
+    let mut rows = vec![Measurement { name: "listed keys, in pages of 500".into(), value: listing_rate }];
+    for (operation, kind) in [("writes", RequestKind::Write), ("linearizable reads", RequestKind::Read)] {
         for (scenario, targets, client_count) in [
             ("1 client at the leader", &connections[..1], 1),
             ("1 client at a follower", &connections[1..2], 1),
             ("64 clients", &connections[..], 64),
             ("1,024 clients", &connections[..], 1_024),
         ] {
-            let rate = run_load(targets, client_count, is_write, |_, elapsed| elapsed < MEASUREMENT_PERIOD).await?;
-            rows.push((format!("{operation}, {scenario}"), rate));
+            let rate = run_load(targets, client_count, kind, |_, elapsed| elapsed < MEASUREMENT_PERIOD).await?;
+            rows.push(Measurement { name: format!("{operation}, {scenario}"), value: rate });
         }
     }
     Ok(rows)
@@ -169,17 +181,29 @@ async fn measure(addresses: &[SocketAddr], has_slow_syncs: bool) -> Result<Vec<(
 
 /// Measures mean latencies in milliseconds. Each client waits for its response before it sends another request, so the
 /// mean latency follows from the request rate (Little's law).
-async fn measure_latencies(connections: &[Client]) -> Result<Vec<(String, f64)>> {
-    let mean_latency = async |client_count: u8, is_write| {
+async fn measure_latencies(connections: &[Client]) -> Result<Vec<Measurement>> {
+    let mean_latency = async |client_count: u8, kind| {
         let rate =
-            run_load(connections, client_count.into(), is_write, |_, elapsed| elapsed < 2 * MEASUREMENT_PERIOD).await?;
+            run_load(connections, client_count.into(), kind, |_, elapsed| elapsed < 2 * MEASUREMENT_PERIOD).await?;
         anyhow::Ok(1_000.0 * f64::from(client_count) / rate)
     };
 
-    let single_writer = mean_latency(1, true).await?;
-    let (writers, readers) = tokio::try_join!(mean_latency(16, true), mean_latency(3, false))?;
+    let single_writer = mean_latency(1, RequestKind::Write).await?;
+    let (writers, readers) =
+        tokio::try_join!(mean_latency(16, RequestKind::Write), mean_latency(3, RequestKind::Read))?;
     let names = ["1 writer at the leader", "16 writers at all nodes", "3 readers beside them"].map(String::from);
-    Ok(names.into_iter().zip([single_writer, writers, readers]).collect())
+    Ok(names
+        .into_iter()
+        .zip([single_writer, writers, readers])
+        .map(|(name, value)| Measurement { name, value })
+        .collect())
+}
+
+/// What the clients of a load request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RequestKind {
+    Write,
+    Read,
 }
 
 /// Runs `client_count` concurrent clients and returns their combined requests per second. Each client sends one request
@@ -187,7 +211,7 @@ async fn measure_latencies(connections: &[Client]) -> Result<Vec<(String, f64)>>
 async fn run_load(
     connections: &[Client],
     client_count: usize,
-    is_write: bool,
+    kind: RequestKind,
     should_continue: fn(usize, Duration) -> bool,
 ) -> Result<f64> {
     let start = Instant::now();
@@ -199,7 +223,7 @@ async fn run_load(
                 (first_number..).step_by(client_count).take_while(|number| should_continue(*number, start.elapsed()))
             {
                 let key = format!("key/{:06}", number * 7_919 % KEY_COUNT).into(); // a prime, so all keys are used
-                if is_write {
+                if kind == RequestKind::Write {
                     let value = Bytes::from_static(&[b'x'; 256]);
                     client.call::<Done>("KV/Put", PutRequest { key, value, ..Default::default() }).await?;
                 } else {
@@ -220,17 +244,18 @@ async fn run_load(
 /// Lists all keys page by page at a single revision, as Kubernetes does. Returns the number of keys listed per second.
 async fn measure_listing(client: &Client) -> Result<f64> {
     let start = Instant::now();
-    let mut request = RangeRequest { key: "key/".into(), range_end: "key0".into(), limit: 500, ..Default::default() };
+    let mut request =
+        RangeRequest { key: "key/".into(), range_end: "key0".into(), limit: PAGE_KEYS as i64, ..Default::default() };
 
-    for listed_keys in (0..KEY_COUNT).step_by(500) {
+    for listed_keys in (0..KEY_COUNT).step_by(PAGE_KEYS) {
         let page = client.range(request.clone()).await?;
         ensure!(
-            (page.kvs.len(), page.count as usize) == (500, KEY_COUNT - listed_keys),
+            (page.kvs.len(), page.count as usize) == (PAGE_KEYS, KEY_COUNT - listed_keys),
             "the page after {listed_keys} keys is wrong"
         );
 
         // The next page starts just after this page's last key.
-        request.key = [&page.kvs[499].key[..], &[0]].concat().into();
+        request.key = [&page.kvs[PAGE_KEYS - 1].key[..], &[0]].concat().into();
         request.revision = page.header.context("a page has no header")?.revision;
     }
 
@@ -238,6 +263,10 @@ async fn measure_listing(client: &Client) -> Result<f64> {
 }
 
 const KEY_COUNT: usize = 100_000;
+/// The number of keys in each page of a listing.
+const PAGE_KEYS: usize = 500;
+/// The number of clients that fill the store before the measurements.
+const FILLING_CLIENT_COUNT: usize = 500;
 /// The number of connections that the clients share. A third of them go to each node.
 const CONNECTION_COUNT: usize = 63;
 const MEASUREMENT_PERIOD: Duration = Duration::from_millis(1_500);

@@ -53,7 +53,8 @@ fn main() -> Result<()> {
     runtime.block_on(async { time::timeout(Duration::from_secs(900), measure(&options)).await })?
 }
 
-/// Runs the three phases and prints each node's peak memory after each one.
+/// Fills the store, rewrites it while a follower is down, and rewrites it again while that follower rejoins. Prints
+/// each node's peak memory after each of these phases.
 async fn measure(options: &Options) -> Result<()> {
     // Avoid the system's temporary directory, which may be in memory.
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
@@ -70,11 +71,12 @@ async fn measure(options: &Options) -> Result<()> {
     }
 
     let leader = find_leader(&clients).await?;
-    let follower = (leader + 1) % 3;
+    let rejoining_follower = (leader + 1) % 3;
+    let other_follower = (leader + 2) % 3;
     let dataset = Dataset::new(options);
     let print_peaks = |phase: &str, nodes: &[Node]| {
-        let peaks =
-            [leader, (leader + 2) % 3, follower].map(|index| peak_memory_mib(&nodes[index]).unwrap_or("down".into()));
+        let peaks = [leader, other_follower, rejoining_follower]
+            .map(|index| peak_memory_mib(&nodes[index]).unwrap_or("down".into()));
         println!("| {phase} | {} |", peaks.join(" | "));
     };
     println!("| peak so far, MiB | leader | follower | follower that rejoins |");
@@ -82,16 +84,16 @@ async fn measure(options: &Options) -> Result<()> {
     dataset.rewrite(&clients[leader]).await?;
     print_peaks("filled", &nodes);
 
-    nodes[follower].0.kill()?;
-    nodes[follower].0.wait()?;
+    nodes[rejoining_follower].process.kill()?;
+    nodes[rejoining_follower].process.wait()?;
     dataset.rewrite(&clients[leader]).await?;
     print_peaks("rewritten without the follower", &nodes);
 
-    nodes[follower] = start(follower, "")?;
+    nodes[rejoining_follower] = start(rejoining_follower, "")?;
     let mut listing_tasks = JoinSet::new();
     for _ in 0..options.lists {
-        listing_tasks
-            .spawn(keep_listing(Client::connect_when_ready(addresses[leader]).await?, dataset.keys_in(LIST_BYTES)));
+        let client = Client::connect_when_ready(addresses[leader]).await?;
+        listing_tasks.spawn(keep_listing(client, dataset.keys_in(LIST_BYTES)));
     }
     select! {
         result = dataset.rewrite(&clients[leader]) => result?,
@@ -100,7 +102,7 @@ async fn measure(options: &Options) -> Result<()> {
 
     listing_tasks.shutdown().await;
     // Connecting includes a linearizable read, so this waits until the follower has caught up.
-    Client::connect_when_ready(addresses[follower]).await?;
+    Client::connect_when_ready(addresses[rejoining_follower]).await?;
     print_peaks("rewritten while it rejoins", &nodes);
 
     let status: StatusResponse = clients[leader].call("Maintenance/Status", Empty {}).await?;
@@ -119,12 +121,13 @@ fn start_node(program: &Path, directory: &Path, addresses: &[SocketAddr], index:
 
     let mut node = Command::new(program);
     node.args(arguments.split_whitespace()).current_dir(directory).stdout(Stdio::null()).stderr(Stdio::null());
-    Ok(Node(node.spawn()?))
+    Ok(Node { process: node.spawn()? })
 }
 
 /// Returns a node's peak resident memory in MiB, or `None` if it isn't running.
 fn peak_memory_mib(node: &Node) -> Option<String> {
-    let status = fs::read_to_string(format!("/proc/{}/status", node.0.id())).ok()?;
+    let status = fs::read_to_string(format!("/proc/{}/status", node.process.id())).ok()?;
+    // `VmHWM` is the high-water mark of the resident memory, in KiB.
     let line = status.lines().find(|line| line.starts_with("VmHWM"))?;
     let kib: u64 = line.split_whitespace().nth(1)?.parse().ok()?;
     Some((kib >> 10).to_string())
@@ -145,25 +148,25 @@ impl Dataset {
 
     /// Returns how many keys fit in `bytes` of the store's space.
     fn keys_in(&self, bytes: usize) -> usize {
-        bytes / (key(0).len() + self.value.len() + 256)
+        bytes / (key(0).len() + self.value.len() + KEY_OVERHEAD_BYTES)
     }
 
     /// Overwrites the keys in a cycle until the total written equals the store's capacity.
     async fn rewrite(&self, client: &Client) -> Result<()> {
-        let keys_per_batch = self.keys_in(MAX_BATCH_BYTES).clamp(1, 128);
+        let keys_per_batch = self.keys_in(MAX_BATCH_BYTES).clamp(1, MAX_TXN_OPERATIONS);
         let mut tasks = JoinSet::new();
         for writer in 0..WRITER_COUNT {
             let dataset = self.clone();
             let client = client.clone();
             tasks.spawn(async move {
                 let key_count = dataset.keys_in(dataset.total_bytes);
-                for first in (writer * keys_per_batch..dataset.keys_in(paxos_kv::MAX_STORE))
-                    .step_by(WRITER_COUNT * keys_per_batch)
-                {
-                    let put =
-                        |key| Operation::Put(PutRequest { key, value: dataset.value.clone(), ..Default::default() });
-                    let success =
-                        (first..first + keys_per_batch).map(|number| put(key(number % key_count)).into()).collect();
+                let total_puts = dataset.keys_in(paxos_kv::MAX_STORE);
+                let put = |key| Operation::Put(PutRequest { key, value: dataset.value.clone(), ..Default::default() });
+
+                // The writers take the batches in turn.
+                for batch_start in (writer * keys_per_batch..total_puts).step_by(WRITER_COUNT * keys_per_batch) {
+                    let batch = batch_start..batch_start + keys_per_batch;
+                    let success = batch.map(|number| put(key(number % key_count)).into()).collect();
                     call_with_retries(&client, "KV/Txn", TxnRequest { success, ..Default::default() }).await?;
                 }
                 Ok(())
@@ -197,6 +200,10 @@ fn key(number: usize) -> Bytes {
 }
 
 const WRITER_COUNT: usize = 4;
+/// What the store counts for each version of a key, in addition to the key and its value.
+const KEY_OVERHEAD_BYTES: usize = 256;
+/// The number of operations that the service allows in one transaction.
+const MAX_TXN_OPERATIONS: usize = 128;
 /// The maximum size of one transaction.
 const MAX_BATCH_BYTES: usize = 512 << 10;
 /// The amount of data that one list request covers.

@@ -17,5 +17,6 @@ pub(crate) fn set_purge_delay(milliseconds: c_long) {
     mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, milliseconds);
 }
 
+/// Does nothing, because the program doesn't use mimalloc.
 #[cfg(not(feature = "mimalloc"))]
 pub(crate) const fn set_purge_delay(_: c_long) {}

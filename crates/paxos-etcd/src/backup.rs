@@ -1,5 +1,5 @@
-//! The backup that `etcdctl snapshot save` writes to a file. It contains all keys and leases at one revision, without
-//! their history. The format is:
+//! Streams and decodes the backup that `etcdctl snapshot save` writes to a file. It contains all keys and leases at one
+//! revision, without their history. The format is:
 //!
 //! ```text
 //! "paxos-etcd backup 1\n"
@@ -12,7 +12,7 @@
 
 mod freshness;
 
-use std::{mem::take, sync::Arc, time::Duration};
+use std::{mem::take, time::Duration};
 
 use paxos_coordination::{
     Call, Load,
@@ -38,7 +38,7 @@ messages! {
 /// Streams a backup to the client, page by page. It reads from a copy of the store, so a compaction can't interrupt it.
 pub(crate) async fn save(node: &NodeHandle, responses: &ResponseSender) -> Result<(), Status> {
     // `freshness.rs` decides whether the backup needs a leader.
-    let node = &NodeHandle::new(Arc::clone(&node.shared), false);
+    let node = &NodeHandle::waiting_for_leader(&node.shared);
     freshness::check(node).await?;
     let _permit = node.shared.backup_permits.try_acquire().map_err(|_| Cause::BackupLimit)?;
 
@@ -48,9 +48,10 @@ pub(crate) async fn save(node: &NodeHandle, responses: &ResponseSender) -> Resul
     let store_size = store.size() as u64;
     node.fill_header(&mut header);
 
+    // Every chunk but the last goes through `hash_and_wrap`, which adds it to the checksum and builds its message.
     let mut hasher = Sha256::new();
     let mut bytes_sent = 0;
-    let mut next_chunk = |blob: Vec<u8>| {
+    let mut hash_and_wrap = |blob: Vec<u8>| {
         hasher.update(&blob);
         bytes_sent += blob.len() as u64;
         SnapshotResponse {
@@ -61,9 +62,9 @@ pub(crate) async fn save(node: &NodeHandle, responses: &ResponseSender) -> Resul
     };
 
     let empty_load = Load { revision, ..Load::default() };
-    send_chunk(responses, &next_chunk(MAGIC.to_vec())).await?;
+    send_chunk(responses, &hash_and_wrap(MAGIC.to_vec())).await?;
     for load in split_load(Load { leases, ..empty_load.clone() }) {
-        send_chunk(responses, &next_chunk(load.encode_length_delimited_to_vec())).await?;
+        send_chunk(responses, &hash_and_wrap(load.encode_length_delimited_to_vec())).await?;
     }
 
     // In etcd's API, the range from "\0" to "\0" covers all keys.
@@ -74,7 +75,7 @@ pub(crate) async fn save(node: &NodeHandle, responses: &ResponseSender) -> Resul
     while let Some(request) = next_request {
         let mut page = node.read_page(&store, request).await?;
         for load in split_load(Load { kvs: take(&mut page.kvs), ..empty_load.clone() }) {
-            send_chunk(responses, &next_chunk(load.encode_length_delimited_to_vec())).await?;
+            send_chunk(responses, &hash_and_wrap(load.encode_length_delimited_to_vec())).await?;
         }
         next_request = all_keys.after(&page);
     }
@@ -94,8 +95,8 @@ async fn send_chunk(responses: &ResponseSender, chunk: &SnapshotResponse) -> Res
     timeout(STALL_TIMEOUT, responses.send(chunk)).await.map_err(stalled_error)?
 }
 
-/// Splits keys and leases into one or more messages. The leases come last, because an older node starts counting down a
-/// lease as soon as it is loaded.
+/// Splits keys and leases into messages that each fit into one command. The leases come last, because a node that runs
+/// an older version starts counting down a lease as soon as it is loaded.
 pub(crate) fn split_load(Load { revision, leases, kvs }: Load) -> Vec<Load> {
     let mut key_batches = Vec::new();
     let mut batch = Vec::new();
@@ -119,21 +120,25 @@ pub(crate) fn split_load(Load { revision, leases, kvs }: Load) -> Vec<Load> {
 /// Verifies and decodes a file that starts with [`MAGIC`]. Returns its keys and leases, and its checksum in
 /// hexadecimal.
 pub(crate) fn decode(bytes: &Bytes) -> Result<(Load, String), BackupError> {
-    let (body, hash) = bytes.split_last_chunk::<32>().ok_or(BackupError::Damaged)?;
-    if Sha256::digest(body)[..] != hash[..] {
+    let (body, checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or(BackupError::Damaged)?;
+    if Sha256::digest(body)[..] != checksum[..] {
         return Err(BackupError::Damaged);
     }
 
-    // Merge the messages until the zero padding starts.
-    let mut rest = bytes.slice(MAGIC.len()..body.len().max(MAGIC.len()));
+    // Merge the messages until the padding starts, which reads as a message length of zero.
+    let mut undecoded = bytes.slice(MAGIC.len()..body.len().max(MAGIC.len()));
     let mut content = Load::default();
-    while rest.first().is_some_and(|length| *length != 0) {
-        content.merge_length_delimited(&mut rest).map_err(|_| BackupError::Damaged)?;
+    while undecoded.first().is_some_and(|length| *length != 0) {
+        content.merge_length_delimited(&mut undecoded).map_err(|_| BackupError::Damaged)?;
     }
-    Ok((content, hash.iter().map(|byte| format!("{byte:02x}")).collect()))
+    Ok((content, checksum.iter().map(|byte| format!("{byte:02x}")).collect()))
 }
 
+/// The text at the start of the file, which identifies its format.
 pub(crate) const MAGIC: &[u8] = Backup::ETCDCTL_MAGIC;
+/// The length of a SHA-256 hash.
+const CHECKSUM_BYTES: usize = 32;
+/// How long a client may take to accept one chunk.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// The file is padded to a multiple of this size, not counting the checksum.
 const BLOCK_BYTES: usize = 512;

@@ -1,8 +1,9 @@
 //! Decides when it is safe to remove the key that a failed `Lock` or `Campaign` call left behind.
 //!
-//! Calls with the same name and lease write the same key, for example when a client retries. The key must be removed
-//! once all of those calls have failed, but must stay as long as one of them may hold the lock. A node only knows the
-//! outcomes of its own calls.
+//! Clients queue for a lock or an election by writing a key that consists of its name and their lease (see `queue.rs`).
+//! Calls with the same name and lease therefore write the same key, for example when a client retries. The key must be
+//! removed once all of those calls have failed, but must stay as long as one of them may hold the lock. A node only
+//! knows the outcomes of its own calls.
 
 use std::collections::BTreeMap;
 
@@ -14,15 +15,18 @@ use prost::bytes::Bytes;
 
 /// This node's `Lock` and `Campaign` calls, grouped by the key that they write.
 #[derive(Default)]
-pub(crate) struct Candidates(BTreeMap<Bytes, OverlappingCalls>);
+pub(crate) struct Candidates {
+    calls_by_key: BTreeMap<Bytes, OverlappingCalls>,
+}
 
 /// Calls that write the same key and overlap in time.
 #[derive(Default)]
 struct OverlappingCalls {
     /// The number of calls that haven't finished, including those that are only cleaning up.
-    open: usize,
+    open_count: usize,
     /// The number of calls whose outcome isn't known yet.
-    undecided: usize,
+    undecided_count: usize,
+    /// What the failed calls among them have written, if anything.
     failed_writes: Option<FailedWrites>,
 }
 
@@ -35,15 +39,16 @@ pub(crate) struct FailedWrites {
     create_revision: i64,
     /// The revision of the latest of these writes.
     last_revision: i64,
+    /// The number of these writes. It equals the key's version if nobody else has written the key.
     count: i64,
 }
 
 impl Candidates {
     /// Registers a call that is about to write `key`.
     pub(crate) fn start_call(&mut self, key: &Bytes) {
-        let calls = self.0.entry(key.clone()).or_default();
-        calls.open += 1;
-        calls.undecided += 1;
+        let calls = self.calls_by_key.entry(key.clone()).or_default();
+        calls.open_count += 1;
+        calls.undecided_count += 1;
     }
 
     /// Records a call's outcome. If the call failed after writing the key, `failed_write` describes that write.
@@ -51,21 +56,23 @@ impl Candidates {
     /// Once every outcome is known, this returns the transaction that cleans up after the failed calls, if there are
     /// any.
     pub(crate) fn record_outcome(&mut self, key: &Bytes, failed_write: Option<FailedWrites>) -> Option<Call> {
-        let calls = self.0.get_mut(key)?;
-        calls.undecided -= 1;
+        let calls = self.calls_by_key.get_mut(key)?;
+        calls.undecided_count -= 1;
 
         match (failed_write, &mut calls.failed_writes) {
+            // The key hasn't been recreated between the two writes, so they add up.
             (Some(new), Some(recorded)) if new.create_revision == recorded.create_revision => {
                 recorded.count += new.count;
                 recorded.last_revision = recorded.last_revision.max(new.last_revision);
             }
             // The key has been deleted and recreated since this write.
             (Some(new), Some(recorded)) if new.create_revision < recorded.create_revision => {}
+            // This is the first failed write since the key was created.
             (Some(new), recorded) => *recorded = Some(new),
             (None, _) => {}
         }
 
-        if calls.undecided > 0 {
+        if calls.undecided_count > 0 {
             return None;
         }
         calls.failed_writes.as_ref().map(|writes| writes.removal_txn(key))
@@ -73,10 +80,10 @@ impl Candidates {
 
     /// Unregisters a call that has finished, including its cleanup.
     pub(crate) fn finish_call(&mut self, key: &Bytes) {
-        let Some(calls) = self.0.get_mut(key) else { return };
-        calls.open -= 1;
-        if calls.open == 0 {
-            self.0.remove(key);
+        let Some(calls) = self.calls_by_key.get_mut(key) else { return };
+        calls.open_count -= 1;
+        if calls.open_count == 0 {
+            self.calls_by_key.remove(key);
         }
     }
 }
@@ -115,6 +122,7 @@ impl FailedWrites {
             Compare { target: compare::VERSION, version: self.count, ..on_key() },
         ];
 
+        // The three nested transactions delete the key if `has_no_other_writes || (was_written_last && !is_first)`.
         let delete_unless_first = Operation::Txn(txn(vec![is_first], None, Some(delete.clone())));
         let if_written_last = Operation::Txn(txn(vec![was_written_last], Some(delete_unless_first), None));
         Call::Txn(txn(has_no_other_writes, Some(delete), Some(if_written_last)))
@@ -143,6 +151,7 @@ mod tests {
             let mut store = Store::default();
             let mut candidates = Candidates::default();
             let key = Bytes::from("l/b");
+            // Pair each write with its revision. A new store's first write gets revision 2.
             let writes: Vec<_> = (2..).zip(writes.split(' ')).collect();
 
             for (_, write) in &writes {
@@ -153,19 +162,18 @@ mod tests {
                 store.apply(Call::Put(PutRequest { key, ..Default::default() }), false).unwrap();
             }
 
-            let create_revision = writes.iter().find(|(_, write)| *write != "a").unwrap().0;
+            let &(create_revision, _) = writes.iter().find(|(_, write)| *write != "a").unwrap();
             let keys_before = store.key_count();
             for (revision, _) in writes.iter().filter(|(_, write)| *write == "failed") {
-                if let Some(removal) =
-                    candidates.record_outcome(&key, Some(FailedWrites::single("l".into(), create_revision, *revision)))
-                {
+                let failed_write = FailedWrites::single("l".into(), create_revision, *revision);
+                if let Some(removal) = candidates.record_outcome(&key, Some(failed_write)) {
                     store.apply(removal, false).unwrap();
                 }
                 candidates.finish_call(&key);
             }
 
             assert_eq!(store.key_count() == keys_before, key_stays, "{writes:?}");
-            assert_eq!(candidates.0.is_empty(), writes.iter().all(|(_, write)| *write != "waits"));
+            assert_eq!(candidates.calls_by_key.is_empty(), writes.iter().all(|(_, write)| *write != "waits"));
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Sends clock readings to the process, so that leases expire on time even on a busy node.
+//! Sends clock readings to the node's process (its protocol state machine), which has no clock of its own. The readings
+//! let leases expire on time even on a busy node.
 
 use std::{
     io,
@@ -14,22 +15,26 @@ use crate::shared::SharedState;
 /// Starts the clock on its own thread, because the server's thread can be busy too. The thread exits once the server
 /// has stopped.
 pub(crate) fn start(shared: &Arc<SharedState>) -> io::Result<()> {
-    let name = format!("{} clock", shared.running.id);
-    let shared = Arc::downgrade(shared);
-    let mut time = Duration::ZERO;
-    let mut last_reading = Instant::now();
+    let thread_name = format!("{} clock", shared.running.id);
+    let weak_shared = Arc::downgrade(shared);
+    let mut clock_time = Duration::ZERO;
+    let mut last_read_at = Instant::now();
 
     let send_readings = move || {
-        while let Some(sent) = shared.upgrade().map(|shared| (shared.running.ask)(clock_reading(time))) {
-            let _ = sent.map(|reply| reply.blocking_recv()); // a busy node skips this reading and gets the next one
-            thread::sleep(TICK.saturating_sub(last_reading.elapsed()));
+        while let Some(send_result) =
+            weak_shared.upgrade().map(|shared| (shared.running.ask)(clock_reading(clock_time)))
+        {
+            // Wait for the reply before reading the clock again, or leases could expire early. A busy node rejects this
+            // reading and gets the next one.
+            let _ = send_result.map(|reply| reply.blocking_recv());
+            thread::sleep(TICK.saturating_sub(last_read_at.elapsed()));
 
             let now = Instant::now();
-            time += (now - last_reading).min(MAX_CLOCK_STEP);
-            last_reading = now;
+            clock_time += (now - last_read_at).min(MAX_CLOCK_STEP);
+            last_read_at = now;
         }
     };
-    thread::Builder::new().name(name).spawn(send_readings).map(drop)
+    thread::Builder::new().name(thread_name).spawn(send_readings).map(drop)
 }
 
 /// The furthest that the clock advances between two readings. If the node stalls for longer, the extra time doesn't

@@ -21,12 +21,18 @@ use tracing::{info, warn};
 
 use crate::node::NodeHandle;
 
+/// The store's revision at one point in time.
+struct Sample {
+    time: Duration,
+    revision: i64,
+}
+
 /// Decides up to which revision the history can be discarded.
 struct Compactor {
     retention: Retention,
     /// For retention by time: samples of the time and the revision, oldest first. Only the first can be older than the
     /// retention period.
-    samples: VecDeque<(Duration, i64)>,
+    samples: VecDeque<Sample>,
     /// For retention by revision count: when `first_kept_revision` was last updated.
     last_update: Duration,
     /// The most free space that the store has had since `last_update`, in bytes.
@@ -64,6 +70,7 @@ pub(crate) async fn run(node: NodeHandle, retention: Retention) {
         if status.leader == u64::from(id.0) && revision > compacted_revision {
             let result = node.call::<Done>(Call::Compact(CompactionRequest { revision, physical: false })).await;
             match result {
+                // A `Compacted` error counts as success, because that part of the history is already gone.
                 Err(failure) if !failure.is_error(Error::Compacted) => warn!(
                     target: "paxos::node", node = %id, revision, why = %failure.message(),
                     "cannot compact the history, will try again"
@@ -85,20 +92,24 @@ impl Compactor {
         }
     }
 
-    /// Records the store's `revision` and `size` at time `now`. Returns the oldest revision to keep, or a number below
-    /// 1 if there is nothing to compact yet.
-    fn observe(&mut self, now: Duration, revision: i64, size: usize) -> i64 {
+    /// Records the store's `revision` and `size_bytes` at time `now`. Returns the oldest revision to keep, or a number
+    /// below 1 if there is nothing to compact yet.
+    fn observe(&mut self, now: Duration, revision: i64, size_bytes: usize) -> i64 {
         match self.retention {
             Retention::Time(period) => {
-                self.samples.push_back((now, revision));
-                let expired_count = self.samples.partition_point(|(sampled_at, _)| now - *sampled_at >= period);
+                self.samples.push_back(Sample { time: now, revision });
+
+                // Of the samples that have left the retention period, keep only the newest.
+                let expired_count = self.samples.partition_point(|sample| now - sample.time >= period);
                 self.samples.drain(..expired_count.saturating_sub(1));
-                if expired_count == 0 { 0 } else { self.samples[0].1 }
+                if expired_count == 0 { 0 } else { self.samples[0].revision }
             }
             Retention::Revisions(count) => {
-                let free_bytes = MAX_STORE.saturating_sub(size);
+                let free_bytes = MAX_STORE.saturating_sub(size_bytes);
                 self.max_free_bytes = self.max_free_bytes.max(free_bytes);
 
+                // The store is filling up if it has lost half of its free space since the last update, or has little
+                // left.
                 let is_filling_up = free_bytes <= self.max_free_bytes / 2 || free_bytes < MIN_FREE_BYTES;
                 let interval = if is_filling_up { URGENT_COMPACTION_INTERVAL } else { NORMAL_COMPACTION_INTERVAL };
                 if now - self.last_update >= interval {
@@ -113,9 +124,11 @@ impl Compactor {
     }
 }
 
+/// With retention by time, the revision is sampled ten times per retention period, but at least this often.
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// How often retention by revision count is enforced while the store is filling up.
 const URGENT_COMPACTION_INTERVAL: Duration = Duration::from_secs(1);
+/// How often retention by revision count is enforced otherwise.
 const NORMAL_COMPACTION_INTERVAL: Duration = Duration::from_mins(5);
 /// With less free space than this, a few large writes could fill the store before the compactor sees that half of the
 /// space is gone.

@@ -1,7 +1,7 @@
 //! The plain HTTP endpoints for health probes and monitoring, such as `/health` and `/metrics`. They are served over
 //! both HTTP/1.1 and HTTP/2.
 
-use std::{io, sync::Arc};
+use std::{io, sync::Arc, time::Duration};
 
 use h2::{Reason, RecvStream, server::SendResponse};
 use http::{Request, Response, StatusCode, header::CONTENT_TYPE};
@@ -26,8 +26,9 @@ use crate::{
 
 /// Serves one HTTP/1.1 request and closes the connection. `buffer` holds the bytes that have already been read.
 pub(crate) async fn serve_http1(monitor: &Monitor, mut io: Box<dyn Io>, mut buffer: Vec<u8>) -> io::Result<()> {
+    // Read until the request's headers are complete.
     let (method, target) = loop {
-        let mut headers = vec![httparse::EMPTY_HEADER; 128];
+        let mut headers = vec![httparse::EMPTY_HEADER; MAX_HEADER_COUNT];
         let mut request = httparse::Request::new(&mut headers);
         match request.parse(&buffer) {
             Ok(parsed) if parsed.is_complete() => {
@@ -49,12 +50,13 @@ pub(crate) async fn serve_http1(monitor: &Monitor, mut io: Box<dyn Io>, mut buff
     io.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).await?;
     io.shutdown().await?;
 
-    // Closing a connection with unread bytes causes a TCP reset, which can make the client lose the response.
-    let _ = timeout(5 * POLL_INTERVAL, copy(&mut io, &mut sink())).await;
+    // Discard any further input. Closing a connection with unread bytes causes a TCP reset, which can make the client
+    // lose the response.
+    let _ = timeout(LINGER_TIMEOUT, copy(&mut io, &mut sink())).await;
     Ok(())
 }
 
-/// Spawns a task that serves one HTTP/2 request.
+/// Spawns a task that serves one HTTP/2 request, or rejects the request if its connection is using too much memory.
 pub(crate) fn serve_http2(
     monitor: &Arc<Monitor>,
     account: &Arc<ConnectionAccount>,
@@ -72,7 +74,7 @@ pub(crate) fn serve_http2(
     let charge = account.charge(CALL_OVERHEAD_BYTES + target.len());
 
     tokio::spawn(async move {
-        let charge = charge;
+        let charge = charge; // capture the whole guard, so that the memory stays charged until the task ends
         let _permit = charge.account.permits.acquire().await;
         let (status, content_type, body) = respond(&monitor, method.as_str(), &target).await;
 
@@ -100,7 +102,7 @@ async fn respond(monitor: &Monitor, method: &str, target: &str) -> (StatusCode, 
             (StatusCode::METHOD_NOT_ALLOWED, TEXT_CONTENT_TYPE, "Use GET.\n".into())
         }
         "/version" => {
-            match NodeHandle::new(Arc::clone(&monitor.shared), false).status().await.map(|status| status.version) {
+            match NodeHandle::waiting_for_leader(&monitor.shared).status().await.map(|status| status.version) {
                 Ok(version) => {
                     let (major_minor, _) = version.rsplit_once('.').unwrap_or_default();
                     (ok, JSON_CONTENT_TYPE, format!(r#"{{"etcdserver":"{version}","etcdcluster":"{major_minor}.0"}}"#))
@@ -122,7 +124,8 @@ async fn respond(monitor: &Monitor, method: &str, target: &str) -> (StatusCode, 
         // The remaining paths are `/livez` and `/readyz`.
         _ => {
             let needs_quorum = path == "/readyz" && !has_option("exclude=linearizable_read");
-            match unhealthy_reason(monitor, needs_quorum, false).await {
+            let fail_on_alarm = false;
+            match unhealthy_reason(monitor, needs_quorum, fail_on_alarm).await {
                 None => (ok, TEXT_CONTENT_TYPE, "ok\n".into()),
                 Some(reason) => (unavailable, TEXT_CONTENT_TYPE, reason + "\n"),
             }
@@ -131,8 +134,12 @@ async fn respond(monitor: &Monitor, method: &str, target: &str) -> (StatusCode, 
 }
 
 /// Returns the reason why the node is unhealthy, in etcd's wording, or `None` if it is healthy.
+///
+/// With `needs_quorum`, the node must pass [`health::probe`]. With `fail_on_alarm`, its store must have no alarm and
+/// must not be full. In any case, the node must report its store's state in time.
 async fn unhealthy_reason(monitor: &Monitor, needs_quorum: bool, fail_on_alarm: bool) -> Option<String> {
-    if needs_quorum && let Err(status) = health::probe(&NodeHandle::new(Arc::clone(&monitor.shared), true)).await {
+    if needs_quorum && let Err(status) = health::probe(&NodeHandle::requiring_leader(&monitor.shared)).await {
+        // An obstacle is the reason why the node isn't ready. Prefer it to the probe's error.
         return Some(match monitor.shared.obstacle() {
             None if !status.is_error(Error::NoLeader) => format!("RANGE ERROR:{}", status.message()),
             None | Some(Obstacle::NoLeader | Obstacle::NoQuorum(_)) => "RAFT NO LEADER".into(),
@@ -148,5 +155,9 @@ async fn unhealthy_reason(monitor: &Monitor, needs_quorum: bool, fail_on_alarm: 
 }
 
 const PATHS: [&str; 5] = ["/health", "/livez", "/readyz", "/version", "/metrics"];
+/// The maximum number of headers in an HTTP/1.1 request.
+const MAX_HEADER_COUNT: usize = 128;
+/// How long to wait for an HTTP/1.1 client to close its connection after the response.
+const LINGER_TIMEOUT: Duration = POLL_INTERVAL.saturating_mul(5);
 const JSON_CONTENT_TYPE: &str = "application/json";
 const TEXT_CONTENT_TYPE: &str = "text/plain; charset=utf-8";

@@ -1,4 +1,5 @@
-//! Relays watch responses from the process to a client, without decoding their events.
+//! Relays watch responses from the node's process (its protocol state machine) to a client, without decoding their
+//! events.
 //!
 //! A single revision can contain 100,000 events, which is too many for one step of the process. The server therefore
 //! enables fragmentation on every watch, and reassembles the fragments for clients that didn't ask for it.
@@ -29,14 +30,14 @@ messages! {
 }
 
 impl RawEvents {
-    /// Waits for this stream's turn, and then decodes the responses.
+    /// Decodes the responses, after first waiting for this stream's turn if the batch is large.
     ///
     /// Thousands of streams can receive events at once. Only one stream with a large batch proceeds in each round of
     /// the runtime's scheduler, so that other calls don't have to wait for all of them.
     pub(crate) async fn decode_in_turn(self) -> impl Iterator<Item = RawWatchResponse> {
-        static TURN: Mutex<()> = Mutex::const_new(());
+        static LARGE_BATCH_LOCK: Mutex<()> = Mutex::const_new(());
         if self.encoded_len() > MAX_SMALL_BATCH_BYTES {
-            let _turn = TURN.lock().await;
+            let _turn = LARGE_BATCH_LOCK.lock().await;
             yield_now().await;
         }
 
@@ -51,7 +52,7 @@ impl RawEvents {
 pub(crate) struct Reassembler {
     /// Whether the client allows fragments, for each watch that is still being created. The process responds in this
     /// order.
-    requested_fragment_flags: VecDeque<bool>,
+    pending_allows_fragments: VecDeque<bool>,
     /// The IDs of the watches for which the client allows fragments.
     fragmented_watches: BTreeSet<i64>,
     /// The fragments received so far, merged into one response. A response's fragments arrive consecutively, unless its
@@ -64,7 +65,7 @@ impl Reassembler {
     /// request to send to the process.
     pub(crate) fn enable_fragments(&mut self, mut request: Option<Watch>) -> Option<Watch> {
         if let Some(Watch::Create(watch)) = &mut request {
-            self.requested_fragment_flags.push_back(std::mem::replace(&mut watch.fragment, true));
+            self.pending_allows_fragments.push_back(std::mem::replace(&mut watch.fragment, true));
         }
         request
     }
@@ -72,13 +73,15 @@ impl Reassembler {
     /// Takes the next response from the process. Returns the response for the client, or `None` if more fragments are
     /// needed.
     pub(crate) fn reassemble(&mut self, mut response: RawWatchResponse) -> Option<RawWatchResponse> {
-        if response.created && self.requested_fragment_flags.pop_front() == Some(true) {
+        let is_new_fragmented_watch = response.created && self.pending_allows_fragments.pop_front() == Some(true);
+        if is_new_fragmented_watch {
             self.fragmented_watches.insert(response.watch_id);
         }
         if response.canceled {
             self.fragmented_watches.remove(&response.watch_id);
         }
 
+        // Put the earlier fragments' events first. A response without events, such as a cancellation, discards them.
         if let Some(mut earlier) = self.partial_response.take()
             && !response.events.is_empty()
         {
@@ -86,6 +89,7 @@ impl Reassembler {
             response.events = earlier.events;
         }
 
+        // Hold the response back, unless it is complete or its client accepts fragments.
         self.partial_response = Some(response);
         self.partial_response.take_if(|merged| !merged.fragment || self.fragmented_watches.contains(&merged.watch_id))
     }

@@ -18,6 +18,7 @@ pub(crate) struct Frames {
     frame_header: Vec<u8>,
     /// The number of bytes remaining in the current payload, or in the connection preface.
     remaining_bytes: usize,
+    /// The header block that is being received, if any. Its frames are buffered instead of forwarded.
     block: Option<HeaderBlock>,
     header_filter: HeaderFilter,
     has_request: bool,
@@ -62,24 +63,26 @@ impl Frames {
     /// After an error, the connection must be closed.
     pub(crate) fn translate(&mut self, input: &mut Bytes, output: &mut Vec<u8>) -> io::Result<()> {
         while !input.is_empty() && output.len() < TURN {
+            // Consume the rest of the current frame header or payload, or as much of it as has arrived.
             let in_payload = self.remaining_bytes > 0;
-            let wanted = if in_payload { self.remaining_bytes } else { FRAME_HEADER_BYTES - self.frame_header.len() };
-            let length = input.len().min(wanted);
+            let missing_bytes =
+                if in_payload { self.remaining_bytes } else { FRAME_HEADER_BYTES - self.frame_header.len() };
+            let chunk_len = input.len().min(missing_bytes);
 
             if in_payload {
-                self.remaining_bytes -= length;
+                self.remaining_bytes -= chunk_len;
                 match &mut self.block {
-                    Some(block) => block.bytes.extend_from_slice(&input[..length]),
-                    None => output.extend_from_slice(&input[..length]),
+                    Some(block) => block.bytes.extend_from_slice(&input[..chunk_len]),
+                    None => output.extend_from_slice(&input[..chunk_len]),
                 }
             } else {
-                self.frame_header.extend_from_slice(&input[..length]);
+                self.frame_header.extend_from_slice(&input[..chunk_len]);
                 if let Ok(frame_header) = self.frame_header[..].try_into() {
                     self.frame_header.clear();
                     self.start_frame(frame_header, output)?;
                 }
             }
-            input.advance(length);
+            input.advance(chunk_len);
 
             if self.remaining_bytes == 0 && self.frame_header.is_empty() {
                 self.finish_frame(output)?;
@@ -94,6 +97,7 @@ impl Frames {
         self.remaining_bytes = u32::from_be_bytes([0, length_high, length_middle, length_low]) as usize;
 
         match (&mut self.block, frame_type) {
+            // Drop an empty DATA frame, unless it has a flag such as END_STREAM.
             (None, DATA) if self.remaining_bytes == 0 && flags == 0 => {}
             (None, HEADERS) => {
                 self.block = Some(HeaderBlock {
@@ -120,6 +124,7 @@ impl Frames {
 
     /// Handles the end of a frame. If it completes a header block, writes the filtered block as one HEADERS frame.
     fn finish_frame(&mut self, output: &mut Vec<u8>) -> io::Result<()> {
+        // Only a block's first frame can have padding and priority fields.
         if let Some(block) = &mut self.block
             && !block.in_continuation
         {
@@ -129,14 +134,15 @@ impl Frames {
         let Some(block) = self.block.take_if(|block| block.current_flags & END_HEADERS != 0) else { return Ok(()) };
 
         // Write the frame with a length of 0, and fill in the length once it is known.
-        let start = output.len();
+        let frame_start = output.len();
+        // Of the original flags, only END_STREAM is kept.
         output.extend([0, 0, 0, HEADERS, END_HEADERS | block.first_flags & END_STREAM]);
         output.extend(block.stream_id);
         self.header_filter
             .filter(&block.bytes, output)
             .ok_or_else(|| invalid_data("a request's headers are not valid HPACK"))?;
-        let length = (output.len() - start - FRAME_HEADER_BYTES) as u32;
-        output[start..start + 3].copy_from_slice(&length.to_be_bytes()[1..]);
+        let payload_len = (output.len() - frame_start - FRAME_HEADER_BYTES) as u32;
+        output[frame_start..frame_start + 3].copy_from_slice(&payload_len.to_be_bytes()[1..]);
 
         self.has_request = true;
         Ok(())
@@ -148,7 +154,7 @@ impl Frames {
 fn header_block_fragment(mut payload: Vec<u8>, flags: u8) -> Option<Vec<u8>> {
     let (pad_length_bytes, padding_bytes) =
         if flags & PADDED == 0 { (0, 0) } else { (1, usize::from(*payload.first()?)) };
-    let priority_bytes = if flags & PRIORITY == 0 { 0 } else { 5 };
+    let priority_bytes = if flags & PRIORITY == 0 { 0 } else { PRIORITY_FIELDS_BYTES };
 
     let start = pad_length_bytes + priority_bytes;
     let end = payload.len().checked_sub(padding_bytes)?;
@@ -173,7 +179,10 @@ pub(crate) const TURN: usize = 16 << 10;
 pub(crate) const MAX_HEADER_BLOCK_BYTES: usize = 256 << 10;
 /// The length of the fixed text with which a client opens a connection.
 const PREFACE_BYTES: usize = 24;
+/// The length of a frame header: a three-byte payload length, the type, the flags and a four-byte stream ID.
 const FRAME_HEADER_BYTES: usize = 9;
+/// The length of the stream dependency and the weight, which a HEADERS frame has if its PRIORITY flag is set.
+const PRIORITY_FIELDS_BYTES: usize = 5;
 
 // Frame types.
 const DATA: u8 = 0;
@@ -192,8 +201,10 @@ mod tests {
 
     /// `:method: POST`, `:authority: a,b` and `hasleader: true`. The last two are added to the dynamic table.
     const SENT_BLOCK: &[u8] = b"\x83\x41\x03a,b\x40\x09hasleader\x04true";
+    /// The same headers after filtering: uncompressed, and without `:authority`.
     const FILTERED_BLOCK: &[u8] = b"\0\x07:method\x04POST\0\x09hasleader\x04true";
 
+    /// Encodes a frame on stream 1.
     fn frame(frame_type: u8, flags: u8, payload: &[u8]) -> Vec<u8> {
         [&(payload.len() as u32).to_be_bytes()[1..], &[frame_type, flags, 0, 0, 0, 1], payload].concat()
     }
@@ -229,11 +240,13 @@ mod tests {
                 frame(
                     HEADERS,
                     END_STREAM | PADDED | PRIORITY,
+                    // The pad length, the priority fields, the start of the block, and two bytes of padding.
                     &[&[2, 0, 0, 0, 1, 9], &SENT_BLOCK[..split_at], &[0, 0]].concat(),
                 ),
                 frame(CONTINUATION, 0, &[]),
                 frame(CONTINUATION, END_HEADERS, &SENT_BLOCK[split_at..]),
                 frame(DATA, 0, &[]),
+                // A second request, which refers to the same three headers by their table indexes.
                 frame(HEADERS, END_HEADERS, &[0x83, 0xbf, 0xbe]),
                 final_data.clone(),
             ];

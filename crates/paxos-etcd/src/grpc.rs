@@ -1,5 +1,7 @@
-//! Serves a single gRPC call on an HTTP/2 stream. Messages are handled as raw bytes here, and only `routes.rs` knows
-//! their types, so the project doesn't need generated code.
+//! Serves a single gRPC call on an HTTP/2 stream, including its deadline, cancellation and flow control. Messages are
+//! handled as raw bytes here, and only `routes.rs` knows their types, so the project doesn't need generated code.
+//!
+//! Most calls end up as a request to the node's *process*, which is its protocol state machine.
 
 use std::{
     future::{pending, poll_fn},
@@ -32,6 +34,7 @@ use crate::{
 /// The state of one call in progress.
 struct Call {
     monitor: Arc<Monitor>,
+    /// The memory and permits that the call's connection uses.
     account: Arc<ConnectionAccount>,
     node: NodeHandle,
     uri: Uri,
@@ -57,14 +60,14 @@ pub(crate) fn spawn_call(
     let needs_leader = headers.get(const { HeaderName::from_static("hasleader") }).is_some_and(|value| value == "true");
     let node = NodeHandle::new(Arc::clone(&monitor.shared), needs_leader).with_connection(account.connection_id);
 
-    let method = methods::index_of(uri.path());
+    let method_index = methods::index_of(uri.path());
     let encoding = Encoding::from_header(headers.get(const { HeaderName::from_static("grpc-encoding") }));
     let requests = RequestReader::new(body, encoding, account.charge(CALL_OVERHEAD_BYTES + uri.path().len()));
-    let kind = METHODS[method].1;
+    let (_, kind) = METHODS[method_index];
     let deadline = parse_timeout(&headers).and_then(|timeout| Instant::now().checked_add(timeout));
     let call = Call { monitor: Arc::clone(monitor), account: Arc::clone(account), node, uri, requests, deadline };
 
-    monitor.record_started(method);
+    monitor.record_started(method_index);
     tokio::spawn(async move {
         let mut responder = Responder { head, body: None };
         let result = {
@@ -79,6 +82,7 @@ pub(crate) fn spawn_call(
                     _ => Box::pin(call.serve_long(kind, &mut responder)).await,
                 }
             });
+            // Buffer the frames that have arrived every time the task wakes, whatever the call is waiting for.
             let result = poll_fn(|cx| {
                 call.requests.buffer_frames(cx)?;
                 serve.as_mut().poll(cx)
@@ -94,7 +98,7 @@ pub(crate) fn spawn_call(
         if let Some(cause) = status.cause() {
             call.node.shared.record_failure(cause);
         }
-        call.monitor.record_handled(method, status.code());
+        call.monitor.record_handled(method_index, status.code());
         let _ = responder.finish(&status); // the client may have disconnected
     });
 }
@@ -120,14 +124,17 @@ impl Call {
 
     /// Waits for permits and for the node to catch up, and then executes a short call.
     ///
-    /// The call holds its permits until the process has responded or has seen the request's withdrawal. Otherwise, a
-    /// client that keeps cancelling its calls could flood the process.
+    /// The permits limit how many calls one connection has in the process. The call holds them until the process has
+    /// responded or has seen the request's withdrawal. Otherwise, a client that keeps cancelling its calls could flood
+    /// the process.
     async fn execute(&self, request: &Bytes, responder: &mut Responder) -> Result<Bytes, Status> {
         let admission = async {
             let permit_count = (1 + request.len() / BYTES_PER_PERMIT).min(PERMITS_PER_CONNECTION) as u32;
             let permits = self.account.permits.acquire_many(permit_count).await.expect("the semaphore is never closed");
-            let is_early_range = !self.node.has_caught_up() && self.uri.path() == routes::RANGE_PATH;
-            if !(is_early_range && Box::pin(self.node.can_read_locally(request)).await) {
+
+            // A serializable read may be served from local data before the node has caught up.
+            let is_range_before_catch_up = !self.node.has_caught_up() && self.uri.path() == routes::RANGE_PATH;
+            if !(is_range_before_catch_up && Box::pin(self.node.can_read_locally(request)).await) {
                 self.wait_until_caught_up().await?;
             }
             Ok(permits)
@@ -144,6 +151,7 @@ impl Call {
             }
         };
 
+        // Aborting the call has withdrawn its request. Keep the permits until the process has seen the withdrawal.
         if result.is_err() {
             self.node.flush().await;
         }
@@ -182,7 +190,7 @@ impl Call {
         }
 
         let (sender, mut receiver) = mpsc::channel(MAX_BUFFERED_RESPONSES);
-        let produce = async {
+        let produce_all = async {
             let responses = ResponseSender { channel: sender, account: Arc::clone(&self.account) };
             let path = self.uri.path();
 
@@ -198,12 +206,12 @@ impl Call {
                 let _ = responses.channel.send(last_item).await; // the receiver outlives this future
             }
 
-            // Closing the channel lets `send` end the call once it has sent everything.
+            // Closing the channel lets `send_all` end the call once it has sent everything.
             drop(responses);
             pending().await
         };
 
-        let send = async {
+        let send_all = async {
             loop {
                 let response = select! {
                     biased;
@@ -218,9 +226,9 @@ impl Call {
 
         select! {
             biased;
-            result = send => result,
+            result = send_all => result,
             status = self.wait_for_deadline() => Err(status),
-            never = produce => never,
+            never = produce_all => never,
         }
     }
 
@@ -238,8 +246,8 @@ impl Call {
         }
     }
 
-    /// Returns an error for a read that needs a leader once the node is no longer ready. For any other call it never
-    /// returns, because that call may still be executed and must wait for its outcome.
+    /// Waits until the node is no longer ready, and then returns the error that aborts a read. For any other call it
+    /// never returns, because that call may still be executed and must wait for its outcome.
     async fn abort_read_when_unready(&self, request: &Bytes) -> Status {
         let status = self.node.wait_until_unready().await;
         if !routes::is_read(self.uri.path(), request.clone()) {
@@ -248,6 +256,7 @@ impl Call {
         status
     }
 
+    /// Waits until the call's deadline has passed, and returns the error for it. Without a deadline, it never returns.
     async fn wait_for_deadline(&self) -> Status {
         let Some(deadline) = self.deadline else { return pending().await };
         // Check first, because a sleep can be pending even though its deadline has passed.
@@ -260,6 +269,7 @@ impl Call {
 
 /// The sending half of a call, which sends the response headers, the messages and finally the status.
 struct Responder {
+    /// Sends the response headers.
     head: SendResponse<Bytes>,
     /// `None` until the response headers have been sent.
     body: Option<SendStream<Bytes>>,
@@ -296,6 +306,7 @@ impl Responder {
         }
     }
 
+    /// Fails if the client has already cancelled the call. This doesn't wait.
     fn check_not_cancelled(&mut self) -> Result<(), Status> {
         if let Poll::Ready(status) = self.poll_cancelled(&mut Context::from_waker(Waker::noop())) {
             Err(status)
@@ -308,12 +319,14 @@ impl Responder {
         poll_fn(|cx| self.poll_cancelled(cx)).await
     }
 
+    /// Polls for the client resetting the stream or disconnecting.
     fn poll_cancelled(&mut self, cx: &mut Context<'_>) -> Poll<Status> {
         let _ = ready!(if let Some(body) = &mut self.body { body.poll_reset(cx) } else { self.head.poll_reset(cx) });
         Poll::Ready(Status::cancelled("the client cancelled the call or disconnected"))
     }
 }
 
+/// Builds the head of a gRPC response with these additional headers.
 fn response_head(mut headers: HeaderMap) -> Response<()> {
     headers.insert(CONTENT_TYPE, const { HeaderValue::from_static("application/grpc") });
     let mut head = Response::new(());
@@ -321,15 +334,24 @@ fn response_head(mut headers: HeaderMap) -> Response<()> {
     head
 }
 
-/// Parses the `grpc-timeout` header, which says how long the client will wait. The server enforces it too, because a
-/// client that hangs can't cancel its call, and must not be granted a lock after its deadline.
+/// Parses the `grpc-timeout` header, which says how long the client will wait, as a number and a one-letter unit.
+/// Returns `None` if it is missing or invalid.
+///
+/// The server enforces the timeout too, because a client that hangs can't cancel its call, and must not be granted a
+/// lock after its deadline.
 fn parse_timeout(headers: &HeaderMap) -> Option<Duration> {
     let text = headers.get(const { HeaderName::from_static("grpc-timeout") })?.to_str().ok()?;
     let (number, unit) = text.split_at(text.len().checked_sub(1)?);
 
-    // The units are nanoseconds, microseconds, milliseconds, seconds, minutes and hours.
-    let nanos_per_unit =
-        [1, 1_000, 1_000_000, 1_000_000_000, 60_000_000_000, 3_600_000_000_000]["numSMH".find(unit)?];
+    let nanos_per_unit = match unit {
+        "n" => 1,
+        "u" => 1_000,
+        "m" => 1_000_000,
+        "S" => 1_000_000_000,
+        "M" => 60_000_000_000,
+        "H" => 3_600_000_000_000,
+        _ => return None,
+    };
     Duration::from_nanos(nanos_per_unit).checked_mul(number.parse().ok()?)
 }
 

@@ -12,12 +12,15 @@ use std::borrow::Cow;
 use httlib_hpack::table::Table;
 use httlib_huffman::DecoderSpeed;
 
-/// The header filter for one connection. It holds the HPACK table of fields that the client can refer to by index.
-pub(crate) struct HeaderFilter(Table<'static>);
+/// The header filter for one connection.
+pub(crate) struct HeaderFilter {
+    /// The HPACK table of fields that the client can refer to by index.
+    table: Table<'static>,
+}
 
 impl HeaderFilter {
     pub(crate) fn new() -> Self {
-        Self(Table::with_dynamic_size(MAX_HEADER_TABLE_BYTES))
+        Self { table: Table::with_dynamic_size(MAX_HEADER_TABLE_BYTES) }
     }
 
     /// Decodes `block` and appends the fields that the server reads to `output`, uncompressed. Returns `None` if
@@ -48,31 +51,32 @@ impl HeaderFilter {
         Some(())
     }
 
-    /// Calls `on_field` with the name and value of each field in `block` (§6).
+    /// Calls `on_field` with the name and value of each field in `block` (§6). Returns `None` if `block` is invalid.
     fn decode(&mut self, mut block: &[u8], mut on_field: impl FnMut(&[u8], &[u8])) -> Option<()> {
         let block = &mut block;
         while let Some(&first_byte) = block.first() {
+            // The high bits of the first byte select the kind of field, and its low bits start an integer.
             match first_byte {
                 // An indexed field (§6.1).
-                0x80.. => self.0.get(read_integer(block, 7)?).map(|(name, value)| on_field(name, value))?,
+                0x80.. => self.table.get(read_integer(block, 7)?).map(|(name, value)| on_field(name, value))?,
                 // A dynamic table size update (§6.3).
                 0x20..0x40 => {
                     let size = read_integer(block, 5).filter(|size| *size <= MAX_HEADER_TABLE_BYTES)?;
-                    self.0.update_max_dynamic_size(size);
+                    self.table.update_max_dynamic_size(size);
                 }
                 // A literal field (§6.2), whose name is either a string or an index.
                 _ => {
                     let adds_to_table = first_byte >= 0x40;
                     let name = match read_integer(block, if adds_to_table { 6 } else { 4 })? {
                         0 => read_string(block)?,
-                        index => self.0.get(index)?.0.into(),
+                        index => self.table.get(index).map(|(name, _)| name)?.into(),
                     };
                     let value = read_string(block)?;
 
                     on_field(&name, &value);
                     if adds_to_table {
                         let name = name.into_owned();
-                        self.0.insert(name, value.into_owned());
+                        self.table.insert(name, value.into_owned());
                     }
                 }
             }
@@ -81,7 +85,8 @@ impl HeaderFilter {
     }
 }
 
-/// Reads an integer that starts in the low `prefix_bits` of the first byte (§5.1).
+/// Reads an integer that starts in the low `prefix_bits` of the first byte (§5.1). Returns `None` if it is truncated or
+/// longer than five bytes.
 fn read_integer(bytes: &mut &[u8], prefix_bits: u32) -> Option<u32> {
     let prefix_mask = (1 << prefix_bits) - 1;
     let mut value = u32::from(*bytes.split_off_first()?) & prefix_mask;
@@ -116,9 +121,10 @@ fn read_string<'a>(bytes: &mut &'a [u8]) -> Option<Cow<'a, [u8]>> {
 
 /// Writes a string literal without Huffman coding (§5.2).
 fn write_string(text: &[u8], output: &mut Vec<u8>) {
+    // A length of 127 or more continues in further bytes, seven bits at a time (§5.1).
     output.push(text.len().min(0x7f) as u8);
-    if let Some(rest) = text.len().checked_sub(0x7f) {
-        output.extend([0x80 | rest as u8, (rest >> 7) as u8]); // two bytes are enough for `MAX_HEADER_VALUE_BYTES`
+    if let Some(excess) = text.len().checked_sub(0x7f) {
+        output.extend([0x80 | excess as u8, (excess >> 7) as u8]); // two bytes are enough for `MAX_HEADER_VALUE_BYTES`
     }
     output.extend_from_slice(text);
 }

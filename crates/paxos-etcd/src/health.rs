@@ -1,6 +1,6 @@
-//! The gRPC health checking protocol. A node is healthy if it is ready and can serve a linearizable read.
+//! The gRPC health checking protocol. A node is healthy if it is able to vote and can serve a linearizable read.
 
-use std::{future::pending, sync::Arc, time::Duration};
+use std::{future::pending, time::Duration};
 
 use paxos_coordination::{Error, messages};
 use tokio::time::{sleep, timeout};
@@ -20,19 +20,19 @@ messages! {
 
 /// Succeeds if this node can complete a linearizable read, and is able to vote, within [`CHECK_TIMEOUT`].
 pub(crate) async fn probe(node: &NodeHandle) -> Result<(), Status> {
-    let node = NodeHandle::new(Arc::clone(&node.shared), true);
+    let node = NodeHandle::requiring_leader(&node.shared);
     node.check_ready()?;
 
-    let read = async {
+    let checks = async {
         node.catch_up().await?;
-        // An operator may stop the next node as soon as this check passes, so it must not pass while this node can't
-        // vote.
+        // An operator may stop the next node as soon as this check passes, so it must not pass while an obstacle keeps
+        // this node from voting.
         while node.shared.port.obstacle().is_some() {
             sleep(POLL_INTERVAL).await;
         }
         Ok(())
     };
-    timeout(CHECK_TIMEOUT, read).await.map_err(|_| error_status(Error::TimedOut))?
+    timeout(CHECK_TIMEOUT, checks).await.map_err(|_| error_status(Error::TimedOut))?
 }
 
 /// Serves the `Check` call.
@@ -54,10 +54,10 @@ pub(crate) async fn watch(
         if last_status.replace(response.status) != Some(response.status) {
             responses.send(&response).await?;
         }
-        sleep(Duration::from_secs(1)).await;
+        sleep(WATCH_POLL_INTERVAL).await;
     }
 
-    // The service is unknown, but the stream stays open.
+    // `check` only fails for an unknown service. Report that, but keep the stream open.
     responses.send(&HealthResponse { status: SERVICE_UNKNOWN }).await?;
     pending().await
 }
@@ -67,5 +67,7 @@ const SERVING: i32 = 1;
 const NOT_SERVING: i32 = 2;
 const SERVICE_UNKNOWN: i32 = 3;
 
-/// Longer than an election, so that a leader change doesn't fail a check.
+/// The time limit for one check. It is longer than an election, so that a leader change doesn't fail the check.
 pub(crate) const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
+/// The delay between two checks of a `Watch` call.
+const WATCH_POLL_INTERVAL: Duration = Duration::from_secs(1);

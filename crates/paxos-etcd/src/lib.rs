@@ -1,8 +1,9 @@
 //! A node of the coordination service that serves etcd's gRPC API. This library exists only for the `paxos` and
 //! `paxos-etcd` binaries, and can change in any release.
 //!
-//! `paxos-coordination` implements all of the service's rules, and `paxos-server` runs them as a node. This crate only
-//! translates between them and gRPC. Read the files in this order:
+//! `paxos-coordination` implements all of the service's rules as a *process*, which is a state machine without I/O, and
+//! `paxos-server` runs that process as a node. This crate only translates between them and gRPC. Read the files in this
+//! order:
 //!
 //! 1. `server.rs` accepts connections, up to the limits in `limits.rs`. `stages.rs` decides when the node accepts
 //!    calls, and `shared.rs` makes that known to the calls. `transport.rs`, `frames.rs` and `headers.rs` pass a
@@ -61,6 +62,7 @@ mod transport;
 pub fn run(command: Commands) -> anyhow::Result<ExitCode> {
     match command {
         Commands::Node(node) => {
+            // A container may have no init process, which leaves this program to reap orphaned child processes.
             ending::collect_orphans();
             allocator::set_purge_delay(allocator::STARTUP_PURGE_DELAY_MS);
             node.run_with(
@@ -78,8 +80,9 @@ pub fn run(command: Commands) -> anyhow::Result<ExitCode> {
             options.target.default_to(&[command_line::ETCD_DIRECTORY]);
             options.run(restore::open)
         }
+        // `running` returns a directory if the options select a running cluster instead of a new one.
         Commands::Restore(options) => match options.running() {
-            Ok(Some(cluster)) => restore::into_running_cluster(*options, &cluster),
+            Ok(Some(cluster_directory)) => restore::into_running_cluster(*options, &cluster_directory),
             Ok(None) => options.run(restore::open),
             Err(error) => Err(error.into()),
         },

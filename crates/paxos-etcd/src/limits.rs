@@ -1,5 +1,5 @@
-//! The resource limits of the client port, and the reasons for them. The limits on HTTP/2 headers are in `frames.rs`
-//! and `headers.rs`.
+//! The resource limits of the client port, the reasons for them, and the accounting of each connection's memory. The
+//! limits on HTTP/2 headers are in `frames.rs` and `headers.rs`.
 //!
 //! By default, h2 protects its memory by closing the connection, so a single burst would end all of a client's watches
 //! and lease renewals. This server instead makes a fast client wait, and rejects individual calls from a client that
@@ -24,8 +24,8 @@ use crate::{
 /// Returns an h2 server builder with every configurable limit set. The brackets give h2's default, followed by hyper's
 /// if it differs.
 ///
-/// h2 also has a fixed limit of 100 empty frames (see `frames.rs`). It acknowledges any number of PING and SETTINGS
-/// frames.
+/// A *turn* is one round of reading from a connection and writing to it (see `transport.rs`). h2 also has a fixed limit
+/// of 100 empty frames (see `frames.rs`). It acknowledges any number of PING and SETTINGS frames.
 pub(crate) fn http2_builder() -> h2::server::Builder {
     let mut builder = h2::server::Builder::new();
     builder
@@ -64,10 +64,17 @@ pub(crate) fn raise_connection_limit() -> usize {
     #[cfg(unix)]
     {
         use nix::sys::resource::{Resource::RLIMIT_NOFILE, getrlimit, setrlimit};
-        if let Ok((soft, hard)) = getrlimit(RLIMIT_NOFILE) {
-            let raised = hard.min(2 * MAX_CONNECTIONS as u64).max(soft);
-            let max_files = setrlimit(RLIMIT_NOFILE, raised, hard).map_or(soft, |()| raised) as usize;
-            return max_files.saturating_sub(192).clamp(max_files / 4, max_files - max_files / 4).min(MAX_CONNECTIONS);
+        const RESERVED_FILES: usize = 192;
+
+        if let Ok((soft_limit, hard_limit)) = getrlimit(RLIMIT_NOFILE) {
+            let raised_limit = hard_limit.min(2 * MAX_CONNECTIONS as u64).max(soft_limit);
+            let max_files =
+                setrlimit(RLIMIT_NOFILE, raised_limit, hard_limit).map_or(soft_limit, |()| raised_limit) as usize;
+
+            // Clients get between one and three quarters of the file descriptors.
+            let quarter = max_files / 4;
+            let client_files = max_files.saturating_sub(RESERVED_FILES).clamp(quarter, max_files - quarter);
+            return client_files.min(MAX_CONNECTIONS);
         }
     }
     MAX_CONNECTIONS
@@ -76,7 +83,7 @@ pub(crate) fn raise_connection_limit() -> usize {
 /// Waits for a turn to tear down a stream or connection. When a client exits, thousands of them can end at once. Each
 /// waits here before freeing its resources, so that other clients are served in between.
 pub(crate) async fn throttle_teardown() {
-    static TEARDOWN_PERMITS: Semaphore = Semaphore::const_new(64);
+    static TEARDOWN_PERMITS: Semaphore = Semaphore::const_new(MAX_CONCURRENT_TEARDOWNS);
     let _permit = TEARDOWN_PERMITS.acquire().await;
     yield_now().await;
 }
@@ -92,8 +99,9 @@ pub(crate) struct TotalUsage {
 /// Accounts for the resources that one connection uses.
 pub(crate) struct ConnectionAccount {
     total: Arc<TotalUsage>,
-    /// The process uses this ID to limit the watches per connection.
+    /// Identifies the connection, so that its number of watches can be limited.
     pub(crate) connection_id: u32,
+    /// The memory that is currently charged to this connection.
     bytes: AtomicUsize,
     /// Limits the connection's concurrent calls. See [`PERMITS_PER_CONNECTION`].
     pub(crate) permits: Semaphore,
@@ -159,18 +167,21 @@ impl Drop for MemoryCharge {
 
 /// The maximum number of client connections. Each has about 32 KiB of buffers.
 const MAX_CONNECTIONS: usize = 1 << 14;
+/// The number of streams and connections that [`throttle_teardown`] lets through at a time.
+const MAX_CONCURRENT_TEARDOWNS: usize = 64;
 /// The memory limit for all open calls, including their requests and unsent responses.
 const MAX_MEMORY_BYTES: usize = 512 << 20;
 /// The memory that an open call needs apart from its messages. Messages up to this size count as small.
 pub(crate) const CALL_OVERHEAD_BYTES: usize = 4 << 10;
-/// The number of calls that one connection can have in the process at once. This is enough to fill the process's
-/// batches, but leaves capacity for other connections.
+/// The number of calls that one connection can have in the node's process (its protocol state machine) at once. This is
+/// enough to fill the process's batches, but leaves capacity for other connections.
 pub(crate) const PERMITS_PER_CONNECTION: usize = 1 << 10;
 /// A request takes one permit, plus one for each full block of this many bytes.
 pub(crate) const BYTES_PER_PERMIT: usize = 4 << 10;
 /// How much more the server reads from a client that has stopped reading its responses.
 pub(crate) const MAX_READ_AHEAD_BYTES: usize = 4 << 20;
-/// Larger gRPC messages aren't read at all. Up to this size, an oversized request is rejected with etcd's usual error.
+/// The maximum size of a gRPC message. Larger ones aren't read at all. Up to this size, an oversized request is
+/// rejected with etcd's usual error.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 8 << 20;
 /// The maximum size of an HTTP/1.1 request's headers. HTTP/2 headers may only be larger if there is memory for them.
 pub(crate) const MAX_HEADER_BYTES: usize = 64 << 10;

@@ -8,8 +8,8 @@ use paxos_server::{
     tools::{command_line, output::exit_code},
 };
 
-/// A faster allocator pays off, because each call allocates dozens of times, and memory that one thread allocates is
-/// freed by another.
+/// Replaces the system allocator with a faster one. This pays off because each call allocates dozens of times, and
+/// memory that one thread allocates is freed by another.
 #[cfg(feature = "mimalloc")]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -1,8 +1,11 @@
-//! etcd's `Cluster` service, which lists the members and changes the membership. A member's ID is its node number, and
-//! the changes are the same as those that `paxos members` makes.
+//! etcd's `Cluster` service, which lists the members and changes the membership, and the `MoveLeader` and `Downgrade`
+//! calls. A member's ID is its node number, and the changes are the same as those that `paxos members` makes.
 //!
 //! etcd counts a new member towards the quorum even before it has started. Here, a new member joins as a learner, and
 //! `roles.rs` promotes it to a voter once it has caught up. As a result, a mistyped address can't halt the cluster.
+//!
+//! A member's *role* says whether it should be promoted or stay a learner. An [`Objection`] is the reason why a change
+//! was rejected, either permanently or for the time being.
 
 use std::{
     hash::{BuildHasher as _, RandomState},
@@ -68,11 +71,14 @@ pub(crate) async fn add(
     budget: TimeBudget,
 ) -> Result<AddResponse, Status> {
     let address = parse_peer_address(&peer_urls)?;
+    // A random ID tells this call's change apart from another call's for the same address.
     let call_id = RandomState::new().hash_one(address) as u32;
-    let mut addition = Addition::new(address.into(), !is_learner, call_id);
+    let should_vote = !is_learner;
+    let mut addition = Addition::new(address.into(), should_vote, call_id);
 
     let (id, configuration) = match run_plan(node, |current| addition.next(current), budget).await {
-        // The address is fine, but the note that carries the role was rejected.
+        // The change carries the role as a note in place of an address. It was this note that was rejected, not the
+        // member's address.
         Err(ChangeError::Refused(Objection::InvalidAddress(note))) if note != address => {
             // The role must be stored even if the client disconnects after the change, so a separate task makes the
             // change and then stores the role.
@@ -80,8 +86,9 @@ pub(crate) async fn add(
             let node = node.clone();
             let address = address.to_owned();
             tokio::spawn(async move {
+                let is_client_waiting = || !sender.is_closed();
                 let result =
-                    add_and_claim(&node, address, (!is_learner, call_id), budget, || !sender.is_closed()).await;
+                    add_then_store_role(&node, address, (should_vote, call_id), budget, is_client_waiting).await;
                 let _ = sender.send(result); // the client may have disconnected
             });
             receiver.await.map_err(|_| Status::from(Cause::Stopped))??
@@ -99,7 +106,7 @@ pub(crate) async fn add(
 /// Adds a member and then stores its role in a second step. This is the fallback for when a change can't carry a role,
 /// because the leader runs an older version or the cluster has a node n0. The member stays a learner until its role is
 /// stored.
-async fn add_and_claim(
+async fn add_then_store_role(
     node: &NodeHandle,
     address: String,
     (should_vote, call_id): (bool, u32),
@@ -112,14 +119,20 @@ async fn add_and_claim(
 
     let mut addition = Addition::without_note(address.clone());
     let plan = |current: &_| match addition.next(current)? {
+        // Don't start a change for a client that has disconnected.
         Some(_) if !is_client_waiting() => Err(Objection::InProgress),
         next => Ok(next),
     };
     let configuration = run_plan(node, plan, budget).await.map_err(change_error_status)?;
     let id = addition.id().expect("the addition has been planned");
 
-    let claimed = roles::claim(node, id, should_vote, call_id).await?;
-    if claimed { Ok((id, configuration)) } else { Err(objection_status(Some(Objection::Address(id, address)))) }
+    let was_first = roles::claim(node, id, should_vote, call_id).await?;
+    if was_first {
+        Ok((id, configuration))
+    } else {
+        // Another call has added the same address, so report it as already in use.
+        Err(objection_status(Some(Objection::Address(id, address))))
+    }
 }
 
 /// Serves `MemberUpdate`, which changes a member's address.
@@ -131,6 +144,7 @@ pub(crate) async fn update(
     let (id, _) = find_member(node, &Id { id: request.id }, budget).await?;
     let addresses = [(id, parse_peer_address(&request.peer_urls)?.to_owned())].into();
 
+    // Fail if there is no time left to start a change.
     budget.check_step(Some(())).map_err(|objection| objection_status(Some(objection)))?;
     let report =
         node.shared.running.client.move_members(&addresses, budget.remaining()).await.map_err(change_error_status)?;
@@ -156,9 +170,11 @@ pub(crate) async fn remove(node: &NodeHandle, member: Id, budget: TimeBudget) ->
 /// Serves `MemberPromote`, which turns a learner into a voter.
 pub(crate) async fn promote(node: &NodeHandle, member: Id, budget: TimeBudget) -> Result<MemberListResponse, Status> {
     let (id, configuration) = find_member(node, &member, budget).await?;
-    let address = configuration.members.addresses.get(&id).filter(|_| configuration.members.learners.contains(id));
+    let is_learner = configuration.members.learners.contains(id);
+    let address = configuration.members.addresses.get(&id).filter(|_| is_learner);
     let address =
         address.ok_or_else(|| Status::failed_precondition("etcdserver: can only promote a learner member"))?;
+
     reach_goal(node, &Goal { joins: Some((id, address.clone())), ..Goal::default() }, budget).await
 }
 
@@ -184,15 +200,16 @@ pub(crate) async fn move_leader(node: &NodeHandle, member: Id, budget: TimeBudge
             return Err(error_status(Error::TimedOut));
         }
 
-        // A follower forwards the request inside its process, and on that path the leader doesn't check whether the
-        // target can vote. The request is therefore only sent if `alive`, the set of nodes that can vote now,
-        // contains the target.
+        // A follower forwards the request within the protocol, and on that path the leader doesn't check whether the
+        // target can vote. The request is therefore only sent if `alive`, the set of nodes that can vote now, contains
+        // the target.
         if report.alive.contains(target)
             && requested_at.is_none_or(|instant| instant.elapsed() >= TRANSFER_RETRY_INTERVAL)
-            && let Ok(leader) = client.status(report.node).await
-            && leader.leads
+            && let Ok(leader_status) = client.status(report.node).await
+            && leader_status.leads
         {
-            if !transfers.may_ask(leader.ballot) {
+            // Give up if the leader keeps changing, because two callers could otherwise undo each other's transfers.
+            if !transfers.may_ask(leader_status.ballot) {
                 return Err(Status::unavailable("etcdserver: leader changed"));
             }
             drop(node.send(Ask::Transfer(target))); // this request has no reply
@@ -217,7 +234,7 @@ async fn reach_goal(node: &NodeHandle, goal: &Goal, budget: TimeBudget) -> Resul
     let configuration = run_plan(node, plan, budget).await.map_err(change_error_status)?;
 
     if goal.leaves == Some(node.shared.running.id) {
-        // This node has removed itself, so its process has stopped and can't be queried.
+        // This node has removed itself, so it has stopped and can't be queried.
         return Ok(MemberListResponse { header: None, members: to_etcd_members(&configuration, &[]) });
     }
     Ok(list_after_change(node, &configuration, budget).await)
@@ -232,8 +249,8 @@ async fn run_plan(
 ) -> Result<Configuration, ChangeError> {
     leader_report(node, budget).await?;
 
-    // Each round first reports `None` and then its objection, so the last two reports include the objection from the
-    // last complete round.
+    // The client reports `None` at the start of each round, followed by the round's objection if there is one. The last
+    // two reports therefore include the objection from the last complete round.
     let mut recent_objections = [None, None];
     let on_report =
         |_: &_, objection: Option<&Objection>| recent_objections = [recent_objections[1].take(), objection.cloned()];
@@ -247,7 +264,8 @@ async fn run_plan(
     }
 }
 
-/// Builds the response to a change that has already been made, which is why it can't fail.
+/// Builds the response to a change that has already been made, which is why it can't fail. If this node can't be
+/// queried, the members have no names or client URLs.
 ///
 /// If time allows, it first waits for this node to apply the change, so that the node lists the new members from now
 /// on. It also copies the learners' roles, which would otherwise happen a moment later.
@@ -309,6 +327,7 @@ fn to_etcd_members(configuration: &Configuration, published: &[Member]) -> Vec<M
     configuration.members.nodes().iter().map(to_member).collect()
 }
 
+/// Converts a failed membership change to a status. Anything but a rejection is reported as a timeout.
 fn change_error_status(error: ChangeError) -> Status {
     objection_status(if let ChangeError::Refused(objection) = error { Some(objection) } else { None })
 }

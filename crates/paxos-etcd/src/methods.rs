@@ -3,7 +3,7 @@
 /// How a call exchanges messages, and how long it can last.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CallKind {
-    /// One request, which the process responds to promptly.
+    /// One request, which gets a prompt response.
     ShortUnary,
     /// One request, whose response may have to wait for other clients or nodes.
     LongUnary,
@@ -18,6 +18,7 @@ pub(crate) fn index_of(path: &str) -> usize {
     METHODS.iter().position(|(method_path, _)| *method_path == path).unwrap_or(METHODS.len() - 1)
 }
 
+/// Defines [`METHODS`] from lines that each have a [`CallKind`], a service's name and some of that service's methods.
 macro_rules! methods {
     ($($kind:ident $service:literal: $($name:ident)+;)+) => {
         /// The path and kind of each method. The last entry stands for all unknown paths.

@@ -32,8 +32,16 @@ pub(crate) struct Monitor {
     /// The number of writes that ended without a known outcome.
     pub(crate) failed_writes: AtomicU64,
     open_calls: AtomicU64,
-    /// For each entry in [`METHODS`], the number of calls started and the number that finished with each status code.
-    calls_by_method: Vec<(AtomicU64, [AtomicU64; Code::ALL.len()])>,
+    /// The counters for each entry in [`METHODS`].
+    calls_by_method: Vec<CallCounts>,
+}
+
+/// The call counters of one gRPC method.
+#[derive(Default)]
+struct CallCounts {
+    started: AtomicU64,
+    /// The number of calls that have finished with each status code.
+    handled_by_code: [AtomicU64; Code::ALL.len()],
 }
 
 impl Monitor {
@@ -46,10 +54,11 @@ impl Monitor {
             lease_renewals: AtomicU64::new(0),
             failed_writes: AtomicU64::new(0),
             open_calls: AtomicU64::new(0),
-            calls_by_method: METHODS.iter().map(|_| Default::default()).collect(),
+            calls_by_method: METHODS.iter().map(|_| CallCounts::default()).collect(),
         });
 
-        // The callback is synchronous, so it renders the metrics in a task and waits for the result.
+        // The callback is synchronous, so it renders the metrics in a task and waits for the result. If that takes too
+        // long, it adds no metrics.
         let weak_monitor = Arc::downgrade(&monitor);
         monitor.shared.port.add_metrics(move || {
             let weak_monitor = weak_monitor.clone();
@@ -60,13 +69,15 @@ impl Monitor {
         monitor
     }
 
-    pub(crate) fn record_started(&self, method: usize) {
-        self.calls_by_method[method].0.fetch_add(1, Relaxed);
+    /// Counts the start of a call to the method at this index in [`METHODS`].
+    pub(crate) fn record_started(&self, method_index: usize) {
+        self.calls_by_method[method_index].started.fetch_add(1, Relaxed);
         self.open_calls.fetch_add(1, Relaxed);
     }
 
-    pub(crate) fn record_handled(&self, method: usize, code: Code) {
-        self.calls_by_method[method].1[code as usize].fetch_add(1, Relaxed);
+    /// Counts the end of a call, with its status code.
+    pub(crate) fn record_handled(&self, method_index: usize, code: Code) {
+        self.calls_by_method[method_index].handled_by_code[code as usize].fetch_add(1, Relaxed);
         self.open_calls.fetch_sub(1, Relaxed);
     }
 
@@ -74,7 +85,8 @@ impl Monitor {
         self.open_calls.load(Relaxed)
     }
 
-    /// Renders all metrics in the Prometheus text format. The store's metrics are left out while its disk is hanging.
+    /// Renders all metrics in the Prometheus text format. The store's metrics are left out if the node doesn't report
+    /// them in time, for example because its disk is hanging.
     pub(crate) async fn render(&self) -> String {
         let member_metrics = timeout(PROCESS_TIMEOUT, self.shared.port.look(read_member_metrics))
             .await
@@ -83,8 +95,8 @@ impl Monitor {
             .unwrap_or_default();
 
         let connections = self.usage.connections.load(Relaxed) as u64;
-        let bytes = self.usage.bytes.load(Relaxed) as u64;
-        let closed = self.closed_connections.load(Relaxed);
+        let call_bytes = self.usage.bytes.load(Relaxed) as u64;
+        let closed_connections = self.closed_connections.load(Relaxed);
         let renewals = self.lease_renewals.load(Relaxed);
         let failed_writes = self.failed_writes.load(Relaxed);
         let leader_changes = self.shared.port.leader_changes();
@@ -103,8 +115,13 @@ impl Monitor {
             ),
             (COUNTER, "etcd_debugging_lease_renewed_total", "Lease renewals for this node's clients.", renewals),
             (GAUGE, "paxos_etcd_connections", "Open client connections.", connections),
-            (COUNTER, "paxos_etcd_connections_closed_total", "Connections rejected, or closed after an error.", closed),
-            (GAUGE, "paxos_etcd_call_bytes", "Memory used by open calls and unsent responses.", bytes),
+            (
+                COUNTER,
+                "paxos_etcd_connections_closed_total",
+                "Connections rejected, or closed after an error.",
+                closed_connections,
+            ),
+            (GAUGE, "paxos_etcd_call_bytes", "Memory used by open calls and unsent responses.", call_bytes),
         ];
 
         let expiry_metric = self.shared.port.tls.as_ref().and_then(HttpTls::expiry).map(|timestamp| {
@@ -120,6 +137,7 @@ impl Monitor {
             (GAUGE, "paxos_etcd_certificate_renewal_refused", help, tls.has_refused_renewal().into())
         });
 
+        // Render the metrics that have a single value.
         let render_metric = |(kind, name, help, value)| format!("{}{name} {value}\n", metric_header(kind, name, help));
         let text: String = member_metrics
             .into_iter()
@@ -129,9 +147,11 @@ impl Monitor {
             .map(render_metric)
             .collect();
 
-        let mut started = metric_header(COUNTER, "grpc_server_started_total", "Calls started.");
-        let mut handled = metric_header(COUNTER, "grpc_server_handled_total", "Calls completed, successfully or not.");
-        for ((path, call_kind), (started_count, handled_counts)) in METHODS.iter().zip(&self.calls_by_method) {
+        // Render the call counters, with one series for each method and status code.
+        let mut started_text = metric_header(COUNTER, "grpc_server_started_total", "Calls started.");
+        let mut handled_text =
+            metric_header(COUNTER, "grpc_server_handled_total", "Calls completed, successfully or not.");
+        for ((path, call_kind), counts) in METHODS.iter().zip(&self.calls_by_method) {
             let (service, method) = path[1..].split_once('/').unwrap_or_default();
             let grpc_type = match call_kind {
                 CallKind::ShortUnary | CallKind::LongUnary => "unary",
@@ -140,28 +160,29 @@ impl Monitor {
             };
             let labels = format!(r#"grpc_method="{method}",grpc_service="{service}",grpc_type="{grpc_type}""#);
 
-            let _ = writeln!(started, "grpc_server_started_total{{{labels}}} {}", started_count.load(Relaxed));
-            for (code, count) in Code::ALL.iter().zip(handled_counts) {
+            let _ = writeln!(started_text, "grpc_server_started_total{{{labels}}} {}", counts.started.load(Relaxed));
+            for (code, count) in Code::ALL.iter().zip(&counts.handled_by_code) {
+                // The series for `OK` is always present, and the others only once their code has occurred.
                 let (code, count) = match (code, count.load(Relaxed)) {
                     (Code::Ok, count) => ("OK".into(), count),
                     (_, 0) => continue,
                     (code, count) => (format!("{code:?}"), count),
                 };
-                let _ = writeln!(handled, r#"grpc_server_handled_total{{grpc_code="{code}",{labels}}} {count}"#);
+                let _ = writeln!(handled_text, r#"grpc_server_handled_total{{grpc_code="{code}",{labels}}} {count}"#);
             }
         }
 
-        let mut rejections =
+        let mut rejections_text =
             metric_header(COUNTER, "paxos_etcd_refusals_total", "Calls and watches rejected because of a limit.");
         for (limit, total) in self.shared.rejections.totals() {
-            let _ = writeln!(rejections, r#"paxos_etcd_refusals_total{{limit="{limit}"}} {total}"#);
+            let _ = writeln!(rejections_text, r#"paxos_etcd_refusals_total{{limit="{limit}"}} {total}"#);
         }
 
-        text + &rejections + &render_sync_histogram(&self.shared.port.counts()) + &started + &handled
+        text + &rejections_text + &render_sync_histogram(&self.shared.port.counts()) + &started_text + &handled_text
     }
 }
 
-/// Reads the metrics that come from the process, each as (type, name, help text, value).
+/// Reads the metrics that come from the node's state machine, each as (type, name, help text, value).
 fn read_member_metrics(member: &Member) -> Vec<(&'static str, &'static str, &'static str, u64)> {
     let store = member.store();
     let status = member.service().counters();
@@ -218,5 +239,5 @@ fn metric_header(kind: &str, name: &str, help: &str) -> String {
 
 const GAUGE: &str = "gauge";
 const COUNTER: &str = "counter";
-/// How long to wait for the process to report its metrics.
+/// How long to wait for the node's process (its state machine) to report its metrics.
 const PROCESS_TIMEOUT: Duration = Duration::from_millis(500);

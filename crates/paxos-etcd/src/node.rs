@@ -1,4 +1,5 @@
-//! Passes requests from gRPC calls to the node's process, and brings back the replies.
+//! Passes requests from gRPC calls to the node's *process*, which is its protocol state machine, and brings back the
+//! replies. Also checks whether the node has caught up and is ready, and serves compactions and watch streams.
 //!
 //! Dropping a request's future means that its caller has gone away, so the request is withdrawn from the process.
 
@@ -38,6 +39,7 @@ pub(crate) struct NodeHandle {
     pub(crate) shared: Arc<SharedState>,
     /// Whether the client would rather get an error than wait for a leader (etcd's `hasleader` header).
     needs_leader: bool,
+    /// The ID of the client's connection. Handles that the server creates for itself leave it at 0.
     connection_id: u32,
 }
 
@@ -46,14 +48,24 @@ impl NodeHandle {
         Self { shared, needs_leader, connection_id: 0 }
     }
 
+    /// Creates a handle whose requests fail if there is no leader.
+    pub(crate) fn requiring_leader(shared: &Arc<SharedState>) -> Self {
+        Self::new(Arc::clone(shared), true)
+    }
+
+    /// Creates a handle whose requests wait for a leader.
+    pub(crate) fn waiting_for_leader(shared: &Arc<SharedState>) -> Self {
+        Self::new(Arc::clone(shared), false)
+    }
+
     /// Associates this handle with a client's connection.
     pub(crate) fn with_connection(self, connection_id: u32) -> Self {
         Self { connection_id, ..self }
     }
 
     /// Sends a request to the process immediately, and returns a future for its reply.
-    pub(crate) fn send(&self, ask: Ask) -> impl Future<Output = Result<Reply, Status>> + use<> {
-        let receiver = (self.shared.running.ask)(ask).map_err(|error| match error {
+    pub(crate) fn send(&self, request: Ask) -> impl Future<Output = Result<Reply, Status>> + use<> {
+        let receiver = (self.shared.running.ask)(request).map_err(|error| match error {
             AskError::Busy => error_status(Error::TooManyRequests),
             AskError::TooLong | AskError::Unwritable(_) => error_status(Error::TooLarge),
         });
@@ -90,10 +102,10 @@ impl NodeHandle {
     }
 
     /// Sends a request immediately without waiting for the reply. A separate task retries it while the node is busy.
-    fn send_in_background(&self, ask: Ask) {
+    fn send_in_background(&self, request: Ask) {
         // If there is no runtime, the node has stopped.
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
-            runtime.spawn(self.send_with_retry::<Empty>(ask));
+            runtime.spawn(self.send_with_retry::<Empty>(request));
         }
     }
 
@@ -126,17 +138,19 @@ impl NodeHandle {
             };
             let MemberListResponse { members, .. } = self.call(Call::Published(Empty {})).await?;
 
+            // A node publishes that it has been upgraded when it starts.
             let is_outdated =
                 |node: &NodeId| !members.iter().any(|member| member.id == u64::from(node.0) && member.is_updated());
-            let outdated: Vec<_> =
+            let outdated_names: Vec<_> =
                 report.configuration.nodes().iter().filter(is_outdated).map(|node| node.to_string()).collect();
-            let Some((last, others)) = outdated.split_last() else { return Ok(()) };
+            let Some((last, others)) = outdated_names.split_last() else { return Ok(()) };
 
             if Instant::now() >= deadline {
-                let names = if others.is_empty() { last.clone() } else { format!("{} and {last}", others.join(", ")) };
+                let name_list =
+                    if others.is_empty() { last.clone() } else { format!("{} and {last}", others.join(", ")) };
                 return Err(Status::invalid_argument(format!(
                     "{}: the limit is {MAX_REQUEST} bytes until all members have been upgraded. Start the newest \
-                     paxos-etcd on {names}, or use `etcdctl member remove`",
+                     paxos-etcd on {name_list}, or use `etcdctl member remove`",
                     Error::TooLarge
                 ))
                 .with_cause(Cause::Rejected(Error::TooLarge)));
@@ -174,10 +188,10 @@ impl NodeHandle {
     /// Sends a request immediately, and retries it while the node is busy.
     pub(crate) fn send_with_retry<T: Message + Default>(
         &self,
-        ask: Ask,
+        request: Ask,
     ) -> impl Future<Output = Result<T, Status>> + use<T> {
         let node = self.clone();
-        let mut attempt = self.send(ask.clone());
+        let mut attempt = self.send(request.clone());
         let mut sent_at = Instant::now();
 
         async move {
@@ -190,7 +204,7 @@ impl NodeHandle {
                     }
                     result => return result,
                 }
-                attempt = node.send(ask.clone());
+                attempt = node.send(request.clone());
                 sent_at = Instant::now();
             }
             Err(error_status(Error::TimedOut))
@@ -202,7 +216,7 @@ impl NodeHandle {
     pub(crate) async fn catch_up(&self) -> Result<(), Status> {
         let read = RangeRequest { key: Bytes::from_static(&[0]), count_only: true, ..Default::default() };
         match self.call_with_retry::<Done>(Call::Range(read.clone())).await {
-            // A store that is being restored is closed, and also reports this error.
+            // A store that is being restored is closed to clients, and also reports this error.
             Err(failure) if failure.is_error(Error::NoLeader) => {
                 Box::pin(self.finish_restore()).await?;
                 self.call_with_retry(Call::Range(read)).await?
@@ -237,10 +251,11 @@ impl NodeHandle {
         if self.has_caught_up() { Ok(()) } else { Box::pin(self.catch_up()).await }
     }
 
-    /// Returns whether the node can serve this range request from its own data without catching up first.
-    pub(crate) async fn can_read_locally(&self, range: &Bytes) -> bool {
+    /// Returns whether the node can serve this range request from its own data without catching up first. The request
+    /// must be serializable, and the node must be past its startup and have some data.
+    pub(crate) async fn can_read_locally(&self, encoded_request: &Bytes) -> bool {
         self.shared.stage() > Stage::Starting
-            && decode_request::<RangeRequest>(range.clone()).is_ok_and(|range| range.serializable)
+            && decode_request::<RangeRequest>(encoded_request.clone()).is_ok_and(|range| range.serializable)
             && self.status().await.is_ok_and(|status| status.raft_applied_index > 0)
     }
 
@@ -279,15 +294,17 @@ impl NodeHandle {
     /// Serves `Defragment`. The store frees memory on its own after a compaction, so this only waits for that to
     /// finish, which ensures that the next write can use the space.
     pub(crate) async fn defragment(&self) -> Result<(), Status> {
-        let catch_up_result = Self::new(Arc::clone(&self.shared), true).catch_up().await;
-        let compacted = self.shared.port.look(|member: &Member| member.store().compacted()).await;
-        let compacted = compacted.ok_or_else(|| error_status(Error::TooManyRequests))?;
+        let catch_up_result = Self::requiring_leader(&self.shared).catch_up().await;
+        let compacted_revision = self.shared.port.look(|member: &Member| member.store().compacted()).await;
+        let compacted_revision = compacted_revision.ok_or_else(|| error_status(Error::TooManyRequests))?;
 
         match catch_up_result {
             // As in etcd, the call doesn't need a leader, unless there is still memory to free.
-            Err(failure) if failure.is_error(Error::NoLeader) && self.status().await?.freed >= compacted => Ok(()),
+            Err(failure) if failure.is_error(Error::NoLeader) && self.status().await?.freed >= compacted_revision => {
+                Ok(())
+            }
             Err(failure) => Err(failure),
-            Ok(()) => self.wait_until_freed(compacted).await,
+            Ok(()) => self.wait_until_freed(compacted_revision).await,
         }
     }
 
@@ -304,9 +321,10 @@ impl NodeHandle {
 
     /// Opens a watch stream in the process. The upper half of its ID is the connection's ID.
     pub(crate) async fn open_watch_stream(&self) -> Result<WatchStream, Status> {
-        let stream_id =
-            u64::from(self.connection_id) << 32 | u64::from(self.shared.next_stream_id.fetch_add(1, Relaxed));
-        let stream = WatchStream { node: self.clone(), id: stream_id };
+        let stream_number = self.shared.next_stream_id.fetch_add(1, Relaxed);
+        let id = u64::from(self.connection_id) << 32 | u64::from(stream_number);
+
+        let stream = WatchStream { node: self.clone(), id };
         stream.send(None).await?;
         Ok(stream)
     }

@@ -48,6 +48,7 @@ pub(crate) async fn lock(node: &NodeHandle, request: Candidate) -> Result<LockRe
     Ok(LockResponse { header, key: leader.unwrap_or_default().key })
 }
 
+/// Releases a lock by deleting its holder's key.
 pub(crate) async fn unlock(node: &NodeHandle, UnlockRequest { key }: UnlockRequest) -> Result<Done, Status> {
     node.call(Call::Delete(DeleteRangeRequest { key, ..Default::default() })).await
 }
@@ -76,23 +77,24 @@ pub(crate) async fn resign(node: &NodeHandle, request: LeaderRequest) -> Result<
 
 /// Returns the election's current leader.
 pub(crate) async fn leader(node: &NodeHandle, request: Candidate) -> Result<LeaderResponse, Status> {
-    let response = leader_at(node, &request.name, 0).await?;
+    let response = leader_at(node, &request.name, CURRENT_REVISION).await?;
     if response.kv.is_some() { Ok(response) } else { Err(Status::unknown("election: no leader")) }
 }
 
 /// Streams every new leader, and every value that a leader proclaims.
 pub(crate) async fn observe(node: &NodeHandle, request: Candidate, responses: &ResponseSender) -> Result<(), Status> {
-    let mut leaders = vec![leader_at(node, &request.name, 0).await?];
+    let mut unsent_leaders = vec![leader_at(node, &request.name, CURRENT_REVISION).await?];
     let mut last_sent = None;
 
+    // Watch the whole queue, starting just after the revision of that read.
     let RangeRequest { key, range_end, .. } = oldest_key_request(&request.name);
     let watches = node.open_watch_stream().await?;
-    let start_revision = header_revision(&leaders[0].header) + 1;
+    let start_revision = header_revision(&unsent_leaders[0].header) + 1;
     let watch = WatchCreateRequest { key, range_end, start_revision, fragment: true, ..Default::default() };
     watches.send(Some(Watch::Create(watch))).await?;
 
     loop {
-        for mut leader in leaders.drain(..) {
+        for mut leader in unsent_leaders.drain(..) {
             if leader.kv.is_some() && leader.kv != last_sent {
                 node.fill_header(&mut leader.header);
                 responses.send(&leader).await?;
@@ -110,9 +112,11 @@ pub(crate) async fn observe(node: &NodeHandle, request: Candidate, responses: &R
                 response.events.into_iter().filter_map(|event| Some(event.kv?.mod_revision)).collect();
             revisions.dedup();
             for revision in revisions {
-                leaders.push(match leader_at(node, &request.name, revision).await {
+                unsent_leaders.push(match leader_at(node, &request.name, revision).await {
                     // After a compaction, only the current leader is known.
-                    Err(status) if status.code() == Code::OutOfRange => leader_at(node, &request.name, 0).await?,
+                    Err(status) if status.code() == Code::OutOfRange => {
+                        leader_at(node, &request.name, CURRENT_REVISION).await?
+                    }
                     result => result?,
                 });
             }
@@ -123,26 +127,29 @@ pub(crate) async fn observe(node: &NodeHandle, request: Candidate, responses: &R
 /// Waits until the queue has no key older than the one in `place`. Each client watches only its predecessor's key and
 /// its own, so a deletion wakes just one waiting client.
 ///
-/// `write_revision` is the revision at which this call wrote its key. Returns `None` if the key has disappeared after
-/// another call with the same lease also wrote it, because that call may have failed and removed the key.
+/// `write_revision` is the revision at which this call wrote its key. Returns the header of the read that found the key
+/// to be first. Returns `None` if the key has disappeared after another call with the same lease also wrote it, because
+/// that call may have failed and removed the key.
 async fn wait_until_first(node: &NodeHandle, place: &Place, write_revision: i64) -> Result<Option<Header>, Status> {
     let read_predecessor = RangeRequest {
         sort_order: sort::DESCEND,
         max_create_revision: place.revision - 1,
         ..oldest_key_request(&place.name)
     };
-    let reads = [read_predecessor, RangeRequest { key: place.key.clone(), ..Default::default() }].map(Operation::Range);
+    let read_own_key = RangeRequest { key: place.key.clone(), ..Default::default() };
+    let reads = [read_predecessor, read_own_key].map(Operation::Range);
 
     // Whether another call may have written the key too. Assume so until the first read.
-    let mut is_shared = true;
+    let mut may_be_shared = true;
     loop {
         let response = execute_guarded(node, place, reads.to_vec(), Vec::new()).await?;
         if !response.succeeded {
             // The key is gone, usually because its lease has expired.
-            return if is_shared { Ok(None) } else { Err(Status::unknown("mutex: session is expired")) };
+            return if may_be_shared { Ok(None) } else { Err(Status::unknown("mutex: session is expired")) };
         }
+        // Operation 0 has read the predecessor, and operation 1 this call's own key.
         let Some(predecessor) = first_key_read(&response, 0) else { return Ok(Some(response.header)) };
-        is_shared = first_key_read(&response, 1).is_some_and(|own_kv| own_kv.mod_revision != write_revision);
+        may_be_shared = first_key_read(&response, 1).is_some_and(|own_kv| own_kv.mod_revision != write_revision);
 
         // Watch for the deletion of the predecessor (filtering out its puts), and for any change to this call's key.
         let watches = node.open_watch_stream().await?;
@@ -157,7 +164,7 @@ async fn wait_until_first(node: &NodeHandle, place: &Place, write_revision: i64)
         while responses.iter().all(|response: &WatchResponse| response.created) {
             responses = next_watch_responses(&watches).await?;
         }
-        is_shared |= responses.iter().flat_map(|response| &response.events).any(|change| change.kind == event::PUT);
+        may_be_shared |= responses.iter().flat_map(|response| &response.events).any(|change| change.kind == event::PUT);
     }
 }
 
@@ -172,10 +179,11 @@ async fn next_watch_responses(watches: &WatchStream) -> Result<Vec<WatchResponse
     if is_rejected { Err(Cause::WatchLimit.into()) } else { Ok(responses) }
 }
 
-/// Returns the oldest key in a queue at `revision`, where 0 means the current revision.
+/// Returns the oldest key in a queue at `revision`. Only a read at [`CURRENT_REVISION`] has to be linearizable.
 async fn leader_at(node: &NodeHandle, name: &[u8], revision: i64) -> Result<LeaderResponse, Status> {
-    let mut response =
-        node.range(&RangeRequest { revision, serializable: revision != 0, ..oldest_key_request(name) }).await?;
+    let mut response = node
+        .range(&RangeRequest { revision, serializable: revision != CURRENT_REVISION, ..oldest_key_request(name) })
+        .await?;
     Ok(LeaderResponse { header: response.header, kv: response.kvs.pop() })
 }
 
@@ -218,3 +226,6 @@ fn header_revision(header: &Header) -> i64 {
 fn missing_leader_error() -> Status {
     Status::unknown("\"leader\" field must be provided")
 }
+
+/// In a range request, this revision stands for the latest one.
+const CURRENT_REVISION: i64 = 0;

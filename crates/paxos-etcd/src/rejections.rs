@@ -17,8 +17,11 @@ use crate::status::Cause;
 
 /// The rejection counters, one for each of the [`LIMITS`].
 #[derive(Default)]
-pub(crate) struct Rejections(Mutex<[Counter; LIMITS.len()]>);
+pub(crate) struct Rejections {
+    counters: Mutex<[Counter; LIMITS.len()]>,
+}
 
+/// The rejections that one limit has caused.
 #[derive(Clone, Copy, Default)]
 struct Counter {
     total: u64,
@@ -47,17 +50,17 @@ impl Rejections {
 
     /// Returns each limit's name and the number of rejections since the node started.
     pub(crate) fn totals(&self) -> impl Iterator<Item = (&'static str, u64)> + use<> {
-        LIMITS.into_iter().zip(*self.lock()).map(|((_, name, _), counter)| (name, counter.total))
+        LIMITS.into_iter().zip(*self.lock()).map(|((_, limit_name, _), counter)| (limit_name, counter.total))
     }
 
     fn lock(&self) -> MutexGuard<'_, [Counter; LIMITS.len()]> {
-        self.0.lock().expect("the lock is never poisoned, because a panic stops the node")
+        self.counters.lock().expect("the lock is never poisoned, because a panic stops the node")
     }
 }
 
 /// Returns whether a store of this size is too full for the largest possible write.
-pub(crate) const fn is_full(size: usize) -> bool {
-    size + MAX_WRITE_BYTES > MAX_STORE
+pub(crate) const fn is_full(size_bytes: usize) -> bool {
+    size_bytes + MAX_WRITE_BYTES > MAX_STORE
 }
 
 /// Each limit's cause, its name in the log and the metrics, and its explanation. The connection limit is reported by

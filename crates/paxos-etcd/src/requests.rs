@@ -31,16 +31,19 @@ pub(crate) enum Encoding {
     Unsupported,
 }
 
+/// The mutable state of a [`RequestReader`].
 struct ReaderState {
     frames: RecvStream,
     encoding: Encoding,
     /// The decompressed length of the last compressed message.
     decompressed_bytes: usize,
+    /// Whether the client has closed its half of the stream.
     has_ended: bool,
     /// Bytes that have been received but not yet returned as a message.
     buffer: BytesMut,
     /// The received bytes that still count against the client's flow-control window.
     unreleased_bytes: usize,
+    /// The memory that is charged to the connection for this call.
     charge: MemoryCharge,
 }
 
@@ -91,9 +94,10 @@ impl RequestReader {
 }
 
 impl ReaderState {
-    /// Takes the next message from the buffer if it is complete, and lets the client send more.
+    /// Takes the next message from the buffer if it is complete, and lets the client send more. Fails if the message is
+    /// too large or can't be decompressed, or if the stream ends in the middle of it.
     fn poll_message(&mut self) -> Poll<Result<Option<Bytes>, Status>> {
-        if let Some(&[is_compressed, length_bytes @ ..]) = self.buffer.first_chunk::<PREFIX_BYTES>() {
+        if let Some(&[compression_flag, length_bytes @ ..]) = self.buffer.first_chunk::<PREFIX_BYTES>() {
             let length = u32::from_be_bytes(length_bytes) as usize;
             if length > MAX_MESSAGE_BYTES {
                 let text = format!("grpc: received message larger than max ({length} vs. {MAX_MESSAGE_BYTES})");
@@ -103,11 +107,12 @@ impl ReaderState {
             if self.buffer.len() >= PREFIX_BYTES + length {
                 self.buffer.advance(PREFIX_BYTES);
                 let mut message = self.buffer.split_to(length).freeze();
-                if is_compressed != 0 {
+                if compression_flag != 0 {
                     message = self.encoding.decompress(&message)?;
                     self.decompressed_bytes = message.len();
                     self.update_charge()?;
                 }
+                // Bytes of later messages keep counting against the window, so that the client can't run far ahead.
                 self.release_all_but(self.buffer.len().min(self.unreleased_bytes))?;
                 return Poll::Ready(Ok(Some(message)));
             }
@@ -117,6 +122,7 @@ impl ReaderState {
             (true, true) => Poll::Ready(Ok(None)),
             (true, false) => Poll::Ready(Err(Status::internal("the request is incomplete"))),
             (false, _) => {
+                // The message is incomplete, so let the client send the rest.
                 self.release_all_but(0)?;
                 Poll::Pending
             }
@@ -165,6 +171,7 @@ impl Encoding {
         };
 
         let mut decompressed = Vec::new();
+        // Read one byte more than the limit, to find out whether the message exceeds it.
         match decoder.take(MAX_CALL as u64 + 1).read_to_end(&mut decompressed) {
             Ok(length) if length > MAX_CALL => Err(error_status(Error::TooLarge)),
             Ok(_) => Ok(decompressed.into_boxed_slice().into()),

@@ -18,21 +18,22 @@ pub(crate) struct ResponseSender {
 }
 
 impl ResponseSender {
-    /// Queues a response, waiting if the client isn't reading. For a large response, it also waits until h2 has sent
-    /// it. This keeps each stream to one large response at a time, because thousands of watches can be waiting for one
-    /// slow client.
+    /// Queues a response, waiting if the client isn't reading. Fails if the call has ended.
+    ///
+    /// For a large response, it also waits until h2 has sent it. This keeps each stream to one large response at a
+    /// time, because thousands of watches can be waiting for one slow client.
     pub(crate) async fn send(&self, response: &impl Message) -> Result<(), Status> {
         let mut message = UnsentBytes::grpc_message(&self.account, &response.encode_to_vec());
         let is_large = message.bytes.len() > CALL_OVERHEAD_BYTES;
-        let (drop_signal, dropped) = is_large.then(oneshot::channel).unzip();
+        let (drop_signal, drop_receiver) = is_large.then(oneshot::channel).unzip();
         message.drop_signal = drop_signal;
 
         self.channel
             .send(Ok(message))
             .await
             .map_err(|_| Status::cancelled("the client cancelled the call or disconnected"))?;
-        if let Some(dropped) = dropped {
-            let _ = dropped.await;
+        if let Some(drop_receiver) = drop_receiver {
+            let _ = drop_receiver.await; // nothing is ever sent, so this returns when h2 drops the message
         }
         Ok(())
     }
@@ -47,6 +48,7 @@ pub(crate) struct UnsentBytes {
 }
 
 impl UnsentBytes {
+    /// Wraps `bytes` and charges their memory to `account`.
     pub(crate) fn new(account: &Arc<ConnectionAccount>, bytes: Vec<u8>) -> Self {
         Self { _charge: account.charge(QUEUE_OVERHEAD_BYTES + bytes.len()), bytes, drop_signal: None }
     }
@@ -63,6 +65,7 @@ impl AsRef<[u8]> for UnsentBytes {
     }
 }
 
+/// Keeps the memory charge alive until h2 drops the resulting `Bytes`.
 impl From<UnsentBytes> for Bytes {
     fn from(unsent: UnsentBytes) -> Self {
         Self::from_owner(unsent)

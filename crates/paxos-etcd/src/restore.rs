@@ -23,7 +23,8 @@ use paxos_server::{
 use self::loading::{Mismatch, TargetCluster};
 use crate::backup;
 
-/// Decodes a backup file for the backup and restore commands that this program shares with `paxos`.
+/// Decodes a backup file for the backup and restore commands that this program shares with `paxos`. Returns a backup
+/// from which new data directories can be created, and its description.
 pub(crate) fn open(bytes: Vec<u8>) -> Result<Opened, BackupError> {
     let (content, source_cluster, description) = decode(bytes)?;
     let store = Store::prepared(content).map_err(|_| BackupError::Damaged)?;
@@ -32,33 +33,37 @@ pub(crate) fn open(bytes: Vec<u8>) -> Result<Opened, BackupError> {
 
 /// Runs `restore --cluster` for an existing cluster. It validates the whole file before it sends anything.
 pub(crate) fn into_running_cluster(mut options: Options, directory: &Path) -> anyhow::Result<ExitCode> {
-    let name = directory.display();
+    let directory_name = directory.display();
     if is_other_cluster(directory) {
-        bail!(invalid(format_args!("the cluster in {name} does not serve the etcd API")));
+        bail!(invalid(format_args!("the cluster in {directory_name} does not serve the etcd API")));
     }
 
     let bytes = options.bytes();
     let json = options.json;
-    let unusable_backup = |error| invalid(format_args!("cannot restore {}: {error}", options.source().display()));
-    let (content, _, description) = bytes.and_then(decode).map_err(unusable_backup)?;
-    Store::prepared(content.clone()).map_err(|_| unusable_backup(BackupError::Damaged))?;
+    let unusable_backup_error = |error| invalid(format_args!("cannot restore {}: {error}", options.source().display()));
+    let (content, _, description) = bytes.and_then(decode).map_err(unusable_backup_error)?;
+    // Check that the keys and leases form a valid store.
+    Store::prepared(content.clone()).map_err(|_| unusable_backup_error(BackupError::Damaged))?;
 
     let (nodes, mut config) = client::file::read(&directory.join("cluster.toml")).map_err(invalid)?;
     config.key = options.tls.added_to(config.key).map_err(invalid)?;
-    let checksum = NonZeroU64::new(u64::from_str_radix(&description.checksum[..16], 16)?).unwrap_or(NonZeroU64::MIN);
+
+    // The first 64 bits of the checksum identify the restore, so that running the command again resumes it.
+    let checksum_prefix = u64::from_str_radix(&description.checksum[..16], 16)?;
+    let checksum = NonZeroU64::new(checksum_prefix).unwrap_or(NonZeroU64::MIN);
 
     TargetCluster::new(nodes, config)?.restore(Restore::of(checksum), &content).map_err(|error| {
         let problem = match (error.downcast_ref(), error.downcast_ref::<Mismatch>()) {
             (Some(Error::NotEmpty), _) => {
                 format!(
-                    "cannot restore into the cluster in {name}: it has already been used, or holds another \
+                    "cannot restore into the cluster in {directory_name}: it has already been used, or holds another \
                      backup\nhelp: {NEW_CLUSTER_HELP}"
                 )
             }
             (Some(Error::NoSpace), _) => {
-                format!("cannot load the backup into the cluster in {name}: {error}\nhelp: {DISARM_HELP}")
+                format!("cannot load the backup into the cluster in {directory_name}: {error}\nhelp: {DISARM_HELP}")
             }
-            (_, Some(mismatch)) => format!("the cluster in {name} doesn't match the backup: {mismatch}"),
+            (_, Some(mismatch)) => format!("the cluster in {directory_name} doesn't match the backup: {mismatch}"),
             _ => {
                 // `NotDone` only describes the last request, and earlier ones may have been executed, so report just
                 // its reason.
@@ -66,17 +71,19 @@ pub(crate) fn into_running_cluster(mut options: Options, directory: &Path) -> an
                     Some(client::Error::NotDone(reason)) => reason.clone(),
                     _ => error.to_string(),
                 };
-                let problem =
-                    format!("cannot load the backup into the cluster in {name}: {reason}\nnote: {RESUME_NOTE}");
+                let problem = format!(
+                    "cannot load the backup into the cluster in {directory_name}: {reason}\nnote: {RESUME_NOTE}"
+                );
                 return Target::unrestored(directory, &options.tls, json, problem);
             }
         };
-        failed(problem, false, json)
+        let is_outcome_unknown = false;
+        failed(problem, is_outcome_unknown, json)
     })?;
 
-    let restored = format_keys_and_leases(content.kvs.len(), content.leases.len());
+    let counts_text = format_keys_and_leases(content.kvs.len(), content.leases.len());
     let revision = content.revision;
-    tell(json, &description.fields, format_args!("Restored {restored} from revision {revision}."));
+    tell(json, &description.fields, format_args!("Restored {counts_text} from revision {revision}."));
     Ok(ExitCode::SUCCESS)
 }
 
@@ -87,6 +94,7 @@ fn decode(bytes: Vec<u8>) -> Result<(Load, Option<String>, Description), BackupE
         let (content, checksum) = backup::decode(&bytes.into())?;
         (content, None, Description::of_etcdctl(checksum))
     } else {
+        // This is the format of `paxos backup`, which can also hold the data of a different state machine.
         let backup = match Backup::from_bytes(bytes) {
             Ok(backup) if backup.summary().machine.as_deref() == Some(MACHINE) => backup,
             Ok(other) => return Err(BackupError::Machine(other.summary().machine.clone())),
@@ -98,13 +106,13 @@ fn decode(bytes: Vec<u8>) -> Result<(Load, Option<String>, Description), BackupE
         (content, Some(backup.summary().cluster.clone()), Description::of(&backup)?)
     };
 
-    let added_leases = add_missing_leases(&mut content);
-    if added_leases > 0 {
+    let added_lease_count = add_missing_leases(&mut content);
+    if added_lease_count > 0 {
         on_stderr(format_args!(
             "warning: the backup is missing {} that its keys refer to. A restore grants each missing lease for \
              {MISSING_LEASE_TTL_SECS} s. The keys will then be deleted, unless a client renews their lease or writes \
              them again",
-            format_count(added_leases, "lease")
+            format_count(added_lease_count, "lease")
         ));
     }
 
@@ -127,8 +135,8 @@ fn add_missing_leases(Load { leases, kvs, .. }: &mut Load) -> usize {
     leases.len() - original_count
 }
 
-fn format_keys_and_leases(keys: usize, leases: usize) -> String {
-    format!("{} and {}", format_count(keys, "key"), format_count(leases, "lease"))
+fn format_keys_and_leases(key_count: usize, lease_count: usize) -> String {
+    format!("{} and {}", format_count(key_count, "key"), format_count(lease_count, "lease"))
 }
 
 /// Formats a count with its noun, such as "1 key" or "2 keys".

@@ -1,4 +1,5 @@
-//! Routes each call of the etcd API to the code that implements it.
+//! Routes each call of the etcd API to the code that implements it, and classifies the calls for `grpc.rs`. The small
+//! `Status`, `Alarm` and `AuthStatus` calls are implemented here.
 
 use paxos_coordination::{
     Call, Kind,
@@ -28,7 +29,7 @@ use crate::{
 pub(crate) async fn serve_unary(
     node: &NodeHandle,
     path: &str,
-    bytes: Bytes,
+    request: Bytes,
     deadline: Option<Instant>,
 ) -> Result<Bytes, Status> {
     // Awaits a response, fills in its header and encodes it.
@@ -40,55 +41,58 @@ pub(crate) async fn serve_unary(
         }};
     }
 
+    // Large futures are boxed, so that they don't inflate the future of every other call.
     let response = match path {
-        RANGE_PATH => respond!(node.forward_range(bytes)),
-        "/etcdserverpb.KV/Put" => respond!(node.forward::<PutResponse>(Kind::Put, &bytes)),
-        "/etcdserverpb.KV/DeleteRange" => respond!(node.forward::<DeleteRangeResponse>(Kind::Delete, &bytes)),
-        "/etcdserverpb.KV/Txn" => respond!(node.forward::<TxnResponse>(Kind::Txn, &bytes)),
-        "/etcdserverpb.KV/Compact" => respond!(node.compact(decode_request(bytes)?)),
+        RANGE_PATH => respond!(node.forward_range(request)),
+        "/etcdserverpb.KV/Put" => respond!(node.forward::<PutResponse>(Kind::Put, &request)),
+        "/etcdserverpb.KV/DeleteRange" => respond!(node.forward::<DeleteRangeResponse>(Kind::Delete, &request)),
+        "/etcdserverpb.KV/Txn" => respond!(node.forward::<TxnResponse>(Kind::Txn, &request)),
+        "/etcdserverpb.KV/Compact" => respond!(node.compact(decode_request(request)?)),
 
-        "/etcdserverpb.Lease/LeaseGrant" => respond!(node.forward::<LeaseResponse>(Kind::Grant, &bytes)),
-        "/etcdserverpb.Lease/LeaseRevoke" => respond!(node.forward::<Done>(Kind::Revoke, &bytes)),
+        "/etcdserverpb.Lease/LeaseGrant" => respond!(node.forward::<LeaseResponse>(Kind::Grant, &request)),
+        "/etcdserverpb.Lease/LeaseRevoke" => respond!(node.forward::<Done>(Kind::Revoke, &request)),
         "/etcdserverpb.Lease/LeaseLeases" => {
             node.catch_up().await?;
             respond!(node.call::<LeaseLeasesResponse>(Call::Leases(Empty {})))
         }
         "/etcdserverpb.Lease/LeaseTimeToLive" => {
-            respond!(node.forward::<LeaseTimeToLiveResponse>(Kind::TimeToLive, &bytes))
+            respond!(node.forward::<LeaseTimeToLiveResponse>(Kind::TimeToLive, &request))
         }
 
-        "/v3lockpb.Lock/Lock" => respond!(Box::pin(queue::lock(node, decode_request(bytes)?))),
-        "/v3lockpb.Lock/Unlock" => respond!(queue::unlock(node, decode_request(bytes)?)),
-        "/v3electionpb.Election/Campaign" => respond!(Box::pin(queue::campaign(node, decode_request(bytes)?))),
-        "/v3electionpb.Election/Proclaim" => respond!(Box::pin(queue::proclaim(node, decode_request(bytes)?))),
-        "/v3electionpb.Election/Resign" => respond!(Box::pin(queue::resign(node, decode_request(bytes)?))),
-        "/v3electionpb.Election/Leader" => respond!(Box::pin(queue::leader(node, decode_request(bytes)?))),
+        "/v3lockpb.Lock/Lock" => respond!(Box::pin(queue::lock(node, decode_request(request)?))),
+        "/v3lockpb.Lock/Unlock" => respond!(queue::unlock(node, decode_request(request)?)),
+        "/v3electionpb.Election/Campaign" => respond!(Box::pin(queue::campaign(node, decode_request(request)?))),
+        "/v3electionpb.Election/Proclaim" => respond!(Box::pin(queue::proclaim(node, decode_request(request)?))),
+        "/v3electionpb.Election/Resign" => respond!(Box::pin(queue::resign(node, decode_request(request)?))),
+        "/v3electionpb.Election/Leader" => respond!(Box::pin(queue::leader(node, decode_request(request)?))),
 
-        "/etcdserverpb.Cluster/MemberList" => respond!(Box::pin(members::list(node, decode_request(bytes)?))),
+        "/etcdserverpb.Cluster/MemberList" => respond!(Box::pin(members::list(node, decode_request(request)?))),
         "/etcdserverpb.Cluster/MemberAdd" => {
-            respond!(Box::pin(members::add(node, decode_request(bytes)?, TimeBudget::until(deadline))))
+            respond!(Box::pin(members::add(node, decode_request(request)?, TimeBudget::until(deadline))))
         }
         "/etcdserverpb.Cluster/MemberRemove" => {
-            respond!(Box::pin(members::remove(node, decode_request(bytes)?, TimeBudget::until(deadline))))
+            respond!(Box::pin(members::remove(node, decode_request(request)?, TimeBudget::until(deadline))))
         }
         "/etcdserverpb.Cluster/MemberUpdate" => {
-            respond!(Box::pin(members::update(node, decode_request(bytes)?, TimeBudget::until(deadline))))
+            respond!(Box::pin(members::update(node, decode_request(request)?, TimeBudget::until(deadline))))
         }
         "/etcdserverpb.Cluster/MemberPromote" => {
-            respond!(Box::pin(members::promote(node, decode_request(bytes)?, TimeBudget::until(deadline))))
+            respond!(Box::pin(members::promote(node, decode_request(request)?, TimeBudget::until(deadline))))
         }
 
         "/etcdserverpb.Maintenance/Status" => respond!(member_status(node)),
-        "/etcdserverpb.Maintenance/HashKV" => respond!(node.call::<HashKvResponse>(Call::Hash(decode_request(bytes)?))),
+        "/etcdserverpb.Maintenance/HashKV" => {
+            respond!(node.call::<HashKvResponse>(Call::Hash(decode_request(request)?)))
+        }
         "/etcdserverpb.Maintenance/Hash" => respond!(node.call::<HashKvResponse>(Call::Hash(HashKvRequest::default()))),
         "/etcdserverpb.Maintenance/MoveLeader" => {
-            Box::pin(members::move_leader(node, decode_request(bytes)?, TimeBudget::until(deadline)))
+            Box::pin(members::move_leader(node, decode_request(request)?, TimeBudget::until(deadline)))
                 .await?
                 .encode_to_vec()
         }
         "/etcdserverpb.Maintenance/Defragment" => Box::pin(node.defragment()).await.map(|()| Vec::new())?,
-        ALARM_PATH => respond!(alarms(node, decode_request(bytes)?)),
-        "/etcdserverpb.Maintenance/Downgrade" => return Err(members::reject_downgrade(&decode_request(bytes)?)),
+        ALARM_PATH => respond!(alarms(node, decode_request(request)?)),
+        "/etcdserverpb.Maintenance/Downgrade" => return Err(members::reject_downgrade(&decode_request(request)?)),
 
         "/etcdserverpb.Auth/AuthStatus" => respond!(auth_status(node)),
         "/etcdserverpb.Auth/AuthDisable" => Vec::new(),
@@ -96,7 +100,7 @@ pub(crate) async fn serve_unary(
             return Err(Status::failed_precondition("etcdserver: authentication is not enabled"));
         }
 
-        HEALTH_CHECK_PATH => Box::pin(health::check(node, &decode_request(bytes)?)).await?.encode_to_vec(),
+        HEALTH_CHECK_PATH => Box::pin(health::check(node, &decode_request(request)?)).await?.encode_to_vec(),
         _ => {
             return Err(Status::unimplemented(format!(
                 "paxos-etcd does not implement this call of the etcd API: {path}"
@@ -106,11 +110,12 @@ pub(crate) async fn serve_unary(
     Ok(response.into())
 }
 
-/// Serves `Status`. It adds the errors that only the server knows about to the status from the process.
+/// Serves `Status`. It takes the status from the node's state machine and adds the errors that only the server knows
+/// about.
 async fn member_status(node: &NodeHandle) -> Result<StatusResponse, Status> {
     let mut status = node.status().await?;
 
-    // If there is no leader, the process has already reported that as an error.
+    // An obstacle is the reason why the node isn't ready. If there is no leader, the status already reports that.
     let obstacle = node.shared.obstacle().filter(|_| status.leader != 0);
     status.errors.extend(obstacle.map(|obstacle| format!("etcdserver: the node {obstacle}")));
 

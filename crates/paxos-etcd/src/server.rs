@@ -54,15 +54,21 @@ impl Drop for ServerHandle {
     }
 }
 
+/// The state that the tasks of all connections share.
 struct Server {
     monitor: Arc<Monitor>,
     /// The TLS configuration and the runtime that performs the handshakes, if TLS is enabled.
     tls: Option<(HttpTls, Handle)>,
     /// Becomes true when the node has stopped.
     stopped: watch::Receiver<bool>,
-    /// For rate-limiting the log: when the current one-second window started, and how many connections were closed in
-    /// it.
-    log_window: Mutex<(Instant, usize)>,
+    log_window: Mutex<LogWindow>,
+}
+
+/// The current one-second window for rate-limiting the log.
+struct LogWindow {
+    start: Instant,
+    /// The number of connections that have been closed in this window.
+    closed_count: usize,
 }
 
 /// Opens the client port and starts the server's threads and background tasks. The server stops when the returned value
@@ -86,21 +92,22 @@ pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>
 
     let (stop_signal, stopped) = watch::channel(false);
     let mut handle = ServerHandle { stop_signal, threads: Vec::new() };
+
     let mut tls = None;
     if let Some(tls_files) = port.tls.clone() {
         let tls_runtime = Builder::new_current_thread().enable_time().build()?;
         let mut stopped = stopped.clone();
         tls_runtime.spawn(tls_files.clone().watch(id));
         tls = Some((tls_files, tls_runtime.handle().clone()));
-        let run = move || _ = tls_runtime.block_on(stopped.changed());
-        handle.threads.push(thread::Builder::new().name(format!("{id} tls")).spawn(run)?);
+        let run_until_stopped = move || _ = tls_runtime.block_on(stopped.changed());
+        handle.threads.push(thread::Builder::new().name(format!("{id} tls")).spawn(run_until_stopped)?);
     }
 
     let shared = Arc::new(SharedState::new(running, port));
     clock::start(&shared)?;
-    runtime.spawn(members::publish_and_promote(NodeHandle::new(Arc::clone(&shared), false)));
+    runtime.spawn(members::publish_and_promote(NodeHandle::waiting_for_leader(&shared)));
     if let Some(retention) = shared.port.retention() {
-        runtime.spawn(compactor::run(NodeHandle::new(Arc::clone(&shared), false), retention));
+        runtime.spawn(compactor::run(NodeHandle::waiting_for_leader(&shared), retention));
     }
 
     info!(
@@ -113,7 +120,8 @@ pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>
     runtime.spawn(stages::monitor_free_space(Arc::clone(&shared)));
     runtime.spawn(stages::open_port(shared));
 
-    let server = Arc::new(Server { monitor, tls, stopped, log_window: Mutex::new((Instant::now(), 0)) });
+    let log_window = Mutex::new(LogWindow { start: Instant::now(), closed_count: 0 });
+    let server = Arc::new(Server { monitor, tls, stopped, log_window });
     let run = move || runtime.block_on(server.run(listener, connections, stop_request));
     handle.threads.push(thread::Builder::new().name(format!("{id} grpc")).spawn(run)?);
     Ok(Box::new(handle))
@@ -145,19 +153,20 @@ impl Server {
         stages::close_connections(&self.monitor).await;
     }
 
+    /// Accepts connections forever, and closes those that exceed `max_connections`.
     async fn accept_connections(self: Arc<Self>, listener: TcpListener, max_connections: usize) {
         loop {
             for _ in 0..MAX_ACCEPTS_PER_TURN {
                 match listener.accept().await {
-                    Ok((_, from)) if self.monitor.usage.connections.load(Relaxed) >= max_connections => {
+                    Ok((_, client_address)) if self.monitor.usage.connections.load(Relaxed) >= max_connections => {
                         self.log_closed_connection(
-                            from,
+                            client_address,
                             format_args!("the node has reached its limit of {max_connections} client connections"),
                         );
                     }
-                    Ok((socket, from)) => {
+                    Ok((socket, client_address)) => {
                         let account = ConnectionAccount::open(&self.monitor.usage);
-                        tokio::spawn(Arc::clone(&self).serve_and_log(socket, from, account));
+                        tokio::spawn(Arc::clone(&self).serve_and_log(socket, client_address, account));
                     }
                     Err(error) => {
                         self.log_closed_connection("unknown", error);
@@ -170,13 +179,18 @@ impl Server {
     }
 
     /// Serves a connection, and logs any error other than an ordinary disconnect.
-    async fn serve_and_log(self: Arc<Self>, socket: TcpStream, from: SocketAddr, account: Arc<ConnectionAccount>) {
+    async fn serve_and_log(
+        self: Arc<Self>,
+        socket: TcpStream,
+        client_address: SocketAddr,
+        account: Arc<ConnectionAccount>,
+    ) {
         use ErrorKind::{BrokenPipe, ConnectionReset, NotConnected, UnexpectedEof};
         if let Err(error) = self.serve_connection(socket, &account).await
             && !matches!(error.kind(), BrokenPipe | ConnectionReset | NotConnected | UnexpectedEof)
             && self.monitor.shared.stage() < Stage::Draining
         {
-            self.log_closed_connection(from, error);
+            self.log_closed_connection(client_address, error);
         }
     }
 
@@ -199,14 +213,16 @@ impl Server {
             HTTP2_PREFIX => {
                 let transport = Transport::new(io, account.charge(0));
                 let shared = &self.monitor.shared;
-                // Hold back the server's settings while the node is starting. A probe sends its request without waiting
-                // for them, though, and delaying that wouldn't help any client.
+                // Hold back the server's SETTINGS frame while the node is starting, so that gRPC clients use another
+                // node. A health probe sends its request without waiting for that frame, though, and is served
+                // immediately.
                 select! {
                     biased;
                     () = shared.wait_for_stage(Stage::Serving) => {}
                     result = transport.wait_for_first_request() => result?,
                 }
 
+                // Whenever h2 has nothing more to do, send what it has written.
                 let mut calls = Box::pin(self.accept_calls(transport.clone(), account));
                 let result = poll_fn(|cx| {
                     let poll = calls.as_mut().poll(cx);
@@ -217,6 +233,7 @@ impl Server {
                 })
                 .await;
 
+                // During a graceful shutdown, let the client close the connection, so that it gets the last responses.
                 if result.is_ok() && (Stage::Draining..Stage::Closed).contains(&shared.stage()) {
                     transport.linger().await;
                 }
@@ -239,12 +256,15 @@ impl Server {
         let mut connection =
             with_handshake_timeout(async { limits::http2_builder().handshake(transport).await.map_err(to_io_error) })
                 .await?;
+
+        // The connection follows the port's shutdown in two steps, and `stage` is how far it has got. `Draining` sends
+        // a graceful GOAWAY, and `Closed` ends the connection.
         let mut next_stage = pin!(shared.wait_for_stage(Stage::Draining));
         let mut stage = Stage::Serving;
         loop {
             select! {
                 biased;
-                next = connection.accept() => match next.transpose().map_err(to_io_error)? {
+                incoming = connection.accept() => match incoming.transpose().map_err(to_io_error)? {
                     Some((_, mut responder)) if stage != Stage::Serving && shared.stage() >= Stage::Rejecting => {
                         responder.send_reset(Reason::REFUSED_STREAM);
                     }
@@ -276,20 +296,19 @@ impl Server {
         let node = self.monitor.shared.running.id;
         let total = self.monitor.closed_connections.fetch_add(1, Relaxed) + 1;
 
-        let (window_start, count) =
-            &mut *self.log_window.lock().expect("the lock is never poisoned, because a panic stops the node");
-        if window_start.elapsed() >= Duration::from_secs(1) {
-            *window_start = Instant::now();
-            *count = 0;
+        let mut window = self.log_window.lock().expect("the lock is never poisoned, because a panic stops the node");
+        if window.start.elapsed() >= Duration::from_secs(1) {
+            *window = LogWindow { start: Instant::now(), closed_count: 0 };
         }
 
-        *count += 1;
-        if *count <= MAX_LOG_LINES_PER_SECOND {
+        window.closed_count += 1;
+        if window.closed_count <= MAX_LOG_LINES_PER_SECOND {
             warn!(target: "paxos::node", %node, %client, why = %reason, total, "closed a client connection");
         }
     }
 }
 
+/// Awaits one step of a handshake, and fails if it takes longer than [`HANDSHAKE_TIMEOUT`].
 async fn with_handshake_timeout<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     let timeout_error =
         |_| io::Error::other(format!("the client did not send a complete first message within {HANDSHAKE_TIMEOUT:?}"));

@@ -34,21 +34,25 @@ pub(crate) enum Stage {
 
 /// The node, and the counters, locks and signals that coordinate its calls.
 pub(crate) struct SharedState {
+    /// The handle to the running node, through which requests are sent.
     pub(crate) running: Running,
+    /// The client port's settings, and read access to the node's state.
     pub(crate) port: Port,
+    /// A hash of the cluster's name, for the response headers.
     pub(crate) cluster_id: u64,
     /// The lower half of the next watch stream's ID. It is separate from the request counter, which would soon wrap
     /// around to the ID of a stream that is still open.
     pub(crate) next_stream_id: AtomicU32,
     /// The next request's ID. It starts at a random number, so that other nodes and later runs don't use the same IDs.
     pub(crate) next_request_id: AtomicU64,
+    /// Whether the node has completed a linearizable read since it started.
     pub(crate) has_caught_up: AtomicBool,
     stage: watch::Sender<Stage>,
-    /// The number of ticks since the node was last ready.
+    /// The number of consecutive [`TICK`]s at which the node hasn't been ready.
     unready_ticks: AtomicU32,
     /// Wakes its waiters on every tick at which the node has an [`obstacle`](Self::obstacle).
     pub(crate) unready_signal: Notify,
-    /// Long ranges take turns reading their pages, so that the server handles other calls between any two pages.
+    /// Makes ranges of several pages take turns reading, so that the server handles other calls between any two pages.
     pub(crate) paging_lock: Mutex<()>,
     /// One permit for each long range that holds a copy of the store.
     pub(crate) long_range_permits: Semaphore,
@@ -59,6 +63,7 @@ pub(crate) struct SharedState {
     /// Whether the node is stopping. A call holds a receiver for as long as it may have a key to clean up.
     pub(crate) stopping: watch::Sender<bool>,
     candidates: std::sync::Mutex<Candidates>,
+    /// Counts the calls that were rejected because of a limit.
     pub(crate) rejections: Rejections,
 }
 
@@ -87,8 +92,8 @@ impl SharedState {
         }
     }
 
-    /// Returns why the node isn't ready, as `/ready` would report it. An obstacle only counts once it has lasted for at
-    /// least a second, and for longer than an election takes.
+    /// Returns the *obstacle* that keeps the node from being ready, such as a missing leader, as `/ready` would report
+    /// it. An obstacle only counts once it has lasted for at least a second, and for longer than an election takes.
     pub(crate) fn obstacle(&self) -> Option<Obstacle> {
         let grace_period = Duration::from_secs(1).max(2 * self.port.election_timeout());
         if TICK * self.unready_ticks.load(Relaxed) < grace_period { None } else { self.port.obstacle() }
@@ -96,8 +101,10 @@ impl SharedState {
 
     /// Updates the node's readiness and returns its [`obstacle`](Self::obstacle). Call this once per tick.
     pub(crate) fn tick(&self) -> Option<Obstacle> {
-        let ticks = self.port.obstacle().map_or(0, |_| self.unready_ticks.load(Relaxed).saturating_add(1));
+        let has_obstacle = self.port.obstacle().is_some();
+        let ticks = if has_obstacle { self.unready_ticks.load(Relaxed).saturating_add(1) } else { 0 };
         self.unready_ticks.store(ticks, Relaxed);
+
         self.obstacle().inspect(|_| self.unready_signal.notify_waiters())
     }
 

@@ -4,6 +4,8 @@
 //! A gRPC client doesn't send any calls on a connection until it has received the server's SETTINGS frame, so a
 //! starting node holds that frame back. A stopping node sends GOAWAY, after which the client opens no new calls on the
 //! connection (RFC 9113, §6.8).
+//!
+//! While the node runs, this module logs when its store fills up, and when an *obstacle* keeps it from being ready.
 
 use std::{
     mem,
@@ -33,6 +35,7 @@ use crate::{
 /// and logs every change.
 pub(crate) async fn open_port(shared: Arc<SharedState>) {
     let node = shared.running.id;
+    // This timeout only counts the time that the node spends without a leader.
     let leaderless_timeout = async {
         let mut remaining = LEADERLESS_TIMEOUT;
         while !remaining.is_zero() {
@@ -50,7 +53,7 @@ pub(crate) async fn open_port(shared: Arc<SharedState>) {
     };
 
     select! {
-        () = initial_catch_up(NodeHandle::new(Arc::clone(&shared), false)) => {
+        () = initial_catch_up(NodeHandle::waiting_for_leader(&shared)) => {
             shared.clear_obstacle();
             info!(target: "paxos::node", %node, "accepting client requests");
         }
@@ -63,6 +66,7 @@ pub(crate) async fn open_port(shared: Arc<SharedState>) {
     shared.advance_to(Stage::Serving);
     allocator::set_purge_delay(allocator::RUNNING_PURGE_DELAY_MS);
 
+    // Log only when the kind of obstacle changes, not its details.
     let mut logged_kind = None;
     loop {
         sleep(TICK).await;

@@ -39,6 +39,7 @@ codes! {
 }
 
 impl Code {
+    /// Returns the code with this number, or `Unknown` if there is none.
     pub(crate) fn from_i32(number: i32) -> Self {
         Self::ALL.get(number as usize).copied().unwrap_or(Self::Unknown)
     }
@@ -71,6 +72,7 @@ pub(crate) enum Cause {
     BackupLimit,
 }
 
+/// Gives each cause the code and the message that the client sees.
 impl From<Cause> for Status {
     fn from(cause: Cause) -> Self {
         let (code, message) = match cause {
@@ -124,6 +126,7 @@ impl Status {
         let code =
             if self.code == Code::Ok { const { HeaderValue::from_static("0") } } else { (self.code as u16).into() };
         trailers.insert(const { HeaderName::from_static("grpc-status") }, code);
+        // The call may have failed because of its compression, so tell the client which one is supported.
         if self.code == Code::Unimplemented {
             trailers.insert("grpc-accept-encoding", const { HeaderValue::from_static("gzip") });
         }
@@ -143,6 +146,7 @@ impl Status {
     }
 }
 
+/// Treats any HTTP/2 error as a cancellation by the client.
 impl From<h2::Error> for Status {
     fn from(_: h2::Error) -> Self {
         Self::cancelled("the client cancelled the call or disconnected")

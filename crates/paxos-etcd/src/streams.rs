@@ -17,8 +17,8 @@ use crate::{
     status::{Cause, Status},
 };
 
-/// Serves `Watch`. It asks the process for more events only once the client has accepted the previous ones. The watches
-/// continue after the client's last request, until it cancels the call.
+/// Serves `Watch`. It fetches more events from the node only once the client has accepted the previous ones. The
+/// watches continue after the client's last request, until it cancels the call.
 pub(crate) async fn watch(
     node: &NodeHandle,
     requests: &RequestReader,
@@ -35,6 +35,7 @@ pub(crate) async fn watch(
             events = &mut next_events => {
                 let batch = events?.decode_in_turn().await;
                 for mut response in batch.filter_map(|response| reassembler.reassemble(response)) {
+                    // The node cancels a watch with this reason if it has no capacity for it.
                     if response.canceled && response.cancel_reason == Error::TooManyRequests.to_string() {
                         node.shared.record_failure(Cause::WatchLimit);
                     }
@@ -61,22 +62,24 @@ pub(crate) async fn keep_alive(
     requests: &RequestReader,
     responses: &ResponseSender,
 ) -> Result<(), Status> {
-    let (sender, mut renewals) = mpsc::channel(MAX_RENEWALS_IN_FLIGHT);
+    // The channel holds the futures of the renewals in flight, in the order of their requests.
+    let (renewal_sender, mut renewal_receiver) = mpsc::channel(MAX_RENEWALS_IN_FLIGHT);
 
     let start_renewals = async move {
         while let Some(bytes) = requests.next_message().await? {
             if bytes.len() > CALL_OVERHEAD_BYTES {
                 return Err(error_status(Error::TooLarge)); // each renewal in flight keeps its request in memory
             }
-            let _ = sender.send(node.renew_lease(&bytes)).await; // the receiver lives as long as this future
+            let _ = renewal_sender.send(node.renew_lease(&bytes)).await; // the receiver lives as long as this future
         }
         Ok::<_, Status>(())
     };
 
     let send_responses = async {
-        while let Some(renewal) = renewals.recv().await {
+        while let Some(renewal) = renewal_receiver.recv().await {
             let mut response = renewal.await?;
-            renewal_count.fetch_add((response.ttl > 0).into(), Relaxed);
+            let was_renewed = response.ttl > 0;
+            renewal_count.fetch_add(was_renewed.into(), Relaxed);
             node.fill_header(&mut response.header);
             responses.send(&response).await?;
         }

@@ -1,6 +1,8 @@
 //! The byte stream between an HTTP/2 client and the `h2` crate. Left to itself, h2 keeps reading for as long as bytes
 //! arrive, and makes a system call for every sizeable response. This transport makes it work in *turns* instead. Each
-//! turn reads a limited number of bytes and ends with a single write.
+//! turn reads at most about [`TURN`] bytes and ends with a single write.
+//!
+//! Incoming bytes are *translated* by the filter in `frames.rs` before h2 sees them.
 
 use std::{
     future::poll_fn,
@@ -30,11 +32,11 @@ pub(crate) struct Transport(Arc<Mutex<TransportState>>);
 
 struct TransportState {
     io: Box<dyn Io>,
-    /// Bytes from the client that `frames` hasn't translated yet.
+    /// Bytes from the client that `frame_filter` hasn't translated yet.
     received: Bytes,
     /// Translated bytes that h2 hasn't read yet.
     translated: Bytes,
-    frames: Frames,
+    frame_filter: Frames,
     /// The memory charged for an incomplete header block.
     charge: MemoryCharge,
     /// Bytes that h2 has written but that haven't been sent yet.
@@ -51,7 +53,7 @@ impl Transport {
             io,
             received: Bytes::from_static(HTTP2_PREFIX),
             translated: Bytes::new(),
-            frames: Frames::new(),
+            frame_filter: Frames::new(),
             charge,
             unsent: Vec::new(),
             bytes_read_in_turn: 0,
@@ -64,8 +66,8 @@ impl Transport {
     pub(crate) async fn wait_for_first_request(&self) -> io::Result<()> {
         poll_fn(|cx| {
             let mut state = self.lock();
-            while !state.frames.has_request() && !state.must_pause() && state.translated.len() < TURN {
-                if ready!(state.poll_receive(cx, &mut ReadBuf::new(&mut [0; 1 << 10])))? == 0 {
+            while !state.frame_filter.has_request() && !state.must_pause() && state.translated.len() < TURN {
+                if ready!(state.poll_receive(cx, &mut ReadBuf::new(&mut [0; SCRATCH_BYTES])))? == 0 {
                     return Poll::Ready(Err(io::ErrorKind::UnexpectedEof.into()));
                 }
             }
@@ -79,7 +81,7 @@ impl Transport {
     pub(crate) async fn linger(&self) {
         poll_fn(|cx| {
             loop {
-                let mut scratch = [0; 1 << 10];
+                let mut scratch = [0; SCRATCH_BYTES];
                 let mut discarded = ReadBuf::new(&mut scratch);
                 if ready!(Pin::new(&mut self.lock().io).poll_read(cx, &mut discarded)).is_err()
                     || discarded.filled().is_empty()
@@ -97,8 +99,9 @@ impl Transport {
         let mut state = self.lock();
         let was_paused = state.must_pause();
 
+        let has_sent_everything = state.poll_send(cx)?.is_ready();
         state.read_ahead_bytes =
-            if state.poll_send(cx)?.is_ready() { 0 } else { state.read_ahead_bytes + state.bytes_read_in_turn };
+            if has_sent_everything { 0 } else { state.read_ahead_bytes + state.bytes_read_in_turn };
         state.bytes_read_in_turn = 0;
 
         if was_paused && !state.must_pause() {
@@ -131,15 +134,16 @@ impl TransportState {
         let received_before = self.received.len();
         let mut translated = self.translated.to_vec();
         translated.reserve(received_before);
-        self.frames.translate(&mut self.received, &mut translated)?;
+        self.frame_filter.translate(&mut self.received, &mut translated)?;
         self.translated = translated.into();
 
         let consumed = received_before - self.received.len();
         self.bytes_read_in_turn += consumed;
         free_if_empty(&mut self.received);
 
-        self.charge.set(self.frames.held());
-        if self.frames.held() > MAX_HEADER_BYTES && self.charge.account.check_memory().is_err() {
+        // Charge the connection for any incomplete header block. A long one is only allowed if there is memory for it.
+        self.charge.set(self.frame_filter.held());
+        if self.frame_filter.held() > MAX_HEADER_BYTES && self.charge.account.check_memory().is_err() {
             return Poll::Ready(Err(io::Error::other("the node doesn't have enough memory for headers this long")));
         }
         Poll::Ready(Ok(consumed))
@@ -150,7 +154,7 @@ impl TransportState {
         while !self.unsent.is_empty() {
             match ready!(Pin::new(&mut self.io).poll_write(cx, &self.unsent))? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                sent => self.unsent = self.unsent[sent..].to_vec(), // an idle connection keeps no buffer
+                sent_bytes => self.unsent = self.unsent[sent_bytes..].to_vec(), // an idle connection keeps no buffer
             }
 
             // The client is reading again, so resume reading from it if that was paused.
@@ -164,14 +168,15 @@ impl TransportState {
 }
 
 impl AsyncRead for Transport {
+    /// Gives h2 the translated bytes, receiving more if there are none.
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let mut state = self.lock();
         while state.translated.is_empty() {
             if state.must_pause() {
-                return Poll::Pending;
+                return Poll::Pending; // `end_turn` or `poll_send` wakes the task again
             }
             if ready!(state.poll_receive(cx, buffer))? == 0 {
-                break;
+                break; // the client has closed the connection
             }
         }
 
@@ -184,6 +189,7 @@ impl AsyncRead for Transport {
 }
 
 impl AsyncWrite for Transport {
+    /// Buffers h2's bytes until the end of the turn, but first sends the earlier ones if the buffer is full.
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let mut state = self.lock();
         if state.unsent.len() >= WRITE_BUFFER_BYTES {
@@ -216,3 +222,5 @@ fn free_if_empty(bytes: &mut Bytes) {
 pub(crate) const HTTP2_PREFIX: &[u8; 4] = b"PRI ";
 /// Once this many bytes are unsent, they are sent without waiting for the end of the turn.
 const WRITE_BUFFER_BYTES: usize = 48 << 10;
+/// The size of the read buffer for when h2 doesn't provide one.
+const SCRATCH_BYTES: usize = 1 << 10;

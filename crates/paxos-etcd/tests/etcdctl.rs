@@ -1,5 +1,5 @@
-//! Tests real nodes with an unmodified `etcdctl` as their client. `UPDATE_GOLDEN=1` regenerates the scripts' expected
-//! output.
+//! Tests real nodes with an unmodified `etcdctl` as their client. This file has the test cluster, and the tests for
+//! shell scripts, replacing a member, and backups. `UPDATE_GOLDEN=1` regenerates the scripts' expected output.
 
 use std::{
     env, fs,
@@ -76,12 +76,14 @@ impl Cluster {
         loop {
             match self.supervisor.next_event(Instant::now() + COMMAND_TIMEOUT).unwrap().expect("the node starts") {
                 Event::Ready { .. } => return,
+                // `last_words` is the last message in the node's log.
                 Event::Ended { node, .. } => panic!("{}", self.supervisor.cluster.last_words(node)),
                 _ => {}
             }
         }
     }
 
+    /// Returns the client address of `node`. The number 5 selects the peer address of node 4.
     fn address(&self, node: u8) -> SocketAddr {
         self.addresses[usize::from(node) - 1]
     }
@@ -128,6 +130,7 @@ impl Cluster {
     }
 }
 
+/// Resolves a path relative to this crate's directory.
 fn crate_path(path: &str) -> std::path::PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
 }
@@ -177,10 +180,11 @@ fn a_new_member_can_replace_a_dead_one() {
     assert!(cluster.etcdctl(3, "member list").ends_with(&format!("4, unstarted, , http://{new_peer}, , true\n")));
     cluster.start_node(4, &["--join".into(), format!("--peers=2={existing_peer},4={new_peer}")]);
 
-    // Once node 4 is a voter, remove the dead node.
+    // Once node 4 is a voter, remove the dead node. In the member list, `true` marks a learner.
     cluster.etcdctl_until(2, "member list", |members| members.contains("n4") && !members.contains("true"));
     cluster.etcdctl_until(4, "member remove 1", |output| output.contains("removed") || output.contains("not found"));
     assert_eq!(cluster.etcdctl(4, "get colour"), "colour\nblue\n");
+    // Three nodes remain. In their status, `true` marks the leader.
     cluster.etcdctl_until(4, "endpoint status --cluster", |status| {
         status.lines().count() == 3 && status.matches("true").count() == 1
     });
@@ -190,15 +194,21 @@ fn a_new_member_can_replace_a_dead_one() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_backup_is_restored_into_a_new_cluster() {
-    let old = Cluster::new();
-    let new = Cluster::new();
-    let lease = old.etcdctl(1, "lease grant 3600").split(' ').nth(1).unwrap().to_owned();
-    old.etcdctl(1, &format!("put leased v --lease {lease}"));
+    let old_cluster = Cluster::new();
+    let new_cluster = Cluster::new();
+    let lease = old_cluster.etcdctl(1, "lease grant 3600").split(' ').nth(1).unwrap().to_owned();
+    old_cluster.etcdctl(1, &format!("put leased v --lease {lease}"));
     // These values are large enough to need several pages and several commands.
-    assert!(old.shell(2, "for key in a b c; do head -c 1200000 /dev/zero | etcdctl put $key; done").status.success());
-    assert!(old.etcdctl(3, "snapshot save backup").contains("Snapshot saved"));
-    let backup = old.directory.path().join("backup");
+    assert!(
+        old_cluster
+            .shell(2, "for key in a b c; do head -c 1200000 /dev/zero | etcdctl put $key; done")
+            .status
+            .success()
+    );
+    assert!(old_cluster.etcdctl(3, "snapshot save backup").contains("Snapshot saved"));
+    let backup = old_cluster.directory.path().join("backup");
 
+    // Restores the backup into a running cluster, and returns the exit code and the output.
     let restore = |cluster: &Cluster| {
         let output = cluster.shell(1, &format!("'{PROGRAM}' restore '{}' --cluster cluster 2>&1", backup.display()));
         (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
@@ -206,56 +216,60 @@ fn a_backup_is_restored_into_a_new_cluster() {
 
     // Restoring into a directory that doesn't exist requires `--new-cluster`.
     for (options, code) in [("", 2), ("--nodes 1", 2), ("--new-cluster", 0)] {
-        let output = old.shell(1, &format!("'{PROGRAM}' restore backup --cluster mistyped {options}"));
+        let output = old_cluster.shell(1, &format!("'{PROGRAM}' restore backup --cluster mistyped {options}"));
         assert_eq!(output.status.code(), Some(code), "{output:?}");
-        assert_eq!(old.directory.path().join("mistyped").exists(), code == 0);
+        assert_eq!(old_cluster.directory.path().join("mistyped").exists(), code == 0);
     }
 
     // A restore can safely be repeated.
     for _ in 0..2 {
-        assert_eq!(restore(&new), (0, "Restored 4 keys and 1 lease from revision 5.\n".into()));
+        assert_eq!(restore(&new_cluster), (0, "Restored 4 keys and 1 lease from revision 5.\n".into()));
     }
 
     // The backup can be read from a pipe.
     for command in ["backup - --check", "restore /dev/stdin --cluster piped --new-cluster"] {
-        let output = old.shell(1, &format!("cat backup | '{PROGRAM}' {command}"));
+        let output = old_cluster.shell(1, &format!("cat backup | '{PROGRAM}' {command}"));
         assert!(output.status.success() && String::from_utf8_lossy(&output.stdout).contains("Keys: 4."), "{output:?}");
     }
 
+    // The keys must be the same in both clusters. `tail` skips the response header, which differs.
     let key_checksum =
         |cluster: &Cluster| cluster.etcdctl(2, "get --prefix '' --write-out fields | tail -n +5 | cksum");
-    assert_eq!(key_checksum(&new), key_checksum(&old));
-    assert!(new.etcdctl(3, &format!("lease timetolive {lease} --keys")).contains("attached keys([leased])"));
+    assert_eq!(key_checksum(&new_cluster), key_checksum(&old_cluster));
+    assert!(new_cluster.etcdctl(3, &format!("lease timetolive {lease} --keys")).contains("attached keys([leased])"));
 
     // A cluster that is in use and a damaged backup are both rejected.
-    assert!(matches!(restore(&old), (4, error) if error.contains("restore the backup into a new cluster")));
+    assert!(matches!(restore(&old_cluster), (4, error) if error.contains("restore the backup into a new cluster")));
     let mut bytes = fs::read(&backup).unwrap();
     bytes[1_000] ^= 1;
     fs::write(&backup, bytes).unwrap();
-    assert!(matches!(restore(&new), (2, error) if error.contains("damaged")));
+    assert!(matches!(restore(&new_cluster), (2, error) if error.contains("damaged")));
 }
 
 #[needs("etcdctl")]
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_restored_cluster_continues_above_all_earlier_revisions() {
-    let old = Cluster::new();
+    let old_cluster = Cluster::new();
     let put_and_read_revision = |cluster: &Cluster| -> i64 {
         let fields = cluster.etcdctl(2, "put colour red --write-out fields");
         fields.lines().find_map(|line| line.strip_prefix("\"Revision\" : ")).expect(&fields).parse().unwrap()
     };
 
-    old.etcdctl(1, "put colour blue");
-    let output = old.shell(1, &format!("etcdctl snapshot save keys && '{PROGRAM}' backup log --cluster cluster"));
+    // Save one backup in each format: `keys` with etcdctl, and `log` with this program.
+    old_cluster.etcdctl(1, "put colour blue");
+    let output =
+        old_cluster.shell(1, &format!("etcdctl snapshot save keys && '{PROGRAM}' backup log --cluster cluster"));
     assert!(output.status.success(), "{output:?}");
 
-    let mut last_revision = put_and_read_revision(&old);
+    // A client of the previous cluster must find its next revision compacted, rather than reused for other changes.
+    let mut last_revision = put_and_read_revision(&old_cluster);
     for file in ["keys", "log"] {
-        let new = Cluster::from_backup(&old.directory.path().join(file));
-        assert_eq!(new.etcdctl(3, "get colour"), "colour\nblue\n");
-        assert!(new.etcdctl(1, &format!("get colour --rev {}", last_revision + 1)).contains("compacted"));
-        assert!(new.etcdctl(1, &format!("watch colour --rev {}", last_revision + 1)).contains("compacted"));
-        last_revision = put_and_read_revision(&new);
+        let new_cluster = Cluster::from_backup(&old_cluster.directory.path().join(file));
+        assert_eq!(new_cluster.etcdctl(3, "get colour"), "colour\nblue\n");
+        assert!(new_cluster.etcdctl(1, &format!("get colour --rev {}", last_revision + 1)).contains("compacted"));
+        assert!(new_cluster.etcdctl(1, &format!("watch colour --rev {}", last_revision + 1)).contains("compacted"));
+        last_revision = put_and_read_revision(&new_cluster);
     }
 }
 

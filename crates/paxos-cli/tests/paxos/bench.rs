@@ -1,5 +1,5 @@
 //! Tests the benchmark with real processes. Every run must be correct, even if the leader is killed, and must not leave
-//! any processes or files behind.
+//! any processes or files behind. A *contender* is one of the protocols that the benchmark compares.
 
 use std::{fs, path::Path, thread};
 
@@ -15,10 +15,11 @@ fn run_and_verify(directory: &Path, name: &str, setting: &Setting) -> Outcome {
     let outcome = processes.run(contender(name).expect("a contender"), setting, 1).expect("processes can do that");
     assert!(outcome.verdict.holds(), "{name}: {:?}", outcome.verdict);
 
-    // EPaxos is exempt, because its nodes report a digest only when they are at rest, with all known commands executed.
-    let digests = outcome.verdict.digests;
+    // The nodes of a log-based protocol must have matching state digests. CASPaxos has no log, and EPaxos is exempt
+    // because its nodes report a digest only when they have executed all known commands.
+    let digests_match = outcome.verdict.digests;
     let has_log = name != "cas";
-    assert!(name == "epaxos" || digests == has_log.then_some(true), "{name}: only logs have a common prefix");
+    assert!(name == "epaxos" || digests_match == has_log.then_some(true), "{name}: only logs have a common prefix");
 
     assert_eq!(fs::read_dir(directory).expect("it is there").count(), 0, "{name}: a file is left");
     assert_eq!(processes_of(directory), Vec::<String>::new(), "{name}");
@@ -39,13 +40,15 @@ fn traffic_is_counted_for_every_contender() {
         let total = |counter: fn(&Traffic) -> u64| outcome.did.traffic.iter().map(counter).sum::<u64>();
         let counters: [fn(&Traffic) -> u64; 5] =
             [Traffic::messages, Traffic::bytes, |node| node.syncs, |node| node.written, |node| node.answers];
+        // `did` holds the work that was done during the measurement.
         assert!(counters.iter().all(|counter| total(*counter) > 0), "{name}: {:?}", outcome.did.traffic);
         assert!(outcome.operations[..200].iter().all(|operation| operation.answered.is_some()), "{name}");
     };
 
     // A cluster uses the CPU for only a small part of the time, so run four clusters at once.
-    let names: Vec<_> = contenders().iter().filter(|entry| entry.cluster.is_some()).map(|entry| entry.name).collect();
-    for group in names.chunks(4) {
+    let contender_names: Vec<_> =
+        contenders().iter().filter(|entry| entry.cluster.is_some()).map(|entry| entry.name).collect();
+    for group in contender_names.chunks(4) {
         thread::scope(|scope| {
             for name in group {
                 scope.spawn(|| check_contender(name));
@@ -65,6 +68,7 @@ fn killing_the_leader_loses_no_writes() {
     let outcome = run_and_verify(directory.path(), "multi", &Setting { workload, faults, ..Setting::default() });
     assert!(outcome.storage == Storage::Memory || Processes::in_memory().is_none());
 
+    // No response arrives during the failover, which shows that the leader was really killed.
     let mut response_times: Vec<_> = outcome.operations.iter().filter_map(|operation| operation.answered).collect();
     response_times.sort_unstable();
     let longest_gap = response_times.windows(2).map(|pair| pair[1] - pair[0]).max().expect("answers");

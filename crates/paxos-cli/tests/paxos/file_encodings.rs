@@ -1,6 +1,6 @@
 //! Tests input files as editors, Windows programs and spreadsheets save them, for example with a byte order mark or
 //! CRLF line endings. Each variant must give the same result as the original file, or an error that explains the
-//! problem.
+//! problem. The last test covers an output file that is too long for the program that displays it.
 
 use std::{fs, path::Path};
 
@@ -26,10 +26,11 @@ struct SampleFile {
     is_json: bool,
 }
 
+/// Returns a sample of each text format that the program reads. One of them is generated in `directory`.
 fn sample_files(directory: &Path) -> Vec<SampleFile> {
     let read_stored = |name: &str| fs::read_to_string(Path::new(STORED_FILES_PATH).join(name)).unwrap();
-    let totals = directory.join("totals");
-    succeeds(paxos("sweep --protocol basic --seeds 0..2 --out").arg(&totals));
+    let totals_path = directory.join("totals");
+    succeeds(paxos("sweep --protocol basic --seeds 0..2 --out").arg(&totals_path));
 
     let text_file = |name, text: &str, arguments| SampleFile { name, text: text.to_owned(), arguments, is_json: false };
     let json_file = |name, text: &str, arguments| SampleFile { is_json: true, ..text_file(name, text, arguments) };
@@ -39,7 +40,7 @@ fn sample_files(directory: &Path) -> Vec<SampleFile> {
         json_file("history", HISTORY, "judge FILE"),
         json_file("trace", &read_stored("trace.ndjson"), "judge FILE"),
         json_file("run", &read_stored("world.run"), "trace FILE --format script"),
-        json_file("totals", &fs::read_to_string(totals).unwrap(), "merge FILE"),
+        json_file("totals", &fs::read_to_string(totals_path).unwrap(), "merge FILE"),
         text_file(
             "fault schedule",
             FAULT_SCHEDULE,
@@ -95,12 +96,16 @@ fn a_file_gives_the_same_result_however_it_is_saved() {
         };
 
         let text = text.replace("FILE", "saved");
-        let (expected_code, expected, stderr) = run_with_contents(text.as_bytes());
-        assert!(expected_code < 2 && !expected.is_empty(), "{name}: {expected_code} {stderr}");
+        let (expected_code, expected_output, stderr) = run_with_contents(text.as_bytes());
+        // Exit codes 0 and 1 are verdicts, so the program has accepted the original file.
+        assert!(expected_code < 2 && !expected_output.is_empty(), "{name}: {expected_code} {stderr}");
 
         for (variant, bytes) in saved_variants(&text, is_json) {
             let (code, output, stderr) = run_with_contents(&bytes);
-            assert!((code, &output) == (expected_code, &expected), "{name}, {variant}: {code} {output:#?}\n{stderr}");
+            assert!(
+                (code, &output) == (expected_code, &expected_output),
+                "{name}, {variant}: {code} {output:#?}\n{stderr}"
+            );
         }
 
         // A UTF-16 file that ends in the middle of a code unit must be rejected.
@@ -113,6 +118,7 @@ fn a_file_gives_the_same_result_however_it_is_saved() {
     }
 }
 
+/// Runs the commands in `tests/transcripts/mermaid.txt` and checks their results.
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_diagram_too_long_for_mermaid_causes_a_warning() {

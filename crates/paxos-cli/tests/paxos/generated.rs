@@ -1,5 +1,6 @@
 //! Checks that the tests written by `paxos trace --format test` compile and pass. Each submodule is one such test,
-//! generated from a script for a different protocol or mutant.
+//! generated from a script (a run written down as text). The scripts cover different protocols and mutants, which are
+//! versions with a deliberate bug.
 //!
 //! Regenerate them with `UPDATE_GOLDEN=1 cargo test -p paxos-cli --test paxos`.
 
@@ -15,8 +16,8 @@ use std::{env, fs};
 
 use crate::support::{paxos, run};
 
-/// One test for each kind of process, each generated from a short script. Only the `mutant_of_basic` script violates an
-/// invariant.
+/// The names of the generated tests and their scripts. Only the `mutant_of_basic` script violates an invariant, which
+/// makes `paxos trace` exit with code 1.
 const TEST_NAMES: [&str; 7] = ["basic", "multi", "raft", "kv", "mutant_of_basic", "mutant_of_kv", "mutant_of_multi"];
 
 #[test]
@@ -26,12 +27,12 @@ fn the_generated_tests_are_up_to_date() {
             run(&mut paxos(&format!("trace tests/paxos/generated/{name}.script --format test")));
         assert_eq!(code, i32::from(name == "mutant_of_basic"), "{name}: {stderr}");
 
-        let file = format!("tests/paxos/generated/{name}.rs");
+        let test_path = format!("tests/paxos/generated/{name}.rs");
         if env::var_os("UPDATE_GOLDEN").is_some() {
-            fs::write(&file, &generated).expect("a file");
+            fs::write(&test_path, &generated).expect("a file");
         }
         assert!(
-            fs::read_to_string(&file).is_ok_and(|committed| committed == generated),
+            fs::read_to_string(&test_path).is_ok_and(|committed| committed == generated),
             "{name}.rs: UPDATE_GOLDEN=1 writes it again"
         );
     }

@@ -36,16 +36,17 @@ fn laboratory_commands_work_without_cargo() {
 fn the_version_and_benchmark_reports_include_the_commit() {
     let installation = Installation::new();
     let checkout = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
-    let (_, hash, _) = run(Command::new("git").args(["--git-dir=.git", "rev-parse", "HEAD"]).current_dir(checkout));
-    let commit = hash.get(..8); // `None` if the sources aren't a git checkout
+    let (_, full_hash, _) =
+        run(Command::new("git").args(["--git-dir=.git", "rev-parse", "HEAD"]).current_dir(checkout));
+    let short_hash = full_hash.get(..8); // `None` if the sources aren't a git checkout
 
     let version = installation.run_successfully("--version");
-    let expected_suffix = commit.map_or("\n".to_owned(), |commit| format!(" ({commit}"));
+    let expected_suffix = short_hash.map_or("\n".to_owned(), |short_hash| format!(" ({short_hash}"));
     assert!(version.starts_with(&format!("paxos {}{expected_suffix}", env!("CARGO_PKG_VERSION"))), "{version}");
 
     installation.run_successfully("bench compare --protocols multi --quick --runs 1 --set length=20ms --out out");
-    let report = fs::read_to_string(installation.0.path().join("out/report.html")).unwrap();
-    assert!(report.contains(commit.unwrap_or("unknown")) && report.contains("rustc 1."), "{report}");
+    let report = fs::read_to_string(installation.directory.path().join("out/report.html")).unwrap();
+    assert!(report.contains(short_hash.unwrap_or("unknown")) && report.contains("rustc 1."), "{report}");
 }
 
 #[test]
@@ -59,8 +60,10 @@ fn the_coordination_service_works_without_cargo() {
         let line = cluster.line().expect("the cluster starts");
         assert!(line.contains(&format!(r#""event":"{event}""#)), "{line}");
     }
+
     installation.run_successfully("etcd backup saved --deadline 30s"); // waits for the leader
 
+    // The node must serve HTTP on its client port.
     let mut client = TcpStream::connect(client_address).unwrap();
     client.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
     client.write_all(b"GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
@@ -79,12 +82,14 @@ fn the_coordination_service_works_without_cargo() {
 
     let mut check_from_stdin = installation.command("backup - --check");
     let (code, stdout, stderr) =
-        run(check_from_stdin.stdin(fs::File::open(installation.0.path().join("saved")).unwrap()));
+        run(check_from_stdin.stdin(fs::File::open(installation.directory.path().join("saved")).unwrap()));
     assert!(code == 0 && stdout.contains("Leases: 0"), "{stdout}{stderr}");
 }
 
 /// A temporary directory that contains only the `paxos` binary.
-struct Installation(TempDir);
+struct Installation {
+    directory: TempDir,
+}
 
 impl Installation {
     fn new() -> Self {
@@ -92,13 +97,18 @@ impl Installation {
         // Link the binary instead of copying it. Another test's child process could inherit the copy's file handle
         // while it is open for writing, and the copy couldn't be executed until that handle was closed.
         fs::hard_link(crate::PROGRAM, directory.path().join(BINARY_NAME)).unwrap();
-        Self(directory)
+        Self { directory }
     }
 
     /// Builds a command that runs the binary in this directory, with an empty environment and an empty `PATH`.
     fn command(&self, arguments: &str) -> Command {
-        let mut command = Command::new(self.0.path().join(BINARY_NAME));
-        command.args(arguments.split(' ')).current_dir(&self.0).stdin(Stdio::null()).env_clear().env("PATH", "");
+        let mut command = Command::new(self.directory.path().join(BINARY_NAME));
+        command
+            .args(arguments.split(' '))
+            .current_dir(&self.directory)
+            .stdin(Stdio::null())
+            .env_clear()
+            .env("PATH", "");
         command
     }
 

@@ -1,4 +1,8 @@
-//! Tests the output of the laboratory commands, and their exit codes, which report the verdict.
+//! Tests the laboratory commands, such as `check`, `sim`, `sweep` and `mutants`. Their exit codes report the verdict.
+//! Also checks the commands' help texts, and the scripts and diagrams in the book.
+//!
+//! Many tests only call [`follow`], which runs the commands in a file in `tests/transcripts` and checks their results.
+//! A *script* is a run written down as text, and a *mutant* is a protocol with a deliberate bug.
 
 use std::{fs, path::PathBuf, process::Stdio};
 
@@ -26,8 +30,8 @@ fn the_sample_script_in_the_help_runs() {
         ["  protocol ", "  nodes ", "  request ", "  sync ", "  deliver "].iter().any(|prefix| line.starts_with(prefix))
     };
     let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("sample.script"), Vec::from_iter(help.lines().filter(is_sample_line)).join("\n"))
-        .unwrap();
+    let sample_script = Vec::from_iter(help.lines().filter(is_sample_line)).join("\n");
+    fs::write(directory.path().join("sample.script"), sample_script).unwrap();
 
     let (code, stdout, stderr) = run(paxos("run sample.script").current_dir(directory.path()));
     assert!(code == 0 && stdout.contains("n2 writes Promised b1.1"), "{stdout}\n{stderr}");
@@ -44,6 +48,7 @@ fn searches_report_their_verdicts() {
 fn script_and_mutant_commands_report_their_results() {
     follow("scripts");
 
+    // The unit tests must catch ("kill") every mutant, and must pass for the correct ("reference") code.
     let unit_results = run_json(0, "mutants --layer unit --json");
     assert_eq!(unit_results["killed"].as_u64(), unit_results["mutants"].as_array().map(|mutants| mutants.len() as u64));
     assert_eq!(unit_results["reference_survives"], true);
@@ -84,6 +89,7 @@ fn a_closed_pipe_does_not_change_the_exit_code() {
     let failing_check =
         format!("check basic --own at-once --mutant M3b --invariant Agreement --save {}", script.path().display());
 
+    // Exit code 0 means success, 1 a violation, and 3 an incomplete search.
     for (arguments, code) in [("mutants M2 --quick", 0), (&failing_check, 1), ("check basic --max-states 400", 3)] {
         let mut command = paxos(arguments);
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the binary runs");
@@ -124,9 +130,10 @@ fn the_books_run_diagrams_are_up_to_date() {
     let mut stale_diagrams = Vec::new();
 
     for page in pages.filter(|path| path.extension().is_some_and(|ext| ext == "md")) {
-        let text = fs::read_to_string(&page).expect("a page");
-        let spans_between =
-            |opening, closing| text.split(opening).skip(1).filter_map(move |rest| Some(rest.split_once(closing)?.0));
+        let page_text = fs::read_to_string(&page).expect("a page");
+        let spans_between = |opening, closing| {
+            page_text.split(opening).skip(1).filter_map(move |rest| rest.split_once(closing).map(|(span, _)| span))
+        };
         let included_scripts = spans_between("<!-- excerpt: ", " -->")
             .map(|source| source.trim_end_matches(" without effects"))
             .filter(|path| path.ends_with(".script"))
@@ -136,15 +143,17 @@ fn the_books_run_diagrams_are_up_to_date() {
 
         for script in included_scripts.chain(mutant_scripts.filter(|script| script.exists())) {
             // A `store` script runs on a single disk and sends no messages, so there is nothing to draw.
-            let content = fs::read_to_string(&script).expect("a script");
-            if content.contains("\nprotocol store") {
+            let script_text = fs::read_to_string(&script).expect("a script");
+            if script_text.contains("\nprotocol store") {
                 continue;
             }
 
             // A mutant in `docs/scripts` needs no second diagram, because its correct run is a separate script there.
-            let needs_correct_run = content.contains("\nmutant ") && script.to_string_lossy().contains("paxos-mutants");
+            let needs_correct_run =
+                script_text.contains("\nmutant ") && script.to_string_lossy().contains("paxos-mutants");
             let name = script.file_stem().expect("a name").display().to_string();
             let script = script.display();
+            // Each diagram has a name and the arguments that draw it.
             let mut diagrams = vec![(name.clone(), format!("trace {script} --format svg"))];
             if needs_correct_run {
                 diagrams.push((format!("{name}-correct"), format!("trace {script} --format svg --correct")));
@@ -158,7 +167,7 @@ fn the_books_run_diagrams_are_up_to_date() {
                 if std::env::var_os("UPDATE_GOLDEN").is_some() {
                     fs::write(book.join(&svg_path), &svg).expect("the drawing can be written");
                 }
-                if !text.contains(&svg_path) || fs::read_to_string(book.join(&svg_path)).ok() != Some(svg) {
+                if !page_text.contains(&svg_path) || fs::read_to_string(book.join(&svg_path)).ok() != Some(svg) {
                     stale_diagrams.push(format!("{}: {svg_path}", page.display()));
                 }
                 diagram_count += 1;

@@ -23,16 +23,20 @@ fn the_instructions_work_with_a_shared_key_and_raft() {
 /// Runs the page's commands with the given protocol, leaving out the section titled `skipped_section`.
 fn run_page(protocol: &str, skipped_section: &str) {
     let mut script = format!("{}\nset -x\n", include_str!("../machines/machines.sh"));
-    let mut shell_setup = String::new();
+    let mut per_shell_commands = String::new();
 
+    // Append each section's shell blocks, followed by a call to `after`, which checks that section's result.
     for section in fs::read_to_string(PAGE_PATH).unwrap().split("\n##") {
         let title = section.lines().next().unwrap().trim_start_matches(['#', ' ']);
         if title == "Replacing a machine" {
-            script += &shell_setup; // the reader would have opened a new shell by now
+            script += &per_shell_commands; // the reader would have opened a new shell by now
         }
         if title != skipped_section {
-            let blocks = section.split("```sh").skip(1).map(|block| block.split_once("```").unwrap().0);
-            shell_setup.extend(blocks.clone().filter(|block| block.contains("# each shell")));
+            let blocks = section.split("```sh").skip(1).map(|rest| {
+                let (block, _) = rest.split_once("```").unwrap();
+                block
+            });
+            per_shell_commands.extend(blocks.clone().filter(|block| block.contains("# each shell")));
             script.extend(blocks);
             script += &format!("after '{title}'\n");
         }
@@ -53,7 +57,9 @@ fn run_page(protocol: &str, skipped_section: &str) {
 /// Builds a command that runs `script` in new network and PID namespaces, so that it can't reach any other machine. All
 /// of its processes are killed when the shell exits, or after ten minutes at the latest.
 pub(crate) fn isolated_shell(script: &str) -> Command {
-    let is_root = run(Command::new("id").arg("-u")).1.trim() == "0";
+    let (_, user_id, _) = run(Command::new("id").arg("-u"));
+    let is_root = user_id.trim() == "0";
+
     let mut shell = Command::new("timeout");
     shell.args("--signal KILL 600 unshare --net --pid --mount-proc --kill-child".split(' '));
     shell.args((!is_root).then_some("--map-root-user")).args(["bash", "-c", script]);

@@ -1,5 +1,7 @@
-//! Tests `paxos maelstrom`. The first test checks the responses of a single-node cluster. The others cover the
-//! `--drive` option, which tests a whole cluster and must notice when its nodes break a protocol rule.
+//! Tests `paxos maelstrom`, which runs a node that speaks the JSON protocol of the Maelstrom test workbench.
+//!
+//! The first test checks the responses of a single-node cluster. The others cover the *driver* (`--drive`), which tests
+//! a whole cluster and must notice when its nodes break a protocol rule.
 
 use std::{
     fs,
@@ -16,8 +18,8 @@ use crate::support::{Guard, ends_with, eventually, nothing_is_left, paxos, proce
 #[test]
 fn each_request_gets_the_expected_response() {
     let directory = tempfile::tempdir().unwrap();
-    let (reader, mut stdin) = io::pipe().unwrap();
-    let mut node = Guard::spawn(paxos("maelstrom --dir").arg(directory.path()).stdin(reader));
+    let (pipe_reader, mut stdin) = io::pipe().unwrap();
+    let mut node = Guard::spawn(paxos("maelstrom --dir").arg(directory.path()).stdin(pipe_reader));
     let mut send = |body: &Value| {
         writeln!(stdin, "{}", json!({ "src": "c1", "dest": "n0", "body": body })).expect("the node reads its messages");
     };
@@ -27,6 +29,7 @@ fn each_request_gets_the_expected_response() {
         message["body"].clone()
     };
 
+    // Each line is `REQUEST => RESPONSE`, or only a request if no response is expected.
     for line in include_str!("maelstrom.txt").lines().filter(|line| line.starts_with('{')) {
         let mut parts = line.split(" => ").map(|part| serde_json::from_str::<Value>(part).expect("JSON"));
         let request = parts.next().expect("a request");
@@ -40,7 +43,8 @@ fn each_request_gets_the_expected_response() {
         }
     }
 
-    // The last request has no message ID, so it gets no response, but the node must still execute it.
+    // The last request has no message ID, so it gets no response, but the node must still execute it. Keep reading,
+    // with unused message IDs, until its write is visible.
     let mut reads = (14..100_000).map(|message_id| {
         send(&json!({ "type": "read", "msg_id": message_id, "key": 1 }));
         receive(&node)
@@ -61,6 +65,7 @@ fn run_driver(arguments: &str) -> (i32, Vec<Value>, String) {
 fn a_cluster_on_a_faulty_network_is_linearizable() {
     let (code, runs, stderr) = run_driver("--seed 1 --runs 2 --seconds 2");
     assert_eq!((code, runs.len()), (0, 2), "{runs:?}\n{stderr}");
+    // Every run must pass, and a run only keeps its directory if it fails.
     for run in &runs {
         assert_eq!((&run["holds"], &run["kept"]), (&true.into(), &Value::Null));
     }
@@ -71,12 +76,13 @@ fn a_cluster_on_a_faulty_network_is_linearizable() {
     }
 }
 
-/// If the nodes break a protocol rule, the driver must detect it from the responses that clients receive.
+/// If the nodes break a protocol rule, the driver must detect it from the responses that clients receive. The nodes run
+/// mutant S1, a deliberate bug that acknowledges a write before it is chosen.
 #[test]
 fn the_driver_detects_a_broken_rule() {
     let directory = tempfile::tempdir().unwrap();
-    let history = directory.path().join("h.ndjson");
-    let arguments = format!("--mutant S1 --seed 1 --runs 30 --seconds 3 --history {}", history.display());
+    let history_path = directory.path().join("h.ndjson");
+    let arguments = format!("--mutant S1 --seed 1 --runs 30 --seconds 3 --history {}", history_path.display());
 
     let (code, runs, stderr) = run_driver(&arguments);
     let last_run = runs.last().expect("a run");
@@ -90,17 +96,19 @@ fn the_driver_detects_a_broken_rule() {
             kept_directory.display()
         );
     }
-    let histories_match =
-        fs::read(kept_directory.join("history.ndjson")).expect("a history") == fs::read(&history).expect("a history");
+    let histories_match = fs::read(kept_directory.join("history.ndjson")).expect("a history")
+        == fs::read(&history_path).expect("a history");
     assert!(histories_match, "both files must contain the same history");
 
     // Mutant S1 can send a client the result of a different operation. The driver reports such invalid responses but
     // leaves them out of the history, so `paxos judge` may still accept the history.
     let verdict = last_run["verdict"].as_str().expect("a text");
     let is_history_linearizable = verdict.starts_with("linearizable") && verdict.contains("is not a valid response to");
-    ends_with(paxos("judge").arg(&history), i32::from(!is_history_linearizable), &[]);
+    let expected_code = i32::from(!is_history_linearizable);
+    ends_with(paxos("judge").arg(&history_path), expected_code, &[]);
     fs::remove_dir_all(kept_directory).expect("it was kept");
 
+    // A mutant of a different protocol is a usage error.
     ends_with(&mut paxos("maelstrom --drive --mutant M3"), 2, &["M3 is a mutant of basic"]);
 }
 

@@ -1,4 +1,5 @@
-//! Tests the laboratory commands of the full `paxos` binary, in some cases with real processes.
+//! Tests the full `paxos` binary, in some cases with real processes. The modules cover its laboratory commands (the
+//! tools that test and compare the protocols), its options, the files that it reads, and the commands in the book.
 
 mod bench;
 mod file_encodings;

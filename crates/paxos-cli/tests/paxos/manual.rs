@@ -9,9 +9,9 @@
 //! - **Mentions**, which are all other inline commands and any command that contains a `PLACEHOLDER` or `…`. A mention
 //!   isn't run, but its subcommands and options must exist.
 //!
-//! `tests/manual/exceptions.txt` lists the commands that need special treatment, such as servers. To run only some
-//! pages, set a variable such as `PAXOS_PAGES="tls backups"`. `manual/help.rs` runs the examples in the help texts in
-//! the same way.
+//! `tests/manual/exceptions.txt` lists the commands that need special treatment, such as servers, and explains each
+//! kind of exception. To run only some pages, set a variable such as `PAXOS_PAGES="tls backups"`. `manual/help.rs` runs
+//! the examples in the help texts in the same way.
 
 mod help;
 mod page;
@@ -46,6 +46,7 @@ fn each_command_works_and_prints_what_its_page_shows() {
     run_pages(pages, EXCEPTIONS);
 }
 
+/// Each snippet has one error, such as a misspelt option or the wrong output, and must cause one failure.
 #[needs("namespaces", "ip")]
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: namespaces")]
@@ -84,13 +85,13 @@ fn run_excerpts_come_from_real_runs() {
     };
     let paths =
         ["docs/scripts", "crates", "laboratory/paxos-mutants/scripts", "examples/tests"].map(files_under).concat();
-    let runs: Vec<String> =
+    let stored_runs: Vec<String> =
         paths.into_iter().filter(is_stored_run).map(|path| fs::read_to_string(path).unwrap()).collect();
 
     let mut excerpts: Vec<String> = read_pages().iter().flat_map(|(_, text)| page::run_excerpts(text)).collect();
     assert!(!excerpts.is_empty());
 
-    excerpts.retain(|excerpt| !runs.iter().any(|run| output_matches(run, excerpt)));
+    excerpts.retain(|excerpt| !stored_runs.iter().any(|run| output_matches(run, excerpt)));
     assert!(excerpts.is_empty(), "no example and no script prints this:\n{}", excerpts.join("\n"));
 }
 
@@ -119,8 +120,9 @@ fn run_pages(pages: Vec<(String, String)>, exception_list: &'static str) {
         pages.flat_map(|(name, text)| run_page(&name, &text, exception_list, checkout.path())).collect()
     };
 
-    let failures =
-        thread::scope(|scope| [(); 3].map(|()| scope.spawn(worker)).map(|handle| handle.join().unwrap())).concat();
+    let failures_by_worker =
+        thread::scope(|scope| [(); 3].map(|()| scope.spawn(worker)).map(|handle| handle.join().unwrap()));
+    let failures = failures_by_worker.concat();
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
@@ -131,6 +133,7 @@ fn run_page(name: &str, text: &str, exception_list: &'static str, checkout: &Pat
 
     for step in page::parse_steps(name, text) {
         let start = Instant::now();
+        // A `before` exception supplies a command that has to run first.
         let setup_exceptions =
             parse_exceptions(exception_list).filter(|[kind, pattern, _]| *kind == "before" && step.matches(pattern));
         let setup_steps: Vec<Step> = setup_exceptions.map(|[_, _, command]| Step::new(name, command)).collect();
@@ -149,9 +152,9 @@ fn run_page(name: &str, text: &str, exception_list: &'static str, checkout: &Pat
 /// Runs one command, applying any exceptions that match it, and checks its exit code and output.
 fn check_step(step: &Step, exception_list: &'static str, shell: &mut Shell) -> Result<(), String> {
     // Returns the argument of this step's exception of the given kind, if it has one.
-    let exception = |wanted_kind| {
+    let exception = |requested_kind| {
         parse_exceptions(exception_list)
-            .find(|[kind, pattern, _]| *kind == wanted_kind && step.matches(pattern))
+            .find(|[kind, pattern, _]| *kind == requested_kind && step.matches(pattern))
             .map(|[.., argument]| argument)
     };
 
@@ -159,6 +162,7 @@ fn check_step(step: &Step, exception_list: &'static str, shell: &mut Shell) -> R
         return Err("write this command after `$ ` in a `console` block".into());
     }
     check_subcommands_and_options(step, shell)?;
+    // For a command with a `names` exception, only the subcommands and options are checked.
     if step.is_mention || exception("names").is_some() {
         return if step.expected_output.is_empty() {
             Ok(())
@@ -167,7 +171,8 @@ fn check_step(step: &Step, exception_list: &'static str, shell: &mut Shell) -> R
         };
     }
 
-    // Choose the function in `shell.sh` that runs the command.
+    // Choose the function in `shell.sh` that runs the command. `server` waits until it is ready, `bounded` stops it at
+    // a CPU time limit, and `whole` runs it to the end. A command may only be cut short if the page shows no result.
     let may_stop_early = step.expected_output.is_empty() && step.expected_code == 0 && exception("whole").is_none();
     let command = &*step.command;
     let shortened_command = exception("shorter").map(|option| format!("{command} {option}"));
@@ -185,6 +190,7 @@ fn check_step(step: &Step, exception_list: &'static str, shell: &mut Shell) -> R
     let mut failures = Vec::new();
     loop {
         let (code, output) = shell.call(&shell_call);
+        // A `finds` command is meant to find a violation, and a `limited` one may end at its search limit.
         let found_violation = code == 1 && exception("finds").is_some_and(|text| output.contains(text));
         let stopped_early = code == STOPPED_EXIT_CODE || (code == 3 && exception("limited").is_some());
 
@@ -195,7 +201,8 @@ fn check_step(step: &Step, exception_list: &'static str, shell: &mut Shell) -> R
         }
 
         failures.push(format!("-- but it has exit code {code}, and prints:\n{output}"));
-        if code == 2 || deadline.has_passed() {
+        let is_usage_error = code == 2;
+        if is_usage_error || deadline.has_passed() {
             failures.dedup_by(|later, earlier| later.lines().last() == earlier.lines().last());
             return Err(format!("{}{}", step.expected_output, failures.concat()));
         }
@@ -207,6 +214,7 @@ fn check_step(step: &Step, exception_list: &'static str, shell: &mut Shell) -> R
 /// using an outdated spelling.
 fn check_subcommands_and_options(step: &Step, shell: &mut Shell) -> Result<(), String> {
     let words = step.words().into_iter().take_while(|word| !["|", "&&", "--"].contains(word));
+    // The arguments of `measure.sh` name sections of that script.
     if step.matches("…measure.sh …") {
         let script = fs::read_to_string(format!("{WORKSPACE_ROOT}/docs/scripts/measure.sh")).unwrap();
         let missing = words.skip(1).find(|section| !script.contains(&format!("\nmeasure-{section}()")));
@@ -216,6 +224,7 @@ fn check_subcommands_and_options(step: &Step, shell: &mut Shell) -> Result<(), S
     let is_subcommand =
         |word: &&str| !word.starts_with('-') && word.chars().all(|c| c.is_ascii_lowercase() || c == '-');
     let command_words: Vec<&str> = words.clone().take_while(is_subcommand).collect();
+    // Find the command whose help lists the options. Multi-line blocks and other programs aren't checked.
     let command = match words.clone().collect::<Vec<_>>()[..] {
         _ if step.command.contains('\n') => return Ok(()),
         ["paxos" | "paxos-etcd", ..] => command_words.join(" "),

@@ -21,6 +21,7 @@ fn options_have_consistent_names_and_value_types() {
     let banned_synonyms =
         ["timeout", "patience", "script", "output", "figure", "jobs", "acceptors", "depth", "first", "memory"];
 
+    // Maps each option's name to the signature and the command with which it was first seen.
     let mut first_uses = BTreeMap::new();
     for (path, command) in all_commands() {
         for option in command.get_arguments().filter(|option| !option.is_hide_set()) {
@@ -42,6 +43,7 @@ fn options_have_consistent_names_and_value_types() {
 #[test]
 fn released_option_names_are_still_accepted() {
     let mut program = cli_definition();
+    // Each line has the form `COMMAND, COMMAND: OPTION OPTION`. Other parse errors, such as a missing value, are fine.
     for line in include_str!("options/released.txt").lines().skip(1) {
         let (paths, options) = line.split_once(": ").unwrap();
         for (path, option) in paths.split(", ").flat_map(|path| options.split(' ').map(move |option| (path, option))) {
@@ -99,18 +101,21 @@ fn help_examples_parse_and_use_no_hidden_options() {
     let mut example_count = 0;
 
     for path in commands.keys() {
+        // When the program isn't started by cargo, its help must not suggest `cargo paxos`.
         let help = succeeds(paxos(&format!("{path} --help")).env_remove("CARGO_PKG_NAME"));
         assert!(!help.split_whitespace().collect::<String>().contains("cargopaxos"), "{help}");
 
         let text = commands[path].get_after_help().unwrap().to_string();
         let text = text.replace("$PEERS", "1=127.0.0.1:1").replace("`cargo paxos", "");
-        for example in text.lines().filter(|line| line.starts_with("  ")).flat_map(|line| line.split(" paxos ").skip(1))
-        {
+        let indented_lines = text.lines().filter(|line| line.starts_with("  "));
+        for example in indented_lines.flat_map(|line| line.split(" paxos ").skip(1)) {
+            // Cut off the example's description and any shell syntax.
             let example = example.split("  ").next().unwrap().split(['|', '>', '<', '&', ';']).next().unwrap();
             if let Err(error) = parse(&mut program, example) {
                 assert_eq!(error.kind(), ErrorKind::DisplayHelp, "{example}: {error}");
             }
 
+            // The last path that matches is the longest.
             let (_, command) = commands.iter().rfind(|(path, _)| example.starts_with(*path)).unwrap();
             for name in example.split([' ', '=']).filter_map(|word| word.strip_prefix("--")) {
                 assert!(
@@ -132,6 +137,7 @@ fn clients_find_a_cluster_without_options() {
     let mut cluster = Guard::spawn(paxos("cluster").current_dir(&directory));
     cluster.line().unwrap();
 
+    // Wait until the cluster responds, and then run the commands in `tests/transcripts/default_cluster.txt`.
     answered(paxos("kv put colour blue").current_dir(&directory));
     follow_in(directory.path(), "default_cluster", &[]);
 
@@ -152,10 +158,10 @@ fn all_commands() -> BTreeMap<String, Command> {
     let mut pending = vec![(String::new(), cli_definition())];
     while let Some((path, command)) = pending.pop() {
         let subcommands = command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help");
-        pending.extend(
-            subcommands
-                .map(|subcommand| (format!("{path} {}", subcommand.get_name()).trim().to_owned(), subcommand.clone())),
-        );
+        for subcommand in subcommands {
+            let subcommand_path = format!("{path} {}", subcommand.get_name()).trim().to_owned();
+            pending.push((subcommand_path, subcommand.clone()));
+        }
         commands.insert(path, command);
     }
     commands
@@ -163,6 +169,7 @@ fn all_commands() -> BTreeMap<String, Command> {
 
 /// Parses a command line. Text in single quotes counts as one word.
 fn parse(program: &mut Command, line: &str) -> Result<ArgMatches, clap::Error> {
+    // The parts at odd indexes are inside quotes.
     let parts = line.split('\'').enumerate();
     let words =
         parts.flat_map(|(index, part)| if index % 2 == 0 { part.split_whitespace().collect() } else { vec![part] });

@@ -1,5 +1,5 @@
-//! Tests runs recorded by real nodes. The checkers must accept them, and `paxos trace` must be able to convert them to
-//! scripts.
+//! Tests the runs that real nodes record. The checkers must accept them, and `paxos trace` must be able to convert them
+//! to scripts that the simulator can replay.
 
 use std::fs;
 
@@ -13,7 +13,7 @@ use crate::{
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell and signals")]
 fn recorded_runs_can_be_replayed_and_checked() {
-    for (protocol, world, expected_message) in [
+    for (protocol, simulated_protocol, expected_message) in [
         ("multi", "kv", "Accept b"),
         ("raft", "kv-raft", "RequestVote"),
         ("basic", "kv-basic", "s0 Accept"),
@@ -25,15 +25,18 @@ fn recorded_runs_can_be_replayed_and_checked() {
         assert_eq!(cluster.ok("append colour ish --deadline 20s"), "7 bytes now");
         cluster.stop();
 
-        cluster.follow("recorded", &[("WORLD", world), ("WORD", expected_message)]);
+        // `tests/transcripts/recorded.txt` converts the recordings to a script and replays it.
+        cluster.follow("recorded", &[("WORLD", simulated_protocol), ("WORD", expected_message)]);
 
         let mut export_to_tla = paxos("trace --format tla runs/n1.run runs/n2.run runs/n3.run");
-        let trace_file = cluster.path().join("trace");
+        let trace_path = cluster.path().join("trace");
         export_to_tla.current_dir(cluster.path());
         if protocol == "multi" {
-            fs::write(&trace_file, ends_with(&mut export_to_tla, 0, &["held: every invariant"])).unwrap();
-            assert!(succeeds(paxos("judge").arg(&trace_file)).starts_with("allowed: "));
+            let trace = ends_with(&mut export_to_tla, 0, &["held: every invariant"]);
+            fs::write(&trace_path, trace).unwrap();
+            assert!(succeeds(paxos("judge").arg(&trace_path)).starts_with("allowed: "));
         } else {
+            // For the other protocols, the export is a usage error (exit code 2).
             ends_with(&mut export_to_tla, 2, &["does not allow every run of Raft"]);
         }
     }

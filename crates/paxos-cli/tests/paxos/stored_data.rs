@@ -1,5 +1,6 @@
 //! Tests that this version can read all the data written by earlier versions. The files are in `tests/stored`, which
-//! has a directory for each format version.
+//! has a directory for each format version. The commands that read them, and their expected results, are in
+//! `tests/transcripts`.
 
 use std::{fs, path::Path};
 
@@ -14,11 +15,11 @@ const FORMAT_VERSIONS: [(&str, &[&str]); 2] =
     [("v1", &["multi", "raft", "basic", "fast", "cas"]), ("v2", &["multi", "raft"])];
 
 /// Copies a cluster's directory and assigns free local ports to its nodes.
-fn copy_cluster(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+fn copy_cluster(source_directory: &Path, destination_directory: &Path) {
+    fs::create_dir_all(destination_directory).unwrap();
+    for entry in fs::read_dir(source_directory).unwrap().map(Result::unwrap) {
         let source = entry.path();
-        let destination = to.join(entry.file_name());
+        let destination = destination_directory.join(entry.file_name());
         if source.is_dir() {
             copy_cluster(&source, &destination);
         } else {
@@ -26,7 +27,8 @@ fn copy_cluster(from: &Path, to: &Path) {
         }
     }
 
-    let config_path = to.join("cluster.toml");
+    // If this directory has a configuration file, replace the addresses in it.
+    let config_path = destination_directory.join("cluster.toml");
     let Ok(text) = fs::read_to_string(&config_path) else { return };
     let with_free_port = |line: &str| match line.split_once(" = \"127.0.0.1:") {
         Some((node, _)) => format!("{node} = \"{}\"\n", reserve_address()),

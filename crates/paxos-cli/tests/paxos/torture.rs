@@ -1,4 +1,7 @@
-//! Tests `paxos torture`, which injects real faults into real processes. The runs are short and use fixed seeds.
+//! Tests `paxos torture`, which injects real faults into real processes, and `paxos corrupt`, which damages a node's
+//! files. The runs are short and use fixed seeds. The verdict "held" means that no guarantee was violated.
+//!
+//! [`follow`] runs the commands in a file in `tests/transcripts` and checks their results.
 
 use std::{fs, path::Path, process::Command};
 
@@ -18,9 +21,9 @@ fn the_store_loses_nothing_under_all_faults() {
     let directory = tempfile::tempdir().unwrap();
     let faults = "delay,drop,cut,oneway,kill,pause,disk,members";
     let arguments = format!("--nodes 3 --seconds 5 --seed 1 --json --faults {faults} --history");
-    let history = directory.path().join("h.ndjson");
+    let history_path = directory.path().join("h.ndjson");
 
-    let report = json_of(torture_command(directory.path(), &arguments).arg(&history));
+    let report = json_of(torture_command(directory.path(), &arguments).arg(&history_path));
     assert_eq!(report["verdict"], "held");
     assert!(report["acknowledged_writes"].as_u64().unwrap() > 0, "{report}");
     assert!(
@@ -29,8 +32,8 @@ fn the_store_loses_nothing_under_all_faults() {
     );
     assert!(report["events"].as_array().unwrap().len() >= 4, "{report}");
 
-    assert!(succeeds(paxos("kv judge").arg(&history)).starts_with("linearizable"));
-    fs::remove_file(history).unwrap();
+    assert!(succeeds(paxos("kv judge").arg(&history_path)).starts_with("linearizable"));
+    fs::remove_file(history_path).unwrap();
     nothing_is_left(directory.path());
 }
 
@@ -42,6 +45,7 @@ fn the_seed_chooses_the_features_that_are_not_specified() {
 
     let report = json_of(&mut torture_command(directory.path(), arguments));
     assert_eq!(report["verdict"], "held");
+    // The options fix the first two features, and the seed picks `joined`, in which the clients share a connection.
     let features = ["leases", "snapshots", "joined"].map(|feature| report["combination"][feature].as_bool());
     assert_eq!(features, [Some(true), Some(false), Some(true)], "{report}");
 
@@ -90,6 +94,7 @@ fn an_interrupted_run_is_still_checked() {
     let directory = tempfile::tempdir().unwrap();
     let arguments = "--nodes 3 --seconds 600 --seed 1 --verbose --faults pause";
     let mut torture = Guard::spawn(&mut torture_command(directory.path(), arguments));
+    // Wait for the first fault.
     while !torture.line().expect("the program continues").contains("pause  ") {}
 
     torture.signal("INT");
@@ -109,6 +114,8 @@ fn a_damaged_store_returns_all_records_or_is_rejected() {
     let report = json_of(&mut paxos("corrupt --every 7 --json"));
     assert_eq!(report["verdict"], "held");
 
+    // After each kind of damage, the store either recovers the `exact` records, or fails with an error that names the
+    // `file` or even the `place` in it. A `wrong` result is a bug.
     let column_total =
         |column: &str| report["rows"].as_array().unwrap().iter().map(|row| row[column].as_u64().unwrap()).sum::<u64>();
     assert!(column_total("exact") > 100 && column_total("place") > 100 && column_total("file") > 0, "{report}");

@@ -22,11 +22,13 @@ pub(crate) fn node_subcommand(program: &Path) -> &'static str {
 }
 
 /// A node's process, which is killed when this value is dropped.
-pub(crate) struct Node(pub(crate) Child);
+pub(crate) struct Node {
+    pub(crate) process: Child,
+}
 
 impl Drop for Node {
     fn drop(&mut self) {
-        let _ = self.0.kill().and_then(|()| self.0.wait());
+        let _ = self.process.kill().and_then(|()| self.process.wait());
     }
 }
 
@@ -43,19 +45,21 @@ pub(crate) async fn find_leader(clients: &[Client]) -> Result<usize> {
 
 /// A gRPC client. Its clones share one HTTP/2 connection.
 #[derive(Clone)]
-pub(crate) struct Client(SendRequest<Bytes>);
+pub(crate) struct Client {
+    request_sender: SendRequest<Bytes>,
+}
 
 impl Client {
-    /// Connects to a node, retrying until it serves a linearizable read.
+    /// Connects to a node, retrying until it serves a linearizable read. Gives up after 300 attempts, 100 ms apart.
     pub(crate) async fn connect_when_ready(address: SocketAddr) -> Result<Self> {
         for _ in 0..300 {
             if let Ok(socket) = TcpStream::connect(address).await {
                 socket.set_nodelay(true)?;
                 let mut builder = h2::client::Builder::new();
                 builder.initial_window_size(1 << 20).initial_connection_window_size(1 << 24);
-                let (client, driver) =
-                    builder.handshake(socket).await.map(|(sender, driver)| (Self(sender), driver))?;
-                tokio::spawn(driver);
+                let (request_sender, connection) = builder.handshake(socket).await?;
+                tokio::spawn(connection);
+                let client = Self { request_sender };
 
                 if client.range(RangeRequest { key: "key".into(), ..Default::default() }).await.is_ok() {
                     return Ok(client);
@@ -74,11 +78,12 @@ impl Client {
     pub(crate) async fn call<T: Message + Default>(&self, path: &str, request: impl Message) -> Result<T> {
         let head = http::Request::post(format!("http://localhost/etcdserverpb.{path}"));
         let head = head.header("content-type", "application/grpc").header("te", "trailers").body(())?;
-        let (response, mut sender) = self.0.clone().ready().await?.send_request(head, false)?;
+        let (response, mut request_stream) = self.request_sender.clone().ready().await?.send_request(head, false)?;
 
         let request = request.encode_to_vec();
-        // A gRPC message is prefixed with a one-byte compression flag and a four-byte length.
-        sender.send_data([&[0][..], &u32::try_from(request.len())?.to_be_bytes(), &request].concat().into(), true)?;
+        // The prefix consists of a one-byte compression flag and a four-byte length.
+        request_stream
+            .send_data([&[0][..], &u32::try_from(request.len())?.to_be_bytes(), &request].concat().into(), true)?;
 
         let (head, mut body) = response.await?.into_parts();
         let mut bytes = Vec::new();
@@ -87,7 +92,11 @@ impl Client {
             bytes.extend_from_slice(&data);
         }
 
-        ensure!(bytes.len() >= 5, "{path} failed: {:?}", head.headers);
-        Ok(T::decode(Bytes::from(bytes).slice(5..))?)
+        // A failed call has no message, and its status is in the headers.
+        ensure!(bytes.len() >= GRPC_PREFIX_BYTES, "{path} failed: {:?}", head.headers);
+        Ok(T::decode(Bytes::from(bytes).slice(GRPC_PREFIX_BYTES..))?)
     }
 }
+
+/// The length of the prefix before each gRPC message.
+const GRPC_PREFIX_BYTES: usize = 5;

@@ -16,7 +16,7 @@ use crate::{node::NodeHandle, status::Status};
 /// What a node knows about itself after it has failed to catch up.
 #[derive(Clone, Copy)]
 struct NodeState {
-    /// Whether the node follows a leader, or its cluster client has received a response from one.
+    /// Whether the cluster has a leader, as far as this node can tell.
     has_leader: bool,
     /// The number of slots that the node has applied.
     applied_slots: u64,
@@ -25,7 +25,9 @@ struct NodeState {
 /// Why a node won't serve a backup.
 #[derive(Debug, PartialEq, Eq)]
 enum Rejection {
+    /// There is a leader, so the cluster may have writes that this node is missing.
     CatchingUp,
+    /// There is no leader, and the node has nothing to save.
     NoData,
 }
 
@@ -64,14 +66,16 @@ pub(super) async fn check(node: &NodeHandle) -> Result<(), Status> {
 /// Tries twice to catch up. Returns `None` on success, and otherwise the node's state and status.
 async fn try_catch_up(node: &NodeHandle) -> Result<Option<(NodeState, StatusResponse)>, Status> {
     // A node that has just started needs time to discover the leader, so its first attempt waits for one.
-    let first_attempt = NodeHandle::new(Arc::clone(&node.shared), node.has_caught_up());
-    let second_attempt = NodeHandle::new(Arc::clone(&node.shared), true);
+    let needs_leader = node.has_caught_up();
+    let first_attempt = NodeHandle::new(Arc::clone(&node.shared), needs_leader);
+    let second_attempt = NodeHandle::requiring_leader(&node.shared);
 
-    // During the first attempt, also check whether a leader responds to the cluster client.
+    // During the first attempt, also send a read through the cluster client, which looks for the leader on its own
+    // connections. A response shows that there is a leader, even if this node doesn't follow it.
     let mut leader_responded = false;
     let probe_leader = async {
         leader_responded = node.shared.running.client.get(&b""[..]).await.is_ok();
-        pending().await
+        pending().await // only the first attempt may end the `select!`
     };
     let first_result = select! {
         result = first_attempt.catch_up() => result,

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 pub(crate) struct TimeBudget {
     /// No change may start after this time.
     change_cutoff: Instant,
+    /// When the client stops waiting.
     deadline: Instant,
 }
 
@@ -30,12 +31,14 @@ impl TimeBudget {
         self.change_cutoff - Instant::now()
     }
 
-    /// Passes the next step of a plan through, unless it is a change and there is no time left to start one.
+    /// Returns `step`, which is the next membership change or `None` if there is none to make. Fails if there is a
+    /// change but no time left to start it.
     pub(super) fn check_step<T>(self, step: Option<T>) -> Result<Option<T>, Objection> {
         if step.is_some() && self.remaining().is_zero() { Err(Objection::InProgress) } else { Ok(step) }
     }
 
-    /// Returns how long the response may still be delayed once the outcome is certain.
+    /// Returns how long the response may still be delayed once the outcome is certain. This is at most half of the time
+    /// until the deadline.
     pub(super) fn max_response_delay(self) -> Duration {
         ((self.deadline - Instant::now()) / 2).min(MAX_RESPONSE_DELAY)
     }
@@ -46,6 +49,7 @@ fn time_for_changes(total: Duration) -> Duration {
     total.saturating_sub(RESERVED_RESPONSE_PERIOD).max(total / 2)
 }
 
+/// The time at the end of the budget that is reserved for the response.
 const RESERVED_RESPONSE_PERIOD: Duration = Duration::from_secs(1);
 const MAX_RESPONSE_DELAY: Duration = Duration::from_secs(4);
 /// The budget of a call whose client has set no deadline.

@@ -6,6 +6,9 @@
 //! - If the change can't carry a role, the call that made it stores a [`claim`] afterwards.
 //! - Older versions store a *flag* under the member's ID before they make the change.
 //!
+//! Claims and flags are both [`Member`] entries that are *published*, which means written to the replicated store. Each
+//! node publishes its client URL in the same way.
+//!
 //! Every role is also copied to the flag, because older versions read nothing else, and because their leaders don't
 //! carry the roles over into the next change.
 
@@ -50,11 +53,11 @@ pub(crate) async fn publish_and_promote(node: NodeHandle) {
         sleep(RETRY_INTERVAL).await;
     }
 
-    let mut timeout = PROMOTION_TIMEOUT;
+    let mut timeout = INITIAL_PROMOTION_TIMEOUT;
     loop {
         // A promotion takes longer on a slow network, but a short first attempt reports problems early.
         let succeeded = promote_learners(&node, timeout).await.is_ok();
-        timeout = if succeeded { PROMOTION_TIMEOUT } else { (2 * timeout).min(12 * PROMOTION_TIMEOUT) };
+        timeout = if succeeded { INITIAL_PROMOTION_TIMEOUT } else { (2 * timeout).min(MAX_PROMOTION_TIMEOUT) };
         sleep(RETRY_INTERVAL).await;
     }
 }
@@ -66,12 +69,11 @@ async fn promote_learners(node: &NodeHandle, timeout: Duration) -> Result<(), St
     let mut result = Ok(());
 
     for learner in copy_roles_to_flags(node).await? {
-        if learner == own_id
-            || node.shared.running.client.members().await.map_err(change_error_status)?.alive.contains(learner)
-        {
-            let promoted =
-                promote(node, Id { id: learner.0.into() }, TimeBudget::until(Some(Instant::now() + timeout))).await;
-            let Err(status) = promoted else { continue };
+        let is_alive = learner == own_id
+            || node.shared.running.client.members().await.map_err(change_error_status)?.alive.contains(learner);
+        if is_alive {
+            let budget = TimeBudget::until(Some(Instant::now() + timeout));
+            let Err(status) = promote(node, Id { id: learner.0.into() }, budget).await else { continue };
 
             if learner == own_id && node.status().await?.is_learner {
                 warn!(
@@ -125,6 +127,7 @@ pub(super) async fn claim(node: &NodeHandle, member: NodeId, should_vote: bool, 
     Ok(published_members(node).await?.members.iter().any(|claim| claim.id == id && claim.name == name))
 }
 
+/// Publishes the flag for node `id`. It is stored, inverted, in the `is_learner` field.
 async fn set_flag(node: &NodeHandle, id: NodeId, should_vote: bool) -> Result<Done, Status> {
     node.call(Call::Publish(Member { id: id.0.into(), is_learner: !should_vote, ..Member::default() })).await
 }
@@ -156,7 +159,9 @@ const CLAIM_ID_OFFSET: u64 = 1 << 32;
 /// A claim's name starts with this text if the member should vote.
 const VOTE_PREFIX: &str = "vote";
 /// The initial timeout for a promotion. After it, a learner logs why it isn't a voter yet.
-const PROMOTION_TIMEOUT: Duration = Duration::from_secs(5);
+const INITIAL_PROMOTION_TIMEOUT: Duration = Duration::from_secs(5);
+/// The timeout doubles after each failed attempt, up to this limit.
+const MAX_PROMOTION_TIMEOUT: Duration = INITIAL_PROMOTION_TIMEOUT.saturating_mul(12);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
@@ -165,6 +170,8 @@ mod tests {
 
     #[test]
     fn flag_applies_only_to_a_member_without_a_role_or_claim() {
+        // The change says that n2 should vote and n3 shouldn't. n4 has a claim, n5 only a flag and n6 nothing. n7 has a
+        // flag but isn't a member.
         let configuration: Configuration =
             "members 5: n1, learners n2 n3 n4 n5 n6, n0 at roles/vote=2/stay=3/calls=1; since s9".parse().unwrap();
         let flags = [3, 4, 5, 7].map(|id| Member { id, is_learner: false, ..Member::default() });

@@ -1,4 +1,7 @@
-//! Range reads. A range that doesn't fit into one page is read from a copy of the store.
+//! Range reads. The node's process (its protocol state machine) returns only one page of keys, so a longer range is
+//! read from a copy of the store.
+//!
+//! These reads take turns by holding `paging_lock` while they yield, which lets other calls run in between.
 
 use paxos_coordination::{
     Call, Error, Kind, Member, Store,
@@ -22,7 +25,7 @@ impl NodeHandle {
     /// Like [`range`](Self::range), but takes a client's encoded message.
     ///
     /// The process returns the first page. Any further pages come from a copy of the store, which later compactions
-    /// don't affect. Short ranges never wait for long ones.
+    /// don't affect. A range of only a few pages never waits for the long ones.
     pub(crate) async fn forward_range(&self, message: Bytes) -> Result<RangeResponse, Status> {
         let mut response: RangeResponse = self.forward(Kind::Range, &message).await?;
         if response.next.is_empty() {
@@ -36,12 +39,14 @@ impl NodeHandle {
 
         let _permit = self.shared.long_range_permits.acquire().await;
         let store = self.copy_store().await?;
+
         // A compaction may have happened between reading the first page and copying the store. If so, start again at
         // the copy's newer revision, which is fine unless the client asked for a specific one.
         if request.after(&response).is_some_and(|next_request| next_request.revision < store.compacted()) {
             response = self.read_page(&store, request.clone()).await?;
         }
 
+        // Append the remaining pages, and then apply the request's sort order and limit.
         while let Some(next_request) = request.after(&response) {
             request.join(&mut response, self.read_page(&store, next_request).await?);
         }
@@ -61,7 +66,8 @@ impl NodeHandle {
         store.short_range(request).map_err(error_status)
     }
 
-    /// Returns a copy of the store. This is cheap, because the copy shares its memory with the original.
+    /// Returns a copy of the store. This is cheap, because the copy shares its memory with the original. Fails if the
+    /// node is busy or has stopped.
     pub(crate) async fn copy_store(&self) -> Result<Store, Status> {
         let store = self.shared.port.look(|member: &Member| member.store().clone()).await;
         let is_stopping = self.shared.stage() > Stage::Serving;

@@ -1,10 +1,11 @@
-//! Runs a single `Lock` or `Campaign` call. If the call fails, it removes its key, because the lock would otherwise
-//! pass to a client that doesn't know that it holds it.
+//! Runs a single `Lock` or `Campaign` call, which writes a key to join a queue and waits until that key is the oldest.
+//! If the call fails, it removes its key, because the lock would otherwise pass to a client that doesn't know that it
+//! holds it.
 //!
 //! The work runs in a separate task, because the call's future is dropped when the client disconnects. A stopping node
 //! waits for these tasks.
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{pin::pin, time::Duration};
 
 use paxos_coordination::{
     Call, Error, Request,
@@ -28,17 +29,21 @@ use crate::{
 
 /// Joins the queue and waits until this client is first.
 pub(crate) async fn campaign(node: &NodeHandle, request: Candidate) -> Result<CampaignResponse, Status> {
-    let (client, response) = oneshot::channel();
-    let candidacy = Candidacy { node: node.clone(), client: Some(client), stopping: node.shared.stopping.subscribe() };
+    let (response_sender, response_receiver) = oneshot::channel();
+    let candidacy = Candidacy {
+        node: node.clone(),
+        response_sender: Some(response_sender),
+        stopping: node.shared.stopping.subscribe(),
+    };
     tokio::spawn(candidacy.run(request));
-    response.await.unwrap_or_else(|_| Err(Cause::Stopped.into()))
+    response_receiver.await.unwrap_or_else(|_| Err(Cause::Stopped.into()))
 }
 
 /// One client's attempt to reach the front of a queue.
 struct Candidacy {
     node: NodeHandle,
     /// The channel for the response, or `None` once the response has been sent.
-    client: Option<oneshot::Sender<Result<CampaignResponse, Status>>>,
+    response_sender: Option<oneshot::Sender<Result<CampaignResponse, Status>>>,
     /// Signals that the node is stopping. The node waits for this receiver to be dropped.
     stopping: watch::Receiver<bool>,
 }
@@ -60,7 +65,8 @@ impl Candidacy {
         node.shared.candidates().start_call(&key);
         let outcome = self.compete(&request, &key).await;
 
-        let removal = node.shared.candidates().record_outcome(&key, outcome.clone().err().flatten());
+        let failed_write = outcome.clone().err().flatten();
+        let removal = node.shared.candidates().record_outcome(&key, failed_write);
         // Revoking a lease that this call has granted also deletes the key.
         let revocation = (grants_lease && outcome.is_err()).then_some(Call::Revoke(Id { id: request.lease }));
         if let Some(cleanup) = revocation.or(removal) {
@@ -78,7 +84,8 @@ impl Candidacy {
                 Ok(None) => continue, // another call may have removed the key, so join again
                 Ok(Some(header)) => {
                     let response = Ok(CampaignResponse { header, leader: Some(place.clone()) });
-                    if self.client.take().is_some_and(|client| client.send(response).is_ok()) {
+                    // If the client has gone away in the meantime, the call counts as failed.
+                    if self.response_sender.take().is_some_and(|client| client.send(response).is_ok()) {
                         return Ok(());
                     }
                 }
@@ -90,7 +97,8 @@ impl Candidacy {
     }
 
     /// Writes the client's key, which keeps its place if it is already in the queue. Returns the place and the revision
-    /// of the write, even if the call has failed in the meantime.
+    /// of the write, even if the call has failed in the meantime, or `None` if the key isn't known to have been
+    /// written.
     async fn join_queue(&mut self, Candidate { name, lease, value }: Candidate, key: Bytes) -> Option<(Place, i64)> {
         // Don't write anything if the call has already been abandoned.
         if let Err(failure) = self.unless_abandoned(async { Ok(()) }).await {
@@ -98,13 +106,15 @@ impl Candidacy {
             return None;
         }
 
+        // Create the key if it doesn't exist. Otherwise, read its creation revision and then overwrite it.
         let mut place = Place { name, key: key.clone(), revision: 0, lease };
         let put = Operation::Put(PutRequest { key: key.clone(), value, lease, ..Default::default() });
         let get = Operation::Range(RangeRequest { key, ..Default::default() });
         let request =
             Request { call: Some(guarded_txn(&place, vec![put.clone()], vec![get, put])), ..self.node.new_request() };
 
-        // If the call is abandoned now, the write may still be executed, so wait for its outcome anyway.
+        // If the call is abandoned now, the write may still be executed, so wait for its outcome anyway. `ask_followed`
+        // makes the node keep track of the write even after a timeout.
         let mut pending_reply = pin!(self.node.send(request.ask_followed()));
         let reply = match self.unless_abandoned(async { Ok(pending_reply.as_mut().await) }).await {
             Ok(reply) => reply,
@@ -130,11 +140,11 @@ impl Candidacy {
 
     /// Finds out whether the write with this ID was executed even though it ended with `failure`, and if so returns its
     /// response.
-    async fn late_response(&self, id: u64, mut failure: Status) -> Option<TxnResponse> {
+    async fn late_response(&self, request_id: u64, mut failure: Status) -> Option<TxnResponse> {
         if failure.is_error(Error::TimedOut) {
             // Once any later write has been executed, this one can't be executed any more, so its outcome is final.
             match self.execute_with_retry(&Call::without_effect()).await {
-                Ok(()) => return self.node.send_with_retry(late_answer(id)).await.ok(),
+                Ok(()) => return self.node.send_with_retry(late_answer(request_id)).await.ok(),
                 Err(later_failure) => failure = later_failure,
             }
         } else if !failure.has_cause(Cause::Stopped) {
@@ -148,7 +158,7 @@ impl Candidacy {
     /// Runs `work`, unless the client disconnects or the node starts to stop first.
     async fn unless_abandoned<T>(&mut self, work: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
         let cancelled = || Err(Status::cancelled("the client cancelled the call or disconnected"));
-        let Some(client) = &mut self.client else { return cancelled() };
+        let Some(client) = &mut self.response_sender else { return cancelled() };
         select! {
             biased;
             () = client.closed() => cancelled(),
@@ -159,7 +169,7 @@ impl Candidacy {
 
     /// Responds to the client with an error, unless it already has a response.
     fn fail(&mut self, failure: Status) {
-        if let Some(client) = self.client.take() {
+        if let Some(client) = self.response_sender.take() {
             let _ = client.send(Err(failure)); // the client may have disconnected
         }
     }
@@ -168,7 +178,8 @@ impl Candidacy {
     async fn clean_up(&self, cleanup: Call) {
         let Err(failure) = self.execute_with_retry(&cleanup).await else { return };
 
-        // If this node was removed or has failed, its process has stopped, but the other nodes may still be running.
+        // If this node was removed or has failed, it has stopped executing writes. The other nodes may still be
+        // running, so send the write to them through the cluster client.
         let running = &self.node.shared.running;
         let request = Request { call: Some(cleanup), needs_leader: false, ..self.node.new_request() };
         let command = request.encode_to_vec().into();
@@ -185,9 +196,9 @@ impl Candidacy {
     }
 
     /// Retries a write until the store has executed it. Fails if the write is rejected, or if the node is stopping and
-    /// either its process has ended or it has no leader.
+    /// has either stopped executing writes or lost its leader.
     async fn execute_with_retry(&self, write: &Call) -> Result<(), Status> {
-        let node = NodeHandle::new(Arc::clone(&self.node.shared), true);
+        let node = NodeHandle::requiring_leader(&self.node.shared);
         while let Err(failure) = node.call::<Done>(write.clone()).await {
             match failure.code() {
                 Code::Unavailable | Code::ResourceExhausted => {}

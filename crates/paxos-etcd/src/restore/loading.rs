@@ -1,8 +1,8 @@
 //! Loads a backup into a running cluster. The restore only succeeds once the cluster's contents have been verified
 //! against the backup.
 //!
-//! Verification happens before the restore is finished. The store is still closed at that point, so neither clients nor
-//! expiring leases can change it, and anything that is missing can still be loaded.
+//! Verification happens before the restore is finished. The store is still *closed* at that point, so neither clients
+//! nor expiring leases can change it, and anything that is missing can still be loaded.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -54,6 +54,7 @@ pub(super) enum Mismatch {
 }
 
 impl TargetCluster {
+    /// Creates a client that never switches to another cluster.
     pub(super) fn new(nodes: BTreeMap<NodeId, Address>, config: Config) -> io::Result<Self> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
         Ok(Self { client: Client::at(nodes.clone(), config.clone()).stay(), nodes, config, runtime })
@@ -65,7 +66,10 @@ impl TargetCluster {
             // This restore has already finished, so only verify it.
             Err(error) if error.downcast_ref() == Some(&Error::Compacted) => {
                 return match self.find_difference(content)? {
-                    Some(difference) => bail!(Mismatch::from_difference(&difference, true)),
+                    Some(difference) => {
+                        let has_finished = true;
+                        bail!(Mismatch::from_difference(&difference, has_finished))
+                    }
                     None => Ok(()),
                 };
             }
@@ -79,23 +83,27 @@ impl TargetCluster {
         }
 
         self.load(content.clone())?;
+
+        // Reload whatever is missing, unless the store has conflicting contents or the retries have run out.
+        let has_finished = false;
         let mut retries = 0..MAX_RETRIES;
         while let Some(difference) = self.find_difference(content)? {
-            ensure!(
-                difference.conflicts == 0 && retries.next().is_some(),
-                Mismatch::from_difference(&difference, false)
-            );
+            let can_retry = difference.conflicts == 0 && retries.next().is_some();
+            ensure!(can_retry, Mismatch::from_difference(&difference, has_finished));
             self.load(difference.missing)?;
         }
 
         self.execute(restore.end(UNIX_EPOCH.elapsed().context("the system clock is set to a time before 1970")?))
     }
 
+    /// Sends keys and leases to the cluster. Success doesn't prove that the store has them all.
     fn load(&self, content: Load) -> anyhow::Result<()> {
         for part in backup::split_load(content) {
-            for command in Request::new(RandomState::new().hash_one(0), Call::Load(part)).commands() {
+            let random_id = RandomState::new().hash_one(0);
+            for command in Request::new(random_id, Call::Load(part)).commands() {
                 match self.execute(Operation::Custom { command }) {
-                    // The two halves of a long write may not have been joined. Verification will detect that.
+                    // A long write is sent as two commands, and the store may not have joined these halves.
+                    // Verification will detect that.
                     Err(error) if error.downcast_ref() == Some(&Error::TimedOut) => {}
                     result => result?,
                 }
@@ -107,6 +115,7 @@ impl TargetCluster {
     /// Compares the cluster's store with `content`. A closed store doesn't serve reads, so this fetches a backup from
     /// the leader instead.
     fn find_difference(&self, content: &Load) -> anyhow::Result<Option<Difference>> {
+        // Add a reachable address for each node that the configuration doesn't have one for yet.
         let mut config = self.config.clone();
         for (node, host) in self.nodes.iter().filter(|(node, _)| !self.config.nodes.contains_key(node)) {
             let connect = |address, deadline| {
@@ -126,7 +135,7 @@ impl TargetCluster {
 
     /// Verifies a cluster that runs the first release, which can't send backups but keeps its store open. The store's
     /// hash depends on the order in which the keys were loaded. That is the order in the file, because such a cluster
-    /// doesn't accept writes that are split into halves.
+    /// doesn't accept writes that are split into two commands.
     fn verify_by_hash(&self, content: &Load) -> anyhow::Result<()> {
         let mut expected_store = Store::default();
         let hash_call = Call::Hash(HashKvRequest { revision: content.revision + 1 });
@@ -141,11 +150,13 @@ impl TargetCluster {
         Ok(())
     }
 
+    /// Executes a read-only call on a node's own copy of the store, which may be stale.
     fn read<T: Message + Default>(&self, call: Call) -> anyhow::Result<T> {
         let query = Query::Custom { query: Request::new(0, call).encode_to_vec().into() };
         Ok(decode(&Reply::Found(self.runtime.block_on(self.client.read_stale(query))?))?)
     }
 
+    /// Executes a write. The store responds with an empty value on success, and otherwise with an encoded error.
     fn execute(&self, command: Operation) -> anyhow::Result<()> {
         match self.runtime.block_on(self.client.execute(command))? {
             Outcome::Found(Found::Value(None)) => Ok(()),
@@ -156,12 +167,13 @@ impl TargetCluster {
 }
 
 impl Mismatch {
+    /// Classifies a difference. `has_finished` says whether an earlier restore has already opened the store to clients.
     const fn from_difference(difference: &Difference, has_finished: bool) -> Self {
-        let keys = difference.missing.kvs.len();
-        let leases = difference.missing.leases.len();
+        let missing_keys = difference.missing.kvs.len();
+        let missing_leases = difference.missing.leases.len();
         match (difference.conflicts, has_finished) {
-            (0, false) => Self::Incomplete(keys, leases),
-            (0, true) => Self::AlreadyFinished(keys, leases),
+            (0, false) => Self::Incomplete(missing_keys, missing_leases),
+            (0, true) => Self::AlreadyFinished(missing_keys, missing_leases),
             _ => Self::Conflict,
         }
     }

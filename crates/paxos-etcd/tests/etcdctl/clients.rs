@@ -1,4 +1,4 @@
-//! Tests clients that are configured with every node's address, and clients that aren't written in Go.
+//! Tests gRPC clients that aren't written in Go, and that a restarted node holds clients back until it has caught up.
 
 use std::{
     io::{Read as _, Write as _, read_to_string},
@@ -11,6 +11,7 @@ use paxos_testbed::needs;
 
 use super::{COMMAND_TIMEOUT, Cluster, crate_path};
 
+/// The Python script uses gRPC's C core. It writes one key for each unusual way to connect or to send a request.
 #[needs("etcdctl", "grpcio")]
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
@@ -22,8 +23,9 @@ fn grpc_c_core_clients_can_write_with_any_authority_and_with_gzip() {
     let python = ["/usr/bin/python3", "python3"].into_iter().find(has_grpc).expect("grpcio is installed");
 
     let cluster = Cluster::new();
-    let addresses = [1, 2, 3].map(|node| cluster.address(node).to_string());
-    let output = Command::new(python).arg(crate_path("tests/etcdctl/c_core.py")).args(addresses).output().unwrap();
+    let client_addresses = [1, 2, 3].map(|node| cluster.address(node).to_string());
+    let output =
+        Command::new(python).arg(crate_path("tests/etcdctl/c_core.py")).args(client_addresses).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 
     let value = "v".repeat(4_096);
@@ -53,12 +55,13 @@ fn a_restarted_node_catches_up_before_it_accepts_clients() {
     connect_and_send(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").read_exact(&mut [0]).unwrap();
     let metrics = read_to_string(connect_and_send(b"GET /metrics HTTP/1.1\r\n\r\n")).unwrap();
 
-    // On a very slow machine, the node may stop waiting for a leader before it has caught up, or the key count may be
-    // missing because the process didn't report it in time.
+    // The node should now have all three keys. On a very slow machine, though, it may stop waiting for a leader before
+    // it has caught up, or the key count may be missing because the node didn't report it in time.
     let key_count = metrics.lines().find_map(|line| line.strip_prefix("etcd_debugging_mvcc_keys_total "));
     if key_count.is_some_and(|count| count != "3") {
         let log = || std::fs::read_to_string(cluster.supervisor.cluster.log(NodeId(3))).unwrap();
         paxos_testbed::eventually("the node has given up", || log().contains("although no leader has been found"));
     }
+    // A serializable read uses only this node's own data.
     cluster.etcdctl_until(3, "get c --consistency s --keys-only", |output| output.starts_with("c\n"));
 }

@@ -1,4 +1,5 @@
-//! Tests membership calls that overlap, are abandoned or take a long time.
+//! Tests membership calls that overlap, are abandoned or take a long time, and leadership transfers. A new member's
+//! *role* says whether it should become a voter or stay a learner.
 
 use std::time::{Duration, Instant};
 
@@ -27,6 +28,7 @@ impl Cluster {
         })
     }
 
+    /// Returns a `paxos-kv` client, which reaches the cluster without going through gRPC.
     fn kv_client(&self) -> Client {
         Client::new(paxos_kv::client::Config { deadline: COMMAND_TIMEOUT, ..self.supervisor.cluster.config() }).unwrap()
     }
@@ -37,7 +39,8 @@ impl Cluster {
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn each_member_gets_the_role_from_the_call_that_added_it() {
     let cluster = Cluster::new();
-    // Two pairs of calls race to add the same peer address, once as a voter and once as a learner.
+    // Two pairs of calls race to add the same peer address, once as a voter and once as a learner. Each entry is the
+    // node to call, the number of the address to add, and whether to add a learner.
     let calls = [(1, 4, false), (2, 4, true), (2, 5, false), (3, 5, true)];
     let outputs = cluster.etcdctl_concurrently(calls.map(|(node, address_number, is_learner)| {
         (node, format!("member add x --peer-urls http://{} --learner={is_learner}", cluster.address(address_number)))
@@ -49,9 +52,8 @@ fn each_member_gets_the_role_from_the_call_that_added_it() {
     let members = client.move_members(&unchanged_address, COMMAND_TIMEOUT).unwrap().configuration.members;
 
     assert_eq!(outputs.iter().filter(|output| output.contains("already exists")).count(), 2, "{outputs:?}");
-    for (output, (_, address_number, is_learner)) in
-        outputs.iter().zip(calls).filter(|(output, _)| !output.contains("exists"))
-    {
+    let successful_calls = outputs.iter().zip(calls).filter(|(output, _)| !output.contains("exists"));
+    for (output, (_, address_number, is_learner)) in successful_calls {
         let id = NodeId(output.split_whitespace().nth(1).unwrap().parse().expect(output));
         assert_eq!(members.addresses[&id], cluster.address(address_number).to_string());
         assert_eq!(Roles::of(&members).should_vote(id), Some(!is_learner));
@@ -72,11 +74,8 @@ fn a_restart_clears_a_voter_flag_left_by_an_earlier_version() {
     let mut cluster = Cluster::new();
     let set_voter_flag = Call::Publish(Member { id: 4, is_learner: false, ..Member::default() });
     let client = cluster.kv_client();
-    client
-        .wait(|client| {
-            client.execute(Operation::Custom { command: Request::new(1, set_voter_flag).encode_to_vec().into() })
-        })
-        .unwrap();
+    let command = Request::new(1, set_voter_flag).encode_to_vec().into();
+    client.wait(|client| client.execute(Operation::Custom { command })).unwrap();
 
     cluster.supervisor.kill(NodeId(3));
     cluster.start_node(3, &[]);
@@ -93,11 +92,8 @@ fn a_restart_clears_a_voter_flag_left_by_an_earlier_version() {
         .unwrap();
         let response =
             connection.ask(&Request::new(2, Call::Published(Empty {})).ask(), start + COMMAND_TIMEOUT).unwrap();
-        decode::<MemberListResponse>(&response)
-            .unwrap()
-            .members
-            .iter()
-            .any(|member| member.id == 4 && member.is_learner)
+        let MemberListResponse { members, .. } = decode(&response).unwrap();
+        members.iter().any(|member| member.id == 4 && member.is_learner)
     };
     eventually("the flag is cleared", is_cleared);
 }

@@ -10,20 +10,21 @@ use paxos_kv::{Found, Operation, Outcome, client::blocking::Client};
 use prost::Message as _;
 
 use crate::{
-    DEFAULT_HEADER, HEADERS, Node, PROGRAM, SETTINGS, WINDOW_UPDATE, connect_http2, encode_empty_call, frame, http_get,
-    read_frame, send_and_receive, wait_for_text,
+    DEFAULT_HEADER, END_STREAM, HEADERS, Node, PROGRAM, connect_http2, encode_empty_call, http_get,
+    initial_window_frame, read_frame, read_response, request_response, wait_for_text, window_update_frame,
 };
 
 #[test]
 fn without_a_leader_only_a_node_with_data_serves_a_backup() {
-    let [empty_node, node_with_data] = [(); 2].map(|()| Node::start("", 2, ""));
-    let _call = empty_node.start_call(SNAPSHOT, DEFAULT_HEADER, &Empty {});
+    let [empty_node, node_with_data] = [(); 2].map(|()| Node::start_first_of_two());
+    let _call = empty_node.start_call(SNAPSHOT_PATH, DEFAULT_HEADER, &Empty {});
 
+    // Write a key while there is a quorum, then stop the peer so that the node loses its leader.
     let peer = node_with_data.start_peer("--new-cluster");
     node_with_data.call("/etcdserverpb.KV/Put", &PutRequest { key: "key".into(), ..PutRequest::default() });
     drop(peer);
     wait_for_text("RAFT NO LEADER", || http_get(node_with_data.client_address, "/health"));
-    let _call = node_with_data.start_call(SNAPSHOT, DEFAULT_HEADER, &Empty {});
+    let _call = node_with_data.start_call(SNAPSHOT_PATH, DEFAULT_HEADER, &Empty {});
 
     empty_node.wait_for_metric(r#""FailedPrecondition",grpc_method="Snapshot""#);
     node_with_data.wait_for_metric(
@@ -33,8 +34,8 @@ fn without_a_leader_only_a_node_with_data_serves_a_backup() {
 
 #[test]
 fn backups_survive_compaction_and_only_four_run_at_once() {
-    let node = Node::start("", 1, "");
-    wait_for_text("200 OK", || http_get(node.client_address, "/health"));
+    let node = Node::start_alone();
+    node.wait_until_healthy();
     let put = |key: u8| {
         let put = PutRequest { key: vec![1, key].into(), value: vec![1; 16_000].into(), ..PutRequest::default() };
         node.call("/etcdserverpb.KV/Put", &put)
@@ -46,17 +47,17 @@ fn backups_survive_compaction_and_only_four_run_at_once() {
     // These clients have a 256-byte flow-control window, so their backups stall after the first few bytes.
     let slow_clients = [(); 4].map(|()| {
         let socket = connect_http2(&node);
-        let small_window = frame(SETTINGS, 0, 0, &[0, 4, 0, 0, 1, 0]);
-        send_and_receive(&socket, [small_window, encode_empty_call(1, SNAPSHOT)].concat(), 1, 1);
+        let small_window = initial_window_frame(256);
+        request_response(&socket, [small_window, encode_empty_call(1, SNAPSHOT_PATH)].concat());
         socket
     });
-    let _rejected_call = node.start_call(SNAPSHOT, DEFAULT_HEADER, &Empty {});
+    let _rejected_call = node.start_call(SNAPSHOT_PATH, DEFAULT_HEADER, &Empty {});
     node.wait_for_metric("\npaxos_etcd_refusals_total{limit=\"backups\"} 1\n");
 
     // Compact the history, then let one of the stalled backups finish.
     node.call("/etcdserverpb.KV/Compact", &CompactionRequest { revision: put(0), physical: true });
-    (&slow_clients[0]).write_all(&frame(WINDOW_UPDATE, 0, 1, &[1, 0, 0, 0])).unwrap();
-    let ends_stream = |(kind, flags, ..): &(u8, u8, u32, Vec<u8>)| *kind == HEADERS && flags & 1 == 1;
+    (&slow_clients[0]).write_all(&window_update_frame(1)).unwrap();
+    let ends_stream = |(kind, flags, ..): &(u8, u8, u32, Vec<u8>)| *kind == HEADERS && flags & END_STREAM != 0;
     let frames = std::iter::repeat_with(|| read_frame(&slow_clients[0])).take_while(|frame| !ends_stream(frame));
     let received_bytes: usize = frames.map(|(.., payload)| payload.len()).sum();
     assert!(received_bytes > 150 * 16_000);
@@ -64,11 +65,13 @@ fn backups_survive_compaction_and_only_four_run_at_once() {
 
 #[test]
 fn a_restore_fails_until_the_cluster_has_all_keys_and_leases() {
-    let [source, alarmed, incomplete, conflicting] = [(); 4].map(|()| Node::start("", 1, ""));
-    source.call("/etcdserverpb.Lease/LeaseGrant", &LeaseGrantRequest { ttl: 3_600, id: 7 });
-    source.call("/etcdserverpb.KV/Put", &PutRequest { key: "key".into(), lease: 7, ..PutRequest::default() });
-    source.shell(&format!("'{PROGRAM}' backup saved --cluster ."));
-    let file = source.directory.path().join("saved");
+    let [source_node, alarmed_node, incomplete_node, conflicting_node] = [(); 4].map(|()| Node::start_alone());
+    source_node.call("/etcdserverpb.Lease/LeaseGrant", &LeaseGrantRequest { ttl: 3_600, id: 7 });
+    source_node.call("/etcdserverpb.KV/Put", &PutRequest { key: "key".into(), lease: 7, ..PutRequest::default() });
+    source_node.shell(&format!("'{PROGRAM}' backup saved --cluster ."));
+
+    let file = source_node.directory.path().join("saved");
+    // A restore is identified by the first eight bytes of the SHA-256 at the end of the file.
     let checksum = *fs::read(&file).unwrap().last_chunk::<32>().unwrap().first_chunk().unwrap();
     let restore_steps = Restore::of(NonZeroU64::new(u64::from_be_bytes(checksum)).unwrap());
 
@@ -82,36 +85,30 @@ fn a_restore_fails_until_the_cluster_has_all_keys_and_leases() {
     let kv =
         KeyValue { key: "key".into(), create_revision: 2, mod_revision: 2, version: 1, lease: 7, ..Default::default() };
     let alarm_request = |action| AlarmRequest { action, member_id: 1, alarm: alarm::NO_SPACE };
-    execute(&alarmed, restore_steps.begin(2));
-    execute(&alarmed, to_operation(Call::Load(Load { revision: 2, leases: Vec::new(), kvs: vec![kv] })));
-    execute(&alarmed, to_operation(Call::Alarm(alarm_request(alarm::ACTIVATE))));
-    assert_restore_prints(&alarmed, "it is missing 0 keys and 1 lease,");
-    alarmed.call("/etcdserverpb.Maintenance/Alarm", &alarm_request(alarm::DEACTIVATE));
-    assert_restore_prints(&alarmed, RESTORED_MESSAGE);
-    alarmed.wait_for_metric("\npaxos_etcd_leases 1\n");
+    execute(&alarmed_node, restore_steps.begin(2));
+    execute(&alarmed_node, to_operation(Call::Load(Load { revision: 2, leases: Vec::new(), kvs: vec![kv] })));
+    execute(&alarmed_node, to_operation(Call::Alarm(alarm_request(alarm::ACTIVATE))));
+    assert_restore_prints(&alarmed_node, "it is missing 0 keys and 1 lease,");
+    alarmed_node.call("/etcdserverpb.Maintenance/Alarm", &alarm_request(alarm::DEACTIVATE));
+    assert_restore_prints(&alarmed_node, RESTORED_MESSAGE);
+    alarmed_node.wait_for_metric("\npaxos_etcd_leases 1\n");
 
     // A restore has been marked as finished without loading anything.
-    execute(&incomplete, restore_steps.begin(2));
-    execute(&incomplete, restore_steps.end(UNIX_EPOCH.elapsed().unwrap()));
-    assert_restore_prints(&incomplete, "finished, but the cluster is missing 1 key and 1 lease");
+    execute(&incomplete_node, restore_steps.begin(2));
+    execute(&incomplete_node, restore_steps.end(UNIX_EPOCH.elapsed().unwrap()));
+    assert_restore_prints(&incomplete_node, "finished, but the cluster is missing 1 key and 1 lease");
 
-    // Wait until the node has introduced itself, then publish its URL the way the first release did, and grant a lease
-    // that differs from the one in the backup.
-    let list_members = || {
-        send_and_receive(
-            &conflicting.start_call("/etcdserverpb.Cluster/MemberList", DEFAULT_HEADER, &Empty {}),
-            Vec::new(),
-            1,
-            1,
-        )
-    };
-    wait_for_text(&conflicting.client_address.to_string(), || String::from_utf8_lossy(&list_members()).into());
+    // Wait until the node has published its client URL. Then publish a URL the way the first release did, which makes
+    // the node look outdated, and grant a lease that differs from the one in the backup.
+    let list_members =
+        || read_response(&conflicting_node.start_call("/etcdserverpb.Cluster/MemberList", DEFAULT_HEADER, &Empty {}));
+    wait_for_text(&conflicting_node.client_address.to_string(), || String::from_utf8_lossy(&list_members()).into());
     execute(
-        &conflicting,
+        &conflicting_node,
         to_operation(Call::Publish(Member { id: 1, client_urls: vec!["n1".into()], ..Member::default() })),
     );
-    execute(&conflicting, to_operation(Call::Grant(LeaseGrantRequest { ttl: 9_000, id: 7 })));
-    assert_restore_prints(&conflicting, "it contains different keys or leases");
+    execute(&conflicting_node, to_operation(Call::Grant(LeaseGrantRequest { ttl: 9_000, id: 7 })));
+    assert_restore_prints(&conflicting_node, "it contains different keys or leases");
 }
 
 /// Wraps a coordination call in an operation that the `paxos-kv` client can execute.
@@ -125,5 +122,5 @@ fn execute(node: &Node, operation: Operation) {
     assert_eq!(client.wait(|client| client.execute(operation)), Ok(Outcome::Found(Found::Value(None))));
 }
 
-const SNAPSHOT: &str = "/etcdserverpb.Maintenance/Snapshot";
+const SNAPSHOT_PATH: &str = "/etcdserverpb.Maintenance/Snapshot";
 const RESTORED_MESSAGE: &str = "Restored 1 key and 1 lease from";

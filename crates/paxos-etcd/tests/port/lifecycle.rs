@@ -11,16 +11,17 @@ use paxos_coordination::api::{Empty, PutRequest, RangeRequest};
 use prost::Message as _;
 
 use crate::{
-    DATA, DEFAULT_HEADER, GO_AWAY, HEADERS, Node, SETTINGS, connect_http2, encode_call, encode_empty_call, frame,
-    http_get, read_frame, send_and_receive, spawn_node, wait_for_text,
+    DATA, DEFAULT_HEADER, END_HEADERS, END_STREAM, FRAME_HEADER_BYTES, GO_AWAY, GRPC_PREFIX_BYTES, HEADERS, Node,
+    SETTINGS, connect_http2, encode_call, encode_empty_call, frame, http_get, read_frame, read_response,
+    request_response, spawn_node, wait_for_text,
 };
 
 #[test]
 fn a_leaderless_node_delays_clients_for_ten_seconds_but_serves_probes() {
-    let mut node = Node::start("", 2, "");
+    let mut node = Node::start_first_of_two();
     let peer = node.start_peer("--new-cluster");
     for key in ["first", "b", "c", "d"] {
-        node.call(PUT, &PutRequest { key: key.into(), ..PutRequest::default() });
+        node.call(PUT_PATH, &PutRequest { key: key.into(), ..PutRequest::default() });
     }
     drop(peer);
     let restart_time = Instant::now();
@@ -29,34 +30,30 @@ fn a_leaderless_node_delays_clients_for_ten_seconds_but_serves_probes() {
     // Probes are served at once, but a gRPC client has to wait for the server's `SETTINGS` frame.
     let client = connect_http2(&node);
     wait_for_text("200 OK", || http_get(node.client_address, "/livez"));
-    let probe = frame(HEADERS, 5, 1, b"\x82\x86\x04\x08/version");
-    assert!(String::from_utf8_lossy(&send_and_receive(&connect_http2(&node), probe, 1, 1)).contains("server"));
-    assert_eq!(read_frame(&client).0, SETTINGS);
+    let probe = frame(HEADERS, END_STREAM | END_HEADERS, 1, b"\x82\x86\x04\x08/version"); // `GET /version` in HPACK
+    assert!(String::from_utf8_lossy(&request_response(&connect_http2(&node), probe)).contains("server"));
+    let (first_frame_kind, ..) = read_frame(&client);
+    assert_eq!(first_frame_kind, SETTINGS);
     assert!(restart_time.elapsed() >= Duration::from_secs(10));
     node.wait_for_log("accepting client requests, although no leader has been found");
 
     // After that, calls that need no leader succeed.
     node.call("/etcdserverpb.Maintenance/Status", &Empty {});
     let read = RangeRequest { key: "first".into(), serializable: true, ..RangeRequest::default() };
-    let response = send_and_receive(
-        &client,
-        encode_call(1, "/etcdserverpb.KV/Range", DEFAULT_HEADER, &read.encode_to_vec()),
-        1,
-        1,
-    );
+    let read_call = encode_call(1, "/etcdserverpb.KV/Range", DEFAULT_HEADER, &read.encode_to_vec());
+    let response = request_response(&client, read_call);
     assert!(String::from_utf8_lossy(&response).contains("first"));
 }
 
 #[test]
 fn a_stopping_node_sends_goaway_ends_its_streams_and_finishes_its_calls() {
-    let mut node = Node::start("", 1, "");
-    wait_for_text("200 OK", || http_get(node.client_address, "/health"));
+    let mut node = Node::start_alone();
+    node.wait_until_healthy();
 
-    // Start a watch and a put, but hold back the put's `DATA` frame: a 9-byte frame header, a 5-byte gRPC prefix and
-    // the request.
+    // Start a watch on stream 1 and a put on stream 3, but hold back the put's `DATA` frame.
     let request = PutRequest { key: "key".into(), ..PutRequest::default() }.encode_to_vec();
-    let put = encode_call(3, PUT, DEFAULT_HEADER, &request);
-    let (put_headers, put_data) = put.split_at(put.len() - 9 - 5 - request.len());
+    let put = encode_call(3, PUT_PATH, DEFAULT_HEADER, &request);
+    let (put_headers, put_data) = put.split_at(put.len() - FRAME_HEADER_BYTES - GRPC_PREFIX_BYTES - request.len());
     let mut client = connect_http2(&node);
     client.write_all(&[&encode_empty_call(1, "/etcdserverpb.Watch/Watch")[..], put_headers].concat()).unwrap();
     node.wait_for_metric(r#"started_total{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 1"#);
@@ -67,7 +64,7 @@ fn a_stopping_node_sends_goaway_ends_its_streams_and_finishes_its_calls() {
     while !(received_goaway && watch_ended) {
         let (kind, flags, stream, _) = read_frame(&client);
         received_goaway |= kind == GO_AWAY;
-        watch_ended |= (kind, flags & 1, stream) == (HEADERS, 1, 1);
+        watch_ended |= kind == HEADERS && flags & END_STREAM != 0 && stream == 1;
     }
 
     // Send the put's request only now that the node is shutting down.
@@ -85,7 +82,7 @@ fn a_stopping_node_sends_goaway_ends_its_streams_and_finishes_its_calls() {
 
 #[test]
 fn losing_the_leader_ends_streams_that_require_one_and_updates_the_metrics() {
-    let node = Node::start("", 2, "");
+    let node = Node::start_first_of_two();
     let read_metric = |name: &str| -> u64 {
         let text = http_get(node.client_address, "/metrics");
         text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).expect(name)
@@ -94,40 +91,41 @@ fn losing_the_leader_ends_streams_that_require_one_and_updates_the_metrics() {
     assert_eq!(read_metric(LEADER_CHANGES_METRIC), 0);
     let peer = node.start_peer("--new-cluster");
     let put = PutRequest { key: "key".into(), ..PutRequest::default() };
-    node.call(PUT, &put);
+    node.call(PUT_PATH, &put);
     let leader_changes = read_metric(LEADER_CHANGES_METRIC);
     let failed_proposals = read_metric(FAILED_PROPOSALS_METRIC);
     assert!(leader_changes > 0 && failed_proposals == 0);
 
     // The idle streams require a leader and send only their headers. `surviving_stream` doesn't require one, so it
     // outlasts the loss of the leader.
-    let _idle_streams = [KEEP_ALIVE, "/v3electionpb.Election/Observe"].map(|path| {
+    let _idle_streams = [KEEP_ALIVE_PATH, "/v3electionpb.Election/Observe"].map(|path| {
         let call = encode_call(1, path, REQUIRE_LEADER_HEADER, &[]);
         let mut client = connect_http2(&node);
-        // Leave out the `DATA` frame: its 9-byte header and the 5-byte gRPC prefix.
-        client.write_all(&call[..call.len() - 9 - 5]).unwrap();
+        // Leave out the `DATA` frame, which holds an empty request.
+        client.write_all(&call[..call.len() - FRAME_HEADER_BYTES - GRPC_PREFIX_BYTES]).unwrap();
         client
     });
-    let surviving_stream = node.start_call(KEEP_ALIVE, DEFAULT_HEADER, &Empty {});
-    send_and_receive(&surviving_stream, Vec::new(), 1, 1);
+    let surviving_stream = node.start_call(KEEP_ALIVE_PATH, DEFAULT_HEADER, &Empty {});
+    read_response(&surviving_stream);
     drop(peer);
     node.wait_for_metric(r#""Unavailable",grpc_method="LeaseKeepAlive""#);
     node.wait_for_metric(r#""Unavailable",grpc_method="Observe""#);
 
     wait_for_text("RAFT NO LEADER", || http_get(node.client_address, "/health"));
     let _calls = [
-        node.start_call(PUT, REQUIRE_LEADER_HEADER, &put),
+        node.start_call(PUT_PATH, REQUIRE_LEADER_HEADER, &put),
         node.start_call("/etcdserverpb.KV/Txn", REQUIRE_LEADER_HEADER, &Empty {}),
     ];
     node.wait_for_metric(r#""Unavailable",grpc_method="Put""#);
     node.wait_for_metric(r#""Unavailable",grpc_method="Txn""#);
     assert_eq!(read_metric(FAILED_PROPOSALS_METRIC), 1, "the transaction is no write");
 
+    // Once there is a leader again, the surviving stream can send another renewal.
     let _peer = node.start_peer("");
-    send_and_receive(&surviving_stream, frame(DATA, 0, 1, &[0; 5]), 1, 1);
+    request_response(&surviving_stream, frame(DATA, 0, 1, &[0; GRPC_PREFIX_BYTES]));
     assert!(read_metric(LEADER_CHANGES_METRIC) > leader_changes);
 
-    // The histogram of sync durations has the expected buckets and a consistent count.
+    // The histogram of sync durations has a consistent count. Its bounds double from 1 ms, and the 15th is infinite.
     let metrics = http_get(node.client_address, "/metrics");
     let buckets = metrics.lines().filter_map(|line| line.strip_prefix(FSYNC_BUCKET_PREFIX)?.split_once("\"} "));
     let (upper_bounds, counts): (Vec<_>, Vec<u64>) =
@@ -166,17 +164,17 @@ fn a_node_that_cannot_connect_to_the_leader_reports_it_on_every_port() {
     );
     node.wait_for_log("is ready");
 
-    let cause = "the node has no connection to n";
-    wait_for_text(cause, || http_get(node.metrics_address, "/ready"));
+    let expected_reason = "the node has no connection to n";
+    wait_for_text(expected_reason, || http_get(node.metrics_address, "/ready"));
     for path in ["/readyz", "/health"] {
-        wait_for_text(cause, || http_get(node.client_address, path));
+        wait_for_text(expected_reason, || http_get(node.client_address, path));
     }
-    wait_for_text(cause, || {
+    wait_for_text(expected_reason, || {
         let status = node.start_call("/etcdserverpb.Maintenance/Status", DEFAULT_HEADER, &Empty {});
-        String::from_utf8_lossy(&send_and_receive(&status, Vec::new(), 1, 1)).into()
+        String::from_utf8_lossy(&read_response(&status)).into()
     });
     let put = PutRequest { key: "key".into(), ..PutRequest::default() };
-    assert_eq!(node.call_expecting_error(PUT, REQUIRE_LEADER_HEADER, &put), "etcdserver: no leader");
+    assert_eq!(node.call_expecting_error(PUT_PATH, REQUIRE_LEADER_HEADER, &put), "etcdserver: no leader");
     wait_for_text("200 OK", || http_get(node.client_address, "/livez"));
 }
 
@@ -185,7 +183,7 @@ fn a_node_that_cannot_connect_to_the_leader_reports_it_on_every_port() {
 fn a_node_that_cannot_recover_reports_the_cause_to_probes() {
     let addresses = paxos_testbed::reserve_addresses(3);
     let [mut node, _second, third] = [1, 2, 3].map(|id| Node::start_member(id, &addresses));
-    node.call(PUT, &PutRequest { key: "key".into(), ..PutRequest::default() });
+    node.call(PUT_PATH, &PutRequest { key: "key".into(), ..PutRequest::default() });
 
     drop(third);
     node.process.signal("KILL");
@@ -198,8 +196,8 @@ fn a_node_that_cannot_recover_reports_the_cause_to_probes() {
     wait_for_text("the node has lost its data", || http_get(node.client_address, "/readyz"));
 }
 
-const PUT: &str = "/etcdserverpb.KV/Put";
-const KEEP_ALIVE: &str = "/etcdserverpb.Lease/LeaseKeepAlive";
+const PUT_PATH: &str = "/etcdserverpb.KV/Put";
+const KEEP_ALIVE_PATH: &str = "/etcdserverpb.Lease/LeaseKeepAlive";
 /// A header that makes a call fail if the node has no leader.
 const REQUIRE_LEADER_HEADER: [&str; 2] = ["hasleader", "true"];
 const LEADER_CHANGES_METRIC: &str = "etcd_server_leader_changes_seen_total";

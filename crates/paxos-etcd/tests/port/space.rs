@@ -1,5 +1,5 @@
-//! Tests that the history, the disk usage and the backups stay in proportion to the live data, and that a full store
-//! reports its state.
+//! Tests that the history, the memory, the disk usage and the backups stay in proportion to the live data, and that a
+//! node reports it when its store is full or it has no capacity for more watches.
 
 use std::{fs, io::Write as _, thread};
 
@@ -14,15 +14,15 @@ use prost::Message as _;
 
 use crate::{
     DATA, DEFAULT_HEADER, Node, PROGRAM, backups::to_operation, connect_http2, encode_call, http_get, read_frame,
-    send_and_receive, wait_for_text,
+    read_response, request_response, wait_for_text,
 };
 
 #[test]
 fn the_leader_compacts_history_older_than_the_retention_period() {
     let node = Node::start("", 1, "--auto-compaction-retention 1s");
-    wait_for_text("200 OK", || http_get(node.client_address, "/health"));
+    node.wait_until_healthy();
     for _ in 0..5 {
-        node.call(PUT, &PutRequest { key: "key".into(), ..PutRequest::default() });
+        node.call(PUT_PATH, &PutRequest { key: "key".into(), ..PutRequest::default() });
     }
     node.wait_for_metric("\netcd_debugging_mvcc_compact_revision 6\n");
 }
@@ -30,39 +30,33 @@ fn the_leader_compacts_history_older_than_the_retention_period() {
 #[test]
 fn revision_based_retention_is_applied_before_the_store_fills() {
     let node = Node::start("", 1, "--auto-compaction-mode revision --auto-compaction-retention 2");
-    wait_for_text("200 OK", || http_get(node.client_address, "/health"));
+    node.wait_until_healthy();
     let rewrite_txn = prepare_rewrite_txn(&node);
     let rewrite = |times| {
         for _ in 0..times {
-            node.call(TXN, &rewrite_txn);
+            node.call(TXN_PATH, &rewrite_txn);
         }
     };
-    let not_compacted = "\netcd_debugging_mvcc_compact_revision 0\n";
+    let no_compaction_metric = "\netcd_debugging_mvcc_compact_revision 0\n";
 
+    // Each rewrite adds 2 MB. A compaction is only due once half of the free space is gone.
     rewrite(100);
-    node.wait_for_metric(not_compacted);
+    node.wait_for_metric(no_compaction_metric);
 
     rewrite(60);
-    poll(
-        || {
-            if http_get(node.client_address, "/metrics").contains(not_compacted) {
-                Err("no compaction")
-            } else {
-                Ok(())
-            }
-        },
-    );
+    let has_compacted = || !http_get(node.client_address, "/metrics").contains(no_compaction_metric);
+    poll(|| if has_compacted() { Ok(()) } else { Err("no compaction") });
 }
 
 #[test]
 fn compaction_does_not_interrupt_a_long_range() {
     const KEY_COUNT: u16 = 400 * 128;
-    let node = Node::start("", 1, "");
-    wait_for_text("200 OK", || http_get(node.client_address, "/health"));
+    let node = Node::start_alone();
+    node.wait_until_healthy();
     let put = |key: u16| PutRequest { key: [&[1][..], &key.to_be_bytes()].concat().into(), ..PutRequest::default() };
-    for first in (0..KEY_COUNT).step_by(128) {
-        let success = (first..first + 128).map(|key| Operation::Put(put(key)).into()).collect();
-        node.call(TXN, &TxnRequest { success, ..TxnRequest::default() });
+    for batch_start in (0..KEY_COUNT).step_by(128) {
+        let success = (batch_start..batch_start + 128).map(|key| Operation::Put(put(key)).into()).collect();
+        node.call(TXN_PATH, &TxnRequest { success, ..TxnRequest::default() });
     }
 
     // The filter makes the node scan all seven pages of keys without returning any.
@@ -70,28 +64,24 @@ fn compaction_does_not_interrupt_a_long_range() {
     let range_end = vec![2].into();
     let scan = RangeRequest { key, range_end, min_mod_revision: i64::MAX, ..RangeRequest::default() };
     let calls = [(); 8].map(|()| node.start_call("/etcdserverpb.KV/Range", DEFAULT_HEADER, &scan));
-    let read_count = |call| RangeResponse::decode(&send_and_receive(&call, Vec::new(), 1, 1)[..]).unwrap().count;
+    let read_count = |call| RangeResponse::decode(&read_response(&call)[..]).unwrap().count;
     let reader = thread::spawn(move || calls.map(read_count));
 
+    // Keep compacting the history for as long as the ranges are being read.
     while !reader.is_finished() {
-        node.call(COMPACT, &CompactionRequest { revision: node.call(PUT, &put(0)), physical: false });
+        node.call(COMPACT_PATH, &CompactionRequest { revision: node.call(PUT_PATH, &put(0)), physical: false });
     }
     assert_eq!(reader.join().unwrap(), [i64::from(KEY_COUNT); 8]);
 }
 
 #[test]
 fn the_disk_and_the_backups_shrink_without_further_writes() {
+    // `--checkpoint-past` sets the size above which the node compacts its log file, `n1/wal`.
     let node = Node::start("", 1, "--checkpoint-past 8");
-    wait_for_text("200 OK", || http_get(node.client_address, "/health"));
+    node.wait_until_healthy();
     for key in 0..200 {
-        node.call(
-            PUT,
-            &PutRequest {
-                key: format!("junk/{key}").into(),
-                value: vec![1; VALUE_BYTES].into(),
-                ..PutRequest::default()
-            },
-        );
+        let key = format!("junk/{key}").into();
+        node.call(PUT_PATH, &PutRequest { key, value: vec![1; VALUE_BYTES].into(), ..PutRequest::default() });
     }
 
     let file_size = |file: &str| fs::metadata(node.directory.path().join(file)).unwrap().len();
@@ -100,7 +90,7 @@ fn the_disk_and_the_backups_shrink_without_further_writes() {
     let delete_junk =
         DeleteRangeRequest { key: "junk/".into(), range_end: "junk0".into(), ..DeleteRangeRequest::default() };
     let revision = node.call("/etcdserverpb.KV/DeleteRange", &delete_junk);
-    node.call(COMPACT, &CompactionRequest { revision, physical: true });
+    node.call(COMPACT_PATH, &CompactionRequest { revision, physical: true });
     poll(|| match file_size("n1/wal") {
         ..1_500_000 => Ok(()),
         bytes => Err(format!("the log has {bytes} bytes")),
@@ -113,17 +103,13 @@ fn the_disk_and_the_backups_shrink_without_further_writes() {
 #[test]
 fn a_full_store_reports_nospace_until_space_is_freed() {
     let node = Node::start("", 1, "--keep-history");
-    wait_for_text("200 OK", || http_get(node.client_address, "/health"));
+    node.wait_until_healthy();
 
     let call_maintenance = |method| {
-        send_and_receive(
-            &node.start_call(&format!("/etcdserverpb.Maintenance/{method}"), DEFAULT_HEADER, &Empty {}),
-            Vec::new(),
-            1,
-            1,
-        )
+        read_response(&node.start_call(&format!("/etcdserverpb.Maintenance/{method}"), DEFAULT_HEADER, &Empty {}))
     };
     let status = || StatusResponse::decode(&call_maintenance("Status")[..]).unwrap();
+    // A full store shows in the health endpoint, the alarm list and the status.
     let nospace_indicators = || {
         let alarms = AlarmResponse::decode(&call_maintenance("Alarm")[..]).unwrap().alarms;
         [
@@ -137,10 +123,10 @@ fn a_full_store_reports_nospace_until_space_is_freed() {
     let rewrite_txn = prepare_rewrite_txn(&node);
     assert_eq!(nospace_indicators(), [false; 3]);
     let rounds_until_full = paxos_kv::MAX_STORE / status().db_size as usize;
-    let revision = (1..rounds_until_full).map(|_| node.call(TXN, &rewrite_txn)).max().unwrap();
+    let revision = (1..rounds_until_full).map(|_| node.call(TXN_PATH, &rewrite_txn)).max().unwrap();
 
     assert_eq!(
-        node.call_expecting_error(TXN, DEFAULT_HEADER, &rewrite_txn),
+        node.call_expecting_error(TXN_PATH, DEFAULT_HEADER, &rewrite_txn),
         "etcdserver: mvcc: database space exceeded"
     );
     assert_eq!(nospace_indicators(), [true; 3]);
@@ -149,15 +135,16 @@ fn a_full_store_reports_nospace_until_space_is_freed() {
     node.wait_for_metric("\npaxos_etcd_refusals_total{limit=\"space\"} 1\n");
     wait_for_text("200 OK", || http_get(node.client_address, "/health?exclude=NOSPACE"));
 
-    node.call(COMPACT, &CompactionRequest { revision, physical: false });
+    // Compacting frees the space, and `Defragment` waits for that to finish.
+    node.call(COMPACT_PATH, &CompactionRequest { revision, physical: false });
     call_maintenance("Defragment");
-    node.call(TXN, &rewrite_txn);
+    node.call(TXN_PATH, &rewrite_txn);
     assert_eq!(nospace_indicators(), [false; 3]);
     node.wait_for_log("the store has room again");
 
     // A transaction with more than 128 operations is rejected too, for a different reason.
     let success = vec![rewrite_txn.success[0].clone(); 129];
-    node.call_expecting_error(TXN, DEFAULT_HEADER, &TxnRequest { success, ..TxnRequest::default() });
+    node.call_expecting_error(TXN_PATH, DEFAULT_HEADER, &TxnRequest { success, ..TxnRequest::default() });
     node.wait_for_log("because the transaction has too many operations");
 }
 
@@ -166,8 +153,8 @@ fn a_full_store_reports_nospace_until_space_is_freed() {
 #[test]
 #[ignore = "long"]
 fn a_small_store_uses_under_400_mib_before_and_after_a_restart() {
-    let mut node = Node::start("", 1, "");
-    wait_for_text("200 OK", || http_get(node.client_address, "/health"));
+    let mut node = Node::start_alone();
+    node.wait_until_healthy();
 
     let put = |key| PutRequest { key: vec![1, key].into(), value: vec![key; 100_000].into(), ..PutRequest::default() };
     let success = (0..5).map(|key| Operation::Put(put(key)).into()).collect();
@@ -182,13 +169,14 @@ fn a_small_store_uses_under_400_mib_before_and_after_a_restart() {
     write_repeatedly(&node, 670);
     let peak_memory_mib = |node: &Node| -> u64 {
         let status = node.shell("cat /proc/$(cat pid)/status");
+        // `VmHWM` is the high-water mark of the resident memory, in KiB.
         let line = status.lines().find(|line| line.starts_with("VmHWM")).unwrap();
         line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() >> 10
     };
     let peak_before_restart = peak_memory_mib(&node);
 
     node.restart();
-    wait_for_text("200 OK", || http_get(node.client_address, "/health"));
+    node.wait_until_healthy();
     write_repeatedly(&node, 670);
     assert!(
         peak_before_restart < 400 && peak_memory_mib(&node) < 400,
@@ -199,8 +187,8 @@ fn a_small_store_uses_under_400_mib_before_and_after_a_restart() {
 
 #[test]
 fn a_rejected_watch_is_logged_and_counted() {
-    let node = Node::start("", 1, "");
-    wait_for_text("200 OK", || http_get(node.client_address, "/health"));
+    let node = Node::start_alone();
+    node.wait_until_healthy();
     let create = WatchCreateRequest { key: vec![1; VALUE_BYTES].into(), ..WatchCreateRequest::default() };
     let request = WatchRequest { request: Some(Watch::Create(create)) }.encode_to_vec();
 
@@ -208,14 +196,14 @@ fn a_rejected_watch_is_logged_and_counted() {
     // Create the watches in batches of 100, so that each batch fits in the connection's flow-control window.
     for first_stream in (1..3_800).step_by(200) {
         for stream in (first_stream..first_stream + 200).step_by(2) {
-            socket.write_all(&encode_call(stream, WATCH, DEFAULT_HEADER, &request)).unwrap();
+            socket.write_all(&encode_call(stream, WATCH_PATH, DEFAULT_HEADER, &request)).unwrap();
         }
         std::iter::repeat_with(|| read_frame(&socket)).filter(|(kind, ..)| *kind == DATA).take(100).for_each(drop);
     }
 
     node.wait_for_log("no room for more watches on its connection");
     assert!(!http_get(node.client_address, "/metrics").contains("{limit=\"watches\"} 0\n"));
-    let response = send_and_receive(&connect_http2(&node), encode_call(1, WATCH, DEFAULT_HEADER, &request), 1, 1);
+    let response = request_response(&connect_http2(&node), encode_call(1, WATCH_PATH, DEFAULT_HEADER, &request));
     assert!(!WatchResponse::decode(&response[..]).unwrap().canceled, "another connection still has room");
 }
 
@@ -224,16 +212,16 @@ fn a_rejected_watch_is_logged_and_counted() {
 fn prepare_rewrite_txn(node: &Node) -> TxnRequest {
     let put = |key: u8| PutRequest { key: vec![1, key].into(), ..PutRequest::default() };
     for key in 0..128 {
-        node.call(PUT, &PutRequest { value: vec![1; VALUE_BYTES].into(), ..put(key) });
+        node.call(PUT_PATH, &PutRequest { value: vec![1; VALUE_BYTES].into(), ..put(key) });
     }
 
     let success = (0..128).map(|key| Operation::Put(PutRequest { ignore_value: true, ..put(key) }).into()).collect();
     TxnRequest { success, ..TxnRequest::default() }
 }
 
-const WATCH: &str = "/etcdserverpb.Watch/Watch";
-const TXN: &str = "/etcdserverpb.KV/Txn";
-const PUT: &str = "/etcdserverpb.KV/Put";
-const COMPACT: &str = "/etcdserverpb.KV/Compact";
+const WATCH_PATH: &str = "/etcdserverpb.Watch/Watch";
+const TXN_PATH: &str = "/etcdserverpb.KV/Txn";
+const PUT_PATH: &str = "/etcdserverpb.KV/Put";
+const COMPACT_PATH: &str = "/etcdserverpb.KV/Compact";
 /// A value size for which a request still fits in one HTTP/2 frame.
 const VALUE_BYTES: usize = 16_000;

@@ -1,5 +1,8 @@
-//! The client workloads. Writers and readers stay connected to one node, even while it is faulty. The other clients
-//! move between the nodes.
+//! The client workloads of the torture test: writers, readers, watchers, lock holders and a compactor. They record what
+//! they observe in the run's history, which a checker verifies afterwards.
+//!
+//! Writers and readers stay connected to one node, even while it is faulty. The other clients move between the nodes.
+//! One watcher, the *recorder*, collects the complete list of changes.
 
 use std::{cell::Cell, ops::Range, rc::Rc, time::Duration};
 
@@ -30,10 +33,11 @@ messages! {
 pub(crate) async fn run_writer(mut client: Client) {
     let run = Rc::clone(&client.run);
     while continue_after_delay(&run, 10).await {
-        let first_key = run.random_below(6);
+        let first_key_number = run.random_below(6);
         let value = format!("{} {}", client.node, run.now());
+        // A write puts up to two adjacent keys, deletes the two keys after them, or does both.
         let [low_key, high_key, delete_start, delete_end] =
-            [0, 1, 2, 4].map(|offset| format!("k{}", first_key + offset));
+            [0, 1, 2, 4].map(|offset| format!("k{}", first_key_number + offset));
         let delete = DeleteRangeRequest { key: delete_start.into(), range_end: delete_end.into(), prev_kv: true };
         let puts = [high_key, low_key].map(|key| (key, Some(value.clone())));
 
@@ -42,10 +46,9 @@ pub(crate) async fn run_writer(mut client: Client) {
                 send_recorded_write(&mut client, "KV/DeleteRange", &delete, &[], |response| deletions(&response)).await
             }
             1 => {
-                send_recorded_write(&mut client, "KV/Put", &put_request(&puts[1]), &puts[1..], |_: Done| {
-                    puts[1..].to_vec()
-                })
-                .await
+                let single_put = &puts[1..];
+                let changes_of = |_: Done| single_put.to_vec();
+                send_recorded_write(&mut client, "KV/Put", &put_request(&single_put[0]), single_put, changes_of).await
             }
             _ => {
                 let success = [
@@ -88,10 +91,11 @@ pub(crate) async fn fill_log(mut client: Client) {
 pub(crate) async fn run_reader(mut client: Client) {
     while continue_after_delay(&client.run, 20).await {
         let read_kind = client.run.random_below(6);
+        let is_historical = read_kind == 0;
+        let serializable = read_kind == 1;
         let revision =
-            if read_kind == 0 { client.run.latest_revision.get() - client.run.random_below(100) as i64 } else { 0 };
-        let request =
-            RangeRequest { revision: revision.max(0), serializable: read_kind == 1, ..RangeRequest::default() };
+            if is_historical { client.run.latest_revision.get() - client.run.random_below(100) as i64 } else { 0 };
+        let request = RangeRequest { revision: revision.max(0), serializable, ..RangeRequest::default() };
         read_range(&mut client, "a".."z", request).await;
     }
 }
@@ -138,6 +142,7 @@ pub(crate) async fn run_watcher(mut client: Client, mut watch: Watch, is_recorde
     let mut next_revision = watch.start;
     let should_stop = if is_recorder { &run.stop_recorder } else { &run.stop_clients };
 
+    // After the signal to stop, continue until the watch has seen the latest revision.
     while !should_stop.get() || next_revision <= run.latest_revision.get() {
         client.switch_node();
         let key = watch.keys.start.clone().into();
@@ -153,7 +158,9 @@ pub(crate) async fn run_watcher(mut client: Client, mut watch: Watch, is_recorde
             ..Default::default()
         };
         let request = WatchRequest { request: Some(api::Watch::Create(create)) };
-        let Some((WatchResponse { created, .. }, mut stream)) = client.open("Watch/Watch", &request, false).await
+        let is_last_request = false;
+        let Some((WatchResponse { created, .. }, mut stream)) =
+            client.open("Watch/Watch", &request, is_last_request).await
         else {
             continue;
         };
@@ -164,11 +171,13 @@ pub(crate) async fn run_watcher(mut client: Client, mut watch: Watch, is_recorde
         let resumed_at = next_revision;
         let idle_timeout = INITIAL_CALL_TIMEOUT * if run.random_below(4) == 0 { 10 } else { 1 };
         for _ in 0..=run.random_below(100) {
+            // A progress notification advances `next_revision` even if none of the watched keys change.
             if should_stop.get() || run.random_below(10) == 0 {
                 stream.send(&WatchRequest { request: Some(api::Watch::Progress(Empty {})) });
             }
             let Ok(Some(response)) = timeout(idle_timeout, stream.next::<WatchResponse>()).await else { break };
 
+            // The node has compacted `next_revision`. Record this watch as finished, and start a new one.
             if response.canceled {
                 assert!(!is_recorder, "the recorder needs revision {next_revision}, and has got {response:?}");
                 run.increment("watches compacted");
@@ -242,6 +251,7 @@ async fn lock_and_write(
     is_stalled: &Cell<bool>,
 ) -> Option<()> {
     let run = Rc::clone(&client.run);
+    // The lock call writes this key, but never reports at which revision, so record its outcome as unknown.
     let key = format!("lock/{lease:x}");
     let changes = vec![(key.clone(), Some(String::new()))];
     run.history.borrow_mut().writes.push(Write { begin: run.now(), end: End::Unknown, revision: 0, changes });
@@ -251,8 +261,8 @@ async fn lock_and_write(
     run.increment("locks");
     is_stalled.set(run.count("locks").is_multiple_of(15));
 
-    let create_revision =
-        read_range(client, &key..&format!("{key}0"), RangeRequest::default()).await?.found.first()?.created;
+    let own_key_read = read_range(client, &key..&format!("{key}0"), RangeRequest::default()).await?;
+    let create_revision = own_key_read.found.first()?.created;
     let compare = vec![Compare { key: key.into(), target: compare::CREATE, create_revision, ..Compare::default() }];
 
     let mut writes_left = 3;
@@ -298,6 +308,7 @@ async fn send_recorded_write<T: Message + Default>(
         return None;
     };
 
+    // Every response starts with a header, which `Done` decodes on its own.
     let revision = observe_revision(&run, Done::decode(&response.encode_to_vec()[..]).unwrap().header);
     let end = End::Returned(run.now());
     let changes = changes_of(response);
@@ -322,10 +333,12 @@ fn put_request((key, value): &Change) -> PutRequest {
     PutRequest { key: key.clone().into(), value: value.clone().unwrap().into(), ..PutRequest::default() }
 }
 
+/// Returns the changes that a range deletion has made.
 fn deletions(response: &DeleteRangeResponse) -> Vec<Change> {
     response.prev_kvs.iter().map(|previous| (to_version(previous.clone()).key, None)).collect()
 }
 
+/// Converts etcd's representation of a key's version to the checker's.
 fn to_version(KeyValue { key, value, mod_revision, create_revision, version, .. }: KeyValue) -> Version {
     let [key, value] = [key, value].map(|bytes| String::from_utf8(bytes.into()).unwrap());
     Version { key, value, revision: mod_revision, created: create_revision, version }
@@ -363,6 +376,7 @@ pub(crate) async fn check_lock_retry([mut holder, mut first_attempt, mut retry]:
         () = wait_for_key_version(&mut holder, 1) => {}
     }
 
+    // Retry on another node. Once the retry has written the key too, cancel the original call and release the lock.
     tokio::join!(call::<Done>(&mut retry, "Lock/Lock", lock(2)), async {
         wait_for_key_version(&mut holder, 2).await;
         drop(original_call);

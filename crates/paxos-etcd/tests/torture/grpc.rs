@@ -1,5 +1,5 @@
-//! A minimal gRPC client. Any error leaves the outcome of a call unknown, so failures are reported as `None` without
-//! details.
+//! A minimal gRPC client for the torture test. Any error leaves the outcome of a call unknown, so failures are reported
+//! as `None` without details.
 
 use std::{rc::Rc, time::Duration};
 
@@ -12,6 +12,7 @@ use crate::{NODES, Run};
 
 /// A client of one node at a time. It connects on demand and reconnects after an error.
 pub(crate) struct Client {
+    /// The state that all clients of this test run share.
     pub(crate) run: Rc<Run>,
     pub(crate) node: NodeId,
     /// The timeout for the next call. It doubles whenever it expires, so that even a slow machine makes progress.
@@ -19,8 +20,13 @@ pub(crate) struct Client {
     connection: Option<SendRequest<Bytes>>,
 }
 
-/// An open call: its request stream, its response stream, and the received bytes that don't yet form a whole message.
-pub(crate) struct Stream(SendStream<Bytes>, RecvStream, Vec<u8>);
+/// An open call.
+pub(crate) struct Stream {
+    requests: SendStream<Bytes>,
+    responses: RecvStream,
+    /// The received bytes that haven't been returned as a message yet.
+    buffer: Vec<u8>,
+}
 
 impl Client {
     pub(crate) fn new(run: &Rc<Run>, node: NodeId) -> Self {
@@ -39,7 +45,8 @@ impl Client {
 
     /// Makes a unary call to a method such as `KV/Put`.
     pub(crate) async fn call<T: Message + Default>(&mut self, path: &str, request: &impl Message) -> Option<T> {
-        self.open(path, request, true).await.map(|(response, _)| response)
+        let is_last_request = true;
+        self.open(path, request, is_last_request).await.map(|(response, _)| response)
     }
 
     /// Sends the first request of a call and waits for the first response. Also returns the stream, for further
@@ -51,6 +58,7 @@ impl Client {
         is_last_request: bool,
     ) -> Option<(T, Stream)> {
         let address = self.run.client_addresses[&self.node];
+        // Take the connection, so that it is dropped if the call fails before the response starts.
         let connection = self.connection.take();
         let attempt = time::timeout(self.call_timeout, async {
             let connection = if let Some(connection) = connection {
@@ -58,8 +66,8 @@ impl Client {
             } else {
                 let socket = TcpStream::connect(address).await.ok()?;
                 socket.set_nodelay(true).ok()?;
-                let (connection, driver) = h2::client::handshake(socket).await.ok()?;
-                tokio::spawn(driver);
+                let (connection, connection_task) = h2::client::handshake(socket).await.ok()?;
+                tokio::spawn(connection_task);
                 connection
             };
 
@@ -70,7 +78,7 @@ impl Client {
             let (response, mut requests) = connection.send_request(head, false).ok()?;
             requests.send_data(encode_message(request), is_last_request).ok()?;
 
-            let mut stream = Stream(requests, response.await.ok()?.into_body(), Vec::new());
+            let mut stream = Stream { requests, responses: response.await.ok()?.into_body(), buffer: Vec::new() };
             self.connection = Some(connection);
             Some((stream.next().await?, stream))
         });
@@ -85,25 +93,26 @@ impl Client {
 }
 
 impl Stream {
+    /// Sends a further request. Returns `None` if the stream has failed.
     pub(crate) fn send(&mut self, request: &impl Message) -> Option<()> {
-        self.0.send_data(encode_message(request), false).ok()
+        self.requests.send_data(encode_message(request), false).ok()
     }
 
     /// Waits for the next response. Returns `None` if the stream ends or fails.
     pub(crate) async fn next<T: Message + Default>(&mut self) -> Option<T> {
         loop {
-            if let Some(([_, length @ ..], rest)) = self.2.split_first_chunk::<5>()
+            if let Some(([_, length @ ..], rest)) = self.buffer.split_first_chunk::<GRPC_PREFIX_BYTES>()
                 && let Some(bytes) = rest.get(..u32::from_be_bytes(*length) as usize)
             {
                 let message = T::decode(bytes).unwrap();
-                let end = 5 + bytes.len();
-                self.2.drain(..end);
+                let end = GRPC_PREFIX_BYTES + bytes.len();
+                self.buffer.drain(..end);
                 return Some(message);
             }
 
-            let data = self.1.data().await?.ok()?;
-            self.1.flow_control().release_capacity(data.len()).ok()?;
-            self.2.extend_from_slice(&data);
+            let data = self.responses.data().await?.ok()?;
+            self.responses.flow_control().release_capacity(data.len()).ok()?;
+            self.buffer.extend_from_slice(&data);
         }
     }
 }
@@ -116,3 +125,5 @@ fn encode_message(message: &impl Message) -> Bytes {
 
 /// The timeout for the first attempt at a call.
 pub(crate) const INITIAL_CALL_TIMEOUT: Duration = Duration::from_millis(250);
+/// The length of the compression flag and the message length before each message.
+const GRPC_PREFIX_BYTES: usize = 5;

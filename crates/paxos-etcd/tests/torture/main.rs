@@ -2,8 +2,8 @@
 //! `paxos-judge`. `faults.rs` manages the nodes, `clients.rs` generates the workload, and `grpc.rs` handles the
 //! connection.
 //!
-//! The seed selects the features, as in `paxos torture`. A run injects each of its faults at least once and
-//! continues until it has made enough progress. For longer runs:
+//! The seed selects a *combination* of optional features, such as leases, as in `paxos torture`. A run injects each of
+//! its faults at least once and continues until it has made enough progress. For longer runs:
 //!
 //! ```text
 //! TORTURE_FIRST=10 TORTURE_SEEDS=5 TORTURE_SECONDS=60 cargo test -p paxos-etcd --test torture -- --nocapture
@@ -64,20 +64,22 @@ fn the_default_seed_enables_leases_and_all_faults() {
     assert_eq!((0..10_000).find(|seed| enables_everything(*seed)), Some(DEFAULT_SEED));
 }
 
-/// Returns the features and faults that a seed selects. `joined` is always on, because each node has several clients
-/// and therefore always combines their requests.
+/// Returns the features and faults that a seed selects. The feature `joined`, in which a node combines the requests of
+/// several clients, is always on, because every node has several clients.
 fn features_and_faults(seed: u64) -> (Combination, Vec<Fault>) {
     let [has_membership_changes, has_wipes, has_old_copies]: [bool; 3] = ChaCha8Rng::seed_from_u64(!seed).random();
     let fixed_features = Features { joined: Some(true), ..Features::default() };
     let combination = Combination::new(seed, Protocol::Multi, 3, &fixed_features, has_wipes);
 
+    // Each optional fault, and whether this seed enables it.
     let optional_faults = [
         (Fault::LongOutage, combination.snapshots),
         (Fault::MissedMembershipChange, has_membership_changes),
         (Fault::Wipe, has_wipes),
         (Fault::OldCopy, has_old_copies),
     ];
-    (combination, faults::ALL_FAULTS.into_iter().filter(|fault| !optional_faults.contains(&(*fault, false))).collect())
+    let is_disabled = |fault: &Fault| optional_faults.contains(&(*fault, false));
+    (combination, faults::ALL_FAULTS.into_iter().filter(|fault| !is_disabled(fault)).collect())
 }
 
 /// The state that the clients and the fault injector share during a run. They all run on one thread.
@@ -94,7 +96,8 @@ struct Run {
     latest_revision: Cell<i64>,
     /// Tells the clients to stop. Watchers first catch up with `latest_revision`.
     stop_clients: Cell<bool>,
-    /// Tells the recorder to stop. It stops last, because the checker needs every change up to `latest_revision`.
+    /// Tells the *recorder*, the watcher that collects all changes, to stop. It stops last, because the checker needs
+    /// every change up to `latest_revision`.
     stop_recorder: Cell<bool>,
 }
 
@@ -142,7 +145,8 @@ async fn torture(seed: u64, min_duration: Duration) {
     let mut cluster = Cluster::start(&run, &directory, seed, combination);
     let client = |node| Client::new(&run, node);
 
-    // The recorder watches all keys and provides the checker with the complete list of changes.
+    // The recorder watches all keys and provides the checker with the complete list of changes. A new store's first
+    // write gets revision 2.
     let watch_all = Watch { keys: "a".into().."z".into(), start: 2, ..Watch::default() };
     cluster.clients.spawn_local(clients::run_watcher(client(NodeId(1)), watch_all.clone(), true));
     cluster.clients.spawn_local(clients::run_compactor(client(NodeId(1))));
@@ -151,6 +155,8 @@ async fn torture(seed: u64, min_duration: Duration) {
         cluster.clients.spawn_local(clients::run_writer(client(node)));
         cluster.clients.spawn_local(clients::run_reader(client(node)));
         cluster.clients.spawn_local(clients::run_lock_holder(client(node)));
+
+        // Each node also gets a watcher with its own key range and options. `with_before` requests previous values.
         let keys = format!("k{}", node.0)..format!("k{}", 3 * node.0);
         let watch = Watch { keys, only_deletions: node.0 == 2, with_before: node.0 > 1, ..watch_all.clone() };
         cluster.clients.spawn_local(clients::run_watcher(client(node), watch, false));
@@ -214,8 +220,8 @@ async fn compare_nodes(mut client: Client) {
     assert!(hashes.iter().all(|hash| *hash == hashes[0]), "the nodes have the hashes {hashes:?} at {revision:?}");
 }
 
-/// Checks that every fenced write came from the client with the oldest key in the lock's queue, which means that writes
-/// from different holders never interleave.
+/// Checks that every write to [`FENCED_KEY`] came from the lock's holder, which is the client with the oldest key in
+/// the lock's queue. This means that writes from different holders never interleave.
 fn check_fencing(changes: &[Version]) {
     // Maps each key in the lock's queue to the revision that created it.
     let mut queue = BTreeMap::new();
@@ -226,7 +232,7 @@ fn check_fencing(changes: &[Version]) {
                 holder_prefix.is_some_and(|prefix| change.value.starts_with(&prefix)),
                 "fence: {change:?} in {queue:?}"
             );
-        } else if change.version == 0 {
+        } else if change.version == DELETED_VERSION {
             queue.remove(&change.key);
         } else if change.key.starts_with("lock/") {
             queue.insert(&change.key, change.created);
@@ -237,6 +243,8 @@ fn check_fencing(changes: &[Version]) {
 /// The seed that is used if `TORTURE_FIRST` isn't set.
 const DEFAULT_SEED: u64 = 24;
 const NODES: NodeSet = NodeSet::first(3);
+/// The version number of a change that deletes its key.
+const DELETED_VERSION: i64 = 0;
 /// A run continues until each of these events has happened at least this often.
 const MIN_EVENT_COUNTS: [(&str, u64); 8] = [
     ("writes", 500),

@@ -13,6 +13,8 @@ use paxos_testbed::needs;
 use super::{assert_exceptions_are_used, run_pages};
 
 const EXCEPTIONS: &str = include_str!("../../manual/help-exceptions.txt");
+/// The column at which the help wraps.
+const HELP_WIDTH: usize = 100;
 
 #[needs("namespaces", "ip", "openssl", "etcdctl")]
 #[test]
@@ -26,13 +28,13 @@ fn each_exception_is_needed() {
     assert_exceptions_are_used(&example_pages(), EXCEPTIONS);
 }
 
-/// The help wraps at 100 columns, and a wrapped command can't be pasted into a shell.
+/// The help wraps its lines, and a wrapped command can't be pasted into a shell.
 #[test]
 fn no_example_is_wrapped() {
     for (name, text) in help_texts() {
         for line in text.lines() {
             let Some((command, _)) = parse_example(line) else { continue };
-            let first_row: String = line.chars().take(100).collect();
+            let first_row: String = line.chars().take(HELP_WIDTH).collect();
             assert!(first_row.contains(command), "this example of `{name}` is too long:\n{line}");
         }
     }
@@ -49,6 +51,7 @@ fn example_pages() -> Vec<(String, String)> {
 
 /// Turns the examples in a help text into a `console` block.
 fn to_console_block(help: &str) -> String {
+    // Join the lines that are continued with a backslash.
     let help: String = help.replace("cargo paxos", "paxos").split("\\\n").map(str::trim_start).collect();
     let mut commands: Vec<&str> = Vec::new();
     for (command, description) in help.lines().filter_map(parse_example) {
@@ -57,7 +60,7 @@ fn to_console_block(help: &str) -> String {
         let command = command.split_once(" | jq ").map_or(command, |(first, _)| first);
         commands.extend(command.split(" && ").flat_map(|part| part.split("; ")));
         // A description may end with a follow-up command, as in "to see it: paxos trace …".
-        commands.extend(description.find(": paxos ").map(|index| &description[index + 2..]));
+        commands.extend(description.find(": paxos ").map(|index| &description[index + ": ".len()..]));
     }
 
     format!("```console\n$ {}\n```\n", commands.join("\n$ "))

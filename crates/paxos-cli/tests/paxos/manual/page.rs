@@ -24,6 +24,7 @@ impl Step {
         let mut step = Self { page: page.into(), command: command.trim().into(), expected_code, ..Self::default() };
 
         let words = step.words();
+        // A placeholder is a word in capitals, such as `FILE`.
         let is_placeholder = |word: &str| word.len() >= 3 && word.chars().all(|c| c.is_ascii_uppercase());
         let has_placeholder = words.iter().flat_map(|word| word.split(['/', '.'])).any(is_placeholder);
         step.is_mention = step.runs_known_program() && (has_placeholder || command.contains('…') || words == ["paxos"]);
@@ -48,6 +49,7 @@ impl Step {
         wildcard_matches(&self.page, page_pattern) && wildcard_matches(&self.words().join(" "), command_pattern)
     }
 
+    /// Whether the command starts one of the programs that the pages document.
     fn runs_known_program(&self) -> bool {
         ["cargo …", "paxos", "paxos …", "paxos-etcd …", "etcdctl …", "python3 …", "…measure.sh …"]
             .iter()
@@ -60,6 +62,7 @@ pub(super) fn parse_steps(page: &str, text: &str) -> Vec<Step> {
     let mut steps: Vec<Step> = Vec::new();
     for (language, text) in split_code_blocks(text) {
         match language {
+            // In prose, every second part between backticks is a code span. Only those that use cargo are run.
             None => {
                 let spans = text.split("\n\n").flat_map(|paragraph| paragraph.split('`').skip(1).step_by(2));
                 let inline_steps =
@@ -69,6 +72,7 @@ pub(super) fn parse_steps(page: &str, text: &str) -> Vec<Step> {
                     steps.push(Step { is_mention, ..step });
                 }
             }
+            // A line is either a command or part of the previous command's output.
             Some("console") => {
                 assert!(text.trim_start().starts_with("$ "), "{page}.md: this block must begin with `$ `:\n{text}");
                 for line in text.replace("\\\n", "").lines() {
@@ -80,19 +84,19 @@ pub(super) fn parse_steps(page: &str, text: &str) -> Vec<Step> {
             }
             Some("sh") => steps.push(Step { page: page.into(), command: text, ..Step::default() }),
             Some(_) => {
+                // Other blocks are never run, so they must not contain commands. `paxos = …` is a line of TOML.
+                let is_command =
+                    |step: &Step| (step.runs_known_program() && !step.matches("paxos = …")) || step.matches("$ …");
                 let misplaced_steps = text.lines().map(|line| Step { is_misplaced: true, ..Step::new(page, line) });
-                steps.extend(
-                    misplaced_steps
-                        .filter(|step| step.runs_known_program() && !step.matches("paxos = …") || step.matches("$ …")),
-                );
+                steps.extend(misplaced_steps.filter(is_command));
             }
         }
     }
     steps
 }
 
-/// Returns the `text` blocks that show part of a run. They are recognised by an indented line that starts with the
-/// label of an effect, such as `disk` or `output`.
+/// Returns the `text` blocks that show part of a simulated run. They are recognised by an indented line that starts
+/// with one of the labels that a run puts before a node's actions, such as `disk` or `output`.
 pub(super) fn run_excerpts(page: &str) -> Vec<String> {
     let effect_labels = ["elect", "propose", "decide", "learn", "lost", "disk", "output", "state"];
     let is_effect = |line: &str| effect_labels.iter().any(|label| line.starts_with(&format!("    {label} ")));
@@ -108,10 +112,14 @@ fn split_code_blocks(page: &str) -> Vec<(Option<&str>, String)> {
     for line in without_excerpts.flat_map(str::lines) {
         match line.trim_start().strip_prefix("```") {
             Some(language) => {
+                // Prose and code blocks alternate, starting with prose.
                 let opens_block = parts.len() % 2 == 1;
                 parts.push((opens_block.then_some(language), String::new()));
             }
-            None => parts.last_mut().unwrap().1 += &format!("{line}\n"),
+            None => {
+                let (_, text) = parts.last_mut().unwrap();
+                *text += &format!("{line}\n");
+            }
         }
     }
     parts
@@ -124,6 +132,7 @@ pub(super) fn output_matches(output: &str, expected: &str) -> bool {
     let [output, expected] =
         [output, expected].map(|text| text.trim().lines().map(collapse_whitespace).collect::<Vec<_>>());
 
+    // Search for each passage after the end of the previous one.
     let mut next_line = 0;
     expected.split(|line| line == "…").filter(|passage| !passage.is_empty()).all(|passage| {
         let matches_passage =

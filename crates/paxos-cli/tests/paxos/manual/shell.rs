@@ -1,4 +1,5 @@
-//! The shell that runs one page's commands. Its functions are defined in `tests/manual/shell.sh`.
+//! The shell in which `manual.rs` runs the commands from one page of the book. Its functions are defined in
+//! `tests/manual/shell.sh`.
 
 use std::{
     fs,
@@ -19,6 +20,7 @@ pub(super) struct Shell {
 }
 
 impl Shell {
+    /// Starts a shell in a new directory that links to the sources in `checkout`.
     pub(super) fn new(checkout: &Path) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let mut bash = isolated_shell(include_str!("../../manual/shell.sh"));
@@ -29,18 +31,20 @@ impl Shell {
     /// Calls the shell function named by the first word, passing the other words as arguments. Returns its exit code
     /// and its combined stdout and stderr.
     pub(super) fn call(&mut self, words: &[&str]) -> (i32, String) {
-        // Ignore write errors. If the shell has exited, there is no exit code to read, and the call returns -1.
+        // The words are separated by `\x1f`, and a zero byte ends the call. Ignore write errors. If the shell has
+        // exited, there is no exit code to read, and the call returns -1.
         _ = write!(self.bash.stdin.as_mut().unwrap(), "{}\0", words.join("\x1f"));
 
-        let mut code = String::new();
-        BufReader::new(self.bash.stdout.as_mut().unwrap()).read_line(&mut code).unwrap();
+        // The shell prints the exit code, and writes the command's output to a file.
+        let mut exit_code_line = String::new();
+        BufReader::new(self.bash.stdout.as_mut().unwrap()).read_line(&mut exit_code_line).unwrap();
         let output = fs::read(self.directory.path().join("output")).unwrap_or_default();
-        (code.trim().parse().unwrap_or(-1), String::from_utf8_lossy(&output).into_owned())
+        (exit_code_line.trim().parse().unwrap_or(-1), String::from_utf8_lossy(&output).into_owned())
     }
 }
 
 impl Drop for Shell {
-    /// `wait` closes the shell's stdin, which makes it exit and takes down every process in its namespace.
+    /// Waits for the shell to exit. `wait` closes its stdin, which ends the shell and every process in its namespace.
     fn drop(&mut self) {
         _ = self.bash.wait();
     }
@@ -52,15 +56,8 @@ pub(super) fn copy_checkout() -> TempDir {
     let script =
         "tar -c --exclude=target --exclude=docs/book Cargo.toml benches crates docs examples fuzz laboratory xtask |
                   tar -x -C \"$0\"";
-    assert!(
-        Command::new("sh")
-            .args(["-c", script])
-            .arg(copy.path())
-            .current_dir(WORKSPACE_ROOT)
-            .status()
-            .unwrap()
-            .success()
-    );
+    let status = Command::new("sh").args(["-c", script]).arg(copy.path()).current_dir(WORKSPACE_ROOT).status().unwrap();
+    assert!(status.success());
     copy
 }
 

@@ -25,8 +25,9 @@ fn no_value_makes_the_program_panic() {
     let mut tested_options = BTreeSet::new();
     let mut panics = Vec::new();
     for (path, command) in all_commands().iter().filter(|(_, command)| !command.is_subcommand_required_set()) {
-        let entry = USUAL_ARGUMENTS.iter().find(|(paths, _)| paths.split(", ").any(|prefix| path.starts_with(prefix)));
-        let base_arguments = entry.map_or("", |(_, base_arguments)| base_arguments).replace("NODE", &address);
+        let usual_entry =
+            USUAL_ARGUMENTS.iter().find(|(paths, _)| paths.split(", ").any(|prefix| path.starts_with(prefix)));
+        let base_arguments = usual_entry.map_or("", |(_, base_arguments)| base_arguments).replace("NODE", &address);
         assert!(parse(&mut program, &format!("{path} {base_arguments}")).is_ok(), "add `{path}` to USUAL_ARGUMENTS");
 
         for option in command.get_arguments().filter(|option| option.get_action().takes_values()) {
@@ -52,6 +53,7 @@ fn set_up(directory: &Path) -> (Guard, String) {
     let ready_event: serde_json::Value = serde_json::from_str(&node.line().unwrap()).unwrap();
     let address = ready_event["address"].as_str().unwrap().to_owned();
 
+    // Create a backup, a recorded run, the totals of a sweep, and a table of round-trip times.
     answered(paxos(&format!("backup backup --to {address}")).current_dir(directory));
     succeeds(paxos("sim basic --seed 1 --steps 9 --record run").current_dir(directory));
     succeeds(paxos("sweep basic --seeds 0..1 --out sweep").current_dir(directory));
@@ -75,7 +77,7 @@ fn extreme_values(option: &Arg) -> BTreeSet<&'static str> {
     accepted.flat_map(|row| [row.first().copied(), row.last().copied()]).flatten().collect()
 }
 
-/// Returns `base_arguments` with `option` set to `value`.
+/// Returns `base_arguments` with `option` set to `value`, which replaces any value that the option already has.
 fn arguments_with_value(base_arguments: &str, option: &Arg, value: &str) -> Vec<String> {
     let (mut named, mut positional): (Vec<_>, Vec<_>) =
         base_arguments.split_whitespace().map(str::to_owned).partition(|word| word.starts_with("--"));
@@ -83,6 +85,7 @@ fn arguments_with_value(base_arguments: &str, option: &Arg, value: &str) -> Vec<
     if let Some(name) = option.get_long() {
         named.retain(|word| !word.starts_with(&format!("--{name}=")));
         named.push(format!("--{name}={value}"));
+    // clap numbers positional arguments from 1.
     } else if let Some(word) = positional.get_mut(option.get_index().unwrap() - 1) {
         *word = value.into();
     } else {
@@ -92,12 +95,13 @@ fn arguments_with_value(base_arguments: &str, option: &Arg, value: &str) -> Vec<
     [named, positional].concat()
 }
 
-/// Runs a command in a new directory with limited memory, and returns a report if it panics. Many valid values lead to
-/// a long run, so the command is killed after 100 ms. On a slow machine, the test can therefore miss a panic but can't
-/// fail spuriously.
+/// Runs the subcommand `path` in a new directory with limited memory, and returns a report if it panics, runs out of
+/// memory or overflows. Many valid values lead to a long run, so the command is killed after 100 ms. On a slow machine,
+/// the test can therefore miss a panic but can't fail spuriously.
 fn find_panic(parent: &Path, path: &str, arguments: &[String]) -> Option<String> {
     let directory = tempfile::tempdir_in(parent).unwrap().keep();
-    let mut command = after("ulimit -d 4000000", paxos(path).args(arguments));
+    let limit_memory = "ulimit -d 4000000"; // in KiB
+    let mut command = after(limit_memory, paxos(path).args(arguments));
     command.current_dir(&directory).env("TMPDIR", &directory).env("CARGO", "no-cargo-in-tests").stdin(Stdio::null());
     let log = directory.with_extension("log");
     let mut process = Guard::spawn(command.stderr(File::create(&log).unwrap()));
@@ -115,7 +119,7 @@ fn find_panic(parent: &Path, path: &str, arguments: &[String]) -> Option<String>
 /// Text that is awkward to convert, slice or display.
 const AWKWARD_TEXT: &str = "İß\u{202e}e\u{301}🦀";
 
-/// Rows of related values, separated by spaces.
+/// The values to try. Each row holds related values, separated by spaces, with the most extreme ones at its ends.
 const CANDIDATE_VALUES: [&str; 10] = [
     "-1 0 1 3 9 10 15 26 63 64 255 1000 1024 10000 65535 86400 1000000 4294967295 18446744073709551615 18446744073709551616",
     " , NaN inf 1e999",
