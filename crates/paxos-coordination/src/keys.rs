@@ -1,5 +1,5 @@
 //! The key index: a sorted list of all keys with their versions. A deleted key stays in the index until its versions
-//! are freed. Its newest version is then a *tombstone*, whose `version` field is 0.
+//! are freed. Until then, its newest version is a *tombstone*, whose `version` field is 0.
 //!
 //! The keys are stored in chunks that are shared between clones, as in [`paxos_kv::Map`]. Each chunk also records how
 //! many of its keys exist and when any of them last changed. Counting keys or searching for changes can therefore skip

@@ -93,7 +93,8 @@ impl PendingRequest {
 
 impl Relay {
     /// Adds a request, whose encoded form is `bytes`. For a read, `read_call` is its call. Otherwise the request is a
-    /// write. Fails with `TooManyRequests` if the relay is full or the ID is already pending.
+    /// write. Fails with `TooManyRequests` if the ID is already pending, or if the relay is full and the request isn't
+    /// a lease renewal.
     pub(crate) fn add(
         &mut self,
         token: u64,

@@ -63,7 +63,7 @@ impl TxnRequest {
 }
 
 impl Store {
-    /// Executes a transaction that may write. Its ranges are read only if `needs_response` is true.
+    /// Executes a transaction that may write. Its range reads are skipped unless `needs_response` is true.
     pub(crate) fn txn(&mut self, txn: &TxnRequest, needs_response: bool) -> Result<TxnResponse, Error> {
         let plan = self.plan(txn, Plan::default())?;
         self.check_space(plan.added_bytes)?;

@@ -47,7 +47,7 @@ pub struct Generator {
 }
 
 impl Generator {
-    /// Creates a generator whose put and compare-and-swap values are at least `min_value_bytes` bytes long. A key is
+    /// Creates a generator whose put and compare-and-swap values are at least `value_size` bytes long. A key is
     /// renamed whenever its use count reaches a multiple of `uses_per_name`, which must not be 0. `None` disables
     /// renaming.
     #[must_use]

@@ -168,8 +168,8 @@ impl<W: Write> Recorder<W> {
         }
     }
 
-    /// Records an arbitrary event on `node`. `line` must hold `event_kind` and the keys specific to that event. The
-    /// node and the timestamp are added here.
+    /// Records an arbitrary event on `node`. `line` must hold `ev` and the keys specific to that event. The node and
+    /// the timestamp are added here.
     pub fn event(&mut self, node: NodeId, mut line: Json) {
         line["node"] = json!(node.to_string());
         if let Some(timestamp) = self.now() {

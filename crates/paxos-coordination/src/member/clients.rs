@@ -217,7 +217,7 @@ impl<S: Hosted> Member<S> {
     }
 
     /// Handles the leader's reply to a relayed request, and times out the writes whose outcome can no longer be known.
-    /// The leader had applied all slots below `applied`.
+    /// The leader had applied all slots below `first_unapplied`.
     pub(super) fn on_reply(&mut self, id: u64, reply: &Reply, first_unapplied: Slot, out: &mut EffectsOf<Self>) {
         for lost_id in self.relay.on_reply(id, reply, first_unapplied) {
             self.finish_request(lost_id, Err(Error::TimedOut), out);

@@ -54,9 +54,9 @@ impl Model {
         self.wal.as_mut().expect("open between steps")
     }
 
-    /// Applies `apply` to both the log and the model, and checks that their lengths agree.
-    fn apply(&mut self, apply: Step) {
-        match apply {
+    /// Applies `step` to both the log and the model, and checks that their lengths agree.
+    fn apply(&mut self, step: Step) {
+        match step {
             Step::Append(record) => {
                 self.wal().append(&record).unwrap();
                 self.unsynced.push(record);
