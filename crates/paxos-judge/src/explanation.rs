@@ -37,8 +37,8 @@ impl Explanation {
 
         // Dropping the latest responses keeps a valid history valid, so a binary search finds the first offending
         // response. The first `valid_len` responses have a valid order, and the first `invalid_len` have none. A search
-        // that reaches its memory limit is treated as if there were no valid order, which makes the explanation's prefix
-        // shorter than it could be.
+        // that reaches its memory limit is treated as if there were no valid order, which makes the explanation's
+        // prefix shorter than it could be.
         let mut valid_len = 0;
         let mut invalid_len = responses.len();
         while valid_len + 1 < invalid_len {
