@@ -180,7 +180,7 @@ impl ChangeOperation {
 
     /// Stores `report` and asks the caller for a plan.
     fn start_round(&mut self, report: Report) -> Step {
-        // Once the members have reached an unresolved change's number, that change can no longer take effect.
+        // Once the members have reached an unresolved change's number, that change either is chosen or never will be.
         self.unresolved_number.take_if(|number| report.configuration.members.number >= *number);
         self.report = Some(report.clone());
         Step::Plan(report)

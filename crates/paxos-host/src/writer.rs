@@ -271,8 +271,9 @@ impl Writer {
             Stage::Ready(if self.current_group.unsynced_since.is_some() { Job::Sync } else { Job::WriteChunk });
     }
 
-    /// Whether to start a round after a batch with this `activity`. Records that no vote is waiting for are synced only
-    /// once they are large, or once they have waited for [`QUIET`] and the process is idle.
+    /// Whether to start a round after a batch with this `activity`. Unless the node is stopping or its log is too
+    /// long, records that no vote is waiting for are synced only once they are large, or once they have waited for
+    /// [`QUIET`] and the process is idle.
     fn is_round_due(&self, now: Duration, activity: Activity, is_log_long: bool) -> bool {
         match activity {
             Activity::Stopping => self.next_group.unsynced_since.is_some(),

@@ -79,7 +79,7 @@ impl<A: Address, D: DataDirectory> Handshake<'_, A, D> {
     }
 
     /// Whether this node may connect to `peer` now. A node that has just started without a cluster ID connects only to
-    /// the peers that were passed to [`Roster::call_first`].
+    /// the peers that were passed to [`Roster::call_first`], or to any peer if none were.
     pub fn may_connect(&self, peer: NodeId) -> bool {
         let is_preferred = self.roster.as_ref().is_none_or(|roster| roster.is_called_first(peer));
         let is_seeking_cluster = self.known_ids.as_ref().is_some_and(|ids| ids.is_seeking_cluster(self.uptime));

@@ -78,8 +78,8 @@ pub struct RunPlan {
     pub initial_members: Quorums,
     /// The origin with which to open the `known-nodes` file, which stores the IDs of this node's and its peers' data.
     pub origin: Origin,
-    /// Whether this run creates a single-node cluster. The node has no peers to connect to, so it believes any node
-    /// that connects to it and reports that it has lost its data.
+    /// Whether this run creates a single-node cluster. The node has no peers to connect to, so evidence from an
+    /// incoming connection is enough to show that it has lost its data.
     pub founds_alone: bool,
     /// Whether the options describe a new cluster of only this node, and no file lists later members. Unlike
     /// `founds_alone`, this remains true after a restart. Such a node accepts writes without any peer, so its log is

@@ -134,7 +134,7 @@ fn the_process_waits_without_a_timeout_only_when_stopping_or_without_a_disk_thre
     assert_eq!(single_threaded.run_batch(Busy, 1, &[THIS_NODE]), [Append, RunJob(Job::Sync, None)]);
     assert_eq!(Node::new().run_batch(Stopping, 1, &[]), [Append, RunJob(Job::Sync, None)]);
 
-    // Otherwise, the process has to wait only once a job has taken two seconds, or once it is stopping.
+    // Even with a timeout, the process has to wait once a job has taken two seconds, or once the node is stopping.
     let mut node = Node::syncing();
     assert!(!node.writer.must_wait(1_999 * MS) && node.writer.must_wait(2_000 * MS));
     node.writer.end_batch(Stopping);

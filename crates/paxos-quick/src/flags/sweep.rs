@@ -1,8 +1,8 @@
 //! Flags for `paxos sweep`, which simulates many seeds in parallel, and for `paxos merge`, which combines the results
 //! of several sweeps.
 //!
-//! A sweep can simulate a bare protocol, a key-value store or one of the [`SERVICES`]. In the help text, the *host* is
-//! the service that simulates whole nodes, including their startup.
+//! A sweep can simulate a bare protocol, a key-value store or a service such as `etcd`. In the help text, the *host*
+//! is the service that simulates whole nodes, including their startup.
 
 use std::{path::PathBuf, str::FromStr, time::Duration};
 

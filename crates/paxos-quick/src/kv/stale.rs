@@ -20,14 +20,14 @@ pub(super) fn pick_node(target: &Target) -> Result<(Config, Readiness), Reported
     let mut attempt_timeout = FIRST_ATTEMPT_TIMEOUT;
 
     loop {
-        // Identify the cluster at these addresses. If that fails, it gives an error for each node.
+        // Identify the cluster at these addresses. If that fails, every node has an error and none is tried.
         let mut errors = bind(&mut config, deadline).err().unwrap_or_default();
         let mut untried_nodes = NodeSet::EMPTY;
         for node in config.nodes.clone().into_keys() {
             if errors.contains_key(&node) {
                 continue;
             }
-            // Once the time is up, skip the remaining nodes, but always try at least one.
+            // Once the time is up, skip the remaining nodes, provided that there is already an error to report.
             if !errors.is_empty() && Instant::now() >= deadline {
                 untried_nodes.insert(node);
                 continue;

@@ -75,7 +75,7 @@ fn only_an_unused_node_gives_up_its_initial_members() {
 fn watchdog_warns_once_per_cause_and_per_leaderless_period() {
     let mut watchdog = new_watchdog(EMPTY_DISK);
     let silence_warning = Verdict::Warn(Warning::MissingPeers { rejections: [].into(), has_silent_peers: true });
-    // The leader is lost twice. Each time, the watchdog queries from the second tick on and warns at the third.
+    // The leader is lost twice. The watchdog queries from the second tick without a leader, and warns at the third.
     for _ in 0..2 {
         let verdicts = [true, false, false, false, false]
             .map(|knows_leader| watchdog.tick(knows_leader).then(|| watchdog.evaluate(&round_with(&[]))));

@@ -210,7 +210,7 @@ impl Scenario {
             (load.last_write_time() > elected_at).then_some(())
         })?;
 
-        // The killed node has caught up once it has applied as much as the leader had when it restarted.
+        // The killed node has caught up once it reaches the slot that the leader had applied just after the restart.
         self.restart_node(old_leader)?;
         let leader_applied = self
             .inspect()
