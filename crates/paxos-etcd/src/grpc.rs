@@ -246,8 +246,8 @@ impl Call {
         }
     }
 
-    /// Waits until the node is no longer ready, and then returns the error that aborts a read. For any other call it
-    /// never returns, because that call may still be executed and must wait for its outcome.
+    /// Aborts a read whose client needs a leader, by returning an error once the node is no longer ready. It never
+    /// returns for other calls. In particular, a write may still be executed and must wait for its outcome.
     async fn abort_read_when_unready(&self, request: &Bytes) -> Status {
         let status = self.node.wait_until_unready().await;
         if !routes::is_read(self.uri.path(), request.clone()) {

@@ -22,10 +22,10 @@ use crate::{
 };
 
 /// Returns an h2 server builder with every configurable limit set. The brackets give h2's default, followed by hyper's
-/// if it differs.
+/// if it differs. A *turn* is one round of reading from a connection and writing to it (see `transport.rs`).
 ///
-/// A *turn* is one round of reading from a connection and writing to it (see `transport.rs`). h2 also has a fixed limit
-/// of 100 empty frames (see `frames.rs`). It acknowledges any number of PING and SETTINGS frames.
+/// h2 also has a fixed limit of 100 empty frames (see `frames.rs`). It acknowledges any number of PING and SETTINGS
+/// frames.
 pub(crate) fn http2_builder() -> h2::server::Builder {
     let mut builder = h2::server::Builder::new();
     builder
@@ -71,7 +71,7 @@ pub(crate) fn raise_connection_limit() -> usize {
             let max_files =
                 setrlimit(RLIMIT_NOFILE, raised_limit, hard_limit).map_or(soft_limit, |()| raised_limit) as usize;
 
-            // Clients get between one and three quarters of the file descriptors.
+            // Clients get between a quarter and three quarters of the file descriptors.
             let quarter = max_files / 4;
             let client_files = max_files.saturating_sub(RESERVED_FILES).clamp(quarter, max_files - quarter);
             return client_files.min(MAX_CONNECTIONS);

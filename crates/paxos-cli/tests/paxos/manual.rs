@@ -9,9 +9,9 @@
 //! - **Mentions**, which are all other inline commands and any command that contains a `PLACEHOLDER` or `…`. A mention
 //!   isn't run, but its subcommands and options must exist.
 //!
-//! `tests/manual/exceptions.txt` lists the commands that need special treatment, such as servers, and explains each
-//! kind of exception. To run only some pages, set a variable such as `PAXOS_PAGES="tls backups"`. `manual/help.rs` runs
-//! the examples in the help texts in the same way.
+//! `tests/manual/exceptions.txt` lists the commands that need special treatment, such as servers, and explains why.
+//! To run only some pages, set a variable such as `PAXOS_PAGES="tls backups"`. `manual/help.rs` runs the examples in
+//! the help texts in the same way.
 
 mod help;
 mod page;

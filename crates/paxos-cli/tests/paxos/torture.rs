@@ -115,7 +115,8 @@ fn a_damaged_store_returns_all_records_or_is_rejected() {
     assert_eq!(report["verdict"], "held");
 
     // After each kind of damage, the store either recovers the `exact` records, or fails with an error that names the
-    // `file` or even the `place` in it. A `wrong` result is a bug.
+    // `file` or even the `place` in it. It may also recover a `shorter` log, if only records after the position saved
+    // in its lock file are missing. A `wrong` result is a bug.
     let column_total =
         |column: &str| report["rows"].as_array().unwrap().iter().map(|row| row[column].as_u64().unwrap()).sum::<u64>();
     assert!(column_total("exact") > 100 && column_total("place") > 100 && column_total("file") > 0, "{report}");

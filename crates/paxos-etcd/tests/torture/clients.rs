@@ -35,7 +35,7 @@ pub(crate) async fn run_writer(mut client: Client) {
     while continue_after_delay(&run, 10).await {
         let first_key_number = run.random_below(6);
         let value = format!("{} {}", client.node, run.now());
-        // A write puts up to two adjacent keys, deletes the two keys after them, or does both.
+        // A write either puts one key, deletes two adjacent keys, or puts two keys and deletes the next two.
         let [low_key, high_key, delete_start, delete_end] =
             [0, 1, 2, 4].map(|offset| format!("k{}", first_key_number + offset));
         let delete = DeleteRangeRequest { key: delete_start.into(), range_end: delete_end.into(), prev_kv: true };

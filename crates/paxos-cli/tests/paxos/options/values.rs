@@ -82,10 +82,10 @@ fn arguments_with_value(base_arguments: &str, option: &Arg, value: &str) -> Vec<
     let (mut named, mut positional): (Vec<_>, Vec<_>) =
         base_arguments.split_whitespace().map(str::to_owned).partition(|word| word.starts_with("--"));
 
+    // An option without a long name is a positional argument, and clap numbers those from 1.
     if let Some(name) = option.get_long() {
         named.retain(|word| !word.starts_with(&format!("--{name}=")));
         named.push(format!("--{name}={value}"));
-    // clap numbers positional arguments from 1.
     } else if let Some(word) = positional.get_mut(option.get_index().unwrap() - 1) {
         *word = value.into();
     } else {
