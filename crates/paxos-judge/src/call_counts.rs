@@ -63,7 +63,7 @@ impl CallCounts {
             match effect {
                 Effect::Keep => {}
                 Effect::Set(value) | Effect::Swap { new_value: value, .. } => {
-                    counts.by_value[*value].written_by.push(call)
+                    counts.by_value[*value].written_by.push(call);
                 }
                 Effect::Append(suffix) => counts.by_value[*suffix].appended_by.push(call),
             }

@@ -172,7 +172,7 @@ impl Goal {
         match self.joins {
             // First step: add the new node as a learner.
             Some((node, _)) if !next_members.nodes().contains(node) => {
-                next_members.learners = next_members.learners.with(node)
+                next_members.learners = next_members.learners.with(node);
             }
             // Final step: switch to the new voters.
             _ => {

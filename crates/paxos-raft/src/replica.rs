@@ -192,7 +192,7 @@ impl<V: Value> Replica<V> {
 
             // `catch_up.rs`
             Message::InstallSnapshot { last: last_term, part, .. } => {
-                self.on_install_snapshot(from, last_term, part, None, out)
+                self.on_install_snapshot(from, last_term, part, None, out);
             }
             Message::InstallSnapshotAndMembers { .. } => self.on_install_snapshot_and_members(from, message, out),
             Message::Received { upto, bytes, .. } => self.on_received(from, upto, bytes, out),

@@ -86,7 +86,7 @@ fn crash_delays_operations_but_loses_none() {
 fn same_seed_gives_the_same_run() {
     let setting = on_small_machine("rate=2000 clients=20 reads=30").failing("1ms crash-leader").expect("a fault");
     simulate_each_protocol(&setting, 7, |name, outcome| {
-        assert_eq!(outcome, &simulate_checked(name, &setting, 7), "{name}")
+        assert_eq!(outcome, &simulate_checked(name, &setting, 7), "{name}");
     });
 }
 

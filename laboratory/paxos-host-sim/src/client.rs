@@ -114,7 +114,7 @@ impl Client {
                     self.leader_search.on_failure(node, leader, self.cluster_view.nodes());
                 }
                 None | Some((Reply::Unknown, _)) => {
-                    self.leader_search.on_failure(node, None, self.cluster_view.nodes())
+                    self.leader_search.on_failure(node, None, self.cluster_view.nodes());
                 }
                 Some((Reply::Busy, _)) => {}
                 Some((reply, server)) => {

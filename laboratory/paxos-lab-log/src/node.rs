@@ -146,7 +146,7 @@ impl Process for Node {
         match event {
             Event::Start => out.set_timer(Timer::Election),
             Event::Timeout(Timer::Election) | Event::Request(Request::Log(LogRequest::Campaign)) => {
-                self.campaign(1, out)
+                self.campaign(1, out);
             }
             Event::Request(Request::CampaignIn(round)) => self.campaign(round, out),
             Event::Request(Request::BeginAt(slot)) => self.begin_at(slot, out),

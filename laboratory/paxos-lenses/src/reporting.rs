@@ -163,7 +163,7 @@ pub(crate) fn print_play_hint(script: &str, file: &str) {
     match Replay::new(OFFER).show(script, Some(0), &[]) {
         Ok(_) => say(format_args!("to step through the saved run in the browser: {} play {}", called(), quoted(file))),
         Err(reason) => {
-            say(format_args!("the run was saved to {}, but the browser can't show it: {reason}", quoted(file)))
+            say(format_args!("the run was saved to {}, but the browser can't show it: {reason}", quoted(file)));
         }
     }
 }

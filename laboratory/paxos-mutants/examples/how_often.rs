@@ -38,7 +38,7 @@ fn main() -> ExitCode {
         rare_rows += usize::from(is_rare);
     };
     thread::scope(|scope| {
-        map_in_parallel(scope, &pairs, &stop, |(mutant, layer)| count_killing_seeds(*mutant, *layer), print_row)
+        map_in_parallel(scope, &pairs, &stop, |(mutant, layer)| count_killing_seeds(*mutant, *layer), print_row);
     });
 
     println!(

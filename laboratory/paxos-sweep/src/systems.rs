@@ -104,7 +104,7 @@ impl SystemBuilder<'_> {
                 replica.tuned(tuning).with_equal_snapshots(true)
             }),
             ("host" | "host-raft", ..) => {
-                (self.task)(&HostSimulation { combination: self.combination, options, mutant: sweep_mutant })
+                (self.task)(&HostSimulation { combination: self.combination, options, mutant: sweep_mutant });
             }
             ("etcd", ..) => {
                 let has_upgrades = self.combination.has_feature(Feature::Updates);

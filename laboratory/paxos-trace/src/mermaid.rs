@@ -93,7 +93,7 @@ where
             Happening::Crashed(node, 0) => self.draw_note(node, "crashes"),
             Happening::Crashed(node, 1) => self.draw_note(node, "crashes, loses 1 unsynced record"),
             Happening::Crashed(node, lost_records) => {
-                self.draw_note(node, &format!("crashes, loses {lost_records} unsynced records"))
+                self.draw_note(node, &format!("crashes, loses {lost_records} unsynced records"));
             }
             Happening::Lost(node) => self.draw_note(node, "loses its disk"),
             Happening::Restarted(node, _) => self.draw_note(node, "restarts"),

@@ -434,10 +434,10 @@ impl<P: Scriptable> Cluster<P> {
         let tracking_watch: &mut dyn Watch<P> = &mut |happening: Happening<'_, P>| {
             match &happening {
                 Happening::Wrote(node, record) => {
-                    nodes.entry(*node).or_default().unmatched_records.push_back(record.to_string())
+                    nodes.entry(*node).or_default().unmatched_records.push_back(record.to_string());
                 }
                 Happening::Told(node, output) => {
-                    nodes.entry(*node).or_default().unmatched_outputs.push_back(output.to_string())
+                    nodes.entry(*node).or_default().unmatched_outputs.push_back(output.to_string());
                 }
                 Happening::Dropped(packet) if !is_explicit_drop => lost_on_cut_links.push((*packet).clone()),
                 _ => {}

@@ -85,7 +85,7 @@ impl<S: Hosted> Member<S> {
                 }
             }
             Ask::Read(_) => {
-                self.leader_requests.new_reads.push(RelayedRead { node: from, id, kind: ReadKind::ReadIndex })
+                self.leader_requests.new_reads.push(RelayedRead { node: from, id, kind: ReadKind::ReadIndex });
             }
             _ => {}
         }

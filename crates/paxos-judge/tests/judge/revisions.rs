@@ -83,7 +83,7 @@ fn each_rule_detects_its_violations() {
         history.writes[0].changes.extend(first.changes);
     });
     assert_violates("once", |history| {
-        history.changes.push(Version { revision: 5, version: 3, ..history.changes[2].clone() })
+        history.changes.push(Version { revision: 5, version: 3, ..history.changes[2].clone() });
     });
 
     // Reads and real-time order.

@@ -251,7 +251,7 @@ mod tests {
                     let new_len = state_size + node.bytes_since_snapshot;
                     match node.policy.decide(node.log_len, new_len, Some(free_space)) {
                         Decision::Write(_) => {
-                            node.new_log = Some(NewLogProgress { written_bytes: 0, remaining_bytes: new_len })
+                            node.new_log = Some(NewLogProgress { written_bytes: 0, remaining_bytes: new_len });
                         }
                         Decision::RequestSnapshot | Decision::NoSpace => node.wants_snapshot = true,
                         Decision::Wait => {}

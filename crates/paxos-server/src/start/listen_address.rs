@@ -125,7 +125,7 @@ mod tests {
             resolve(NodeId(1), &own_address.parse().unwrap(), &peers(peer), &ShutdownSignal::default(), || {}).unwrap()
         };
         let check = |own_address, peer, expected: &str| {
-            assert_eq!(listen_address(own_address, peer).to_string(), expected, "{own_address}, {peer}")
+            assert_eq!(listen_address(own_address, peer).to_string(), expected, "{own_address}, {peer}");
         };
 
         // An IP address is used as it is.

@@ -223,10 +223,10 @@ fn split_words(line: &str) -> Vec<String> {
         match (words.last_mut(), link) {
             (_, Some((one, other))) => words.extend([one, other].map(String::from)),
             (Some(last), _) if looks_like_number(last) && (time_unit(word).is_some() || takes_amount && is_unit) => {
-                *last += word
+                *last += word;
             }
             (Some(last), _) if word_count == 2 && ["off", "disk", "link"].contains(&word) => {
-                *last += &format!("-{word}")
+                *last += &format!("-{word}");
             }
             // A unit's case matters, because `Mb` can mean bits and `MB` can't.
             _ if looks_like_number(word) => words.push(word.to_owned()),

@@ -73,7 +73,7 @@ impl Monitor {
         let node = node_index(id);
         match output {
             Output::Answer { token: RUNNER_TOKEN, reply: Reply::Status(status) } => {
-                _ = self.statuses.insert(id, *status)
+                _ = self.statuses.insert(id, *status);
             }
             Output::Answer { .. } => {}
             Output::Leads { .. } => {

@@ -131,7 +131,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
             }
             SimEvent::ProcessResponses => self.process_responses(),
             SimEvent::ResponseProcessed(node, token, reply) => {
-                self.with_clients(|clients| clients.on_response(node, token, reply))
+                self.with_clients(|clients| clients.on_response(node, token, reply));
             }
             SimEvent::AdvanceMembershipChange => self.advance_membership_change(),
             SimEvent::Common(StepEvent::Wake(alarm)) => self.with_clients(|clients| clients.on_alarm(alarm)),
@@ -240,7 +240,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
 
         match (Goal { joins, only_learns: false, leaves, rule: Some(rule) }).next(current) {
             Ok(Some(next)) => {
-                _ = self.engine.request(leader, Request::client(RUNNER_TOKEN, Ask::Change(Box::new(next))), 0)
+                _ = self.engine.request(leader, Request::client(RUNNER_TOKEN, Ask::Change(Box::new(next))), 0);
             }
             Ok(None) => _ = self.membership_changes.pop_front(),
             Err(_) => {} // if the error persists, `check_consistency` reports it

@@ -126,7 +126,7 @@ pub(super) fn fuzz_trace(bytes: &[u8]) {
         }
         (Ok(original), Ok(spaced)) => assert_eq!(*original, spaced, "adding empty lines changed the verdict"),
         (Err(original), Err(spaced)) => {
-            assert_eq!(original.what, spaced.what, "adding empty lines changed the verdict")
+            assert_eq!(original.what, spaced.what, "adding empty lines changed the verdict");
         }
         (original, spaced) => panic!("adding empty lines changed the verdict: {original:?}, {spaced:?}"),
     }

@@ -190,7 +190,7 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
                 match *call {
                     Call::Prepare(from, ballot) => _ = (rules.prepare)(&mut acceptor, nth_ballot(ballot), Slot(from)),
                     Call::Accept(slot, ballot) => {
-                        _ = (rules.accept)(&mut acceptor, Slot(slot), case_vote(slot, ballot))
+                        _ = (rules.accept)(&mut acceptor, Slot(slot), case_vote(slot, ballot));
                     }
                 }
             }

@@ -221,7 +221,7 @@ fn build_scenario(steps: &[Step], values: &BTreeMap<Ballot, char>, survivor: Nod
                 }
             }
             DuplicateAccept(ballot) => {
-                scenario.push_command(&format!("duplicate {} {middle} Accept {ballot}", ballot.node))
+                scenario.push_command(&format!("duplicate {} {middle} Accept {ballot}", ballot.node));
             }
             DeliverVotes(ballot) => {
                 for node in 1..=nodes {

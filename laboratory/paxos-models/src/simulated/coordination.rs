@@ -321,7 +321,7 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
                         match (&call, decode::<Done>(reply)) {
                             (Call::Txn(_), Ok(_)) => self.observations.add_to_tally("writes in halves", 1),
                             (_, Err(Error::TooLarge)) => {
-                                self.observations.add_to_tally("commands refused as too new", 1)
+                                self.observations.add_to_tally("commands refused as too new", 1);
                             }
                             _ => {}
                         }

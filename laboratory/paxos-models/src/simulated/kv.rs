@@ -244,7 +244,7 @@ impl KvLoad {
                 self.final_tasks = Some([write].into_iter().chain(keys.into_iter().map(read)).collect());
             }
             Some(tasks) if tasks.is_empty() && self.recovery_slot.is_none() => {
-                self.recovery_slot = Some(Slot(self.observations.first_unapplied_slot))
+                self.recovery_slot = Some(Slot(self.observations.first_unapplied_slot));
             }
             Some(_) => {}
         }

@@ -160,7 +160,7 @@ where
             }
             3 if self.requests_leader_changes => requests.push((node, Request::Campaign)),
             4 if self.requests_leader_changes => {
-                requests.extend(self.leaders.iter().map(|leader| (leader, Request::Transfer(node))))
+                requests.extend(self.leaders.iter().map(|leader| (leader, Request::Transfer(node))));
             }
             _ => {}
         }

@@ -135,7 +135,7 @@ fn simulated_events<S: System>(system: &S, seed: u64) -> Vec<EventOf<S::Process>
     let mut events = Vec::new();
     simulate(system, seed, &mut |happening: Happening<'_, S::Process>| match happening {
         Happening::Delivered(packet) if packet.to == THIS_NODE => {
-            events.push(receive(packet.from, packet.message.clone()))
+            events.push(receive(packet.from, packet.message.clone()));
         }
         Happening::Asked(THIS_NODE, request) => events.push(Event::Request(request.clone())),
         Happening::Fired(THIS_NODE, timer) => events.push(Event::Timeout(timer)),
@@ -252,7 +252,7 @@ fn checkpoints_restore_a_node_that_has_received_part_of_a_snapshot() {
 #[test]
 fn a_checkpoint_without_votes_is_detected() {
     let panic = catch_unwind(|| {
-        a_checkpoint_answers_like_the_log(&cluster_with_bug(Bug::CheckpointOmitsVotes), 0..20, |_| false)
+        a_checkpoint_answers_like_the_log(&cluster_with_bug(Bug::CheckpointOmitsVotes), 0..20, |_| false);
     })
     .unwrap_err();
     assert!(panic_message(&*panic).contains("a restored process responds to"));

@@ -41,7 +41,7 @@ impl Rules<Epaxos> for WrongEpaxos {
         match (bug, &mut *message) {
             // Without the votes' ballots, the node prefers its own vote.
             (E1, Message::RecoverOk { report: Report::Voted(vote), .. }) if from != own_id => {
-                vote.ballot = Ballot::FAST
+                vote.ballot = Ballot::FAST;
             }
             // The fast path is taken whenever enough replies match each other, even if they added dependencies.
             (E2, Message::PreAcceptOk { id, deps }) => {

@@ -212,7 +212,7 @@ impl<V: Value> WrongLog<V> {
             }
             (Mutant::L6, message) => events = self.learn_own_votes(from, message),
             (Mutant::L7, Message::Refused { ballot, .. }) => {
-                _ = self.bug_state.last_leadership.take_if(|leadership| leadership.ballot == *ballot)
+                _ = self.bug_state.last_leadership.take_if(|leadership| leadership.ballot == *ballot);
             }
             _ => {}
         }

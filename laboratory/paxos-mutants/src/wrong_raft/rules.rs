@@ -131,7 +131,7 @@ impl<V: Value> WrongRaft<V> {
                 *last = log.last().max(*last); // the candidate's log never seems too old
             }
             (Mutant::R3, Message::Appended { term, matched, .. }) => {
-                self.commit_entries_of_any_term(from, *term, *matched)
+                self.commit_entries_of_any_term(from, *term, *matched);
             }
             (Mutant::R4, Message::AppendEntries { before, .. }) => {
                 *before = log.position(before.end).unwrap_or(*before); // the previous entry may have any term

@@ -146,7 +146,7 @@ impl TimedRun<'_> {
             }
             Step::FaultRates(rates) => self.fault_rates = rates,
             Step::Cut(..) | Step::CutOneWay(..) | Step::Hold(..) | Step::Heal | Step::Release => {
-                self.change_links(step)
+                self.change_links(step);
             }
         }
         Ok(())

@@ -126,7 +126,7 @@ pub(super) fn collect_samples<P: Process + Clone + Debug>(
                 *node = new_replica(id, quorums);
                 for record in disk.iter() {
                     recorder.record_call(node, Method::Replay, format!("{record:?}"), |node, _| {
-                        node.replay(record.clone())
+                        node.replay(record.clone());
                     });
                 }
             }

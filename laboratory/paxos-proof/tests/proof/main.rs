@@ -33,7 +33,7 @@ fn each_wrong_rule_breaks_its_invariant() {
                 println!("{}: {text}", rule.name);
             }
             report => {
-                failures.push(format!("{} must fail at {}:\n{}", rule.name, rule.broken_invariant, report.text()))
+                failures.push(format!("{} must fail at {}:\n{}", rule.name, rule.broken_invariant, report.text()));
             }
         }
     }

@@ -48,7 +48,7 @@ impl Tls {
 
         refresh_names_and_stats();
         async move {
-            _ = join!(self.watch_files(node, refresh_names_and_stats), self.watch_plaintext_connections(node, &stats))
+            _ = join!(self.watch_files(node, refresh_names_and_stats), self.watch_plaintext_connections(node, &stats));
         }
     }
 

@@ -45,9 +45,9 @@ impl SearchRun<'_> {
             }
             for message in messages {
                 if self.roll_fault(delay_percent) || self.has_reached(until) {
-                    self.delay(message)
+                    self.delay(message);
                 } else {
-                    self.deliver_message(message)?
+                    self.deliver_message(message)?;
                 }
             }
         }
