@@ -95,7 +95,7 @@ impl Results {
         }
 
         let mut remark_if = |applies: bool, sentence: &str, details: String| {
-            remarks.extend(applies.then(|| (sentence.into(), details)))
+            remarks.extend(applies.then(|| (sentence.into(), details)));
         };
         remark_if(
             !has_leader
@@ -139,7 +139,7 @@ impl Results {
         let Cell { contender, setting: setting @ Setting { workload, .. }, .. } = &point.cell;
         let mut remarks: Vec<Remark> = self.remark_on_length(point).into_iter().collect();
         let mut remark_if = |applies: bool, sentence: &str, details: String| {
-            remarks.extend(applies.then(|| (sentence.into(), details)))
+            remarks.extend(applies.then(|| (sentence.into(), details)));
         };
 
         // An overloaded row gets a separate warning.

@@ -91,7 +91,7 @@ impl Tally {
             ("paxos::node", "ready") => drop(progress.ready.insert(node, line["records"].as_u64().unwrap_or(0))),
             ("paxos::link", "connected to a peer") => drop(progress.links.insert((node, field_text("to").to_owned()))),
             ("paxos::link", "disconnected from a peer") => {
-                drop(progress.links.remove(&(node, field_text("to").to_owned())));
+                progress.links.remove(&(node, field_text("to").to_owned()));
             }
             ("paxos::output", output) if output.starts_with("learned ") => {
                 *progress.learn_counts.entry(node).or_default() += 1;
