@@ -140,8 +140,8 @@ impl Relay {
         if let RequestState::UnconfirmedRead(call) = &self.pending.get(&id)?.state { Some(call) } else { None }
     }
 
-    /// Removes a finished request. A write counts as acknowledged from then on, so that no copy of it is executed
-    /// later.
+    /// Removes a finished request. Once all earlier writes have finished too, a write counts as acknowledged, so that
+    /// no copy of it is executed later.
     pub(crate) fn remove(&mut self, id: u64) -> Option<PendingRequest> {
         let request = self.pending.remove(&id)?;
         self.pending_bytes -= request.encoded.len();

@@ -6,7 +6,7 @@ use paxos_coordination::{Error, Restore};
 /// Defines [`Code`]. A variant that is followed by `= name` also gets a [`Status`] constructor with that name.
 macro_rules! codes {
     ($($name:ident $(= $constructor:ident)?,)+) => {
-        /// The gRPC status codes, in numerical order.
+        /// The gRPC status codes up to `Unavailable`, in numerical order.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum Code { $($name),+ }
 

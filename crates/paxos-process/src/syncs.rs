@@ -7,7 +7,8 @@ use core::time::Duration;
 ///
 /// 1. **A driver waits for a fast disk**, because the inputs that arrive in the meantime form the next batch. It
 ///    doesn't wait for a slow disk, and waits only briefly for one that stalls. See [`patience`](Self::patience).
-/// 2. **A slow disk pauses between two syncs** if some votes missed the first one. See [`pause`](Self::pause).
+/// 2. **With a slow disk, the driver pauses between two syncs** if some votes missed the first one. See
+///    [`pause`](Self::pause).
 /// 3. **The amount of work during a sync is limited.** A leader transfers leadership when its disk
 ///    [falls behind](Self::is_behind), and a little later any process [must wait](Self::must_wait). This keeps a node
 ///    with a hung disk from appearing healthy for long.
