@@ -269,7 +269,7 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
         }
     }
 
-    /// Appends [`Entry::Changed`] and syncs it, unless the log already contains that entry.
+    /// Appends and syncs an entry that marks the first membership change, unless the log already contains it.
     fn raise_version(&mut self) -> Result<(), StoreError> {
         if mem::replace(&mut self.has_membership_changed, true) {
             return Ok(());
