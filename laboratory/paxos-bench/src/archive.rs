@@ -11,7 +11,7 @@
 
 use std::{
     fs::{self, File},
-    io,
+    io::{self, Write},
     ops::Range,
     path::{Path, PathBuf},
 };
@@ -105,7 +105,11 @@ impl Archive {
         }
 
         let temporary_path = path.with_extension("new");
-        serde_json::to_writer(io::BufWriter::new(File::create(&temporary_path)?), &results)?;
+        let mut writer = io::BufWriter::new(File::create(&temporary_path)?);
+        serde_json::to_writer(&mut writer, &results)?;
+        writer.flush()?; // dropping the writer would ignore an error
+        drop(writer);
+
         fs::rename(temporary_path, path)?;
         Ok(backup)
     }
