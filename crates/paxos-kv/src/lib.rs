@@ -6,6 +6,8 @@
 //!
 //! # Which types to use
 //!
+//! For a complete store node, either standalone or embedded in your program, use `paxos-server`.
+//!
 //! - [`Service`] is one node of the store. It is a [`Process`](paxos_process::Process), a protocol state machine
 //!   without I/O, that wraps a log replica such as `paxos_multi::Replica`. On a real network, call
 //!   [`tuned(Tuning::SHIPPED)`](Tunable::tuned) on the service. Its snapshots are byte-for-byte identical on all nodes,

@@ -8,9 +8,13 @@
 //!
 //! # Which types to use
 //!
+//! For a complete store node, either standalone or embedded in your program, use `paxos-server` instead.
+//!
 //! - [`Node`] runs a process and provides everything it needs. You configure it with a [`Config`].
-//! - [`NodeData`] opens a node's data and detects whether that data has been lost. Its documentation includes an
-//!   example of a complete node.
+//! - [`NodeData`] opens a node's data and detects whether that data has been lost. Use it in a cluster, where a
+//!   [`Store`] alone can't detect a lost disk. Its documentation shows a node's restart loop.
+//! - [`Answers`] matches the process's outputs to client requests. Use [`Matching`] if the process has few outputs, or
+//!   [`Carried`] if it carries each request's token through to its response.
 //! - [`Store`] is the on-disk log. It also records its [`Identity`]: the node, cluster and protocol that it belongs to.
 //! - [`Client`] sends a node one request at a time, whereas [`Connection`] can have thousands in flight.
 //! - To supply your own environment, call [`drive()`] with a [`Disk`], an [`Outbox`] and an [`Observer`].
