@@ -71,7 +71,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
         Both,
         "paxos-models",
         "process quorums messages acceptor proposer learner basic fast multi raft cas instances protocols kv \
-         registers coordination catalogue judge sim check workload",
+         registers coordination judge sim check workload",
     ),
     (
         Both,
